@@ -1,4 +1,6 @@
-"""How a script in Python comes to the Python that has what it needs, whoever calls it: that of `scripts/install --dev`."""
+"""How a script in Python comes to the Python that has what it needs, whoever calls it:
+that of `scripts/install --dev`.
+"""
 
 import os
 import subprocess

@@ -1,7 +1,8 @@
 """What every test lives under: markers that ask for something this machine may not have.
 
-`@pytest.mark.needs("etcd", "etcdctl")` names outside judges. Without one the test is skipped with the reason, and with CI=true it fails: a judge that is
-silently absent judges nothing. `@pytest.mark.root` skips for an ordinary user. `@pytest.mark.long` runs with `--long` only.
+`@pytest.mark.needs("etcd", "etcdctl")` names outside judges. Without one the test is skipped with the reason, and with
+CI=true it fails: a judge that is silently absent judges nothing. `@pytest.mark.root` skips for an ordinary user.
+`@pytest.mark.long` runs with `--long` only.
 """
 
 import gc
@@ -15,13 +16,18 @@ import pytest
 from harness import isolation, judges
 from harness.course_table import Table
 
-# The same examples in every run (scripts/simulate and --hypothesis-seed explore), and no judgement of speed: the machine may be busy.
-hypothesis.settings.register_profile("kubette", deadline=None, derandomize=True, suppress_health_check=[hypothesis.HealthCheck.too_slow])
+# The same examples in every run (scripts/simulate and --hypothesis-seed explore), and no judgement of speed: the
+# machine may be busy.
+hypothesis.settings.register_profile(
+    "kubette", deadline=None, derandomize=True, suppress_health_check=[hypothesis.HealthCheck.too_slow]
+)
 hypothesis.settings.load_profile("kubette")
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
-    parser.addoption("--long", action="store_true", help="also what takes real minutes: full grace periods, every release")
+    parser.addoption(
+        "--long", action="store_true", help="also what takes real minutes: full grace periods, every release"
+    )
     parser.addoption("--rewrite", action="store_true", help="put what stories with golden text answer into their files")
 
 
@@ -32,7 +38,8 @@ def pytest_configure(config: pytest.Config) -> None:
     if hasattr(config, "workerinput"):
         isolation.own_network()
     else:
-        # A shell that starts the tests in the background has them ignore Ctrl-C, and with them everything that they start.
+        # A shell that starts the tests in the background has them ignore Ctrl-C, and with them everything that they
+        # start.
         signal.signal(signal.SIGINT, signal.default_int_handler)
 
 

@@ -1,4 +1,5 @@
-"""The API server measured beside upstream's, each over its own etcd, and beside that of another checkout: in one run, turn by turn, as medians.
+"""The API server measured beside upstream's, each over its own etcd, and beside that of another checkout: in one run,
+turn by turn, as medians.
 
 All are started with the same flags and as the same release, and asked by one client process over TLS and HTTP/1.1.
 """
@@ -72,29 +73,61 @@ class Kind:
     is_custom: bool = False
 
 
-_CONTAINER = {"name": "web", "image": "nginx", "ports": [{"containerPort": 80}], "resources": {"requests": {"cpu": "10m", "memory": "16Mi"}}}
+_CONTAINER = {
+    "name": "web",
+    "image": "nginx",
+    "ports": [{"containerPort": 80}],
+    "resources": {"requests": {"cpu": "10m", "memory": "16Mi"}},
+}
 _WIDGET = {"apiVersion": "example.com/v1", "kind": "Widget", "spec": {"part0": {"min": 1, "max": 2, "text": "x" * 200}}}
 KINDS = (
-    Kind("ConfigMaps", "/api/v1/namespaces/bench/configmaps", {"apiVersion": "v1", "kind": "ConfigMap", "data": {"key": "x" * 200}}),
-    Kind("pods", "/api/v1/namespaces/bench/pods", {"apiVersion": "v1", "kind": "Pod", "spec": {"containers": [_CONTAINER]}}),
+    Kind(
+        "ConfigMaps",
+        "/api/v1/namespaces/bench/configmaps",
+        {"apiVersion": "v1", "kind": "ConfigMap", "data": {"key": "x" * 200}},
+    ),
+    Kind(
+        "pods",
+        "/api/v1/namespaces/bench/pods",
+        {"apiVersion": "v1", "kind": "Pod", "spec": {"containers": [_CONTAINER]}},
+    ),
     Kind("custom", "/apis/example.com/v1/namespaces/bench/widgets", _WIDGET, is_custom=True),
 )
 
 
 def definition(kind: str, size: int = 0) -> Object:
-    """A CRD of about `size` bytes. As in published ones, descriptions are most of it, and there is a rule in every three kilobytes; no two are the same."""
+    """A CRD of about `size` bytes.
+
+    As in published ones, descriptions are most of it, and there is a rule in every three kilobytes; no two are the
+    same.
+    """
 
     def part(number: int) -> Object:
-        types = {"min": "integer", "max": "integer", "text": "string", **{f"option{each}": "boolean" for each in range(5)}}
-        properties = {name: {"type": one, "description": "What this field is for. " * 14} for name, one in types.items()}
+        types = {
+            "min": "integer",
+            "max": "integer",
+            "text": "string",
+            **{f"option{each}": "boolean" for each in range(5)},
+        }
+        properties = {
+            name: {"type": one, "description": "What this field is for. " * 14} for name, one in types.items()
+        }
         return {
             "type": "object",
             "properties": properties,
             "x-kubernetes-validations": [{"rule": f"self.min <= self.max + {number} && self.text != '{kind}'"}],
         }
 
-    spec = {"type": "object", "properties": {f"part{number}": part(number) for number in range(1 + size // len(orjson.dumps(part(0))))}}
-    version = {"name": "v1", "served": True, "storage": True, "schema": {"openAPIV3Schema": {"type": "object", "properties": {"spec": spec}}}}
+    spec = {
+        "type": "object",
+        "properties": {f"part{number}": part(number) for number in range(1 + size // len(orjson.dumps(part(0))))},
+    }
+    version = {
+        "name": "v1",
+        "served": True,
+        "storage": True,
+        "schema": {"openAPIV3Schema": {"type": "object", "properties": {"spec": spec}}},
+    }
     names = {"kind": kind, "plural": f"{kind.lower()}s"}
     return {
         "metadata": {"name": f"{names['plural']}.example.com"},
@@ -137,7 +170,9 @@ class Measurement:
             while not await self._serves(f"/apis/example.com/v1/{wanted['spec']['names']['plural']}"):  # noqa: ASYNC110  # as a client finds out
                 await asyncio.sleep(0.01)
 
-    async def _rate(self, title: str, ratio: float, names: Sequence[str], one: Callable[[str], Awaitable[bytes]]) -> None:
+    async def _rate(
+        self, title: str, ratio: float, names: Sequence[str], one: Callable[[str], Awaitable[bytes]]
+    ) -> None:
         left = iter(names)
 
         async def client() -> None:
@@ -147,13 +182,25 @@ class Measurement:
         began, used = time.monotonic(), sum(self._process.cpu_times()[:2])
         await asyncio.gather(*(client() for _ in range(CLIENTS)))
         self.figures[Row(f"{title}, {CLIENTS} clients", "1/s", ratio)].append(len(names) / (time.monotonic() - began))
-        self.figures[Row(f"{title}, server's CPU for one", "ms")].append((sum(self._process.cpu_times()[:2]) - used) / len(names) * 1000)
+        self.figures[Row(f"{title}, server's CPU for one", "ms")].append(
+            (sum(self._process.cpu_times()[:2]) - used) / len(names) * 1000
+        )
 
     async def requests(self, kind: Kind, turn: int) -> None:
-        names, label = [f"o-{turn}-{number}" for number in range(self._sizes.requests)], {"metadata": {"labels": {"patched": "yes"}}}
-        await self._rate(f"{kind.title}: create", 1.5, names, lambda name: self._ask("POST", kind.path, {**kind.sample, "metadata": {"name": name}}))
+        names, label = (
+            [f"o-{turn}-{number}" for number in range(self._sizes.requests)],
+            {"metadata": {"labels": {"patched": "yes"}}},
+        )
+        await self._rate(
+            f"{kind.title}: create",
+            1.5,
+            names,
+            lambda name: self._ask("POST", kind.path, {**kind.sample, "metadata": {"name": name}}),
+        )
         await self._rate(f"{kind.title}: get", 1.5, names, lambda name: self._ask("GET", f"{kind.path}/{name}"))
-        await self._rate(f"{kind.title}: patch", 1.0, names, lambda name: self._ask("PATCH", f"{kind.path}/{name}", label))
+        await self._rate(
+            f"{kind.title}: patch", 1.0, names, lambda name: self._ask("PATCH", f"{kind.path}/{name}", label)
+        )
 
     async def lists(self, kind: Kind, turn: int) -> None:
         title = f"{kind.title}: list of {self._sizes.rounds * self._sizes.requests:,}"
@@ -182,10 +229,14 @@ class Measurement:
             streams = [await stack.enter_async_context(self._session.get(path)) for _ in range(self._sizes.watchers)]
             for event in range(self._sizes.events):
                 change, began = {"metadata": {"labels": {"event": str(event)}}}, time.monotonic()
-                await asyncio.gather(self._ask("PATCH", f"{kind.path}/o-{turn}-0", change), *(hear(stream, began) for stream in streams))
+                await asyncio.gather(
+                    self._ask("PATCH", f"{kind.path}/o-{turn}-0", change), *(hear(stream, began) for stream in streams)
+                )
         percentiles = statistics.quantiles(delays_ms, n=100, method="inclusive")
         for rank in (50, 99):
-            self.figures[Row(f"{kind.title}: {self._sizes.watchers} watchers, p{rank}", "ms", 1.0)].append(percentiles[rank - 1])
+            self.figures[Row(f"{kind.title}: {self._sizes.watchers} watchers, p{rank}", "ms", 1.0)].append(
+                percentiles[rank - 1]
+            )
 
     async def large_definition(self, turn: int) -> None:
         wanted, began = definition(f"Large{turn}", self._sizes.definition_bytes), time.monotonic()
@@ -197,7 +248,9 @@ class Measurement:
         self.figures[Row("resident at the end", "MB")].append(self._process.memory_info().rss / 2**20)
 
 
-async def _started(stack: contextlib.AsyncExitStack, program: list[str], etcd_program: list[str], sizes: Sizes) -> Measurement:
+async def _started(
+    stack: contextlib.AsyncExitStack, program: list[str], etcd_program: list[str], sizes: Sizes
+) -> Measurement:
     """Started once for each round, each time on a part of etcd that is empty; the last one stays."""
     directory = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="kubette-bench-")))
     etcd = stack.enter_context(apiserver.running_etcd(directory, etcd_program))
@@ -205,7 +258,9 @@ async def _started(stack: contextlib.AsyncExitStack, program: list[str], etcd_pr
     for turn in range(sizes.rounds):
         running.close()
         began = time.monotonic()
-        server = running.enter_context(apiserver.running(directory, [f"--etcd-prefix=/registry{turn}"], etcd, program=program))
+        server = running.enter_context(
+            apiserver.running(directory, [f"--etcd-prefix=/registry{turn}"], etcd, program=program)
+        )
         starts_s.append(time.monotonic() - began)
     headers = {"Authorization": f"Bearer {server.token}", "Accept-Encoding": "identity"}
     session = aiohttp.ClientSession(server.url, headers=headers, connector=aiohttp.TCPConnector(ssl=False, limit=0))
@@ -218,8 +273,11 @@ async def _started(stack: contextlib.AsyncExitStack, program: list[str], etcd_pr
 async def _measured(programs: dict[str, tuple[list[str], list[str]]], sizes: Sizes) -> dict[str, dict[Row, float]]:
     async with contextlib.AsyncExitStack() as stack:
         servers = {name: await _started(stack, *both, sizes) for name, both in programs.items()}
-        turns = list(itertools.product(range(sizes.rounds), servers.values()))  # close together: the machine's mood is the same for all
-        for kind, step, (turn, each) in itertools.product(KINDS, (Measurement.requests, Measurement.lists, Measurement.watches), turns):
+        # close together: the machine's mood is the same for all
+        turns = list(itertools.product(range(sizes.rounds), servers.values()))
+        for kind, step, (turn, each) in itertools.product(
+            KINDS, (Measurement.requests, Measurement.lists, Measurement.watches), turns
+        ):
             if each.has_custom_kinds or not kind.is_custom:
                 await step(each, kind, turn)
         for turn, each in turns:
@@ -227,11 +285,16 @@ async def _measured(programs: dict[str, tuple[list[str], list[str]]], sizes: Siz
                 await each.large_definition(turn)
         for each in servers.values():
             each.memory()
-    return {name: {row: statistics.median(values) for row, values in each.figures.items()} for name, each in servers.items()}
+    return {
+        name: {row: statistics.median(values) for row, values in each.figures.items()} for name, each in servers.items()
+    }
 
 
 def measure(quick: bool, other: Path | None) -> bool:
-    """Print the table; returns whether every bound holds. `other` is another checkout, whose programs run with this one's libraries."""
+    """Print the table; returns whether every bound holds.
+
+    `other` is another checkout, whose programs run with this one's libraries.
+    """
     programs = {"ours": (apiserver.ours_of_its_release(), apiserver.OURS)}
     if other is not None:
         if not (other / "components/kubette/kube_apiserver").is_dir():
@@ -242,7 +305,10 @@ def measure(quick: bool, other: Path | None) -> bool:
         programs["real"] = (apiserver.real(), apiserver.real("etcd"))
     sizes = QUICK if quick else Sizes()
     print(
-        f"kube-apiserver, ours beside the real one ({missing or apiserver.REAL_RELEASE}); {psutil.cpu_count()} cores, median of {sizes.rounds}\n",
+        (
+            f"kube-apiserver, ours beside the real one ({missing or apiserver.REAL_RELEASE}); {psutil.cpu_count()} "
+            f"cores, median of {sizes.rounds}\n"
+        ),
         flush=True,
     )
     figures = uvloop.run(_measured(programs, sizes))

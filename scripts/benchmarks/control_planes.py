@@ -1,4 +1,6 @@
-"""Our control plane and upstream's as plain processes on loopback, with the same flags; upstream's clients have their rate limits lifted."""
+"""Our control plane and upstream's as plain processes on loopback, with the same flags; upstream's clients have their
+rate limits lifted.
+"""
 
 import contextlib
 import statistics
@@ -40,7 +42,9 @@ class ControlPlane:
 @contextlib.contextmanager
 def running(is_real: bool, *flags: str) -> Iterator[ControlPlane]:
     """etcd and the API server."""
-    program, etcd = (apiserver.real(), apiserver.real("etcd")) if is_real else (apiserver.ours_of_its_release(), apiserver.OURS)
+    program, etcd = (
+        (apiserver.real(), apiserver.real("etcd")) if is_real else (apiserver.ours_of_its_release(), apiserver.OURS)
+    )
     with contextlib.ExitStack() as stack:
         folder = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="kubette-bench-")))
         server = stack.enter_context(apiserver.running(folder, flags, etcd_program=etcd, program=program))
@@ -52,10 +56,15 @@ def cpu_s(process: psutil.Process) -> float:
     return sum(process.cpu_times()[:2])
 
 
-def compare(title: str, figures_of: Callable[[bool], Sequence[tuple[Row, float]]], needs: Sequence[str] = PROGRAMS) -> bool:
+def compare(
+    title: str, figures_of: Callable[[bool], Sequence[tuple[Row, float]]], needs: Sequence[str] = PROGRAMS
+) -> bool:
     """Prints the median of each row, ours beside upstream's; returns whether every bound holds."""
     missing = judges.missing(*needs)
-    print(f"{title}; ours beside the real one ({missing or apiserver.REAL_RELEASE}), {psutil.cpu_count()} cores\n", flush=True)
+    print(
+        f"{title}; ours beside the real one ({missing or apiserver.REAL_RELEASE}), {psutil.cpu_count()} cores\n",
+        flush=True,
+    )
     seen: dict[Row, tuple[list[float], list[float]]] = defaultdict(lambda: ([], []))
     for is_real in (False,) if missing else (False, True):
         for row, value in figures_of(is_real):
@@ -64,7 +73,13 @@ def compare(title: str, figures_of: Callable[[bool], Sequence[tuple[Row, float]]
     for row, sides in seen.items():
         ours, real = (statistics.median(values) if values else None for values in sides)
         lines.append(
-            (row.title, table.shown(ours, row.unit), table.shown(real, row.unit), f"{ours / real:.2f}" if real else "", row.verdict(ours, real))
+            (
+                row.title,
+                table.shown(ours, row.unit),
+                table.shown(real, row.unit),
+                f"{ours / real:.2f}" if real else "",
+                row.verdict(ours, real),
+            )
         )
     table.show(lines)
     return not any("MISSED" in line[-1] for line in lines)

@@ -21,7 +21,12 @@ import psutil
 from benchmarks import grpc_load, table
 from benchmarks.grpc_load import Channel, LoadError
 
-PUT, RANGE, TXN, WATCH = "/etcdserverpb.KV/Put", "/etcdserverpb.KV/Range", "/etcdserverpb.KV/Txn", "/etcdserverpb.Watch/Watch"
+PUT, RANGE, TXN, WATCH = (
+    "/etcdserverpb.KV/Put",
+    "/etcdserverpb.KV/Range",
+    "/etcdserverpb.KV/Txn",
+    "/etcdserverpb.Watch/Watch",
+)
 START_TIMEOUT_S = 120.0
 VALUE = b"x" * 256
 WATCHERS = 20
@@ -90,12 +95,15 @@ ROWS = {
 class Member:
     """One process."""
 
-    def __init__(self, program: list[str], directory: Path, name: str, urls: tuple[str, str], cluster: str, *more: str) -> None:
+    def __init__(
+        self, program: list[str], directory: Path, name: str, urls: tuple[str, str], cluster: str, *more: str
+    ) -> None:
         self.url, peer = urls
         self._log = directory / f"{name}.log"
         self._command = [
-            *program, f"--name={name}", f"--data-dir={directory / name}", f"--listen-client-urls={self.url}", f"--advertise-client-urls={self.url}",
-            f"--listen-peer-urls={peer}", f"--initial-advertise-peer-urls={peer}", f"--initial-cluster={cluster}", "--log-level=error", *more,
+            *program, f"--name={name}", f"--data-dir={directory / name}", f"--listen-client-urls={self.url}",
+            f"--advertise-client-urls={self.url}", f"--listen-peer-urls={peer}",
+            f"--initial-advertise-peer-urls={peer}", f"--initial-cluster={cluster}", "--log-level=error", *more,
         ]  # fmt: skip
         self.start()
 
@@ -117,7 +125,9 @@ class Member:
                 return
             except (OSError, LoadError) as error:
                 if self._process.poll() is not None or time.monotonic() > deadline:
-                    raise LoadError(f"{self._command[0]} does not serve: {error}\n{self._log.read_text()[-3000:]}") from error
+                    raise LoadError(
+                        f"{self._command[0]} does not serve: {error}\n{self._log.read_text()[-3000:]}"
+                    ) from error
                 time.sleep(0.01)
 
     def stop(self) -> None:
@@ -158,9 +168,12 @@ def cluster(program: list[str], count: int) -> Iterator[list[Member]]:
     pairs = list(zip(urls[::2], urls[1::2], strict=True))
     named = ",".join(f"m{number}={peer}" for number, (_, peer) in enumerate(pairs))
     members: list[Member] = []
-    keep_leader = ("--election-timeout=5000",) if count > 1 else ()  # also when the load leaves it no processor for a second
+    # also when the load leaves it no processor for a second
+    keep_leader = ("--election-timeout=5000",) if count > 1 else ()
     try:
-        members += [Member(program, directory, f"m{number}", pair, named, *keep_leader) for number, pair in enumerate(pairs)]
+        members += [
+            Member(program, directory, f"m{number}", pair, named, *keep_leader) for number, pair in enumerate(pairs)
+        ]
         for member in members:
             member.wait_serving()
         yield members
@@ -179,7 +192,9 @@ def put_messages(prefix: bytes, value: bytes) -> Callable[[int, int], Iterator[b
 
 
 def get_messages(prefix: bytes, count: int) -> Callable[[int, int], Iterator[bytes]]:
-    return lambda first, step: (grpc_load.field(1, b"%s%08d" % (prefix, number % count)) for number in range(first, sys.maxsize, step))
+    return lambda first, step: (
+        grpc_load.field(1, b"%s%08d" % (prefix, number % count)) for number in range(first, sys.maxsize, step)
+    )
 
 
 def txn_messages(prefix: bytes, value: bytes) -> Callable[[int, int], Iterator[bytes]]:
@@ -201,15 +216,21 @@ class Measurement:
     figures: dict[str, float] = field(default_factory=dict)
     client_cores: float = 0.0
 
-    def _rate(self, urls: list[str], path: str, messages: Callable[[int, int], Iterator[bytes]], connections: int) -> float:
-        result = grpc_load.load(urls, path, messages, self.sizes.parallel, connections, 100 // connections * connections)
+    def _rate(
+        self, urls: list[str], path: str, messages: Callable[[int, int], Iterator[bytes]], connections: int
+    ) -> float:
+        result = grpc_load.load(
+            urls, path, messages, self.sizes.parallel, connections, 100 // connections * connections
+        )
         self.client_cores = max(self.client_cores, result.client_cores)
         return result.per_s
 
     def _put_p50_ms(self, members: list[Member]) -> float:
         """One client, one put after another, at each member in turn."""
         channels = [Channel(member.url, PUT) for member in members]
-        seconds = [channels[n % len(channels)].call(put_message(b"/one/", n, VALUE)) for n in range(self.sizes.sequential)]
+        seconds = [
+            channels[n % len(channels)].call(put_message(b"/one/", n, VALUE)) for n in range(self.sizes.sequential)
+        ]
         for channel in channels:
             channel.close()
         return statistics.median(seconds) * 1000
@@ -262,7 +283,9 @@ class Measurement:
             self.figures["idle3_rss"], _, self.figures["idle3_cpu"] = self._idle(members)
             self._put_p50_ms(members)
             self.figures["put3"] = self._put_p50_ms(members)
-            self.figures["puts3"] = self._rate([member.url for member in members], PUT, put_messages(b"/puts/", VALUE), 6)
+            self.figures["puts3"] = self._rate(
+                [member.url for member in members], PUT, put_messages(b"/puts/", VALUE), 6
+            )
 
     def idle(self) -> None:
         with cluster(self.program, 1) as members:
@@ -274,14 +297,18 @@ class Measurement:
         before = [member.ps.cpu_times() for member in members]
         time.sleep(self.sizes.idle_s)
         after = [member.ps.cpu_times() for member in members]
-        used = max(late.user + late.system - early.user - early.system for early, late in zip(before, after, strict=True))
+        used = max(
+            late.user + late.system - early.user - early.system for early, late in zip(before, after, strict=True)
+        )
         pss = max(member.ps.memory_full_info().pss for member in members) / 2**20
         return max(member.resident_mb for member in members), pss, max(used, 0.0) / self.sizes.idle_s * 100
 
     def full(self) -> None:
         """Many keys of a kilobyte: restart and memory."""
         with cluster(self.program, 1) as members:
-            grpc_load.load([members[0].url], PUT, put_messages(b"/kilobyte/", b"x" * 1024), self.sizes.kilobytes, 2, 100)
+            grpc_load.load(
+                [members[0].url], PUT, put_messages(b"/kilobyte/", b"x" * 1024), self.sizes.kilobytes, 2, 100
+            )
             self.figures["restart"] = members[0].restart()
             self.figures["resident"] = members[0].resident_mb
 
@@ -307,12 +334,24 @@ def measure(quick: bool, big: bool) -> bool:
     real = shutil.which("etcd", path="/usr/bin:/usr/local/bin")
     programs = {"ours": [sys.executable, "-m", "kubette.etcd"], **({"real": [real]} if real else {})}
     measured = {name: Measurement(program, sizes) for name, program in programs.items()}
-    steps = [Measurement.alone, Measurement.together, Measurement.full, *([Measurement.many] if big else []), Measurement.idle]
+    steps = [
+        Measurement.alone,
+        Measurement.together,
+        Measurement.full,
+        *([Measurement.many] if big else []),
+        Measurement.idle,
+    ]
     for step in steps:
         for each in measured.values():  # close together: the machine's mood is the same for both
             step(each)
-    version = subprocess.run([real, "--version"], capture_output=True, text=True, check=True).stdout.split("\n")[0] if real else "no real etcd here"
-    print(f"etcd, ours beside the real one ({version}); plain HTTP, {psutil.cpu_count()} cores, both on the same disk\n")
+    version = (
+        subprocess.run([real, "--version"], capture_output=True, text=True, check=True).stdout.split("\n")[0]
+        if real
+        else "no real etcd here"
+    )
+    print(
+        f"etcd, ours beside the real one ({version}); plain HTTP, {psutil.cpu_count()} cores, both on the same disk\n"
+    )
     return _print_table(measured, sizes)
 
 
@@ -325,7 +364,15 @@ def _print_table(measured: dict[str, Measurement], sizes: Sizes) -> bool:
             continue
         ours, theirs = measured["ours"].figures[name], real.figures[name] if real else None
         ratio = f"{ours / theirs:.2f}" if theirs and theirs > 0.1 else ""
-        lines.append((row.title.format(**words), table.shown(ours, row.unit), table.shown(theirs, row.unit), ratio, row.verdict(ours, theirs)))
+        lines.append(
+            (
+                row.title.format(**words),
+                table.shown(ours, row.unit),
+                table.shown(theirs, row.unit),
+                ratio,
+                row.verdict(ours, theirs),
+            )
+        )
     table.show(lines)
     busiest = max(each.client_cores for each in measured.values())
     print(f"\nThe busiest load process used {busiest:.2f} of a core.", flush=True)

@@ -1,7 +1,9 @@
-"""How long clients notice the death of etcd's leader, of an API server, of a leading manager and of a whole control plane; with the checker beside it.
+"""How long clients notice the death of etcd's leader, of an API server, of a leading manager and of a whole control
+plane; with the checker beside it.
 
-Writes are sent at a steady rate, whether earlier ones are answered or not: the figures are the cluster's, not those of a client's timeout. A round has one kill of each
-kind, so that a run which is ended early has them all. The next kill comes when all that was killed serves again.
+Writes are sent at a steady rate, whether earlier ones are answered or not: the figures are the cluster's, not those of
+a client's timeout. A round has one kill of each kind, so that a run which is ended early has them all. The next kill
+comes when all that was killed serves again.
 """
 
 import asyncio
@@ -32,7 +34,11 @@ WRITE_EVERY_S = 0.05
 API_CLIENTS = 6  # each with its own connections, which the load balancer spreads
 STEADY_WRITES = 20  # acknowledged in a row: the cluster is well
 MANAGERS = ("kube-controller-manager", "kube-scheduler")
-LEASE_FLAGS = ("--leader-elect-lease-duration=5s", "--leader-elect-renew-deadline=3.5s", "--leader-elect-retry-period=1s")
+LEASE_FLAGS = (
+    "--leader-elect-lease-duration=5s",
+    "--leader-elect-renew-deadline=3.5s",
+    "--leader-elect-retry-period=1s",
+)
 BYSTANDERS = 2
 ROUNDS_BETWEEN_COMPACTIONS = 8  # some five minutes
 
@@ -90,7 +96,9 @@ async def steady(writes: Sequence[Write], since: float) -> None:
     try:
         await until(is_steady, "writes are acknowledged")
     except CommandError as error:
-        raise CommandError(f"{error}; {next((each.error for each in reversed(writes) if each.error), 'none has failed')}") from None
+        raise CommandError(
+            f"{error}; {next((each.error for each in reversed(writes) if each.error), 'none has failed')}"
+        ) from None
 
 
 @contextlib.asynccontextmanager
@@ -129,8 +137,13 @@ class Killer:
         self._revision = 0
 
     async def etcd(self, _: int) -> float:
-        everywhere = self._site.etcd._replace(urls=tuple(random.sample(self._site.etcd.urls, len(self._site.etcd.urls))))
-        async with writing([EtcdServer("", everywhere, "failover")]) as writes, self._killed("etcd", leader=True) as killed:
+        everywhere = self._site.etcd._replace(
+            urls=tuple(random.sample(self._site.etcd.urls, len(self._site.etcd.urls)))
+        )
+        async with (
+            writing([EtcdServer("", everywhere, "failover")]) as writes,
+            self._killed("etcd", leader=True) as killed,
+        ):
             await steady(writes, killed)
         return next_acknowledged_s(writes, killed)
 
@@ -149,10 +162,16 @@ class Killer:
         return gap_s(writes, killed)
 
     async def manager(self, turn: int) -> float:
-        """Work is a Deployment without pods, whose status a controller writes, or a pod that fits nowhere, which the scheduler says."""
+        """Work is a Deployment without pods, whose status a controller writes, or a pod that fits nowhere, which the
+        scheduler says.
+        """
         component, name = MANAGERS[turn % 2], f"work-{turn}"
         work = hurt_cluster.deployment(name, 0, nodeSelector={"nowhere": "true"})
-        resource, body = (resources.PODS, {**work, "spec": work["spec"]["template"]["spec"]}) if turn % 2 else (resources.DEPLOYMENTS, work)
+        resource, body = (
+            (resources.PODS, {**work, "spec": work["spec"]["template"]["spec"]})
+            if turn % 2
+            else (resources.DEPLOYMENTS, work)
+        )
 
         async def is_done() -> object:
             return (await self._api.get(resource, "default", name)).get("status", {}).get("conditions")
@@ -202,20 +221,36 @@ class Killer:
         async def are_short() -> bool:
             await asyncio.sleep(0.5)
             leases = [await self._api.get(resources.LEASES, "kube-system", manager) for manager in MANAGERS]
-            pods, _ = await self._api.list_all(resources.PODS, "kube-system", label_selector=f"component in ({','.join(MANAGERS)})")
-            anew = [pod for pod in pods if LEASE_FLAGS[0] in pod["spec"]["containers"][0]["command"] and pod["status"].get("phase") == "Running"]
-            return all(lease["spec"].get("leaseDurationSeconds") == 5 for lease in leases) and len(anew) == len(MANAGERS) * len(self._site.servers)
+            pods, _ = await self._api.list_all(
+                resources.PODS, "kube-system", label_selector=f"component in ({','.join(MANAGERS)})"
+            )
+            anew = [
+                pod
+                for pod in pods
+                if LEASE_FLAGS[0] in pod["spec"]["containers"][0]["command"] and pod["status"].get("phase") == "Running"
+            ]
+            return all(lease["spec"].get("leaseDurationSeconds") == 5 for lease in leases) and len(anew) == len(
+                MANAGERS
+            ) * len(self._site.servers)
 
-        await until(are_short, "the managers run with leases of 5 s, which a machine with much other work lets them lose")
+        await until(
+            are_short, "the managers run with leases of 5 s, which a machine with much other work lets them lose"
+        )
 
     def bystanders(self) -> set[tuple[int, int]]:
-        found = processes.running(self._site.cluster_dir, {name: pid for name, (_, pid) in self._site.machines().items()})
+        found = processes.running(
+            self._site.cluster_dir, {name: pid for name, (_, pid) in self._site.machines().items()}
+        )
         return {(each.pid, each.started) for each in found if each.pod.startswith("default/bystander-")}
 
 
 def measure(kills: int, only: Sequence[str], limit_s: float) -> bool:
     with hurt_cluster.running() as cluster_dir:
-        where, recording, results = site.of(cluster_dir), hurt_cluster.Recording(cluster_dir), cluster_dir.root / "failover.json"
+        where, recording, results = (
+            site.of(cluster_dir),
+            hurt_cluster.Recording(cluster_dir),
+            cluster_dir.root / "failover.json",
+        )
 
         async def work(stop: asyncio.Event, begun: Callable[[], None]) -> None:
             times: dict[str, list[float]] = {kind: [] for kind in only}
@@ -226,17 +261,25 @@ def measure(kills: int, only: Sequence[str], limit_s: float) -> bool:
                     await killer.shorten_leases()
                 before, began = killer.bystanders(), time.monotonic()
                 try:
-                    for turn in itertools.takewhile(lambda _: not stop.is_set() and time.monotonic() - began < limit_s, range(kills)):
+                    for turn in itertools.takewhile(
+                        lambda _: not stop.is_set() and time.monotonic() - began < limit_s, range(kills)
+                    ):
                         if turn % ROUNDS_BETWEEN_COMPACTIONS == 0:
                             await killer.compact()
                         for kind in only:
                             await asyncio.sleep(random.random())  # not in step with any timer
                             times[kind].append(await getattr(killer, kind)(turn))
                         said = ", ".join(f"{kind} {each[-1]:.2f} s" for kind, each in times.items())
-                        print(f"round {turn + 1} of {kills}, after {time.monotonic() - began:.0f} s: {said}", file=sys.stderr, flush=True)
+                        print(
+                            f"round {turn + 1} of {kills}, after {time.monotonic() - began:.0f} s: {said}",
+                            file=sys.stderr,
+                            flush=True,
+                        )
                 except (ChaosError, CommandError) as error:
                     failure = str(error)
-                results.write_text(json.dumps({"times": times, "restarted": len(before - killer.bystanders()), "failure": failure}))
+                results.write_text(
+                    json.dumps({"times": times, "restarted": len(before - killer.bystanders()), "failure": failure})
+                )
 
         Chaos(cluster_dir).leader()  # starts the chaos daemon, from the host
         try:
@@ -254,7 +297,9 @@ def show(times: dict[str, list[float]], restarted: int, failure: str) -> bool:
         if values:
             figure, p50, p99 = FIGURES[kind], percentile(values, 0.5), percentile(values, 0.99)
             has_met = p50 <= figure.p50_target_s and p99 <= figure.p99_target_s
-            target = f"p50 {figure.p50_target_s:g} s, " * (figure.p50_target_s < math.inf) + f"p99 {figure.p99_target_s:g} s"
+            target = (
+                f"p50 {figure.p50_target_s:g} s, " * (figure.p50_target_s < math.inf) + f"p99 {figure.p99_target_s:g} s"
+            )
             lines.append(
                 [
                     figure.title,
@@ -266,5 +311,8 @@ def show(times: dict[str, list[float]], restarted: int, failure: str) -> bool:
             )
             is_met &= has_met
     table.show(lines)
-    print(f"\nPods on the worker that were restarted: {restarted} of {BYSTANDERS}" + f"\nThe run ended early: {failure}" * bool(failure))
+    print(
+        f"\nPods on the worker that were restarted: {restarted} of {BYSTANDERS}"
+        + f"\nThe run ended early: {failure}" * bool(failure)
+    )
     return is_met

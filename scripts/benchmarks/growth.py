@@ -1,4 +1,7 @@
-"""What a write costs, in processor time of API server and etcd, as the pods become more. They are filled in through etcd, which is quick."""
+"""What a write costs, in processor time of API server and etcd, as the pods become more.
+
+They are filled in through etcd, which is quick.
+"""
 
 import asyncio
 import itertools
@@ -22,7 +25,10 @@ async def _fill(etcd: str, sample: bytes, numbers: range) -> None:
     async with etcd_client.Client([etcd], timeout_s=120) as client:
         for first in range(0, len(numbers), PUTS_A_TRANSACTION):
             names = (b"filled-%d" % number for number in numbers[first : first + PUTS_A_TRANSACTION])
-            puts = (pb.PutRequest(key=b"/registry/pods/default/" + name, value=sample.replace(b"sample", name)) for name in names)
+            puts = (
+                pb.PutRequest(key=b"/registry/pods/default/" + name, value=sample.replace(b"sample", name))
+                for name in names
+            )
             await client.txn(pb.TxnRequest(success=[pb.RequestOp(request_put=put) for put in puts]))
 
 
@@ -55,7 +61,12 @@ async def _figures(is_real: bool, sizes: Sequence[int], rounds: int, writes: int
                     for write in verbs.values():
                         await write(name)
                 for _, (verb, write) in itertools.product(range(rounds), verbs.items()):
-                    figures.append((Row(f"{verb} among {size:,} pods", "ms"), await _cost_ms([f"new-{number}" for number in range(writes)], write)))
+                    figures.append(
+                        (
+                            Row(f"{verb} among {size:,} pods", "ms"),
+                            await _cost_ms([f"new-{number}" for number in range(writes)], write),
+                        )
+                    )
     return figures
 
 

@@ -1,7 +1,8 @@
-"""A gRPC client for measuring, cheap enough never to be what is measured: HTTP/2 frames on plain sockets, in processes of its own.
+"""A gRPC client for measuring, cheap enough never to be what is measured: HTTP/2 frames on plain sockets, in processes
+of its own.
 
-A `Channel` calls one unary method, many times at once; requests are made ahead of the clock as far as possible, answers are only counted and
-their status checked. A gRPC library would take longer over a request than a server does.
+A `Channel` calls one unary method, many times at once; requests are made ahead of the clock as far as possible, answers
+are only counted and their status checked. A gRPC library would take longer over a request than a server does.
 """
 
 import multiprocessing
@@ -52,12 +53,18 @@ class Channel:
         where = urlsplit(url)
         self.socket = socket.create_connection((where.hostname, where.port), timeout=TIMEOUT_S)
         self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-        settings = _SETTING.pack(1, 0) + _SETTING.pack(4, MAX_WINDOW)  # answers' headers use no table: equal blocks mean equal headers
-        self.socket.sendall(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + frame(SETTINGS, 0, 0, settings) + _grow(MAX_WINDOW - 65535))
+        # answers' headers use no table: equal blocks mean equal headers
+        settings = _SETTING.pack(1, 0) + _SETTING.pack(4, MAX_WINDOW)
+        self.socket.sendall(
+            b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + frame(SETTINGS, 0, 0, settings) + _grow(MAX_WINDOW - 65535)
+        )
         # As a gRPC library does: the headers are spelled out once, later requests point to them.
         named = [(4, path), (1, where.netloc), (31, "application/grpc"), (58, "kubette-bench/1.0")]
-        self._first_block = b"\x83\x86" + b"".join(
-            bytes([0x40 | index]) + bytes([len(text)]) + text.encode() for index, text in named) + b"\x40\x02te\x08trailers"  # fmt: skip
+        self._first_block = (
+            b"\x83\x86"
+            + b"".join(bytes([0x40 | index]) + bytes([len(text)]) + text.encode() for index, text in named)
+            + b"\x40\x02te\x08trailers"
+        )
         self._block = b"\x83\x86" + bytes([0x80 | 66, 0x80 | 65, 0x80 | 64, 0x80 | 63, 0x80 | 62])
         self._stream = -1
         self._buffer = b""
@@ -69,13 +76,21 @@ class Channel:
         self._stream += 2
         block = self._block if self._stream > 1 else self._first_block
         body = b"\0" + len(message).to_bytes(4, "big") + message
-        return b"".join((
-            _FRAME.pack(0, len(block), HEADERS, END_HEADERS, self._stream), block,
-            frame(DATA, END_STREAM if end else 0, self._stream, body) if len(body) <= 16384 else _in_parts(self._stream, body),
-        ))  # fmt: skip
+        return b"".join(
+            (
+                _FRAME.pack(0, len(block), HEADERS, END_HEADERS, self._stream),
+                block,
+                frame(DATA, END_STREAM if end else 0, self._stream, body)
+                if len(body) <= 16384
+                else _in_parts(self._stream, body),
+            )
+        )
 
     def receive(self, sink: Callable[[bytes], None] | None = None) -> int:
-        """Read once; returns how many calls have ended. `sink` gets the data of answers. Raises LoadError for a status that is not OK."""
+        """Read once; returns how many calls have ended.
+
+        `sink` gets the data of answers. Raises LoadError for a status that is not OK.
+        """
         data = self.socket.recv(1 << 20)
         if not data:
             raise LoadError("the server closed the connection")
@@ -137,7 +152,10 @@ def _grow(increment: int) -> bytes:
 
 def _in_parts(stream: int, body: bytes) -> bytes:
     starts = range(0, len(body), 16384)
-    return b"".join(frame(DATA, END_STREAM if start + 16384 >= len(body) else 0, stream, body[start : start + 16384]) for start in starts)
+    return b"".join(
+        frame(DATA, END_STREAM if start + 16384 >= len(body) else 0, stream, body[start : start + 16384])
+        for start in starts
+    )
 
 
 @dataclass(frozen=True, slots=True)
@@ -148,7 +166,14 @@ class Result:
     client_cores: float
 
 
-def load(urls: Sequence[str], path: str, messages: Callable[[int, int], Iterator[bytes]], total: int, connections: int, clients: int) -> Result:
+def load(
+    urls: Sequence[str],
+    path: str,
+    messages: Callable[[int, int], Iterator[bytes]],
+    total: int,
+    connections: int,
+    clients: int,
+) -> Result:
     """`total` calls by `clients` at once, over `connections`, from two processes (one if there is one connection).
 
     `messages(first, step)` gives a process its messages.
@@ -183,7 +208,10 @@ def load(urls: Sequence[str], path: str, messages: Callable[[int, int], Iterator
 
 
 def _closed_loop(channels: Sequence[Channel], messages: list[bytes], each_at_once: int) -> tuple[float, float, float]:
-    """Every client sends its next request when it has the answer to its last. Returns begin, end (monotonic) and processor seconds."""
+    """Every client sends its next request when it has the answer to its last.
+
+    Returns begin, end (monotonic) and processor seconds.
+    """
     poll = select.epoll()
     by_number = {channel.socket.fileno(): channel for channel in channels}
     waiting = iter(messages)

@@ -1,4 +1,6 @@
-"""What `failover` and `soak` share: a cluster of three control planes and a worker in a directory of its own, and the checker's recording beside what is done to it."""
+"""What `failover` and `soak` share: a cluster of three control planes and a worker in a directory of its own, and the
+checker's recording beside what is done to it.
+"""
 
 import asyncio
 import contextlib
@@ -26,7 +28,10 @@ LOOK_S, GIVE_UP_S = 0.05, 120.0
 def running() -> Iterator[layout.Layout]:
     with tempfile.TemporaryDirectory(prefix="kubette-bench-") as home:
         load = os.getloadavg()[0]
-        print(f"3 control planes, 1 worker, {os.cpu_count()} cores; load average {load:.1f} before the start; {home}", flush=True)
+        print(
+            f"3 control planes, 1 worker, {os.cpu_count()} cores; load average {load:.1f} before the start; {home}",
+            flush=True,
+        )
         with Cluster.create(name=NAME, control_planes=3, workers=1, api_port=0, home=home) as cluster:
             yield cluster.cluster_dir
 
@@ -40,7 +45,10 @@ class Recording:
 
     @contextlib.contextmanager
     def on(self) -> Iterator[None]:
-        with self._path.open("w") as file, recorder.recording(self._cluster_dir, recorder.Plan(None, SETTLE_S, PAUSE_S), file):
+        with (
+            self._path.open("w") as file,
+            recorder.recording(self._cluster_dir, recorder.Plan(None, SETTLE_S, PAUSE_S), file),
+        ):
             yield
 
     def judge(self) -> bool:
@@ -80,4 +88,7 @@ def deployment(name: str, replicas: int, **pod: Any) -> dict[str, Any]:
 
 
 def service(name: str, app: str) -> dict[str, Any]:
-    return {"metadata": {"name": name, "namespace": "default"}, "spec": {"selector": {"app": app}, "ports": [{"port": 80}]}}
+    return {
+        "metadata": {"name": name, "namespace": "default"},
+        "spec": {"selector": {"app": app}, "ports": [{"port": 80}]},
+    }

@@ -1,6 +1,8 @@
-"""`scripts/bench images`: pulls and starts of a machine's runtime, asked over CRI, beside skopeo with umoci, containerd and runc. Needs root.
+"""`scripts/bench images`: pulls and starts of a machine's runtime, asked over CRI, beside skopeo with umoci, containerd
+and runc. Needs root.
 
-The image is made of this computer's own /usr, so it has real files, large and small; its registry is Debian's, on loopback.
+The image is made of this computer's own /usr, so it has real files, large and small; its registry is Debian's, on
+loopback.
 """
 
 import contextlib
@@ -36,19 +38,36 @@ LINUX = {"security_context": {"namespace_options": {"network": cri.NODE, "pid": 
 
 
 def call(*words: object) -> str:
-    return subprocess.run([str(word) for word in words], stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, text=True, check=True).stdout
+    return subprocess.run(
+        [str(word) for word in words], stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, text=True, check=True
+    ).stdout
 
 
 def layers(packed_bytes: int) -> list[bytes]:
     """The first has /usr/bin/true, sleep and their libraries."""
-    found = (os.path.join(folder, name) for top in ("/usr/lib", "/usr/share") for folder, _, names in os.walk(top) for name in names)
-    files = (path for path in sorted(found, key=lambda path: zlib.crc32(os.fsencode(os.path.dirname(path)))) if not os.path.islink(path))
+    found = (
+        os.path.join(folder, name)
+        for top in ("/usr/lib", "/usr/share")
+        for folder, _, names in os.walk(top)
+        for name in names
+    )
+    files = (
+        path
+        for path in sorted(found, key=lambda path: zlib.crc32(os.fsencode(os.path.dirname(path))))
+        if not os.path.islink(path)
+    )
     made = []
     for share in LAYER_SHARES:
         written, packer, packed = io.BytesIO(), zlib.compressobj(GZIP_LEVEL), 0
         with tarfile.open(fileobj=written, mode="w", dereference=True, format=tarfile.GNU_FORMAT) as archive:
             for path in (
-                () if made else ("/usr/bin/true", "/usr/bin/sleep", *(word for word in call("ldd", "/usr/bin/true").split() if word[0] == "/"))
+                ()
+                if made
+                else (
+                    "/usr/bin/true",
+                    "/usr/bin/sleep",
+                    *(word for word in call("ldd", "/usr/bin/true").split() if word[0] == "/"),
+                )
             ):
                 archive.add(path)
             while packed < share * packed_bytes and (path := next(files, "")):
@@ -71,8 +90,13 @@ class Runtime:
     def __init__(self, cluster: Cluster) -> None:
         status = cluster.status()
         self._store, self._supervisor = cluster.cluster_dir.image_store, psutil.Process(status["pid"])
-        channel = grpc.insecure_channel(f"unix:///proc/{status['machines'][0]['pid']}/root/run/containerd/containerd.sock")
-        self._images, self._runtime = services.Stub(channel, services.IMAGE_SERVICE), services.Stub(channel, services.RUNTIME_SERVICE)
+        channel = grpc.insecure_channel(
+            f"unix:///proc/{status['machines'][0]['pid']}/root/run/containerd/containerd.sock"
+        )
+        self._images, self._runtime = (
+            services.Stub(channel, services.IMAGE_SERVICE),
+            services.Stub(channel, services.RUNTIME_SERVICE),
+        )
         self._runtime.Version(cri.VersionRequest(), wait_for_ready=True, timeout=60)
         pod = {"metadata": {"name": "bench", "uid": "bench", "namespace": "bench"}, "linux": LINUX}
         self._pod = self._runtime.RunPodSandbox(cri.RunPodSandboxRequest(config=pod)).pod_sandbox_id
@@ -88,9 +112,13 @@ class Runtime:
         while True:
             started = time.monotonic()
             config = {"metadata": {"name": "true"}, "image": {"image": name}, "linux": LINUX}
-            made = self._runtime.CreateContainer(cri.CreateContainerRequest(pod_sandbox_id=self._pod, config=config)).container_id
+            made = self._runtime.CreateContainer(
+                cri.CreateContainerRequest(pod_sandbox_id=self._pod, config=config)
+            ).container_id
             self._runtime.StartContainer(cri.StartContainerRequest(container_id=made))
-            while not (status := self._runtime.ContainerStatus(cri.ContainerStatusRequest(container_id=made)).status).finished_at:
+            while not (
+                status := self._runtime.ContainerStatus(cri.ContainerStatusRequest(container_id=made)).status
+            ).finished_at:
                 time.sleep(0.001)
             assert status.exit_code == 0, status
             self._runtime.RemoveContainer(cri.RemoveContainerRequest(container_id=made))
@@ -98,8 +126,15 @@ class Runtime:
 
     def execs_s(self, name: str) -> Iterator[float]:
         """Of `true` in a container that runs, as an exec probe is."""
-        config = {"metadata": {"name": "sleep"}, "image": {"image": name}, "command": ["/usr/bin/sleep", "600"], "linux": LINUX}
-        made = self._runtime.CreateContainer(cri.CreateContainerRequest(pod_sandbox_id=self._pod, config=config)).container_id
+        config = {
+            "metadata": {"name": "sleep"},
+            "image": {"image": name},
+            "command": ["/usr/bin/sleep", "600"],
+            "linux": LINUX,
+        }
+        made = self._runtime.CreateContainer(
+            cri.CreateContainerRequest(pod_sandbox_id=self._pod, config=config)
+        ).container_id
         self._runtime.StartContainer(cri.StartContainerRequest(container_id=made))
         while True:
             started = time.monotonic()
@@ -128,16 +163,22 @@ def tools_pull_s(folder: Path, name: str) -> float:
     shutil.rmtree(folder, ignore_errors=True)
     folder.mkdir()
     os.sync()
-    copying_s = seconds(lambda: oci_images.skopeo("copy", "--src-tls-verify=false", f"docker://{name}", f"oci:{folder}/layout:a"))
+    copying_s = seconds(
+        lambda: oci_images.skopeo("copy", "--src-tls-verify=false", f"docker://{name}", f"oci:{folder}/layout:a")
+    )
     return copying_s + seconds(lambda: call("umoci", "unpack", f"--image={folder}/layout:a", folder / "bundle"))
 
 
 def containerd_pull_s(folder: Path, name: str) -> float:
     shutil.rmtree(folder, ignore_errors=True)
     folder.mkdir()
-    (folder / "config").write_text('version = 2\ndisabled_plugins = ["io.containerd.grpc.v1.cri", "io.containerd.internal.v1.opt"]\n')
+    (folder / "config").write_text(
+        'version = 2\ndisabled_plugins = ["io.containerd.grpc.v1.cri", "io.containerd.internal.v1.opt"]\n'
+    )
     flags = [f"--{flag}={folder}/{flag}" for flag in ("config", "root", "state", "address")]
-    with subprocess.Popen(["unshare", "--mount", judges.find("containerd"), *flags], stderr=subprocess.DEVNULL) as daemon:
+    with subprocess.Popen(
+        ["unshare", "--mount", judges.find("containerd"), *flags], stderr=subprocess.DEVNULL
+    ) as daemon:
         try:
             eventually((folder / "address").exists)
             os.sync()
@@ -152,12 +193,19 @@ def runc_starts_s(bundle: Path) -> Iterator[float]:
     config["linux"]["namespaces"] = [one for one in config["linux"]["namespaces"] if one["type"] != "network"]
     (bundle / "config.json").write_text(json.dumps(config))
     while True:
-        yield seconds(lambda: call(judges.find("runc"), f"--root={bundle}/state", "run", f"--bundle={bundle}", f"bench-{os.getpid()}"))
+        yield seconds(
+            lambda: call(
+                judges.find("runc"), f"--root={bundle}/state", "run", f"--bundle={bundle}", f"bench-{os.getpid()}"
+            )
+        )
 
 
 def row(what: str, ours: str, theirs: str, figure: float, unit: str, target: float) -> bool:
     print(
-        f"| {what} | {ours} | {theirs} | {figure:.{0 if unit else 2}f}{unit} | ≤ {target:g}{unit}{'' if figure <= target else ' MISSED'} |",
+        (
+            f"| {what} | {ours} | {theirs} | {figure:.{0 if unit else 2}f}{unit} | ≤ "
+            f"{target:g}{unit}{'' if figure <= target else ' MISSED'} |"
+        ),
         flush=True,
     )
     return figure <= target
@@ -169,31 +217,61 @@ def medians(rounds: int, *sides: Callable[[], float]) -> list[float]:
 
 
 def measure(quick: bool) -> bool:
-    if lacking := judges.missing("docker-registry", "skopeo", "umoci", "containerd", "ctr", "runc") or ("needs root" if os.geteuid() else ""):
+    if lacking := judges.missing("docker-registry", "skopeo", "umoci", "containerd", "ctr", "runc") or (
+        "needs root" if os.geteuid() else ""
+    ):
         sys.exit(f"error: {lacking}")
     image_mb, layer_mb, rounds = (5, 20, 1) if quick else (150, 1000, 3)
     with contextlib.ExitStack() as stack:
         folder = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="kubette-bench-")))
         address = stack.enter_context(registries.registry(folder))
         six, big = f"{address}/six:1", f"{address}/big:1"
-        registries.push(oci_images.Layout(folder / "six", level=GZIP_LEVEL).add("a", layers(image_mb * 10**6), Cmd=["/usr/bin/true"]), six)
+        registries.push(
+            oci_images.Layout(folder / "six", level=GZIP_LEVEL).add(
+                "a", layers(image_mb * 10**6), Cmd=["/usr/bin/true"]
+            ),
+            six,
+        )
         piece = os.urandom(10**6)
-        registries.push(oci_images.Layout(folder / "big").add("a", [oci_images.layer(oci_images.file("big", piece * layer_mb))]), big)
+        registries.push(
+            oci_images.Layout(folder / "big").add("a", [oci_images.layer(oci_images.file("big", piece * layer_mb))]),
+            big,
+        )
         cluster = stack.enter_context(Cluster.create(machines_only=True, workers=0, home=folder / "home"))
         cluster.machines["controlplane"].run("systemctl", "stop", "kubelet")
         runtime = Runtime(cluster)
         ours, tools, containerd = medians(
-            rounds, lambda: runtime.pull_s(six), lambda: tools_pull_s(folder / "tools", six), lambda: containerd_pull_s(folder / "ctr", six)
+            rounds,
+            lambda: runtime.pull_s(six),
+            lambda: tools_pull_s(folder / "tools", six),
+            lambda: containerd_pull_s(folder / "ctr", six),
         )
         os.sync()
-        start, runc = medians(7 * rounds, runtime.starts_s(six).__next__, runc_starts_s(folder / "tools/bundle").__next__)
-        pull = f"pull and unpack {image_mb} MB, six layers, {sum(len(names) for _, _, names in os.walk(folder / 'tools/bundle')):,} files"
+        start, runc = medians(
+            7 * rounds, runtime.starts_s(six).__next__, runc_starts_s(folder / "tools/bundle").__next__
+        )
+        pull = (
+            f"pull and unpack {image_mb} MB, six layers, "
+            f"{sum(len(names) for _, _, names in os.walk(folder / 'tools/bundle')):,} files"
+        )
         print("| | ours | theirs | | target |\n|---|---|---|---|---|")
         met = [
             row(f"{pull}; skopeo and umoci", f"{ours:.2f} s", f"{tools:.2f} s", ours / tools, "", TOOLS_RATIO_MAX),
-            row("the same; containerd", f"{ours:.2f} s", f"{containerd:.2f} s", ours / containerd, "", CONTAINERD_RATIO_MAX),
             row(
-                "a container's whole life; runc", f"{start * 1e3:.0f} ms", f"{runc * 1e3:.0f} ms", (start - runc) * 1e3, " ms more", START_MS_MORE_MAX
+                "the same; containerd",
+                f"{ours:.2f} s",
+                f"{containerd:.2f} s",
+                ours / containerd,
+                "",
+                CONTAINERD_RATIO_MAX,
+            ),
+            row(
+                "a container's whole life; runc",
+                f"{start * 1e3:.0f} ms",
+                f"{runc * 1e3:.0f} ms",
+                (start - runc) * 1e3,
+                " ms more",
+                START_MS_MORE_MAX,
             ),
             row("an exec", "", "", medians(33 * rounds, runtime.execs_s(six).__next__)[0] * 1e3, " ms", EXEC_MS_MAX),
             row(f"memory above idle, a layer of {layer_mb:,} MB", "", "", runtime.pull_mb(big), " MB", MEMORY_MB_MAX),

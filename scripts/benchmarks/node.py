@@ -1,4 +1,7 @@
-"""One worker twice: our kubelet on the embedded runtime, and upstream's kubelet on containerd and runc. The control plane is ours both times."""
+"""One worker twice: our kubelet on the embedded runtime, and upstream's kubelet on containerd and runc.
+
+The control plane is ours both times.
+"""
 
 import asyncio
 import shutil
@@ -21,11 +24,16 @@ from kubette.client.rest import Client
 NODE = "node01"
 COMMAND = ["sh", "-c", "trap exit TERM; sleep 1000 & wait"]
 # With a pull for each pod, many at once would measure registryPullQPS and its back-off.
-SPEC = {"nodeName": NODE, "containers": [{"name": "main", "image": "busybox", "imagePullPolicy": "IfNotPresent", "command": COMMAND}]}
+SPEC = {
+    "nodeName": NODE,
+    "containers": [{"name": "main", "image": "busybox", "imagePullPolicy": "IfNotPresent", "command": COMMAND}],
+}
 NODE_PROGRAMS = ("kubelet", "containerd")  # its shims too
 
 
-async def _until(api: Client, names: set[str], act: Callable[[str], Any], is_done: Callable[[str, Object], bool]) -> float:
+async def _until(
+    api: Client, names: set[str], act: Callable[[str], Any], is_done: Callable[[str, Object], bool]
+) -> float:
     """Seconds from `act` on each pod until a watch has shown all done."""
     version = (await api.list(resources.PODS, limit=1))["metadata"]["resourceVersion"]
     changes, left = api.watch(resources.PODS, "default", resource_version=version, bookmarks=False), set(names)
@@ -47,7 +55,9 @@ async def _start(api: Client, *names: str) -> float:
 
 
 async def _remove(api: Client, name: str) -> float:
-    return await _until(api, {name}, lambda name: api.delete(resources.PODS, "default", name), lambda kind, _: kind == "DELETED")
+    return await _until(
+        api, {name}, lambda name: api.delete(resources.PODS, "default", name), lambda kind, _: kind == "DELETED"
+    )
 
 
 async def _figures(cluster: Cluster, rounds: int, many: int, idle_s: float) -> list[tuple[Row, float]]:
@@ -57,7 +67,12 @@ async def _figures(cluster: Cluster, rounds: int, many: int, idle_s: float) -> l
         for _ in range(rounds):
             figures.append((Row("one pod, from creation to Running", "s"), await _start(api, "single")))
             figures.append((Row("one pod, from deletion until it is gone", "s"), await _remove(api, "single")))
-        figures.append((Row(f"{many} pods at once, all Running", "s"), await _start(api, *(f"many-{number}" for number in range(many)))))
+        figures.append(
+            (
+                Row(f"{many} pods at once, all Running", "s"),
+                await _start(api, *(f"many-{number}" for number in range(many))),
+            )
+        )
     init = psutil.Process(next(machine["pid"] for machine in cluster.status()["machines"] if machine["name"] == NODE))
     await asyncio.sleep(idle_s / 2)
     parts = [each for each in init.children() if each.name().startswith(NODE_PROGRAMS)]
@@ -65,8 +80,14 @@ async def _figures(cluster: Cluster, rounds: int, many: int, idle_s: float) -> l
     await asyncio.sleep(idle_s)
     return [
         *figures,
-        (Row("kubelet and runtime with them, % of a core", "%"), 100 * (sum(map(control_planes.cpu_s, parts)) - before_s) / idle_s),
-        (Row("kubelet and runtime with them, memory (PSS)", "MB"), sum(part.memory_full_info().pss for part in parts) / 2**20),
+        (
+            Row("kubelet and runtime with them, % of a core", "%"),
+            100 * (sum(map(control_planes.cpu_s, parts)) - before_s) / idle_s,
+        ),
+        (
+            Row("kubelet and runtime with them, memory (PSS)", "MB"),
+            sum(part.memory_full_info().pss for part in parts) / 2**20,
+        ),
     ]
 
 
@@ -83,4 +104,6 @@ def _measured(is_real: bool, quick: bool) -> list[tuple[Row, float]]:
 
 def measure(quick: bool) -> bool:
     title = "A worker; single pods are the median of five"
-    return control_planes.compare(title, lambda is_real: _measured(is_real, quick), needs=("kubelet", "ctr", "runc", "/usr/lib/cni/ptp"))
+    return control_planes.compare(
+        title, lambda is_real: _measured(is_real, quick), needs=("kubelet", "ctr", "runc", "/usr/lib/cni/ptp")
+    )

@@ -1,6 +1,8 @@
-"""An API server is asked ten times what it can do, by one user whose clients obey Retry-After; beside them a node and a scheduler renew their leases.
+"""An API server is asked ten times what it can do, by one user whose clients obey Retry-After; beside them a node and a
+scheduler renew their leases.
 
-The flood has a process of its own and sends bytes that are ready, so that the leases' times are the server's and not this program's.
+The flood has a process of its own and sends bytes that are ready, so that the leases' times are the server's and not
+this program's.
 """
 
 import asyncio
@@ -29,7 +31,10 @@ CLIENTS_MAX = 5000
 CAPACITY_S, RECOVERY_S = 4.0, 5.0
 _CONTAINER = {"image": "nginx", "env": [{"name": f"V{number}", "value": "x"} for number in range(20)]}
 # Costly, so that two cores can ask ten times too many; a dry run, so that the cluster is afterwards what it was before.
-POD = {"metadata": {"name": "flood"}, "spec": {"containers": [{"name": f"c{number}", **_CONTAINER} for number in range(20)]}}
+POD = {
+    "metadata": {"name": "flood"},
+    "spec": {"containers": [{"name": f"c{number}", **_CONTAINER} for number in range(20)]},
+}
 LEASES = {
     "heartbeat": ("kube-node-lease", {"Impersonate-User": "system:node:n1", "Impersonate-Group": "system:nodes"}),
     "leader election": ("kube-system", {"Impersonate-User": "system:kube-scheduler"}),
@@ -39,8 +44,13 @@ LEASES = {
 async def _flood(url: str, token: str, clients: int, seconds: float, began: Any) -> Rates:
     """Answers a second, by their code; a 429 without Retry-After counts apart."""
     where, body, answers = urlsplit(url), orjson.dumps(POD), Counter[str]()
-    head = f"POST /api/v1/namespaces/default/pods?dryRun=All HTTP/1.1\r\nHost: {where.netloc}\r\nAuthorization: Bearer {token}\r\n"
-    request = f"{head}Impersonate-User: flood\r\nContent-Type: application/json\r\nContent-Length: {len(body)}\r\n\r\n".encode() + body
+    head = (
+        f"POST /api/v1/namespaces/default/pods?dryRun=All HTTP/1.1\r\nHost: {where.netloc}\r\n"
+        f"Authorization: Bearer {token}\r\n"
+    )
+    request = (
+        f"{head}Impersonate-User: flood\r\nContent-Type: application/json\r\nContent-Length: {len(body)}\r\n\r\n"
+    ).encode() + body
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
     dialling = asyncio.Semaphore(8)
@@ -48,7 +58,8 @@ async def _flood(url: str, token: str, clients: int, seconds: float, began: Any)
     async def connect() -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:
         async with dialling:
             reader, writer = await asyncio.open_connection(where.hostname, where.port, ssl=context)
-        writer.write(f"GET /livez/ping HTTP/1.1\r\nHost: {where.netloc}\r\n\r\n".encode())  # a connection that never spoke is closed early
+        # a connection that never spoke is closed early
+        writer.write(f"GET /livez/ping HTTP/1.1\r\nHost: {where.netloc}\r\n\r\n".encode())
         await _answer(reader)
         return reader, writer
 
@@ -67,7 +78,9 @@ async def _flood(url: str, token: str, clients: int, seconds: float, began: Any)
 
     connections = await asyncio.gather(*(connect() for _ in range(clients)))
     began.set()
-    tasks = [asyncio.create_task(client(*connection, number / CLIENTS_MAX)) for number, connection in enumerate(connections)]
+    tasks = [
+        asyncio.create_task(client(*connection, number / CLIENTS_MAX)) for number, connection in enumerate(connections)
+    ]
     since = time.monotonic()
     await asyncio.sleep(seconds)
     while answers.total() < CLIENTS:  # noqa: ASYNC110  # on a busy machine
@@ -94,7 +107,9 @@ def _run_flood(*arguments: Any) -> Rates:
     return uvloop.run(_flood(*arguments))
 
 
-async def _renew(session: aiohttp.ClientSession, namespace: str, who: dict[str, str], until: asyncio.Future[Any]) -> float:
+async def _renew(
+    session: aiohttp.ClientSession, namespace: str, who: dict[str, str], until: asyncio.Future[Any]
+) -> float:
     """The 99th percentile, in seconds."""
     path, taken_s = f"/apis/coordination.k8s.io/v1/namespaces/{namespace}/leases", []
     async with session.post(path, json={"metadata": {"name": "n1"}, "spec": {}}, headers=who) as answer:
@@ -111,7 +126,11 @@ async def _renew(session: aiohttp.ClientSession, namespace: str, who: dict[str, 
 async def _figures(is_real: bool, seconds: float, clients_max: int) -> list[tuple[Row, float]]:
     flags = ("--authorization-mode=AlwaysAllow", "--disable-admission-plugins=ServiceAccount")
     spawn, loop = multiprocessing.get_context("spawn"), asyncio.get_running_loop()
-    with control_planes.running(is_real, *flags) as plane, ProcessPoolExecutor(1, spawn) as pool, spawn.Manager() as manager:
+    with (
+        control_planes.running(is_real, *flags) as plane,
+        ProcessPoolExecutor(1, spawn) as pool,
+        spawn.Manager() as manager,
+    ):
         server, process, began = plane.server, psutil.Process(plane.server.process.pid), manager.Event()
 
         def flood(clients: int, for_s: float) -> asyncio.Future[Rates]:
@@ -129,7 +148,9 @@ async def _figures(is_real: bool, seconds: float, clients_max: int) -> list[tupl
         flooding = flood(min(math.ceil(TIMES * before * 1.2) + SEATS_AND_QUEUES, clients_max), seconds)
         await asyncio.to_thread(began.wait, 300)
         headers, connector = {"Authorization": f"Bearer {server.token}"}, aiohttp.TCPConnector(ssl=False)
-        async with aiohttp.ClientSession(server.url, headers=headers, connector=connector, raise_for_status=True) as session:
+        async with aiohttp.ClientSession(
+            server.url, headers=headers, connector=connector, raise_for_status=True
+        ) as session:
             leases = asyncio.gather(*(_renew(session, *each, flooding) for each in LEASES.values()))
             resident_max = 0
             while not (await asyncio.wait([flooding], timeout=0.2))[0]:

@@ -1,4 +1,7 @@
-"""Would several processes of the API server behind one port pay? Here they have a port each and one etcd, and the clients are dealt out evenly: the best that one port could do."""
+"""Would several processes of the API server behind one port pay?
+
+Here they have a port each and one etcd, and the clients are dealt out evenly: the best that one port could do.
+"""
 
 import asyncio
 import contextlib
@@ -45,7 +48,9 @@ async def _rate(sessions: Sequence[aiohttp.ClientSession], verb: str, names: Seq
                 asked = session.post(PODS.path, json={**PODS.sample, "metadata": {"name": name}})
             elif verb == "patch":
                 change = {"metadata": {"labels": {"patched": "yes"}}}
-                asked = session.patch(f"{PODS.path}/{name}", json=change, headers={"Content-Type": "application/merge-patch+json"})
+                asked = session.patch(
+                    f"{PODS.path}/{name}", json=change, headers={"Content-Type": "application/merge-patch+json"}
+                )
             else:
                 asked = session.get(f"{PODS.path}/{name}")
             async with asked as answer:
@@ -61,16 +66,23 @@ async def _rates(counts: Sequence[int], rounds: int, requests: int) -> dict[str,
     async with contextlib.AsyncExitStack() as stack:
         servers = {count: await _started(stack, count) for count in counts}
         for turn, verb, count in itertools.product(range(rounds), ("create", "get", "patch"), counts):
-            seen[verb][count].append(await _rate(servers[count], verb, [f"o-{turn}-{number}" for number in range(requests)]))
+            seen[verb][count].append(
+                await _rate(servers[count], verb, [f"o-{turn}-{number}" for number in range(requests)])
+            )
     return {verb: [statistics.median(rates) for rates in by_count.values()] for verb, by_count in seen.items()}
 
 
 def measure(quick: bool) -> bool:
     cores = psutil.cpu_count() or 1
     counts, rounds, requests = (1, max(2, cores // 2)), *((1, 10) if quick else (5, 1000))
-    print(f"kube-apiserver as one process and as {counts[1]}, over one etcd; {cores} cores, median of {rounds}\n", flush=True)
+    print(
+        f"kube-apiserver as one process and as {counts[1]}, over one etcd; {cores} cores, median of {rounds}\n",
+        flush=True,
+    )
     lines = [("", "one", str(counts[1]), "ratio")]
     for verb, (one, more) in uvloop.run(_rates(counts, rounds, requests)).items():
-        lines.append((f"pods: {verb}, {CLIENTS} clients", table.shown(one, "1/s"), table.shown(more, "1/s"), f"{more / one:.2f}"))
+        lines.append(
+            (f"pods: {verb}, {CLIENTS} clients", table.shown(one, "1/s"), table.shown(more, "1/s"), f"{more / one:.2f}")
+        )
     table.show(lines)
     return True

@@ -1,6 +1,8 @@
-"""Each scheduler over its own API server and etcd. Nodes are plain objects in three zones; the pods belong to a Service, so they are spread.
+"""Each scheduler over its own API server and etcd. Nodes are plain objects in three zones; the pods belong to a
+Service, so they are spread.
 
-A rate is from the first pod's creation, by 32 clients, to the last one's binding. A decision's time is what the scheduler's own metric says of pods that come singly.
+A rate is from the first pod's creation, by 32 clients, to the last one's binding. A decision's time is what the
+scheduler's own metric says of pods that come singly.
 """
 
 import asyncio
@@ -20,13 +22,20 @@ from kubette.client.rest import Client
 DECISION_MS_MAX = {1000: 2.0, 5000: 8.0}
 POD = {
     "metadata": {"generateName": "web-", "labels": {"app": "web"}},
-    "spec": {"containers": [{"name": "main", "image": "nginx", "resources": {"requests": {"cpu": "100m", "memory": "128Mi"}}}]},
+    "spec": {
+        "containers": [
+            {"name": "main", "image": "nginx", "resources": {"requests": {"cpu": "100m", "memory": "128Mi"}}}
+        ]
+    },
 }
 
 
 def _node(number: int) -> Object:
     labels = {"kubernetes.io/hostname": f"n{number}", "topology.kubernetes.io/zone": f"z{number % 3}"}
-    return {"metadata": {"name": f"n{number}", "labels": labels}, "status": {"capacity": {"cpu": "32", "memory": "128Gi", "pods": "110"}}}
+    return {
+        "metadata": {"name": f"n{number}", "labels": labels},
+        "status": {"capacity": {"cpu": "32", "memory": "128Gi", "pods": "110"}},
+    }
 
 
 async def _create(api: Client, resource: resources.Resource, bodies: Iterator[Object]) -> None:
@@ -44,7 +53,9 @@ async def _schedule(api: Client, pods: int) -> float:
         began = time.monotonic()
         group.create_task(_create(api, resources.PODS, iter([POD] * pods)))
         while True:  # the real server ends a watch that falls behind for a moment
-            async with api.watch(resources.PODS, resource_version=version, field_selector="spec.nodeName!=", bookmarks=False) as bound:
+            async with api.watch(
+                resources.PODS, resource_version=version, field_selector="spec.nodeName!=", bookmarks=False
+            ) as bound:
                 async for kind, pod in bound:
                     pods, version = pods - (kind == "ADDED"), pod["metadata"]["resourceVersion"]
                     if not pods:
@@ -63,7 +74,9 @@ async def _figures(is_real: bool, pods_by_nodes: dict[int, int], rounds: int, si
         metrics = Client(kubeconfig.ClientConfig(f"https://127.0.0.1:{port}", insecure_skip_tls_verify=True))
         async with Client(kubeconfig.from_file(str(plane.server.kubeconfig))) as api, metrics:
             await api.create(
-                resources.SERVICES, "default", {"metadata": {"name": "web"}, "spec": {"selector": {"app": "web"}, "ports": [{"port": 80}]}}
+                resources.SERVICES,
+                "default",
+                {"metadata": {"name": "web"}, "spec": {"selector": {"app": "web"}, "ports": [{"port": 80}]}},
             )
             for nodes, pods in pods_by_nodes.items():
                 await _create(api, resources.NODES, map(_node, range(had, nodes)))
@@ -77,13 +90,20 @@ async def _figures(is_real: bool, pods_by_nodes: dict[int, int], rounds: int, si
                     figures.append((row, 1000 * (await _deciding_s(metrics) - before_s) / singles))
                 for _ in range(rounds if pods else 0):
                     before_s = control_planes.cpu_s(process)
-                    figures.append((Row(f"pods bound, {nodes:,} nodes", "1/s", ratio=1), pods / await _schedule(api, pods)))
                     figures.append(
-                        (Row(f"scheduler's processor time a pod, {nodes:,} nodes", "ms"), 1000 * (control_planes.cpu_s(process) - before_s) / pods)
+                        (Row(f"pods bound, {nodes:,} nodes", "1/s", ratio=1), pods / await _schedule(api, pods))
+                    )
+                    figures.append(
+                        (
+                            Row(f"scheduler's processor time a pod, {nodes:,} nodes", "ms"),
+                            1000 * (control_planes.cpu_s(process) - before_s) / pods,
+                        )
                     )
     return figures
 
 
 def measure(quick: bool) -> bool:
     sizes, rounds, singles = ({30: 30}, 1, 3) if quick else ({100: 500, 1000: 500, 5000: 0}, 5, 10)
-    return control_planes.compare(f"kube-scheduler, median of {rounds}", lambda is_real: uvloop.run(_figures(is_real, sizes, rounds, singles)))
+    return control_planes.compare(
+        f"kube-scheduler, median of {rounds}", lambda is_real: uvloop.run(_figures(is_real, sizes, rounds, singles))
+    )

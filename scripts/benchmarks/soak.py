@@ -1,7 +1,8 @@
 """Hours of mixed load and random faults, with the checker beside them: does anything break, does anything grow?
 
-The storm comes in rounds. After each the cluster is healed and counted, so that like is compared with like. Growth is from the end of the first quarter to the end, each
-taken from several counts. A process that is killed loses its leak, so those that lived through all of it are shown apart.
+The storm comes in rounds. After each the cluster is healed and counted, so that like is compared with like. Growth is
+from the end of the first quarter to the end, each taken from several counts. A process that is killed loses its leak,
+so those that lived through all of it are shown apart.
 """
 
 import asyncio
@@ -31,7 +32,17 @@ ROUND_S_MIN = 20.0
 CHANGE_EVERY_S, REST_S = 2.0, 5.0
 CHANGES_BETWEEN_SWEEPS = 10
 GROWTH_MAX = 0.05
-SYSTEM = ("etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler", "kubelet", "kube-proxy", "containerd", "coredns", "init")
+SYSTEM = (
+    "etcd",
+    "kube-apiserver",
+    "kube-controller-manager",
+    "kube-scheduler",
+    "kubelet",
+    "kube-proxy",
+    "containerd",
+    "coredns",
+    "init",
+)
 
 
 class Use(NamedTuple):
@@ -44,14 +55,21 @@ Count = dict[tuple[int, float], Use]  # by pid and start
 
 
 def count(cluster_dir: layout.Layout) -> Count:
-    """The cluster's own processes, without the load's pods. Memory is the share of anonymous pages: files come and go with the page cache."""
+    """The cluster's own processes, without the load's pods.
+
+    Memory is the share of anonymous pages: files come and go with the page cache.
+    """
     with client.Control(cluster_dir) as control:
         supervisor = psutil.Process(control.status()["pid"])
     found: Count = {}
     for process in (supervisor, *supervisor.children(recursive=True)):
         with contextlib.suppress(psutil.Error, OSError, IndexError):
             words = " ".join(process.cmdline()).split()
-            role = {"cluster": "supervisor"}.get(words[1], words[1]) if words[0] == "kubette:" else os.path.basename(words[0])
+            role = (
+                {"cluster": "supervisor"}.get(words[1], words[1])
+                if words[0] == "kubette:"
+                else os.path.basename(words[0])
+            )
             if role in SYSTEM or words[0] == "kubette:":
                 kilobytes = Path(f"/proc/{process.pid}/smaps_rollup").read_text().partition("Pss_Anon:")[2].split()[0]
                 found[process.pid, process.create_time()] = Use(role, int(kilobytes) / 1024, process.num_fds())
@@ -65,7 +83,12 @@ async def change(api: rest.Client, rng: random.Random, turn: int) -> None:
         case "scale":
             await api.patch(resources.DEPLOYMENTS, "default", "web", {"spec": {"replicas": rng.randint(1, 4)}})
         case "roll":
-            await api.patch(resources.DEPLOYMENTS, "default", "web", {"spec": {"template": {"metadata": {"annotations": {"turn": str(turn)}}}}})
+            await api.patch(
+                resources.DEPLOYMENTS,
+                "default",
+                "web",
+                {"spec": {"template": {"metadata": {"annotations": {"turn": str(turn)}}}}},
+            )
         case "service" if rng.random() < 0.5:
             await api.delete(resources.SERVICES, "default", name)
         case "service":
@@ -73,10 +96,15 @@ async def change(api: rest.Client, rng: random.Random, turn: int) -> None:
         case "job":
             pod = {"restartPolicy": "Never", "containers": [{"name": "job", "image": "busybox", "command": ["true"]}]}
             await api.create(
-                resources.JOBS, "default", {"metadata": {"name": name}, "spec": {"ttlSecondsAfterFinished": 5, "template": {"spec": pod}}}
+                resources.JOBS,
+                "default",
+                {"metadata": {"name": name}, "spec": {"ttlSecondsAfterFinished": 5, "template": {"spec": pod}}},
             )
         case "secret":
-            await api.apply(resources.SECRETS, {"metadata": {"name": name, "namespace": "default"}, "stringData": {"turn": str(turn) * 200}})
+            await api.apply(
+                resources.SECRETS,
+                {"metadata": {"name": name, "namespace": "default"}, "stringData": {"turn": str(turn) * 200}},
+            )
         case "evict":
             for pod in (await api.list(resources.PODS, "default", label_selector="app=web", limit=1))["items"]:
                 await api.delete(resources.PODS, "default", pod["metadata"]["name"])
@@ -95,7 +123,9 @@ def load(where: site.Site, seed: int) -> site.Work:
             web = hurt_cluster.deployment("web", 2, terminationGracePeriodSeconds=2)
             web["spec"]["revisionHistoryLimit"] = 2
             await hurt_cluster.until(lambda: api.apply(resources.DEPLOYMENTS, web), "a Deployment is taken")
-            await hurt_cluster.until(lambda: api.apply(resources.SERVICES, hurt_cluster.service("web", "web")), "a Service is taken")
+            await hurt_cluster.until(
+                lambda: api.apply(resources.SERVICES, hurt_cluster.service("web", "web")), "a Service is taken"
+            )
             begun()
             for turn in itertools.takewhile(lambda _: not stop.is_set(), itertools.count()):
                 with contextlib.suppress(*rest.FAILURES):
@@ -114,7 +144,11 @@ def measure(duration_s: float, seed: int) -> bool:
     failures: list[str] = []
     with hurt_cluster.running() as cluster_dir:
         recording = hurt_cluster.Recording(cluster_dir)
-        with recording.on(), site.at_switch(cluster_dir, load(site.of(cluster_dir), seed)) as errand, contextlib.suppress(KeyboardInterrupt):
+        with (
+            recording.on(),
+            site.at_switch(cluster_dir, load(site.of(cluster_dir), seed)) as errand,
+            contextlib.suppress(KeyboardInterrupt),
+        ):
             errand.wait_begun()
             began = time.monotonic()
             while time.monotonic() - began < duration_s:
@@ -123,11 +157,23 @@ def measure(duration_s: float, seed: int) -> bool:
                     print(failure, flush=True)
                 time.sleep(REST_S)  # connections that the faults have cut are made again
                 counts.append((time.monotonic() - began, now := count(cluster_dir)))
-                megabytes, descriptors = sum(use.megabytes for use in now.values()), sum(use.descriptors for use in now.values())
-                print(f"after {counts[-1][0]:5.0f} s: {len(now)} processes, {megabytes:.0f} MB, {descriptors} descriptors", flush=True)
-        hits = Counter(entry["fault"] for entry in fault_journal.read(cluster_dir) if entry["event"] == fault_journal.HIT)
+                megabytes, descriptors = (
+                    sum(use.megabytes for use in now.values()),
+                    sum(use.descriptors for use in now.values()),
+                )
+                print(
+                    (
+                        f"after {counts[-1][0]:5.0f} s: {len(now)} processes, {megabytes:.0f} MB, "
+                        f"{descriptors} descriptors"
+                    ),
+                    flush=True,
+                )
+        hits = Counter(
+            entry["fault"] for entry in fault_journal.read(cluster_dir) if entry["event"] == fault_journal.HIT
+        )
         print(
-            f"\n{hits.total()} faults hit ({', '.join(f'{number} {kind}' for kind, number in hits.most_common())}); {len(failures)} storms failed\n"
+            f"\n{hits.total()} faults hit ({', '.join(f'{number} {kind}' for kind, number in hits.most_common())}); "
+            f"{len(failures)} storms failed\n"
         )
         is_met = len(counts) > 1 and show(counts)
         return recording.judge() and is_met and not failures
@@ -158,17 +204,33 @@ def show(counts: Sequence[tuple[float, Count]]) -> bool:
     early, late = [each for _, each in counts[quarter : quarter + size]], [each for _, each in counts[-size:]]
     survivors = set(early[0]) & set(late[-1])
     rows: dict[str, Callable[[tuple[int, float], Use], bool]] = {
-        role: lambda _, use, role=role: use.role == role for role in sorted({use.role for each in early for use in each.values()})
+        role: lambda _, use, role=role: use.role == role
+        for role in sorted({use.role for each in early for use in each.values()})
     }
-    judged = {f"the {len(survivors)} that were never killed": lambda process, _: process in survivors, "all": lambda *_: True}
+    judged = {
+        f"the {len(survivors)} that were never killed": lambda process, _: process in survivors,
+        "all": lambda *_: True,
+    }
     lines = [["", f"memory at {counts[quarter][0]:.0f} s", "at the end", "growth", "descriptors", "at the end"]]
     is_flat = has_no_more = True
     for title, counts_for in (rows | judged).items():
-        uses = [[[use for process, use in each.items() if counts_for(process, use)] for each in moment] for moment in (early, late)]
+        uses = [
+            [[use for process, use in each.items() if counts_for(process, use)] for each in moment]
+            for moment in (early, late)
+        ]
         before, after = (statistics.median(sum(use.megabytes for use in each) for each in moment) for moment in uses)
         had, has = ([sum(use.descriptors for use in each) for each in moment] for moment in uses)
         growth = after / before - 1 if before else 0.0
-        lines.append([title, f"{before:.0f} MB", f"{after:.0f} MB", f"{growth:+.1%}", f"{min(had)} to {max(had)}", f"{min(has)} to {max(has)}"])
+        lines.append(
+            [
+                title,
+                f"{before:.0f} MB",
+                f"{after:.0f} MB",
+                f"{growth:+.1%}",
+                f"{min(had)} to {max(had)}",
+                f"{min(has)} to {max(has)}",
+            ]
+        )
         if title in judged:
             # Connections come and go: there are more only if the fewest at the end are more than the most before.
             is_flat, has_no_more = is_flat and growth < GROWTH_MAX, has_no_more and min(has) <= max(had)
@@ -177,5 +239,8 @@ def show(counts: Sequence[tuple[float, Count]]) -> bool:
         print("\nToo short a run for a verdict on growth.")
         return True
     words = {True: "met", False: "MISSED"}
-    print(f"\nMemory grows by less than {GROWTH_MAX:.0%}: {words[is_flat]}. Descriptors do not grow: {words[has_no_more]}.")
+    print(
+        f"\nMemory grows by less than {GROWTH_MAX:.0%}: {words[is_flat]}. Descriptors do not grow: "
+        f"{words[has_no_more]}."
+    )
     return is_flat and has_no_more

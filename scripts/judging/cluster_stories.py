@@ -18,7 +18,12 @@ def quota(story: Story, length: int) -> None:
     story.add_node("a")
     compute = {"pods": "3", "requests.cpu": "1", "requests.memory": "1Gi"}
     storage = {"requests.storage": "5Gi", "persistentvolumeclaims": "2"}
-    others = {"services.nodeports": "2", "services.loadbalancers": "1", "count/absent.example.com": "1", "limits.example.com/gpu": "1"}
+    others = {
+        "services.nodeports": "2",
+        "services.loadbalancers": "1",
+        "count/absent.example.com": "1",
+        "limits.example.com/gpu": "1",
+    }
     specs = [
         {"hard": story.maybe(0.6, **compute, **storage, **others)},
         {"hard": compute, "scopes": [dice.choice(["Terminating", "NotTerminating", "NotBestEffort"])]},
@@ -67,7 +72,10 @@ def _claim_spec(size: str, storage_class: str, mode: str = "ReadWriteOnce") -> O
 def volume(story: Story, length: int) -> None:
     dice = story.dice
     node = story.add_node("a")
-    storage_class = {"metadata": story.own("class"), "provisioner": dice.choice(["kubernetes.io/no-provisioner", "example.com/disks"])}
+    storage_class = {
+        "metadata": story.own("class"),
+        "provisioner": dice.choice(["kubernetes.io/no-provisioner", "example.com/disks"]),
+    }
     storage_class["volumeBindingMode"] = dice.choice(["Immediate", "Immediate", "WaitForFirstConsumer"])
     story.setting.append(Create(resources.STORAGECLASSES, storage_class))
     class_name = f"{story.name}-class"
@@ -81,12 +89,19 @@ def volume(story: Story, length: int) -> None:
             "storageClassName": class_name,
             "csi": {"driver": "disks.example.com", "volumeHandle": f"{story.name}-{size}"},
             "nodeAffinity": {"required": {"nodeSelectorTerms": [{"matchExpressions": [place]}]}},
-            **story.maybe(0.12, volumeMode="Block", volumeAttributesClassName="gold", claimRef={"namespace": story.name, "name": "claim-1"}),
+            **story.maybe(
+                0.12,
+                volumeMode="Block",
+                volumeAttributesClassName="gold",
+                claimRef={"namespace": story.name, "name": "claim-1"},
+            ),
         }
         story.setting.append(Create(resources.PERSISTENTVOLUMES, {"metadata": story.own(str(size)), "spec": spec}))
         volumes.append(f"{story.name}-{size}")
     for number in range(length):
-        spec = _claim_spec(f"{dice.randint(1, 5)}Gi", class_name, dice.choice(["ReadWriteOnce", "ReadWriteOnce", "ReadWriteMany"]))
+        spec = _claim_spec(
+            f"{dice.randint(1, 5)}Gi", class_name, dice.choice(["ReadWriteOnce", "ReadWriteOnce", "ReadWriteMany"])
+        )
         spec |= story.maybe(0.15, volumeName=dice.choice(volumes), volumeAttributesClassName="gold")
         claim = Create(resources.PERSISTENTVOLUMECLAIMS, named(f"claim-{min(number, 2)}", spec=spec))
         some_claim = f"claim-{dice.randint(0, 2)}"
@@ -109,7 +124,12 @@ def taint(story: Story, length: int) -> None:
     keys = ["repair", "drain", "node.kubernetes.io/not-ready"]
     for number in range(6):
         tolerations = [
-            {"key": key, "operator": "Exists", "effect": "NoExecute", **story.maybe(0.5, tolerationSeconds=dice.choice([0, 3600]))}
+            {
+                "key": key,
+                "operator": "Exists",
+                "effect": "NoExecute",
+                **story.maybe(0.5, tolerationSeconds=dice.choice([0, 3600])),
+            }
             for key in dice.choices(keys, k=dice.randint(0, 4))
         ]
         spec = story.pod_spec(nodeName=dice.choice(nodes), tolerations=tolerations)
@@ -132,7 +152,10 @@ def taint(story: Story, length: int) -> None:
 
 def scheduling(story: Story, length: int) -> None:
     dice = story.dice
-    nodes = [story.add_node(name, cpu, "8Gi", **{ZONE: dice.choice("xy")}) for name, cpu in zip("abc", ("2", "3", "4"), strict=True)]
+    nodes = [
+        story.add_node(name, cpu, "8Gi", **{ZONE: dice.choice("xy")})
+        for name, cpu in zip("abc", ("2", "3", "4"), strict=True)
+    ]
     if dice.random() < 0.3:
         budget = {"minAvailable": 1, "selector": {"matchLabels": {"app": "p"}}}
         story.setting.append(Create(resources.PODDISRUPTIONBUDGETS, named("budget", spec=budget)))
@@ -150,5 +173,9 @@ def scheduling(story: Story, length: int) -> None:
         requests = {"cpu": dice.choice(["900m", "1500m", "2", "2900m"]), "memory": dice.choice(["1Gi", "3Gi"])}
         spec = story.pod_spec(requests=requests, affinity=affinity, priorityClassName=dice.choice(list(PRIORITIES)))
         spec |= story.maybe(0.2, topologySpreadConstraints=spread)
-        metadata = {"name": f"pod-{number}", "labels": {"app": dice.choice("pq")}, "annotations": {START_ANNOTATION: str(number)}}
+        metadata = {
+            "name": f"pod-{number}",
+            "labels": {"app": dice.choice("pq")},
+            "annotations": {START_ANNOTATION: str(number)},
+        }
         story.steps.append(Create(resources.PODS, {"metadata": metadata, "spec": spec}))

@@ -27,10 +27,18 @@ async def client(server: apiserver.Server) -> AsyncIterator[Server]:
     async with aiohttp.ClientSession(server.url, headers={"Authorization": f"Bearer {server.token}"}) as session:
 
         async def send(
-            method: str, path: str, body: Any = None, *, content_type: str = "application/json", query: Any = None, **headers: str
+            method: str,
+            path: str,
+            body: Any = None,
+            *,
+            content_type: str = "application/json",
+            query: Any = None,
+            **headers: str,
         ) -> Answer:
             data = None if body is None else json.dumps(body, separators=(",", ":"))
-            async with session.request(method, path, data=data, params=query, headers={"Content-Type": content_type, **headers}, ssl=tls) as got:
+            async with session.request(
+                method, path, data=data, params=query, headers={"Content-Type": content_type, **headers}, ssl=tls
+            ) as got:
                 return Answer(got.status, await got.json(), got.headers)
 
         # No pod is admitted without its account, and no controller runs that would make it.
@@ -40,7 +48,10 @@ async def client(server: apiserver.Server) -> AsyncIterator[Server]:
 
 
 def with_our_departure(real: Server) -> Server:
-    """Upstream refuses a patch that does not fit its type with a 500 that has no reason. We mean to say the same with 400."""
+    """Upstream refuses a patch that does not fit its type with a 500 that has no reason.
+
+    We mean to say the same with 400.
+    """
 
     async def send(method: str, *more: Any, **named: Any) -> Answer:
         answer = await real(method, *more, **named)
@@ -55,7 +66,12 @@ def _levels(answer: Answer) -> tuple[Any, ...]:
     if answer.status < 400:
         return answer.status, steady(answer.body), sorted(answer.warnings), _empty_fields(answer.body)
     causes = {(cause.get("field"), cause.get("reason")) for cause in answer.body.get("details", {}).get("causes", ())}
-    return answer.status, causes or answer.body.get("reason"), (steady(answer.body["message"]), sorted(answer.warnings)), set()
+    return (
+        answer.status,
+        causes or answer.body.get("reason"),
+        (steady(answer.body["message"]), sorted(answer.warnings)),
+        set(),
+    )
 
 
 def _empty_fields(value: Any, path: str = "") -> set[str]:
@@ -87,17 +103,26 @@ class Tally:
             self._differences.append((level, f"raw: {way} {what[:SHOWN_MAX]}\n{only}"))
         elif level < len(LEVELS):
             texts = [
-                f"{one.status} {json.dumps(steady(one.body['message'] if one.status >= 400 else one.body))} {one.warnings}" for one in (ours, real)
+                (
+                    f"{one.status} {json.dumps(steady(one.body['message'] if one.status >= 400 else one.body))} "
+                    f"{one.warnings}"
+                )
+                for one in (ours, real)
             ]
             begin = max(0, [*map(str.__eq__, *texts), False].index(False) - SHOWN_MAX // 4)
             first, second = (text[begin:][:SHOWN_MAX] for text in texts)
-            self._differences.append((level, f"{LEVELS[level]}: {way} {what[:SHOWN_MAX]}\n  ours {first}\n  real {second}"))
+            self._differences.append(
+                (level, f"{LEVELS[level]}: {way} {what[:SHOWN_MAX]}\n  ours {first}\n  real {second}")
+            )
 
     def report(self, shown: int) -> str:
         lines = [text for _, text in sorted(self._differences)[:shown]]
         lines.append(f"{'way':10}{'asked':>7}" + "".join(f"{level:>9}" for level in LEVELS))
         for way, counts in self._agreed.items():
-            shares = (sum(count for agreed, count in counts.items() if agreed > level) / counts.total() for level in range(len(LEVELS)))
+            shares = (
+                sum(count for agreed, count in counts.items() if agreed > level) / counts.total()
+                for level in range(len(LEVELS))
+            )
             lines.append(f"{way:10}{counts.total():7}" + "".join(f"{100 * share:9.2f}" for share in shares))
         return "\n".join(lines)
 
@@ -107,17 +132,23 @@ async def compare_resources(servers: Sequence[Server], tally: Tally) -> None:
     served: list[dict[str, Any]] = [{}, {}]
     for server, found in zip(servers, served, strict=True):
         for root in ("/api", "/apis"):
-            answer = await server("GET", root, Accept="application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList")
+            answer = await server(
+                "GET", root, Accept="application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList"
+            )
             for group in answer.body["items"]:
                 for version in group["versions"]:
                     for one in version["resources"]:
-                        found[f"{one['resource']}.{version['version']}.{group['metadata'].get('name', '')}"] = Answer(200, one, answer.headers)
+                        found[f"{one['resource']}.{version['version']}.{group['metadata'].get('name', '')}"] = Answer(
+                            200, one, answer.headers
+                        )
     absent = Answer(404, {"message": "not served"}, answer.headers)
     for name in served[0] | served[1]:
         tally.add("resources", name, *(found.get(name, absent) for found in served))
 
 
-async def compare_kind(servers: Sequence[Server], tally: Tally, specimen: Specimen, schemas: Schemas, seed: int, changes: int) -> None:
+async def compare_kind(
+    servers: Sequence[Server], tally: Tally, specimen: Specimen, schemas: Schemas, seed: int, changes: int
+) -> None:
     """The same seed makes the same changes of a kind, whichever others are asked."""
     kind = specimen.kind
     rng, schema = random.Random(f"{seed} {kind.gvk}"), schemas.for_gvk(*kind.gvk)

@@ -59,7 +59,9 @@ def read_expected_failures(text: str) -> dict[str, str]:
     reasons = {}
     for group in groups:
         if not isinstance(group, dict) or not group.get("reason") or not isinstance(group.get("tests"), list):
-            raise SuiteError(f"cannot read the expected failures: this entry needs a reason and a list of tests: {group}")
+            raise SuiteError(
+                f"cannot read the expected failures: this entry needs a reason and a list of tests: {group}"
+            )
         reasons |= dict.fromkeys(group["tests"], group["reason"])
     return reasons
 

@@ -76,7 +76,9 @@ def image_archives(directory: Path) -> list[Path]:
     return archives
 
 
-def run(suite: Suite, selection: Selection, images: Sequence[Path], procs: int, up_flags: Sequence[str], output: Path) -> list[Result]:
+def run(
+    suite: Suite, selection: Selection, images: Sequence[Path], procs: int, up_flags: Sequence[str], output: Path
+) -> list[Result]:
     """Run the selected tests on a new cluster, and remove the cluster afterwards."""
     output.mkdir(parents=True, exist_ok=True)
     if suite.ginkgo is None:
@@ -100,7 +102,14 @@ def _cluster(suite: Suite, up_flags: Sequence[str], output: Path) -> Iterator[Cl
         cluster = Cluster("conformance", Path(directory), kubectl_program=suite.kubectl)
         _say(f"Starting an offline cluster of Kubernetes {suite.release} ...")
         try:
-            _kubette(cluster, "up", "--offline", f"--api-port={cluster.api_port}", f"--kubernetes-version={suite.release}", *up_flags)
+            _kubette(
+                cluster,
+                "up",
+                "--offline",
+                f"--api-port={cluster.api_port}",
+                f"--kubernetes-version={suite.release}",
+                *up_flags,
+            )
             yield cluster
         finally:
             cluster.run("down")
@@ -109,7 +118,9 @@ def _cluster(suite: Suite, up_flags: Sequence[str], output: Path) -> Iterator[Cl
 
 
 def _kubette(cluster: Cluster, verb: str, *args: str) -> str:
-    done = subprocess.run(cluster.command(verb, *args), env=cluster.environment, capture_output=True, text=True, check=False)
+    done = subprocess.run(
+        cluster.command(verb, *args), env=cluster.environment, capture_output=True, text=True, check=False
+    )
     if done.returncode:
         raise SuiteError(f"kubette {verb} failed:\n{done.stderr.strip()}")
     return done.stdout.strip()
@@ -122,7 +133,9 @@ def _keep_logs(cluster: Cluster, target: Path) -> None:
             shutil.copytree(machine / "var/log", target / machine.name, symlinks=True, dirs_exist_ok=True)
 
 
-def _run_phase(suite: Suite, cluster: Cluster, selection: Selection, phase: str, procs: int, output: Path) -> list[Result]:
+def _run_phase(
+    suite: Suite, cluster: Cluster, selection: Selection, phase: str, procs: int, output: Path
+) -> list[Result]:
     report = output / f"{phase}.json"
     log = output / f"{phase}.log"
     report.unlink(missing_ok=True)
@@ -135,11 +148,14 @@ def _run_phase(suite: Suite, cluster: Cluster, selection: Selection, phase: str,
         "no-color",
     ]
     suite_flags = [f"--kubeconfig={cluster.kubeconfig}", f"--kubectl-path={suite.kubectl}", "--provider=skeleton"]
-    suite_flags.append(f"--num-nodes={_schedulable_nodes(cluster)}")  # Without it, the tests that need two nodes skip themselves.
+    # Without it, the tests that need two nodes skip themselves.
+    suite_flags.append(f"--num-nodes={_schedulable_nodes(cluster)}")
     _say(f"Running the {phase} tests. Their output goes to {log}.")
     with log.open("w") as sink:
         command = _command(suite, procs, ginkgo_flags, suite_flags)
-        process = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=sink, stderr=sink, cwd=output, env=cluster.environment)
+        process = subprocess.Popen(
+            command, stdin=subprocess.DEVNULL, stdout=sink, stderr=sink, cwd=output, env=cluster.environment
+        )
     try:
         _wait(process, log)
     except KeyboardInterrupt:
@@ -157,7 +173,10 @@ def _schedulable_nodes(cluster: Cluster) -> int:
 
 
 def _wait(process: subprocess.Popen[bytes], log: Path) -> None:
-    """Some tests have no timeout of their own. An interrupted suite names the test that hangs, and keeps the other results."""
+    """Some tests have no timeout of their own.
+
+    An interrupted suite names the test that hangs, and keeps the other results.
+    """
     while True:
         size = log.stat().st_size
         try:

@@ -1,4 +1,6 @@
-"""The types of a Go program, read from what its linker left for reflection (64-bit little-endian ELF; `internal/abi` of Go 1.21 to 1.25)."""
+"""The types of a Go program, read from what its linker left for reflection (64-bit little-endian ELF; `internal/abi` of
+Go 1.21 to 1.25).
+"""
 
 import re
 import struct
@@ -26,11 +28,16 @@ class Program:
             raise ValueError(f"{path} has no table of Go's types")
         address, offset, length = named[b"typelink"]
         self._links = struct.unpack_from(f"<{length // 4}i", data, offset)
-        # The runtime's `moduledata` has that table as a slice, and seven words before it the address from which all offsets count.
-        self.base: int = struct.unpack_from("<Q", data, data.index(struct.pack("<QQQ", address, length // 4, length // 4)) - 56)[0]
+        # The runtime's `moduledata` has that table as a slice, and seven words before it the address from which all
+        # offsets count.
+        self.base: int = struct.unpack_from(
+            "<Q", data, data.index(struct.pack("<QQQ", address, length // 4, length // 4)) - 56
+        )[0]
 
     def _offset(self, address: int) -> int:
-        return next(offset + address - begin for begin, offset, length in self._sections if begin <= address < begin + length)
+        return next(
+            offset + address - begin for begin, offset, length in self._sections if begin <= address < begin + length
+        )
 
     def number(self, address: int, form: str = "<Q") -> int:
         return struct.unpack_from(form, self._data, self._offset(address))[0]
@@ -101,4 +108,10 @@ class Type:
             name, tag, is_embedded = self.program.name(self.program.number(at))
             json, *options = found[1].split(",") if (found := re.search(r'json:"([^"]*)"', tag)) else [""]
             json = json or ("" if is_embedded else name)
-            yield Field(name, Type(self.program, self.program.number(at + 8)), json, "omitempty" in options, "omitzero" in options)
+            yield Field(
+                name,
+                Type(self.program, self.program.number(at + 8)),
+                json,
+                "omitempty" in options,
+                "omitzero" in options,
+            )

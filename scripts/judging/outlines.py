@@ -1,4 +1,7 @@
-"""Pure: what is compared of a story's objects. Random names, hashes and uids are replaced, and times count only as set or unset."""
+"""Pure: what is compared of a story's objects.
+
+Random names, hashes and uids are replaced, and times count only as set or unset.
+"""
 
 import json
 import re
@@ -16,7 +19,8 @@ _RANDOM_FIELDS = frozenset({"uid", "resourceVersion"})
 _TIME_FIELDS = re.compile(r"(?!lastScheduleTime).*(Time|Timestamp)|timeAdded")
 # The scheduler counts the nodes of other stories under these reasons.
 _OF_OTHER_STORIES = re.compile(
-    r"0/\d+ nodes are available: |\d+ (node\(s\) (didn't match Pod's node|had untol|were unsch)|Preemption is not)[^,.]*[,.] ?"
+    r"0/\d+ nodes are available: |\d+ (node\(s\) (didn't match Pod's node|had untol|were unsch)|Preemption is "
+    r"not)[^,.]*[,.] ?"
 )
 
 
@@ -49,7 +53,10 @@ def _has_random_name(obj: Object) -> bool:
 
 
 def _condition(condition: Object, is_new: bool) -> Object:
-    """Why a pod is pending counts only while the pod is new. Later the text depends on when the scheduler last tried."""
+    """Why a pod is pending counts only while the pod is new.
+
+    Later the text depends on when the scheduler last tried.
+    """
     if condition["type"] != "PodScheduled":
         return condition
     message = _OF_OTHER_STORIES.sub("", condition.get("message") or "") if is_new else ""
@@ -90,7 +97,11 @@ def lines(objects: Mapping[Resource, list[Object]], just_created: str = "") -> d
     """Return one line of text for each object, by uid. A template's hash is replaced by its image."""
     replacements = {hash_value: f"<{image}>" for hash_value, image in _images_by_hash(objects).items()}
     # A message may name a pod.
-    replacements |= {meta.name(pod): pod["metadata"]["generateName"] + "*" for pod in objects[resources.PODS] if _has_random_name(pod)}
+    replacements |= {
+        meta.name(pod): pod["metadata"]["generateName"] + "*"
+        for pod in objects[resources.PODS]
+        if _has_random_name(pod)
+    }
     found = {}
     for resource, of_kind in objects.items():
         for obj in of_kind:

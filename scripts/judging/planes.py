@@ -18,7 +18,13 @@ from kubette.client.rest import Client
 from kubette.stdx.tasks import Scope
 
 WATCHED = (
-    *(resources.DEPLOYMENTS, resources.REPLICASETS, resources.STATEFULSETS, resources.DAEMONSETS, resources.CONTROLLERREVISIONS),
+    *(
+        resources.DEPLOYMENTS,
+        resources.REPLICASETS,
+        resources.STATEFULSETS,
+        resources.DAEMONSETS,
+        resources.CONTROLLERREVISIONS,
+    ),
     *(resources.JOBS, resources.CRONJOBS, resources.HORIZONTALPODAUTOSCALERS, resources.PODDISRUPTIONBUDGETS),
     *(resources.PODS, resources.NODES, resources.CONFIGMAPS, resources.RESOURCEQUOTAS),
     *(resources.PERSISTENTVOLUMECLAIMS, resources.PERSISTENTVOLUMES),
@@ -36,7 +42,10 @@ UNTHROTTLED = ("--kube-api-qps=1000", "--kube-api-burst=1000")
 
 @contextlib.contextmanager
 def running(directory: Path, program: Callable[[str], list[str]]) -> Iterator[apiserver.Server]:
-    """Run an API server, a controller manager and a scheduler. `program` returns the command for each of their names."""
+    """Run an API server, a controller manager and a scheduler.
+
+    `program` returns the command for each of their names.
+    """
     with contextlib.ExitStack() as stack:
         flags = ["--disable-admission-plugins=ServiceAccount"]
         server = stack.enter_context(apiserver.running(directory, flags, program=program("kube-apiserver")))
@@ -46,7 +55,9 @@ def running(directory: Path, program: Callable[[str], list[str]]) -> Iterator[ap
         processes = {}
         for name, own in (("kube-controller-manager", MANAGER_FLAGS), ("kube-scheduler", ())):
             log = stack.enter_context((directory / f"{name}.log").open("w"))
-            processes[name] = stack.enter_context(subprocess.Popen([*program(name), *common, *own], stdout=log, stderr=log))
+            processes[name] = stack.enter_context(
+                subprocess.Popen([*program(name), *common, *own], stdout=log, stderr=log)
+            )
             stack.callback(processes[name].kill)
         try:
             yield server
@@ -65,7 +76,10 @@ class Plane:
     def __init__(self, client: Client, factory: InformerFactory) -> None:
         self.client = client
         self._changed_at: dict[str, float] = {}
-        self._caches = {resource: factory.informer(resource, indexers={"story": lambda obj: [_story_of(obj)]}) for resource in WATCHED}
+        self._caches = {
+            resource: factory.informer(resource, indexers={"story": lambda obj: [_story_of(obj)]})
+            for resource in WATCHED
+        }
         for cache in self._caches.values():
             cache.on_change(lambda obj: self.note_change(_story_of(obj)))
 
@@ -77,7 +91,10 @@ class Plane:
         return time.monotonic() - self._changed_at.get(story_name, 0.0)
 
     async def wait_responsive(self) -> None:
-        """Wait until the garbage collector has removed a probe. It is the last controller to start, and it shows that a busy side is keeping up."""
+        """Wait until the garbage collector has removed a probe.
+
+        It is the last controller to start, and it shows that a busy side is keeping up.
+        """
         owner = {"apiVersion": "v1", "kind": "ConfigMap", "name": "absent", "uid": "absent"}
         metadata = {"generateName": "probe-", "ownerReferences": [owner]}
         probe = await self.client.create(resources.CONFIGMAPS, "kube-system", {"metadata": metadata})

@@ -14,7 +14,11 @@ LONG_AGO = 1_700_000_000.0
 
 
 def readiness(is_ready: bool) -> Object:
-    return {"conditions": [{"type": "Ready", "status": str(is_ready), "lastTransitionTime": timestamps.format_time(LONG_AGO)}]}
+    return {
+        "conditions": [
+            {"type": "Ready", "status": str(is_ready), "lastTransitionTime": timestamps.format_time(LONG_AGO)}
+        ]
+    }
 
 
 def ending(pod: Object, exit_code: int) -> Object:
@@ -50,7 +54,9 @@ class PlayedKubelets:
         elif phase in ("Pending", "Running"):
             await write_status(self._client, pod, ending(pod, 143))
         elif pod["metadata"].get("deletionGracePeriodSeconds"):
-            await self._client.delete(resources.PODS, meta.namespace(pod), meta.name(pod), uid=meta.uid(pod), grace_period_s=0)
+            await self._client.delete(
+                resources.PODS, meta.namespace(pod), meta.name(pod), uid=meta.uid(pod), grace_period_s=0
+            )
         return DONE
 
     async def _start(self, pod: Object) -> None:

@@ -1,6 +1,7 @@
 """What a story is made of: steps, which are API calls, and the objects that they commonly create.
 
-Every story has a namespace of its own. Its nodes, volumes and classes carry its name, so that stories can run side by side.
+Every story has a namespace of its own. Its nodes, volumes and classes carry its name, so that stories can run side by
+side.
 """
 
 from dataclasses import dataclass, field
@@ -43,7 +44,10 @@ class Delete:
 
 @dataclass(frozen=True)
 class HitPod:
-    """Something happens to one running pod: delete, ready, unready, succeed or fail. `lot` picks the pod, whose name may be random."""
+    """Something happens to one running pod: delete, ready, unready, succeed or fail.
+
+    `lot` picks the pod, whose name may be random.
+    """
 
     fate: str
     lot: int
@@ -94,10 +98,16 @@ def named(name: str, **fields: Any) -> Object:
 
 
 def shared_objects() -> list[tuple[Resource, Object]]:
-    """Return what all stories rely on. A custom resource stands in for the resource metrics API, so that a story can write its metrics."""
+    """Return what all stories rely on.
+
+    A custom resource stands in for the resource metrics API, so that a story can write its metrics.
+    """
     schema = {"openAPIV3Schema": {"type": "object", "x-kubernetes-preserve-unknown-fields": True}}
     metrics = {
-        "metadata": {"name": "pods.metrics.k8s.io", "annotations": {"api-approved.kubernetes.io": "unapproved, for a test"}},
+        "metadata": {
+            "name": "pods.metrics.k8s.io",
+            "annotations": {"api-approved.kubernetes.io": "unapproved, for a test"},
+        },
         "spec": {
             "group": POD_METRICS.group,
             "scope": "Namespaced",

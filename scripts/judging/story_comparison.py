@@ -83,7 +83,9 @@ async def _compare(story: Story, ours: Plane, real: Plane) -> list[str]:
         if difference:
             break
         taken.append(step)
-        our_response, real_response = await asyncio.gather(_response(ours, story.name, step), _response(real, story.name, step))
+        our_response, real_response = await asyncio.gather(
+            _response(ours, story.name, step), _response(real, story.name, step)
+        )
         if our_response == real_response:
             created = meta.name(step.obj) if isinstance(step, Create) else ""
             difference = await _difference_at_rest(story.name, ours, real, created)
@@ -95,7 +97,9 @@ async def _compare(story: Story, ours: Plane, real: Plane) -> list[str]:
 
 
 async def _difference_at_rest(story_name: str, ours: Plane, real: Plane, just_created: str = "") -> list[str]:
-    """A difference counts only when it has lasted, since one side may be waiting for a timer that the other does not have."""
+    """A difference counts only when it has lasted, since one side may be waiting for a timer that the other does not
+    have.
+    """
     deadline = time.monotonic() + RESTLESS_AFTER_S
     while time.monotonic() < deadline:
         await asyncio.sleep(POLL_S)

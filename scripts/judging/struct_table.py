@@ -1,6 +1,8 @@
-"""Makes `go_structs.json` and `zero_values.json` of upstream's kube-apiserver. The modules of the same names in `apimachinery/` say what they hold.
+"""Makes `go_structs.json` and `zero_values.json` of upstream's kube-apiserver. The modules of the same names in
+`apimachinery/` say what they hold.
 
-Upstream has each struct twice: as a version of the API, and as the server's own. Fields of the same name in Go are the same field.
+Upstream has each struct twice: as a version of the API, and as the server's own. Fields of the same name in Go are the
+same field.
 """
 
 import json
@@ -12,7 +14,15 @@ from judging.go_types import BOOL, MAP, POINTER, SLICE, STRING, STRUCT, Program,
 from kubette.api.kinds import KINDS
 
 # Structs that JSON shows as one value, and how they look when nothing was said.
-_SCALARS = {"Quantity": "0", "IntOrString": 0, "Time": None, "MicroTime": None, "RawExtension": None, "FieldsV1": None, "Duration": "0s"}
+_SCALARS = {
+    "Quantity": "0",
+    "IntOrString": 0,
+    "Time": None,
+    "MicroTime": None,
+    "RawExtension": None,
+    "FieldsV1": None,
+    "Duration": "0s",
+}
 _ZEROS = {BOOL: False, STRING: "", **dict.fromkeys(range(2, 15), 0)}
 _SERVED_PACKAGE = re.compile(r"k8s\.io/(api|(apimachinery|apiextensions-apiserver|kube-aggregator)/pkg/apis)/\w+/v\d+")
 _PLAIN = re.compile(r"(\[\]|map\[string\])*(string|bool|u?int\d+|float64)")
@@ -23,7 +33,10 @@ def made_of(program: Path) -> str:
     table: dict[str, list[list[object]]] = {}
     for kind in KINDS:
         group = kind.group.partition(".")[0] or "core"
-        served, own = structs.get((f"k8s.io/api/{group}/{kind.version}", kind.kind)), structs.get((f"k8s.io/kubernetes/pkg/apis/{group}", kind.kind))
+        served, own = (
+            structs.get((f"k8s.io/api/{group}/{kind.version}", kind.kind)),
+            structs.get((f"k8s.io/kubernetes/pkg/apis/{group}", kind.kind)),
+        )
         if served and own and kind.gv == kind.stored_gv:
             _add(table, served, own)
     return _one_row_a_line(table)
@@ -39,7 +52,10 @@ def zero_values_of(program: Path) -> str:
 
 
 def _always_written(struct: Type) -> dict[str, object]:
-    """Return the fields that encoding/json writes for a struct in which nothing is set. It does not honour `omitempty` on a struct."""
+    """Return the fields that encoding/json writes for a struct in which nothing is set.
+
+    It does not honour `omitempty` on a struct.
+    """
     written: dict[str, object] = {}
     for field in struct.fields():
         if not field.json:

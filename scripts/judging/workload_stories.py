@@ -39,36 +39,57 @@ def deployment(story: Story, length: int) -> None:
     story.add_node("a")
     surge, unavailable = dice.choice([(1, 0), (0, 1), ("25%", "25%"), ("50%", 2)])
     rolling = {"rollingUpdate": {"maxSurge": surge, "maxUnavailable": unavailable}}
-    creation = _begin(story, resources.DEPLOYMENTS, replicas=dice.randint(1, 4), strategy=dice.choice([rolling, rolling, {"type": "Recreate"}]))
+    creation = _begin(
+        story,
+        resources.DEPLOYMENTS,
+        replicas=dice.randint(1, 4),
+        strategy=dice.choice([rolling, rolling, {"type": "Recreate"}]),
+    )
     for _ in range(length):
         update = _new_image(story, resources.DEPLOYMENTS)
         scale = _change(resources.DEPLOYMENTS, replicas=dice.randint(0, 5))
         pause = _change(resources.DEPLOYMENTS, paused=dice.random() < 0.5)
-        _add_one_of(story, creation, [update, update, scale, pause, story.hit_pod("delete", "unready", "ready", "fail")])
+        _add_one_of(
+            story, creation, [update, update, scale, pause, story.hit_pod("delete", "unready", "ready", "fail")]
+        )
 
 
 def statefulset(story: Story, length: int) -> None:
     dice = story.dice
     story.add_node("a")
-    creation = _begin(story, resources.STATEFULSETS, replicas=dice.randint(1, 3), podManagementPolicy=dice.choice(["OrderedReady", "Parallel"]))
+    creation = _begin(
+        story,
+        resources.STATEFULSETS,
+        replicas=dice.randint(1, 3),
+        podManagementPolicy=dice.choice(["OrderedReady", "Parallel"]),
+    )
     for _ in range(length):
         update = _new_image(story, resources.STATEFULSETS)
         scale = _change(resources.STATEFULSETS, replicas=dice.randint(0, 4))
         partitioned = {"type": "RollingUpdate", "rollingUpdate": {"partition": dice.randint(0, 2)}}
-        strategy = _change(resources.STATEFULSETS, updateStrategy=dice.choice([partitioned, {"type": "OnDelete", "rollingUpdate": None}]))
-        _add_one_of(story, creation, [update, update, scale, strategy, story.hit_pod("delete", "unready", "ready", "fail")])
+        strategy = _change(
+            resources.STATEFULSETS,
+            updateStrategy=dice.choice([partitioned, {"type": "OnDelete", "rollingUpdate": None}]),
+        )
+        _add_one_of(
+            story, creation, [update, update, scale, strategy, story.hit_pod("delete", "unready", "ready", "fail")]
+        )
 
 
 def daemonset(story: Story, length: int) -> None:
     dice = story.dice
     nodes = [story.add_node(name) for name in "abc"]
-    # Upstream walks the nodes in random order, so a rollout that stalls halfway would differ by chance. These take all nodes at once.
+    # Upstream walks the nodes in random order, so a rollout that stalls halfway would differ by chance. These take all
+    # nodes at once.
     surging = {"rollingUpdate": {"maxSurge": "100%", "maxUnavailable": 0}}
     replacing = {"rollingUpdate": {"maxUnavailable": "100%"}}
-    creation = _begin(story, resources.DAEMONSETS, updateStrategy=dice.choice([surging, replacing, {"type": "OnDelete"}]))
+    creation = _begin(
+        story, resources.DAEMONSETS, updateStrategy=dice.choice([surging, replacing, {"type": "OnDelete"}])
+    )
     for _ in range(length):
         update = _new_image(story, resources.DAEMONSETS)
-        # There is no NoSchedule taint, because upstream counts a misscheduled pod only when something else makes it sync the set.
+        # There is no NoSchedule taint, because upstream counts a misscheduled pod only when something else makes it
+        # sync the set.
         taints = dice.choice([None, [{"key": "repair", "effect": "NoExecute"}]])
         taint = Patch(resources.NODES, dice.choice(nodes), {"spec": {"taints": taints}})
         _add_one_of(story, creation, [update, update, taint, story.hit_pod("delete", "unready", "ready")])
@@ -84,17 +105,31 @@ def job(story: Story, length: int) -> None:
     if dice.random() < 0.3:
         rule = {"action": dice.choice(["Ignore", "Count", "FailJob"]), "onExitCodes": {"operator": "In", "values": [1]}}
         spec |= {"podFailurePolicy": {"rules": [rule]}}
-    # Otherwise a deleted pod counts as failed at the time of its deletion, and a real back-off of ten seconds and more begins.
+    # Otherwise a deleted pod counts as failed at the time of its deletion, and a real back-off of ten seconds and more
+    # begins.
     spec |= {"podReplacementPolicy": "Failed", "template": story.template(restartPolicy="Never")}
     story.steps.append(Create(resources.JOBS, named("main", spec=spec)))
     for _ in range(length):
         suspend = _change(resources.JOBS, suspend=dice.random() < 0.4)
         widen = _change(resources.JOBS, parallelism=dice.randint(1, 4))
-        story.steps.append(dice.choice([suspend, widen, story.hit_pod("succeed"), story.hit_pod("succeed", "fail"), story.hit_pod("fail", "delete")]))
+        story.steps.append(
+            dice.choice(
+                [
+                    suspend,
+                    widen,
+                    story.hit_pod("succeed"),
+                    story.hit_pod("succeed", "fail"),
+                    story.hit_pod("fail", "delete"),
+                ]
+            )
+        )
 
 
 def cronjob(story: Story, length: int) -> None:
-    """The schedule is yearly. Each move to a later day of January makes one run overdue, so no story waits for the clock."""
+    """The schedule is yearly.
+
+    Each move to a later day of January makes one run overdue, so no story waits for the clock.
+    """
     dice = story.dice
     story.add_node("a")
     spec = {
@@ -105,8 +140,12 @@ def cronjob(story: Story, length: int) -> None:
         "failedJobsHistoryLimit": dice.randint(0, 1),
         "jobTemplate": {"spec": {"backoffLimit": 0, "template": story.template(restartPolicy="Never")}},
     }
-    story.steps.append(Create(resources.CRONJOBS, named("main", spec=spec | story.maybe(0.15, startingDeadlineSeconds=60))))
-    story.steps.append(Patch(resources.CRONJOBS, "main", {"status": {"lastScheduleTime": "2020-06-01T00:00:00Z"}}, "status"))
+    story.steps.append(
+        Create(resources.CRONJOBS, named("main", spec=spec | story.maybe(0.15, startingDeadlineSeconds=60)))
+    )
+    story.steps.append(
+        Patch(resources.CRONJOBS, "main", {"status": {"lastScheduleTime": "2020-06-01T00:00:00Z"}}, "status")
+    )
     for day in range(length):
         if dice.random() < 0.45:
             # A new schedule alone starts nothing. The next change of any kind does.
@@ -118,7 +157,10 @@ def cronjob(story: Story, length: int) -> None:
 
 
 def autoscaler(story: Story, length: int) -> None:
-    """The target is a paused Deployment that selects a fixed set of pods. So only the story changes the metrics, and no feedback does."""
+    """The target is a paused Deployment that selects a fixed set of pods.
+
+    So only the story changes the metrics, and no feedback does.
+    """
     dice = story.dice
     node = story.add_node("a")
     pods = [f"pod-{number}" for number in range(dice.randint(1, 4))]
@@ -153,11 +195,16 @@ def _usage(story: Story) -> Object:
 
 def _metric(story: Story) -> Object:
     resource, amount = story.dice.choice([("cpu", "100m"), ("memory", "50Mi")])
-    target = story.dice.choice([{"type": "Utilization", "averageUtilization": 50}, {"type": "AverageValue", "averageValue": amount}])
+    target = story.dice.choice(
+        [{"type": "Utilization", "averageUtilization": 50}, {"type": "AverageValue", "averageValue": amount}]
+    )
     source = {"name": resource, "target": target}
     if story.dice.random() < 0.7:
         return {"type": "Resource", "resource": source}
-    return {"type": "ContainerResource", "containerResource": {**source, "container": story.dice.choice(["main", "main", "absent"])}}
+    return {
+        "type": "ContainerResource",
+        "containerResource": {**source, "container": story.dice.choice(["main", "main", "absent"])},
+    }
 
 
 def _scaling_rules(story: Story) -> Object:

@@ -1,6 +1,7 @@
 """What happens inside the machine of test_runtime.py: the real runtime under the real init, driven over its socket.
 
-Runs as a unit of that machine: `runtime_scenarios.py RESULTS`. Each scenario is a function; what it raises is its result.
+Runs as a unit of that machine: `runtime_scenarios.py RESULTS`. Each scenario is a function; what it raises is its
+result.
 """
 
 import contextlib
@@ -66,7 +67,9 @@ class Node:
         self.images = services.Stub(channel, services.IMAGE_SERVICE)
         assert not self.network_ready()
         network = cri.NetworkConfig(pod_cidr="10.244.7.0/24")
-        self.runtime.UpdateRuntimeConfig(cri.UpdateRuntimeConfigRequest(runtime_config=cri.RuntimeConfig(network_config=network)))
+        self.runtime.UpdateRuntimeConfig(
+            cri.UpdateRuntimeConfigRequest(runtime_config=cri.RuntimeConfig(network_config=network))
+        )
         for image in ("nginx", "busybox"):
             self.images.PullImage(cri.PullImageRequest(image=cri.ImageSpec(image=image)))
 
@@ -101,7 +104,12 @@ class Node:
         return container_id
 
     def create(
-        self, sandbox: tuple[str, cri.PodSandboxConfig], image: str, *command: str, security: dict[str, Any] | None = None, **more: Any
+        self,
+        sandbox: tuple[str, cri.PodSandboxConfig],
+        image: str,
+        *command: str,
+        security: dict[str, Any] | None = None,
+        **more: Any,
     ) -> str:
         options = sandbox[1].linux.security_context.namespace_options
         context = cri.LinuxContainerSecurityContext(namespace_options=options, **(security or {}))
@@ -118,7 +126,9 @@ class Node:
         return container_id
 
     def status(self, container_id: str) -> cri.ContainerStatus:
-        status: cri.ContainerStatus = self.runtime.ContainerStatus(cri.ContainerStatusRequest(container_id=container_id)).status
+        status: cri.ContainerStatus = self.runtime.ContainerStatus(
+            cri.ContainerStatusRequest(container_id=container_id)
+        ).status
         return status
 
     def output(self, container_id: str) -> str:
@@ -131,11 +141,15 @@ class Node:
         return self.output(self.container(self.sandbox(name), "busybox", *command, **more))
 
     def exec(self, container_id: str, *command: str, timeout: int = 10) -> cri.ExecSyncResponse:
-        response: cri.ExecSyncResponse = self.runtime.ExecSync(cri.ExecSyncRequest(container_id=container_id, cmd=command, timeout=timeout))
+        response: cri.ExecSyncResponse = self.runtime.ExecSync(
+            cri.ExecSyncRequest(container_id=container_id, cmd=command, timeout=timeout)
+        )
         return response
 
     def address(self, sandbox_id: str) -> str:
-        return str(self.runtime.PodSandboxStatus(cri.PodSandboxStatusRequest(pod_sandbox_id=sandbox_id)).status.network.ip)
+        return str(
+            self.runtime.PodSandboxStatus(cri.PodSandboxStatusRequest(pod_sandbox_id=sandbox_id)).status.network.ip
+        )
 
     def remove(self, sandbox_id: str) -> None:
         self.runtime.StopPodSandbox(cri.StopPodSandboxRequest(pod_sandbox_id=sandbox_id))
@@ -166,7 +180,10 @@ def a_container_sees_its_own_processes_hostname_and_tree(node: Node) -> None:
         "own",
         "sh",
         "-c",
-        "echo $$; hostname; touch /usr/share/x /x && ls -d /usr/share/x; ls /etc/hostname; touch /proc/sys/kernel/x 2>/dev/null || echo ro",
+        (
+            "echo $$; hostname; touch /usr/share/x /x && ls -d /usr/share/x; ls /etc/hostname; touch "
+            "/proc/sys/kernel/x 2>/dev/null || echo ro"
+        ),
     )
     assert seen.splitlines() == ["1", "own", "/usr/share/x", "/etc/hostname", "ro"]
     assert not Path("/usr/share/x").exists()
@@ -183,13 +200,17 @@ def an_exit_code_a_signal_and_a_missing_program_are_told_apart(node: Node) -> No
     sandbox = node.sandbox("missing")
     error = refusal(lambda: node.container(sandbox, "busybox", "nosuch"))
     assert 'exec: "nosuch": executable file not found in $PATH: unknown' in error.details()
-    (listed,) = node.runtime.ListContainers(cri.ListContainersRequest(filter=cri.ContainerFilter(pod_sandbox_id=sandbox[0]))).containers
+    (listed,) = node.runtime.ListContainers(
+        cri.ListContainersRequest(filter=cri.ContainerFilter(pod_sandbox_id=sandbox[0]))
+    ).containers
     assert (node.status(listed.id).exit_code, node.status(listed.id).reason) == (128, "StartError")
 
 
 @scenario
 def a_stop_signal_is_heard_within_its_grace(node: Node) -> None:
-    container = node.container(node.sandbox("graceful"), "busybox", "sh", "-c", "trap 'echo bye; exit 3' TERM; while :; do sleep 0.05; done")
+    container = node.container(
+        node.sandbox("graceful"), "busybox", "sh", "-c", "trap 'echo bye; exit 3' TERM; while :; do sleep 0.05; done"
+    )
     node.exec(container, "true")
     node.runtime.StopContainer(cri.StopContainerRequest(container_id=container, timeout=10))
     assert node.status(container).exit_code == 3
@@ -213,7 +234,14 @@ def a_second_stop_sends_no_second_signal_and_may_end_the_grace_sooner(node: Node
 def the_runtime_may_be_killed_and_nothing_is_lost(node: Node) -> None:
     sandbox = node.sandbox("survivor")
     container = node.container(sandbox, "busybox", "sh", "-c", "trap 'exit 0' TERM; while :; do sleep 0.05; done")
-    gone = node.container(node.sandbox("short"), "busybox", "sh", "-c", "while [ ! -e /stop/it ]; do sleep 0.05; done; exit 9", mounts=[_volume()])
+    gone = node.container(
+        node.sandbox("short"),
+        "busybox",
+        "sh",
+        "-c",
+        "while [ ! -e /stop/it ]; do sleep 0.05; done; exit 9",
+        mounts=[_volume()],
+    )
     pid = _pid(node, container)
     begun = node.container(node.sandbox("begun"), "busybox", "sleep", "1000")
     node.process.kill()
@@ -288,10 +316,12 @@ def exec_answers_output_exit_code_and_deadline(node: Node) -> None:
 
 @scenario
 def execs_are_forks_of_one_helper_that_may_be_killed(node: Node) -> None:
-    container = node.container(node.sandbox("forks"), "busybox", "sleep", "1000", security={"run_as_user": cri.Int64Value(value=1000)})
-    assert node.exec(container, "sh", "-c", "ls /proc/$$/fd; id -u > /dev/stdout; grep SigIgn /proc/$$/status").stdout.split() == [
-        *(b"0", b"1", b"2", b"1000", b"SigIgn:", b"0" * 16)
-    ]
+    container = node.container(
+        node.sandbox("forks"), "busybox", "sleep", "1000", security={"run_as_user": cri.Int64Value(value=1000)}
+    )
+    assert node.exec(
+        container, "sh", "-c", "ls /proc/$$/fd; id -u > /dev/stdout; grep SigIgn /proc/$$/status"
+    ).stdout.split() == [*(b"0", b"1", b"2", b"1000", b"SigIgn:", b"0" * 16)]
     (helper,) = psutil.Process(node.process.pid).children()
     requests = [cri.ExecSyncRequest(container_id=container, cmd=["sh", "-c", f"echo {n}; exit {n}"]) for n in range(40)]
     answers = [call.result() for call in [node.runtime.ExecSync.future(request) for request in requests]]
@@ -304,9 +334,19 @@ def execs_are_forks_of_one_helper_that_may_be_killed(node: Node) -> None:
 
 @scenario
 def security_context_is_applied(node: Node) -> None:
-    who = {"run_as_user": cri.Int64Value(value=1000), "run_as_group": cri.Int64Value(value=2000), "supplemental_groups": [3000]}
+    who = {
+        "run_as_user": cri.Int64Value(value=1000),
+        "run_as_group": cri.Int64Value(value=2000),
+        "supplemental_groups": [3000],
+    }
     security = {**who, "readonly_rootfs": True, "no_new_privs": True}
-    seen = node.run("secure", "sh", "-c", "id -u; id -g; id -G; touch /x; grep -E 'CapEff|NoNew' /proc/self/status", security=security)
+    seen = node.run(
+        "secure",
+        "sh",
+        "-c",
+        "id -u; id -g; id -G; touch /x; grep -E 'CapEff|NoNew' /proc/self/status",
+        security=security,
+    )
     # Output and errors are two pipes: their lines keep no order among each other.
     assert [line for line in seen.splitlines() if line.replace(" ", "").isdigit()] == ["1000", "2000", "2000 3000"]
     assert "Read-only file system" in seen
@@ -351,7 +391,9 @@ def a_missing_host_path_in_a_system_directory_is_shared_by_the_pods(node: Node) 
 @scenario
 def an_image_is_a_read_only_volume(node: Node) -> None:
     def mount(sub_path: str, image: str = "nginx") -> list[cri.Mount]:
-        return [cri.Mount(container_path="/v", image=cri.ImageSpec(image=image), image_sub_path=sub_path, readonly=True)]
+        return [
+            cri.Mount(container_path="/v", image=cri.ImageSpec(image=image), image_sub_path=sub_path, readonly=True)
+        ]
 
     seen = node.run("mounts", "sh", "-c", "ls /v; touch /v/a 2>&1", mounts=mount("usr/share/nginx/html"))
     assert "index.html" in seen
@@ -404,7 +446,9 @@ def a_sandbox_whose_pause_dies_is_not_ready(node: Node) -> None:
     sandbox = node.sandbox("paused")
     sandbox_id = sandbox[0]
     created = node.create(sandbox, "busybox", "true")
-    info = node.runtime.PodSandboxStatus(cri.PodSandboxStatusRequest(pod_sandbox_id=sandbox_id, verbose=True)).info["info"]
+    info = node.runtime.PodSandboxStatus(cri.PodSandboxStatusRequest(pod_sandbox_id=sandbox_id, verbose=True)).info[
+        "info"
+    ]
     assert Path(f"/proc/{json.loads(info)['pid']}/cmdline").read_bytes() == b"/pause\0"
     os.kill(json.loads(info)["pid"], signal.SIGKILL)
     ready = cri.PodSandboxFilter(id=sandbox_id, state=cri.PodSandboxStateValue(state=cri.SANDBOX_READY))
@@ -456,7 +500,12 @@ def crictl_shows_and_runs(node: Node) -> None:
         return subprocess.run(command, capture_output=True, text=True, check=True).stdout
 
     (line,) = [x for x in crictl("ps").splitlines() if container[:13] in x]
-    assert [word for word in line.split() if word in ("Running", "main", "shown", "default")] == ["Running", "main", "shown", "default"]
+    assert [word for word in line.split() if word in ("Running", "main", "shown", "default")] == [
+        "Running",
+        "main",
+        "shown",
+        "default",
+    ]
     assert "docker.io/library/busybox" in crictl("images")
     assert crictl("exec", container[:13], "sh", "-c", "echo $HOSTNAME") == "shown\n"
     assert eventually(lambda: crictl("logs", container[:13])) == "logged\n"
@@ -481,7 +530,9 @@ def removal_leaves_nothing(node: Node) -> None:
 @scenario
 def crictl_removes_all_that_is_not_in_use(node: Node) -> None:
     def crictl(*words: str) -> subprocess.CompletedProcess[str]:
-        return subprocess.run([Path(sys.executable).with_name("crictl"), *words], capture_output=True, text=True, check=False)
+        return subprocess.run(
+            [Path(sys.executable).with_name("crictl"), *words], capture_output=True, text=True, check=False
+        )
 
     running = node.container(node.sandbox("stays"), "busybox", "sleep", "1000")
     node.run("ends", "true")

@@ -22,7 +22,10 @@ pytestmark = [pytest.mark.slow, pytest.mark.needs("etcd", "etcdctl", "kubectl", 
 @pytest.fixture(scope="module")
 def servers(tmp_path_factory: pytest.TempPathFactory) -> Iterator[tuple[Server, Server]]:
     root = tmp_path_factory.mktemp("apiservers")
-    with apiserver.running(root / "a") as first, apiserver.running(root / "b", ["--advertise-address=192.0.2.11"], etcd=first.etcd) as second:
+    with (
+        apiserver.running(root / "a") as first,
+        apiserver.running(root / "b", ["--advertise-address=192.0.2.11"], etcd=first.etcd) as second,
+    ):
         yield first, second
 
 
@@ -33,7 +36,9 @@ class Api:
         self._session, self.url = session, server.url
         self._headers = {"Authorization": f"Bearer {server.token}"}
 
-    async def __call__(self, method: str, path: str, body: Any = None, *, content_type: str = "application/json", **headers: str) -> tuple[int, Any]:
+    async def __call__(
+        self, method: str, path: str, body: Any = None, *, content_type: str = "application/json", **headers: str
+    ) -> tuple[int, Any]:
         sent = {**self._headers, **headers, **({"Content-Type": content_type} if body is not None else {})}
         data = io.BytesIO(json.dumps(body).encode()) if body is not None else None
         async with self._session.request(method, self.url + path, data=data, headers=sent) as response:
@@ -68,7 +73,9 @@ def kubectl(server: Server, *argv: str, text: str = "", check: bool = True) -> s
 
 def test_kubectl_creates_scales_and_deletes_a_deployment(servers: tuple[Server, Server]) -> None:
     first, second = servers
-    assert "deployment.apps/web created" in kubectl(first, "create", "deployment", "web", "--image=nginx", "--replicas=3")
+    assert "deployment.apps/web created" in kubectl(
+        first, "create", "deployment", "web", "--image=nginx", "--replicas=3"
+    )
     assert "scaled" in kubectl(second, "scale", "deployment", "web", "--replicas=5")
     assert "0/5" in kubectl(first, "get", "deployments")
     assert "nginx" in kubectl(second, "get", "deployments", "-o", "wide")
@@ -85,42 +92,76 @@ def test_kubectl_apply_says_created_configured_unchanged(servers: tuple[Server, 
         text = json.dumps(config_map("applied", k=data))
         assert f"configmap/applied {word}" in kubectl(first, "apply", "-f", "-", text=text)
     assert "conflict with" in kubectl(
-        first, "apply", "--server-side", "--field-manager=x", "-f", "-", text=json.dumps(config_map("applied", k="3")), check=False
+        first,
+        "apply",
+        "--server-side",
+        "--field-manager=x",
+        "-f",
+        "-",
+        text=json.dumps(config_map("applied", k="3")),
+        check=False,
     )
     assert "STRING" in kubectl(first, "explain", "configmap.data").upper()
 
 
 def test_kubectl_knows_what_it_does_not_know(servers: tuple[Server, Server]) -> None:
-    """A misspelled kind gets kubectl's own message (it asks for custom resources first), a list of a kind is created item by item."""
+    """A misspelled kind gets kubectl's own message (it asks for custom resources first), a list of a kind is created
+    item by item.
+    """
     first, _ = servers
     misspelled = json.dumps({"apiVersion": "apps/v1", "kind": "Deploymnt", "metadata": {"name": "a"}})
-    assert 'no matches for kind "Deploymnt" in version "apps/v1"' in kubectl(first, "apply", "-f", "-", text=misspelled, check=False)
+    assert 'no matches for kind "Deploymnt" in version "apps/v1"' in kubectl(
+        first, "apply", "-f", "-", text=misspelled, check=False
+    )
     listed = json.dumps({"apiVersion": "v1", "kind": "ConfigMapList", "items": [{"metadata": {"name": "listed"}}]})
     assert "configmap/listed created" in kubectl(first, "apply", "-f", "-", text=listed)
-    assert "ENUM:\n    Always\n    IfNotPresent\n    Never\n" in kubectl(first, "explain", "pod.spec.containers.imagePullPolicy")
+    assert "ENUM:\n    Always\n    IfNotPresent\n    Never\n" in kubectl(
+        first, "explain", "pod.spec.containers.imagePullPolicy"
+    )
     assert "Warning: v1 Endpoints is deprecated" in kubectl(first, "get", "endpoints")
 
 
 def test_what_the_server_adds_to_a_new_object_is_nobodys(servers: tuple[Server, Server]) -> None:
-    """Admission's tolerations, an allocator's address: who applies the same manifest from the server's side takes none of them away."""
+    """Admission's tolerations, an allocator's address: who applies the same manifest from the server's side takes none
+    of them away.
+    """
     first, _ = servers
     kubectl(first, "create", "serviceaccount", "default", check=False)
-    pod = {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "own"}, "spec": {"containers": [{"name": "main", "image": "nginx"}]}}
+    pod = {
+        "apiVersion": "v1",
+        "kind": "Pod",
+        "metadata": {"name": "own"},
+        "spec": {"containers": [{"name": "main", "image": "nginx"}]},
+    }
     service = {"apiVersion": "v1", "kind": "Service", "metadata": {"name": "own"}, "spec": {"ports": [{"port": 80}]}}
     text = json.dumps({"apiVersion": "v1", "kind": "List", "items": [pod, service]})
     kubectl(first, "apply", "-f", "-", text=text)
     found = json.loads(kubectl(first, "get", "pod/own", "service/own", "-o", "json", "--show-managed-fields"))["items"]
-    of_pod, of_service = ({field for entry in one["metadata"]["managedFields"] for field in entry["fieldsV1"]["f:spec"]} for one in found)
+    of_pod, of_service = (
+        {field for entry in one["metadata"]["managedFields"] for field in entry["fieldsV1"]["f:spec"]} for one in found
+    )
     assert of_pod == {
-        f"f:{name}" for name in ("containers", "dnsPolicy", "enableServiceLinks", "restartPolicy", "schedulerName", "securityContext")
+        f"f:{name}"
+        for name in (
+            "containers",
+            "dnsPolicy",
+            "enableServiceLinks",
+            "restartPolicy",
+            "schedulerName",
+            "securityContext",
+        )
     } | {"f:terminationGracePeriodSeconds"}
     assert of_service == {"f:internalTrafficPolicy", "f:ports", "f:sessionAffinity", "f:type"}
-    assert kubectl(first, "apply", "--server-side", "-f", "-", text=text) == "pod/own serverside-applied\nservice/own serverside-applied\n"
+    assert (
+        kubectl(first, "apply", "--server-side", "-f", "-", text=text)
+        == "pod/own serverside-applied\nservice/own serverside-applied\n"
+    )
     kubectl(first, "delete", "pod/own", "service/own", "--now")
 
 
 def test_every_address_is_behind_the_kubernetes_service(servers: tuple[Server, Server]) -> None:
-    found = json.loads(kubectl(servers[0], "get", "endpoints", "kubernetes", "-o", "json").partition("Warning:")[0])  # the kind is deprecated
+    # the kind is deprecated
+    found = json.loads(kubectl(servers[0], "get", "endpoints", "kubernetes", "-o", "json").partition("Warning:")[0])
     assert [one["ip"] for one in found["subsets"][0]["addresses"]] == ["192.0.2.10", "192.0.2.11"]
 
 
@@ -166,9 +207,13 @@ async def test_a_list_and_its_watch_give_the_later_list(apis: tuple[Api, Api]) -
     query = "labelSelector=watched%3Dyes"
     _, before = await first("GET", f"{MAPS}?{query}")
     seen = {one["metadata"]["name"]: one for one in before["items"]}
-    events = second.watch(f"{MAPS}?watch=1&{query}&resourceVersion={before['metadata']['resourceVersion']}&timeoutSeconds=20")
+    events = second.watch(
+        f"{MAPS}?watch=1&{query}&resourceVersion={before['metadata']['resourceVersion']}&timeoutSeconds=20"
+    )
     for number in range(6):
-        await first("POST", MAPS, {**config_map(f"w{number}"), "metadata": {"name": f"w{number}", "labels": {"watched": "yes"}}})
+        await first(
+            "POST", MAPS, {**config_map(f"w{number}"), "metadata": {"name": f"w{number}", "labels": {"watched": "yes"}}}
+        )
     for number, patch in ((0, {"data": {"k": "v"}}), (1, {"metadata": {"labels": {"watched": "no"}}})):
         await first("PATCH", f"{MAPS}/w{number}", patch, content_type="application/merge-patch+json")
     await second("DELETE", f"{MAPS}/w2")
@@ -192,7 +237,9 @@ async def test_a_list_and_its_watch_give_the_later_list(apis: tuple[Api, Api]) -
 
 async def test_a_watch_list_ends_its_initial_events_with_a_bookmark(apis: tuple[Api, Api]) -> None:
     await apis[0]("POST", MAPS, config_map("initial"))
-    query = "watch=1&sendInitialEvents=true&resourceVersionMatch=NotOlderThan&allowWatchBookmarks=true&timeoutSeconds=10"
+    query = (
+        "watch=1&sendInitialEvents=true&resourceVersionMatch=NotOlderThan&allowWatchBookmarks=true&timeoutSeconds=10"
+    )
     names = []
     async for event in apis[1].watch(f"{MAPS}?{query}"):
         if event["type"] == "BOOKMARK":
@@ -223,7 +270,9 @@ def compact(etcd: str, revision: int) -> None:
     subprocess.run(command, check=True, capture_output=True, env={**os.environ, "ETCDCTL_API": "3"})
 
 
-async def test_what_is_too_old_is_expired_and_what_is_too_new_is_told_to_wait(apis: tuple[Api, Api], servers: tuple[Server, Server]) -> None:
+async def test_what_is_too_old_is_expired_and_what_is_too_new_is_told_to_wait(
+    apis: tuple[Api, Api], servers: tuple[Server, Server]
+) -> None:
     code, answer = await apis[0]("GET", f"{MAPS}?resourceVersion=999999999&resourceVersionMatch=NotOlderThan")
     assert (code, answer["details"]["causes"][0]["reason"]) == (504, "ResourceVersionTooLarge")
     _, made = await apis[0]("POST", MAPS, config_map("compacted"))
@@ -274,21 +323,36 @@ async def test_a_running_pod_goes_in_two_steps(apis: tuple[Api, Api]) -> None:
     _, marked = await apis[0]("DELETE", f"{pods}/two")
     assert marked["metadata"]["deletionGracePeriodSeconds"] == 30
     assert (await apis[0]("GET", f"{pods}/two"))[0] == 200
-    await apis[0]("DELETE", f"{pods}/two", {"gracePeriodSeconds": 0, "preconditions": {"uid": marked["metadata"]["uid"]}})
+    await apis[0](
+        "DELETE", f"{pods}/two", {"gracePeriodSeconds": 0, "preconditions": {"uid": marked["metadata"]["uid"]}}
+    )
     assert (await apis[1]("GET", f"{pods}/two"))[0] == 404
 
 
 async def test_a_budget_blocks_an_eviction(apis: tuple[Api, Api]) -> None:
     api, pods = apis[0], "/api/v1/namespaces/default/pods"
     await api("POST", "/api/v1/namespaces/default/serviceaccounts", {"metadata": {"name": "default"}})
-    pod = {"metadata": {"name": "guarded", "labels": {"app": "g"}}, "spec": {"containers": [{"name": "c", "image": "x"}]}}
+    pod = {
+        "metadata": {"name": "guarded", "labels": {"app": "g"}},
+        "spec": {"containers": [{"name": "c", "image": "x"}]},
+    }
     assert (await api("POST", pods, pod))[0] == 201
     running = {"status": {"phase": "Running", "conditions": [{"type": "Ready", "status": "True"}]}}
-    assert (await api("PATCH", f"{pods}/guarded/status", running, content_type="application/merge-patch+json"))[0] == 200
+    assert (await api("PATCH", f"{pods}/guarded/status", running, content_type="application/merge-patch+json"))[
+        0
+    ] == 200
     budget = {"metadata": {"name": "g"}, "spec": {"minAvailable": 1, "selector": {"matchLabels": {"app": "g"}}}}
     budgets = "/apis/policy/v1/namespaces/default/poddisruptionbudgets"
     assert (await api("POST", budgets, budget))[0] == 201
-    state = {"status": {"observedGeneration": 1, "disruptionsAllowed": 0, "currentHealthy": 1, "desiredHealthy": 1, "expectedPods": 1}}
+    state = {
+        "status": {
+            "observedGeneration": 1,
+            "disruptionsAllowed": 0,
+            "currentHealthy": 1,
+            "desiredHealthy": 1,
+            "expectedPods": 1,
+        }
+    }
     assert (await api("PATCH", f"{budgets}/g/status", state, content_type="application/merge-patch+json"))[0] == 200
     eviction = {"metadata": {"name": "guarded"}}
     code, answer = await api("POST", f"{pods}/guarded/eviction", eviction)
@@ -305,7 +369,8 @@ async def test_strangers_get_what_rbac_gives_them(apis: tuple[Api, Api]) -> None
     code, answer = await apis[0]("GET", MAPS, Authorization="Bearer usertoken")
     assert code == 403
     assert answer["message"].startswith(
-        'configmaps is forbidden: User "user" cannot list resource "configmaps" in API group "" in the namespace "default"'
+        'configmaps is forbidden: User "user" cannot list resource "configmaps" in API group "" in the '
+        'namespace "default"'
     )
     assert (await apis[0]("GET", MAPS, Authorization="Bearer wrong"))[0] == 401
     assert (await apis[0]("GET", "/version", Authorization=""))[0] == 200

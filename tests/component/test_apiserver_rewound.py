@@ -1,4 +1,6 @@
-"""An etcd that goes back in time under a running API server, restored from a snapshot and soon past what was seen before."""
+"""An etcd that goes back in time under a running API server, restored from a snapshot and soon past what was seen
+before.
+"""
 
 import json
 import ssl
@@ -50,8 +52,15 @@ def etcdctl(member: Member, *words: str) -> str:
 
 
 def restore(snapshot: Path, into: Path, member: Member) -> None:
-    """With the same name, address and token: the ids of the cluster and its member stay what they were, as on a cluster of kubeadm."""
-    where = [f"--data-dir={into}", "--name=m0", f"--initial-cluster=m0={member.peer_url}", f"--initial-advertise-peer-urls={member.peer_url}"]
+    """With the same name, address and token: the ids of the cluster and its member stay what they were, as on a cluster
+    of kubeadm.
+    """
+    where = [
+        f"--data-dir={into}",
+        "--name=m0",
+        f"--initial-cluster=m0={member.peer_url}",
+        f"--initial-advertise-peer-urls={member.peer_url}",
+    ]
     done = etcd_processes.run(OURS, ["snapshot", "restore", str(snapshot), *where], name="etcdutl")
     assert done.code == 0, done.stderr
 
@@ -62,7 +71,10 @@ def revision(member: Member) -> int:
 
 def test_another_history_resets_caches_and_watchers_and_a_restart_alone_does_not(tmp_path: Path) -> None:
     ports, others, snapshot = free_ports(2), free_ports(2), tmp_path / "snapshot.db"
-    with etcd_processes.serving(OURS, tmp_path / "first", ports) as first, apiserver.running(tmp_path / "api", etcd=first.url) as server:
+    with (
+        etcd_processes.serving(OURS, tmp_path / "first", ports) as first,
+        apiserver.running(tmp_path / "api", etcd=first.url) as server,
+    ):
         assert names(server) == set()  # fills the cache: what is watched from here on is in its log
         kept = create(server, "kept")
         etcdctl(first, "snapshot", "save", str(snapshot))
@@ -77,7 +89,8 @@ def test_another_history_resets_caches_and_watchers_and_a_restart_alone_does_not
                 assert (event["type"], event["object"]["metadata"]["name"]) == ("ADDED", "after-restart")
                 seen = revision(again)
             restore(snapshot, tmp_path / "second", first)
-            # It is past what the server has seen before the server meets it, and another object is where the lost one was.
+            # It is past what the server has seen before the server meets it, and another object is where the lost one
+            # was.
             with etcd_processes.serving(OURS, tmp_path / "second", [others[0], ports[1]]) as elsewhere:
                 text = etcdctl(elsewhere, "get", "/registry/configmaps/default/kept", "--print-value-only").strip()
                 etcdctl(elsewhere, "put", "/registry/configmaps/default/new", text.replace('"kept"', '"new"'))
@@ -85,7 +98,11 @@ def test_another_history_resets_caches_and_watchers_and_a_restart_alone_does_not
                     etcdctl(elsewhere, "put", "/somebody/else", "x")
             with etcd_processes.serving(OURS, tmp_path / "second", ports):
                 event = next(events)
-                assert (event["type"], event["object"]["code"], event["object"]["reason"]) == ("ERROR", 410, "Expired"), server.log()
+                assert (event["type"], event["object"]["code"], event["object"]["reason"]) == (
+                    "ERROR",
+                    410,
+                    "Expired",
+                ), server.log()
                 assert next(events, None) is None
                 assert eventually(lambda: names(server)) == {"kept", "new"}, server.log()
                 assert names(server, "?resourceVersion=0") == {"kept", "new"}

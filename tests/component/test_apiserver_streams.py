@@ -1,4 +1,6 @@
-"""Logs and upgraded connections through the API server to a kubelet, here a small TLS server that says what it was asked."""
+"""Logs and upgraded connections through the API server to a kubelet, here a small TLS server that says what it was
+asked.
+"""
 
 import asyncio
 import base64
@@ -29,7 +31,10 @@ async def _kubelet(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -
     head = (await reader.readuntil(b"\r\n\r\n")).decode()
     target = head.split(" ")[1]
     if target.startswith("/containerLogs/default/refused/"):
-        writer.write(b'HTTP/1.1 400 Bad Request\r\nContent-Length: 53\r\n\r\ncontainer "c" in pod "refused" is waiting to start: x')
+        writer.write(
+            b"HTTP/1.1 400 Bad Request\r\nContent-Length: 53\r\n\r\n"
+            b'container "c" in pod "refused" is waiting to start: x'
+        )
     elif "/refused" in target:
         writer.write(b"HTTP/1.1 404 Not Found\r\nContent-Length: 18\r\n\r\npod does not exist")
     elif target.startswith("/containerLogs"):
@@ -38,9 +43,13 @@ async def _kubelet(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -
             writer.write(b"%x\r\n%b\r\n" % (len(part), part))
         writer.write(b"0\r\n\r\n")
     else:
-        protocol = next(line for line in head.split("\r\n") if line.lower().startswith("upgrade:")).partition(":")[2].strip()
+        protocol = (
+            next(line for line in head.split("\r\n") if line.lower().startswith("upgrade:")).partition(":")[2].strip()
+        )
         assert "authorization" not in head.lower()
-        writer.write(f"HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: {protocol}\r\n\r\n{target}\n".encode())
+        writer.write(
+            f"HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: {protocol}\r\n\r\n{target}\n".encode()
+        )
         while data := await reader.read(65536):
             writer.write(data)
             await writer.drain()
@@ -63,7 +72,9 @@ async def _request(server: Server, method: str, path: str, body: Any = None) -> 
     headers = {"Authorization": f"Bearer {server.token}", "Content-Type": "application/json"}
     connector = aiohttp.TCPConnector(ssl=ssl._create_unverified_context())
     async with aiohttp.ClientSession(connector=connector) as session:
-        async with session.request(method, server.url + path, data=json.dumps(body) if body is not None else None, headers=headers) as response:
+        async with session.request(
+            method, server.url + path, data=json.dumps(body) if body is not None else None, headers=headers
+        ) as response:
             return response.status, await response.read()
 
 
@@ -72,7 +83,10 @@ PODS = "/api/v1/namespaces/default/pods"
 
 async def _prepare(server: Server, port: int) -> None:
     await _request(server, "DELETE", "/api/v1/nodes/n1")
-    status = {"addresses": [{"type": "InternalIP", "address": "127.0.0.1"}], "daemonEndpoints": {"kubeletEndpoint": {"Port": port}}}
+    status = {
+        "addresses": [{"type": "InternalIP", "address": "127.0.0.1"}],
+        "daemonEndpoints": {"kubeletEndpoint": {"Port": port}},
+    }
     code, body = await _request(server, "POST", "/api/v1/nodes", {"metadata": {"name": "n1"}, "status": status})
     assert code == 201, body
     await _request(server, "POST", "/api/v1/namespaces/default/serviceaccounts", {"metadata": {"name": "default"}})
@@ -84,9 +98,15 @@ async def _prepare(server: Server, port: int) -> None:
 async def _upgrade(server: Server, path: str, protocol: str) -> tuple[str, asyncio.StreamReader, asyncio.StreamWriter]:
     host, port = server.url.removeprefix("https://").split(":")
     reader, writer = await asyncio.open_connection(host, int(port), ssl=ssl._create_unverified_context())
-    head = f"POST {path} HTTP/1.1\r\nHost: x\r\nAuthorization: Bearer {server.token}\r\nConnection: Upgrade\r\nUpgrade: {protocol}\r\n"
+    head = (
+        f"POST {path} HTTP/1.1\r\nHost: x\r\nAuthorization: Bearer {server.token}\r\nConnection: Upgrade\r\n"
+        f"Upgrade: {protocol}\r\n"
+    )
     if protocol == "websocket":
-        head = head.replace("POST", "GET", 1) + "Sec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\nSec-WebSocket-Version: 13\r\n"
+        head = (
+            head.replace("POST", "GET", 1)
+            + "Sec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\nSec-WebSocket-Version: 13\r\n"
+        )
     writer.write((head + "\r\n").encode())
     answer = await asyncio.wait_for(reader.readuntil(b"\r\n\r\n"), 10)
     return answer.decode(), reader, writer
@@ -106,7 +126,9 @@ async def test_an_upgraded_connection_is_passed_through_as_bytes(server: Server,
 async def test_a_refusal_of_the_kubelet_reaches_the_client_as_a_status(server: Server, kubelet: int) -> None:
     answer, reader, writer = await _upgrade(server, f"{PODS}/refused/attach", "SPDY/3.1")
     assert answer.startswith("HTTP/1.1 404")
-    body = json.loads(await asyncio.wait_for(reader.readexactly(int(answer.lower().split("content-length: ")[1].split("\r")[0])), 10))
+    body = json.loads(
+        await asyncio.wait_for(reader.readexactly(int(answer.lower().split("content-length: ")[1].split("\r")[0])), 10)
+    )
     assert (body["kind"], body["message"]) == ("Status", "pod does not exist")
     writer.close()
 
@@ -136,10 +158,16 @@ async def test_logs_are_sent_over_a_websocket(server, kubelet, protocol, decode)
 async def test_logs_that_the_kubelet_refuses_are_a_status(server: Server, kubelet: int) -> None:
     code, body = await _request(server, "GET", f"{PODS}/refused/log")
     answer = json.loads(body)
-    assert (code, answer["reason"], answer["message"]) == (400, "BadRequest", 'container "c" in pod "refused" is waiting to start: x')
+    assert (code, answer["reason"], answer["message"]) == (
+        400,
+        "BadRequest",
+        'container "c" in pod "refused" is waiting to start: x',
+    )
 
 
-async def test_what_follows_a_refused_upgrade_does_not_ride_on_the_servers_identity(server: Server, kubelet: int) -> None:
+async def test_what_follows_a_refused_upgrade_does_not_ride_on_the_servers_identity(
+    server: Server, kubelet: int
+) -> None:
     _, reader, writer = await _upgrade(server, f"{PODS}/refused/attach", "SPDY/3.1")
     writer.write(b"GET /containerLogs/default/web/c HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n")
     assert b"system:anonymous" in await asyncio.wait_for(reader.read(), 20)

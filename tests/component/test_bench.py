@@ -1,4 +1,7 @@
-"""`scripts/bench etcd` works: it measures both etcds and prints every figure. How large they are is not this test's matter."""
+"""`scripts/bench etcd` works: it measures both etcds and prints every figure.
+
+How large they are is not this test's matter.
+"""
 
 import re
 import subprocess
@@ -19,14 +22,26 @@ TITLES = (
         "three members: put, one client, p50",
         "three members: puts, 100 clients, 6 connections",
     ),
-    *("1,000 keys of 1 KB: restart", "1,000 keys of 1 KB: resident", "idle member: resident", "idle member: processor, % of a core"),
+    *(
+        "1,000 keys of 1 KB: restart",
+        "1,000 keys of 1 KB: resident",
+        "idle member: resident",
+        "idle member: processor, % of a core",
+    ),
 )
 
 
 def test_bench_etcd_prints_ours_beside_the_real_one_with_ratios() -> None:
-    done = subprocess.run([sys.executable, ROOT / "scripts" / "bench", "etcd", "--quick"], capture_output=True, text=True, timeout=300)
-    assert done.returncode in (0, 1), done.stdout + done.stderr  # 1: a target was missed, on a machine that has other work
-    rows = {cells[0]: cells[1:] for line in done.stdout.splitlines() if len(cells := [cell.strip() for cell in line.strip("| ").split("|")]) >= 4}
+    done = subprocess.run(
+        [sys.executable, ROOT / "scripts" / "bench", "etcd", "--quick"], capture_output=True, text=True, timeout=300
+    )
+    # 1: a target was missed, on a machine that has other work
+    assert done.returncode in (0, 1), done.stdout + done.stderr
+    rows = {
+        cells[0]: cells[1:]
+        for line in done.stdout.splitlines()
+        if len(cells := [cell.strip() for cell in line.strip("| ").split("|")]) >= 4
+    }
     for title in TITLES:
         ours, real = rows[title][:2]
         number = re.compile(r"[\d,]+(\.\d+)? (ms|s|1/s|MB|%)")
@@ -37,15 +52,33 @@ def test_bench_etcd_prints_ours_beside_the_real_one_with_ratios() -> None:
 
 @pytest.mark.long
 def test_bench_processes_prints_one_beside_several() -> None:
-    done = subprocess.run([sys.executable, ROOT / "scripts" / "bench", "processes", "--quick"], capture_output=True, text=True, timeout=500)
+    done = subprocess.run(
+        [sys.executable, ROOT / "scripts" / "bench", "processes", "--quick"],
+        capture_output=True,
+        text=True,
+        timeout=500,
+    )
     assert re.search(r"pods: patch, 32 clients +(\| [\d,.]+ 1/s +){2}\| [\d.]+", done.stdout), done.stdout + done.stderr
 
 
 @pytest.mark.long
 @pytest.mark.needs("kube-apiserver")
 def test_bench_apiserver_prints_ours_beside_the_real_one() -> None:
-    done = subprocess.run([sys.executable, ROOT / "scripts" / "bench", "apiserver", "--quick"], capture_output=True, text=True, timeout=500)
-    for title in ("start", "ConfigMaps: patch", "pods: create", "pods: list of 10, Protobuf", "custom: get", "custom: 3 watchers", "CRD of"):
+    done = subprocess.run(
+        [sys.executable, ROOT / "scripts" / "bench", "apiserver", "--quick"],
+        capture_output=True,
+        text=True,
+        timeout=500,
+    )
+    for title in (
+        "start",
+        "ConfigMaps: patch",
+        "pods: create",
+        "pods: list of 10, Protobuf",
+        "custom: get",
+        "custom: 3 watchers",
+        "CRD of",
+    ):
         assert re.search(rf"^\| {title}[^|]*\| \d[^|]*\| \d", done.stdout, re.MULTILINE), done.stdout + done.stderr
 
 
@@ -58,17 +91,23 @@ def test_bench_apiserver_prints_ours_beside_the_real_one() -> None:
         ("scale", "20 nodes Ready"),
         ("overload", "heartbeat, p99"),
         ("growth", "patch among 300 pods"),
-        pytest.param("node", "3 pods at once, all Running", marks=[pytest.mark.root, pytest.mark.needs("kubelet", "ctr", "runc")]),
+        pytest.param(
+            "node", "3 pods at once, all Running", marks=[pytest.mark.root, pytest.mark.needs("kubelet", "ctr", "runc")]
+        ),
     ],
 )
 def test_control_planes_are_measured_side_by_side(which: str, title: str) -> None:
-    done = subprocess.run([sys.executable, ROOT / "scripts" / "bench", which, "--quick"], capture_output=True, text=True, timeout=500)
+    done = subprocess.run(
+        [sys.executable, ROOT / "scripts" / "bench", which, "--quick"], capture_output=True, text=True, timeout=500
+    )
     assert re.search(rf"{title} +(\| [\d,.]+ \S+ +){{2}}\| [\d.]+", done.stdout), done.stdout + done.stderr
 
 
 @pytest.mark.long
 @pytest.mark.root
 def test_bench_plugin_prints_what_tests_wait() -> None:
-    done = subprocess.run([sys.executable, ROOT / "scripts" / "bench", "plugin", "--quick"], capture_output=True, text=True, timeout=500)
+    done = subprocess.run(
+        [sys.executable, ROOT / "scripts" / "bench", "plugin", "--quick"], capture_output=True, text=True, timeout=500
+    )
     for title in ("the first cluster", "a prepared state", "one that booted ahead"):
         assert re.search(rf"^\| {title}[^|]*\| 1 +\| \d", done.stdout, re.MULTILINE), done.stdout + done.stderr

@@ -1,4 +1,7 @@
-"""The real kube-apiserver gives the answers that `harness/cel_cases/` holds ours to. With --rewrite they are written down."""
+"""The real kube-apiserver gives the answers that `harness/cel_cases/` holds ours to.
+
+With --rewrite they are written down.
+"""
 
 import contextlib
 import json
@@ -44,15 +47,29 @@ async def compare(server: apiserver.Server, ask: Any, rewrite: bool = False) -> 
     async with aiohttp.ClientSession(server.url, headers={"Authorization": f"Bearer {server.token}"}) as session:
 
         async def api(
-            method: str, path: str, body: Any = None, *, content_type: str = "application/json", query: Any = None, **headers: str
+            method: str,
+            path: str,
+            body: Any = None,
+            *,
+            content_type: str = "application/json",
+            query: Any = None,
+            **headers: str,
         ) -> Answer:
             data = None if body is None else json.dumps(body)
-            async with session.request(method, path, data=data, params=query, headers={"Content-Type": content_type, **headers}, ssl=False) as said:
-                return Answer(said.status, await (said.json() if said.content_type == "application/json" else said.text()), said.headers)
+            async with session.request(
+                method, path, data=data, params=query, headers={"Content-Type": content_type, **headers}, ssl=False
+            ) as said:
+                return Answer(
+                    said.status,
+                    await (said.json() if said.content_type == "application/json" else said.text()),
+                    said.headers,
+                )
 
         answers = await ask(api, cases)
     if rewrite:
-        cel_questions.save(ask.__name__, [case | {"answer": answer} for case, answer in zip(cases, answers, strict=True)])
+        cel_questions.save(
+            ask.__name__, [case | {"answer": answer} for case, answer in zip(cases, answers, strict=True)]
+        )
     elif found := cel_questions.differences(cases, answers):
         pytest.fail(found, pytrace=False)
 
@@ -60,7 +77,9 @@ async def compare(server: apiserver.Server, ask: Any, rewrite: bool = False) -> 
 @pytest.mark.long
 @pytest.mark.needs("kube-apiserver", "kube-controller-manager")
 @pytest.mark.parametrize("ask", [cel_questions.type_checking, *cel_questions.OF_THE_SERVER_ALONE])
-async def test_the_recorded_answers_are_upstreams(real: apiserver.Server, ask: Any, request: pytest.FixtureRequest) -> None:
+async def test_the_recorded_answers_are_upstreams(
+    real: apiserver.Server, ask: Any, request: pytest.FixtureRequest
+) -> None:
     await compare(real, ask, request.config.getoption("--rewrite"))
 
 

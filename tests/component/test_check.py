@@ -1,4 +1,6 @@
-"""The checker's looks at real members, a real API server and the real rules of each mode of kube-proxy: they pass what is right and find what was planted."""
+"""The checker's looks at real members, a real API server and the real rules of each mode of kube-proxy: they pass what
+is right and find what was planted.
+"""
 
 import json
 import subprocess
@@ -19,7 +21,10 @@ pytestmark = pytest.mark.slow
 async def test_members_that_hold_another_value_at_one_revision_are_found_and_the_key_is_named(tmp_path: Path) -> None:
     for name in "ab":
         (tmp_path / name).mkdir()
-    with apiserver.running_etcd(tmp_path / "a", apiserver.OURS) as a, apiserver.running_etcd(tmp_path / "b", apiserver.OURS) as b:
+    with (
+        apiserver.running_etcd(tmp_path / "a", apiserver.OURS) as a,
+        apiserver.running_etcd(tmp_path / "b", apiserver.OURS) as b,
+    ):
         async with Client([a], patience_s=60) as one, Client([b], patience_s=60) as other:
             members = {"a": one, "b": other}
             for member in members.values():
@@ -50,7 +55,11 @@ class Ahead(Client):
 
 async def test_a_cache_that_has_missed_changes_is_found(tmp_path: Path) -> None:
     with apiserver.running(tmp_path, etcd_program=apiserver.OURS) as server:
-        async with rest.Client(kubeconfig.from_file(str(server.kubeconfig))) as api, Client([server.etcd]) as etcd, Ahead([server.etcd]) as ahead:
+        async with (
+            rest.Client(kubeconfig.from_file(str(server.kubeconfig))) as api,
+            Client([server.etcd]) as etcd,
+            Ahead([server.etcd]) as ahead,
+        ):
             alike = await copies.caches({"cp": api}, etcd)
             assert (alike.wrong, alike.unseen) == ({}, [])
             wrong = (await copies.caches({"cp": api}, ahead)).wrong
@@ -60,7 +69,8 @@ async def test_a_cache_that_has_missed_changes_is_found(tmp_path: Path) -> None:
     assert gone.endswith("etcd does not have it")
 
 
-# Runs in a network namespace of its own: kube-proxy's back-end follows one world, and its rules are held against that and against others.
+# Runs in a network namespace of its own: kube-proxy's back-end follows one world, and its rules are held against that
+# and against others.
 _RULES = """
 import asyncio, json, subprocess, sys
 from kubette.tools.check import node_rules, service_rules
@@ -73,7 +83,8 @@ from kubette.stdx.tasks import Scope
 
 def service(name, address, node_port, **spec):
     ports = [{"name": "http", "port": 80, "nodePort": node_port}, {"name": "dns", "port": 53, "protocol": "UDP"}]
-    return {"metadata": {"name": name, "namespace": "default"}, "spec": {"type": "NodePort", "clusterIP": address, "ports": ports, **spec}}
+    return {"metadata": {"name": name, "namespace": "default"}, "spec": {"type": "NodePort", "clusterIP": address, \
+"ports": ports, **spec}}
 
 def slice_(name, *nodes):
     return {"metadata": {"namespace": "default", "labels": {"kubernetes.io/service-name": name}}, "addressType": "IPv4",
@@ -83,17 +94,20 @@ def slice_(name, *nodes):
 async def main():
     subprocess.run("ip link set lo up".split(), check=True)
     mode = sys.argv[1]
-    services = [service("web", "10.96.0.5", 30080, externalIPs=["192.0.2.7"], sessionAffinity=sys.argv[2]), service("empty", "10.96.0.6", 30081),
+    services = [service("web", "10.96.0.5", 30080, externalIPs=["192.0.2.7"], sessionAffinity=sys.argv[2]), \
+service("empty", "10.96.0.6", 30081),
                 service("near", "10.96.0.7", 30082, internalTrafficPolicy="Local", externalTrafficPolicy="Local")]
     slices = [slice_("web", 1, 2), slice_("near", 1, 2)]
     async with Scope() as scope:
-        made = {"iptables": lambda: iptables.Iptables("10.244.0.0/16", False, Registry()), "nftables": lambda: nftables.Nftables("10.244.0.0/16", False)}
+        made = {"iptables": lambda: iptables.Iptables("10.244.0.0/16", False, Registry()), "nftables": lambda: \
+nftables.Nftables("10.244.0.0/16", False)}
         backend = made.get(mode, lambda: userspace.Userspace(scope))()
         await backend.prepare()
         await backend.apply(service_ports(services, slices, "n1"))
         async with http_server.serving(app._metrics(Registry(), mode, backend), "127.0.0.1", node_rules.METRICS_PORT):
             found = await asyncio.to_thread(node_rules.read)
-    worlds = [(services, slices), (services, [slice_("web", 1, 3), slices[1]]), (services[:2], slices), (services, [*slices, slice_("empty", 1)])]
+    worlds = [(services, slices), (services, [slice_("web", 1, 3), slices[1]]), (services[:2], slices), (services, \
+[*slices, slice_("empty", 1)])]
     print(json.dumps([list(found), *(service_rules.misfits("n1", found[mode], *world) for world in worlds)]))
 
 run_loop(main())
@@ -101,7 +115,9 @@ run_loop(main())
 
 
 @pytest.mark.needs("unshare", "ip")
-@pytest.mark.parametrize("mode", [pytest.param("iptables", marks=pytest.mark.needs("iptables-restore")), "nftables", "userspace"])
+@pytest.mark.parametrize(
+    "mode", [pytest.param("iptables", marks=pytest.mark.needs("iptables-restore")), "nftables", "userspace"]
+)
 def test_rules_that_have_missed_a_change_are_found(mode: str) -> None:
     affinity = "None" if mode == "iptables" else "ClientIP"  # not every kernel has the match `recent`
     command = ["unshare", "--user", "--map-root-user", "--net", sys.executable, "-c", _RULES, mode, affinity]

@@ -57,8 +57,12 @@ async def test_a_connection_that_is_closed_in_the_handshake_is_an_eof() -> None:
 
 @pytest.mark.parametrize("is_gone", [True, False], ids=["the server is gone", "the server lives"])
 @pytest.mark.parametrize("method", ["PUT", "DELETE", "POST", "PATCH"])
-async def test_a_write_whose_kept_connection_breaks_is_sent_once_and_may_have_happened(method: str, is_gone: bool) -> None:
-    """A second try would be refused, by the port or for what the first one did, and that would pass for proof that nothing was done."""
+async def test_a_write_whose_kept_connection_breaks_is_sent_once_and_may_have_happened(
+    method: str, is_gone: bool
+) -> None:
+    """A second try would be refused, by the port or for what the first one did, and that would pass for proof that
+    nothing was done.
+    """
     writes: list[str] = []
 
     async def answer(request: web.BaseRequest) -> web.Response:

@@ -1,4 +1,6 @@
-"""The real controller manager beside a real API server and etcd, driven by the real kubectl: what the unit tests cannot show."""
+"""The real controller manager beside a real API server and etcd, driven by the real kubectl: what the unit tests cannot
+show.
+"""
 
 import asyncio
 import base64
@@ -52,7 +54,15 @@ class Cluster:
             if pod["status"]["phase"] == "Pending":
                 address = next(self._addresses)
                 status = {"phase": "Running", "podIP": address, "podIPs": [{"ip": address}], "conditions": READY}
-                self("patch", "pod", pod["metadata"]["name"], "--subresource=status", "--type=merge", "-p", json.dumps({"status": status}))
+                self(
+                    "patch",
+                    "pod",
+                    pod["metadata"]["name"],
+                    "--subresource=status",
+                    "--type=merge",
+                    "-p",
+                    json.dumps({"status": status}),
+                )
         return len(pods)
 
 
@@ -61,7 +71,11 @@ def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
     directory = tmp_path_factory.mktemp("controllers")
     ca, key = directory / "ca.crt", directory / "ca.key"
     subject = ["-subj", "/CN=kubernetes", "-keyout", str(key), "-out", str(ca)]
-    subprocess.run(["openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-days", "2", *subject], check=True, capture_output=True)
+    subprocess.run(
+        ["openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-days", "2", *subject],
+        check=True,
+        capture_output=True,
+    )
     with apiserver.running(directory, [f"--client-ca-file={ca}"]) as server:
         flags = [
             f"--kubeconfig={server.kubeconfig}",
@@ -77,10 +91,14 @@ def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
             "--v=4",
         ]
         with open(directory / "kube-controller-manager.log", "wb") as log:
-            process = subprocess.Popen([sys.executable, "-m", "kubette.kube_controller_manager", *flags], stdout=log, stderr=log)
+            process = subprocess.Popen(
+                [sys.executable, "-m", "kubette.kube_controller_manager", *flags], stdout=log, stderr=log
+            )
             try:
                 made = Cluster(server.kubeconfig)
-                eventually(lambda: "default" in made("get", "serviceaccounts", "-o", "name"), what="the controllers work")
+                eventually(
+                    lambda: "default" in made("get", "serviceaccounts", "-o", "name"), what="the controllers work"
+                )
                 yield made
                 assert process.poll() is None, (directory / "kube-controller-manager.log").read_text()[-4000:]
             finally:
@@ -98,7 +116,9 @@ def test_a_deployment_rolls_out_and_its_service_finds_the_pods(cluster: Cluster)
 
     def slices() -> list[str]:
         found = cluster.items("endpointslices", "-l", "kubernetes.io/service-name=web")
-        return sorted(a for s in found for e in s["endpoints"] or [] for a in e["addresses"] if e["conditions"]["ready"])
+        return sorted(
+            a for s in found for e in s["endpoints"] or [] for a in e["addresses"] if e["conditions"]["ready"]
+        )
 
     addresses = sorted(pod["status"]["podIP"] for pod in cluster.items("pods", "-l", "app=web"))
     eventually(slices, lambda ready: ready == addresses)
@@ -118,7 +138,15 @@ def test_a_namespace_is_given_what_pods_need_and_goes_with_all_it_holds(cluster:
 def test_a_node_gets_a_subnet_and_taints_when_it_falls_silent(cluster: Cluster) -> None:
     for name in ("silent", "alive"):
         cluster("create", "-f", "-", stdin=json.dumps({"apiVersion": "v1", "kind": "Node", "metadata": {"name": name}}))
-        cluster("patch", "node", name, "--subresource=status", "--type=merge", "-p", json.dumps({"status": {"conditions": READY}}))
+        cluster(
+            "patch",
+            "node",
+            name,
+            "--subresource=status",
+            "--type=merge",
+            "-p",
+            json.dumps({"status": {"conditions": READY}}),
+        )
     cidrs = {n["metadata"]["name"]: n["spec"].get("podCIDR") for n in cluster.items("nodes")}
     eventually(lambda: all(n["spec"].get("podCIDR") for n in cluster.items("nodes")))
     assert len(cidrs) == 2
@@ -126,7 +154,15 @@ def test_a_node_gets_a_subnet_and_taints_when_it_falls_silent(cluster: Cluster) 
     def beat_and_look() -> bool:
         stamp = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime())
         beating = [{**READY[0], "lastHeartbeatTime": stamp}]
-        cluster("patch", "node", "alive", "--subresource=status", "--type=merge", "-p", json.dumps({"status": {"conditions": beating}}))
+        cluster(
+            "patch",
+            "node",
+            "alive",
+            "--subresource=status",
+            "--type=merge",
+            "-p",
+            json.dumps({"status": {"conditions": beating}}),
+        )
         taints = json.loads(cluster("get", "node", "silent", "-o", "json"))["spec"].get("taints") or []
         return {(t["key"], t["effect"]) for t in taints} >= {
             ("node.kubernetes.io/unreachable", "NoExecute"),
@@ -140,14 +176,32 @@ def test_a_node_gets_a_subnet_and_taints_when_it_falls_silent(cluster: Cluster) 
 
 def test_a_kubelets_request_is_approved_when_what_allows_it_comes_later(cluster: Cluster, tmp_path: Path) -> None:
     request, subject = tmp_path / "request", "/O=system:nodes/CN=system:node:late"
-    words = ["openssl", "req", "-new", "-newkey", "rsa:2048", "-nodes", "-subj", subject, "-keyout", str(tmp_path / "key"), "-out", str(request)]
+    words = [
+        "openssl",
+        "req",
+        "-new",
+        "-newkey",
+        "rsa:2048",
+        "-nodes",
+        "-subj",
+        subject,
+        "-keyout",
+        str(tmp_path / "key"),
+        "-out",
+        str(request),
+    ]
     subprocess.run(words, check=True, capture_output=True)
     spec = {
         "request": base64.b64encode(request.read_bytes()).decode(),
         "signerName": "kubernetes.io/kube-apiserver-client-kubelet",
         "usages": ["digital signature", "key encipherment", "client auth"],
     }
-    asked = {"apiVersion": "certificates.k8s.io/v1", "kind": "CertificateSigningRequest", "metadata": {"name": "late"}, "spec": spec}
+    asked = {
+        "apiVersion": "certificates.k8s.io/v1",
+        "kind": "CertificateSigningRequest",
+        "metadata": {"name": "late"},
+        "spec": spec,
+    }
     cluster("create", "clusterrole", "asks", "--verb=create", "--resource=certificatesigningrequests")
     cluster("create", "clusterrolebinding", "asks", "--clusterrole=asks", "--user=late")
     eventually(lambda: cluster("--as=late", "create", "-f", "-", stdin=json.dumps(asked)))
@@ -161,7 +215,12 @@ def test_a_kubelets_request_is_approved_when_what_allows_it_comes_later(cluster:
 
 def test_unknown_flags_and_controllers_are_refused() -> None:
     def refused(*flags: str) -> str:
-        done = subprocess.run([sys.executable, "-m", "kubette.kube_controller_manager", *flags], capture_output=True, text=True, timeout=30)
+        done = subprocess.run(
+            [sys.executable, "-m", "kubette.kube_controller_manager", *flags],
+            capture_output=True,
+            text=True,
+            timeout=30,
+        )
         assert done.returncode == 1
         return done.stderr
 
@@ -175,8 +234,17 @@ def test_a_claim_is_bound_kept_while_it_is_used_and_its_volume_reclaimed(cluster
     (data / "left").write_text("by somebody")
 
     def volume(name: str, policy: str) -> Object:
-        spec = {"capacity": {"storage": "1Gi"}, "accessModes": ["ReadWriteOnce"], "persistentVolumeReclaimPolicy": policy}
-        return {"apiVersion": "v1", "kind": "PersistentVolume", "metadata": {"name": name}, "spec": {**spec, "hostPath": {"path": str(data)}}}
+        spec = {
+            "capacity": {"storage": "1Gi"},
+            "accessModes": ["ReadWriteOnce"],
+            "persistentVolumeReclaimPolicy": policy,
+        }
+        return {
+            "apiVersion": "v1",
+            "kind": "PersistentVolume",
+            "metadata": {"name": name},
+            "spec": {**spec, "hostPath": {"path": str(data)}},
+        }
 
     def phase(kind: str, name: str) -> str:
         return cluster("get", kind, name, "--ignore-not-found", "-o", "jsonpath={.status.phase}")
@@ -185,7 +253,11 @@ def test_a_claim_is_bound_kept_while_it_is_used_and_its_volume_reclaimed(cluster
         "apiVersion": "v1",
         "kind": "PersistentVolumeClaim",
         "metadata": {"name": "data"},
-        "spec": {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "500Mi"}}, "storageClassName": ""},
+        "spec": {
+            "accessModes": ["ReadWriteOnce"],
+            "resources": {"requests": {"storage": "500Mi"}},
+            "storageClassName": "",
+        },
     }
     cluster("apply", "-f", "-", stdin=json.dumps(claim))
     complaint = "no persistent volumes available for this claim and no storage class is set"
@@ -193,11 +265,28 @@ def test_a_claim_is_bound_kept_while_it_is_used_and_its_volume_reclaimed(cluster
     cluster("apply", "-f", "-", stdin=json.dumps(volume("keeps", "Retain")))
     eventually(lambda: (phase("pvc", "data"), phase("pv", "keeps")) == ("Bound", "Bound"))
     assert cluster("get", "pvc", "data", "--no-headers").split()[:5] == ["data", "Bound", "keeps", "1Gi", "RWO"]
-    assert cluster("get", "pv", "keeps", "--no-headers").split()[:6] == ["keeps", "1Gi", "RWO", "Retain", "Bound", "default/data"]
+    assert cluster("get", "pv", "keeps", "--no-headers").split()[:6] == [
+        "keeps",
+        "1Gi",
+        "RWO",
+        "Retain",
+        "Bound",
+        "default/data",
+    ]
     # In use by a pod that has a node: it stays until the pod is gone.
     mounts = [{"name": "data", "persistentVolumeClaim": {"claimName": "data"}}]
-    pod = {"nodeName": "somewhere", "terminationGracePeriodSeconds": 0, "containers": [{"name": "db", "image": "db"}], "volumes": mounts}
-    cluster("apply", "-f", "-", stdin=json.dumps({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "db"}, "spec": pod}))
+    pod = {
+        "nodeName": "somewhere",
+        "terminationGracePeriodSeconds": 0,
+        "containers": [{"name": "db", "image": "db"}],
+        "volumes": mounts,
+    }
+    cluster(
+        "apply",
+        "-f",
+        "-",
+        stdin=json.dumps({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "db"}, "spec": pod}),
+    )
     assert "Used By:       db" in cluster("describe", "pvc", "data")
     cluster("delete", "pvc", "data", "--wait=false")
     eventually(lambda: "Terminating" in cluster("get", "pvc", "data"))
@@ -219,7 +308,12 @@ def test_a_claim_is_bound_kept_while_it_is_used_and_its_volume_reclaimed(cluster
     eventually(lambda: phase("pvc", "data") == "Bound")
     cluster("delete", "pvc", "data")
     eventually(lambda: phase("pv", "stays") == "Failed")
-    eventually(lambda: "host_path deleter only supports /tmp/.+ but received provided /srv/data" in cluster("describe", "pv", "stays"))
+    eventually(
+        lambda: (
+            "host_path deleter only supports /tmp/.+ but received provided /srv/data"
+            in cluster("describe", "pv", "stays")
+        )
+    )
     cluster("delete", "pv", "stays")
 
 
@@ -247,23 +341,58 @@ def test_a_folder_goes_with_its_claim_also_when_the_provisioner_was_away(cluster
     cluster_dir = layout.Layout(tmp_path)
     for machine in ("controlplane", "node01"):
         cluster_dir.machine_root(machine).mkdir(parents=True)
-    node = {"apiVersion": "v1", "kind": "Node", "metadata": {"name": "node01", "labels": {"kubernetes.io/hostname": "node01"}}}
-    wanted = {"apiVersion": "storage.k8s.io/v1", "kind": "StorageClass", "metadata": {"name": "folders"}, "provisioner": plan.PROVISIONER}
+    node = {
+        "apiVersion": "v1",
+        "kind": "Node",
+        "metadata": {"name": "node01", "labels": {"kubernetes.io/hostname": "node01"}},
+    }
+    wanted = {
+        "apiVersion": "storage.k8s.io/v1",
+        "kind": "StorageClass",
+        "metadata": {"name": "folders"},
+        "provisioner": plan.PROVISIONER,
+    }
     claim: Object = {"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": {"name": "data"}}
-    claim["spec"] = {"storageClassName": "folders", "accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}
-    astray: Object = {**claim, "metadata": {"name": "astray", "annotations": {"volume.kubernetes.io/selected-node": "gone"}}}
+    claim["spec"] = {
+        "storageClassName": "folders",
+        "accessModes": ["ReadWriteOnce"],
+        "resources": {"requests": {"storage": "1Gi"}},
+    }
+    astray: Object = {
+        **claim,
+        "metadata": {"name": "astray", "annotations": {"volume.kubernetes.io/selected-node": "gone"}},
+    }
     claim["metadata"]["annotations"] = {"volume.kubernetes.io/selected-node": "node01"}
-    cluster("apply", "-f", "-", stdin="\n---\n".join(map(json.dumps, (node, {**wanted, "volumeBindingMode": "WaitForFirstConsumer"}, claim, astray))))
+    cluster(
+        "apply",
+        "-f",
+        "-",
+        stdin="\n---\n".join(
+            map(json.dumps, (node, {**wanted, "volumeBindingMode": "WaitForFirstConsumer"}, claim, astray))
+        ),
+    )
     with provisioner(cluster, cluster_dir):
         cluster("wait", "--for=jsonpath={.status.phase}=Bound", "pvc/data", "--timeout=50s")
         # The scheduler is to choose another node for this one.
-        eventually(lambda: not cluster("get", "pvc", "astray", "-o", r"jsonpath={.metadata.annotations.volume\.kubernetes\.io/selected-node}"))
+        eventually(
+            lambda: (
+                not cluster(
+                    "get",
+                    "pvc",
+                    "astray",
+                    "-o",
+                    r"jsonpath={.metadata.annotations.volume\.kubernetes\.io/selected-node}",
+                )
+            )
+        )
     folders = cluster_dir.machine_root("node01") / plan.BASE.strip("/")
     assert [path.name.split("_")[1:] for path in folders.iterdir()] == [["default", "data"]]
     # Somebody deletes the volume first: it waits for its claim, and for its directory.
     cluster("delete", "pv", "--all", "--wait=false")
     cluster("delete", "pvc", "data", "astray", "--timeout=50s")
-    eventually(lambda: cluster("get", "pv", "-o", "jsonpath={.items[*].status.phase}"), lambda phases: phases == "Released")
+    eventually(
+        lambda: cluster("get", "pv", "-o", "jsonpath={.items[*].status.phase}"), lambda phases: phases == "Released"
+    )
     with provisioner(cluster, cluster_dir):
         eventually(lambda: cluster("get", "pv", "-o", "name") == "")
     assert list(folders.iterdir()) == []

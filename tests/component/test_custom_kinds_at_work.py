@@ -1,4 +1,6 @@
-"""Kinds that are defined while the controller manager runs: its controllers, and operators written with the libraries of others."""
+"""Kinds that are defined while the controller manager runs: its controllers, and operators written with the libraries
+of others.
+"""
 
 import contextlib
 import json
@@ -39,21 +41,33 @@ class Api:
 
     def __call__(self, method: str, path: str, body: Any = None, token: str = apiserver.TOKEN) -> Object:
         """The answer, which may be a Status."""
-        headers = {"Authorization": f"Bearer {token}", "Content-Type": "application/merge-patch+json" if method == "PATCH" else "application/json"}
-        request = urllib.request.Request(self.server.url + path, body and json.dumps(body).encode(), headers, method=method)
+        headers = {
+            "Authorization": f"Bearer {token}",
+            "Content-Type": "application/merge-patch+json" if method == "PATCH" else "application/json",
+        }
+        request = urllib.request.Request(
+            self.server.url + path, body and json.dumps(body).encode(), headers, method=method
+        )
         try:
             with urllib.request.urlopen(request, context=ssl._create_unverified_context(), timeout=60) as answer:
                 return json.load(answer)
         except urllib.error.HTTPError as error:
             return {"code": error.code, "message": error.read().decode()}
 
-    def create(self, path: str, name: str, owner: Object | None = None, labels: Object | None = None, **fields: Any) -> Object:
+    def create(
+        self, path: str, name: str, owner: Object | None = None, labels: Object | None = None, **fields: Any
+    ) -> Object:
         metadata: Object = {"name": name, "labels": labels or {}}
         if owner is not None:
             who = {key: owner["metadata"][key] for key in ("name", "uid")}
-            metadata["ownerReferences"] = [{"apiVersion": owner["apiVersion"], "kind": owner["kind"], "controller": True, **who}]
+            metadata["ownerReferences"] = [
+                {"apiVersion": owner["apiVersion"], "kind": owner["kind"], "controller": True, **who}
+            ]
         if ".example/" in path:
-            fields |= {"apiVersion": "/".join(path.split("/")[2:4]), "kind": path.partition("?")[0].rpartition("/")[2][:-1].capitalize()}
+            fields |= {
+                "apiVersion": "/".join(path.split("/")[2:4]),
+                "kind": path.partition("?")[0].rpartition("/")[2][:-1].capitalize(),
+            }
         made = self("POST", path, {"metadata": metadata, **fields})
         assert "code" not in made, made["message"]
         return made
@@ -93,15 +107,23 @@ def running(*argv: str, environment: dict[str, str] | None = None) -> Iterator[N
 
 @pytest.fixture(scope="module")
 def api(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Api]:
-    with apiserver.running(tmp_path_factory.mktemp("kinds"), ["--enable-admission-plugins=OwnerReferencesPermissionEnforcement"]) as server:
-        flags = [f"--kubeconfig={server.kubeconfig}", "--secure-port=0", "--leader-elect=false", "--use-service-account-credentials"]
+    with apiserver.running(
+        tmp_path_factory.mktemp("kinds"), ["--enable-admission-plugins=OwnerReferencesPermissionEnforcement"]
+    ) as server:
+        flags = [
+            f"--kubeconfig={server.kubeconfig}",
+            "--secure-port=0",
+            "--leader-elect=false",
+            "--use-service-account-credentials",
+        ]
         with running("kubette.kube_controller_manager", *flags):
             Api(server).wait(f"{CORE}/serviceaccounts/default", "kind", "ServiceAccount")
             yield Api(server)
 
 
 def test_garbage_is_collected_across_kinds_and_when_the_kind_of_its_owner_goes(api: Api) -> None:
-    widgets, gadgets = api.define("gc.example"), api.define("gc.example", "Gadget", "v1alpha1")  # not in the group's preferred version
+    # not in the group's preferred version
+    widgets, gadgets = api.define("gc.example"), api.define("gc.example", "Gadget", "v1alpha1")
     api.create(f"{CORE}/configmaps", "leaf", api.create(gadgets, "branch", api.create(widgets, "root")))
     api.create(f"{CORE}/configmaps", "kept", api.create(widgets, "stays"))
     api("DELETE", f"{widgets}/root?propagationPolicy=Foreground")
@@ -139,10 +161,20 @@ def test_a_namespace_waits_for_custom_objects_and_unavailable_apis_but_not_for_m
     api.create(widgets, "held")
     api("PATCH", f"{widgets}/held", {"metadata": {"finalizers": ["space.example/hold"]}})
     for group in ("metrics.k8s.io", "away.example"):
-        spec = {"group": group, "version": "v1", "groupPriorityMinimum": 1, "versionPriority": 1, "service": {"namespace": "default", "name": "none"}}
+        spec = {
+            "group": group,
+            "version": "v1",
+            "groupPriorityMinimum": 1,
+            "versionPriority": 1,
+            "service": {"namespace": "default", "name": "none"},
+        }
         api.create(API_SERVICES, f"v1.{group}", spec=spec)
     api("DELETE", space)
-    reasons = ("widgets.space.example has 1 resource instances", "1 failing", "stale GroupVersion discovery: away.example/v1")
+    reasons = (
+        "widgets.space.example has 1 resource instances",
+        "1 failing",
+        "stale GroupVersion discovery: away.example/v1",
+    )
     eventually(lambda: str(api("GET", space)), lambda said: all(one in said for one in reasons))
     api("PATCH", f"{widgets}/held", {"metadata": {"finalizers": None}})
     api("DELETE", f"{API_SERVICES}/v1.away.example")
@@ -153,12 +185,25 @@ def test_a_namespace_waits_for_custom_objects_and_unavailable_apis_but_not_for_m
 def test_roles_know_a_custom_kind(api: Api) -> None:
     widgets = api.define("roles.example")
     owner = api.create(widgets, "one")
-    api.create(f"{RBAC}/clusterrolebindings", "edit", roleRef={"kind": "ClusterRole", "name": "edit"}, subjects=[{"kind": "User", "name": "user"}])
+    api.create(
+        f"{RBAC}/clusterrolebindings",
+        "edit",
+        roleRef={"kind": "ClusterRole", "name": "edit"},
+        subjects=[{"kind": "User", "name": "user"}],
+    )
     assert api("GET", widgets, token="usertoken")["code"] == 403
     rules = [{"apiGroups": ["roles.example"], "resources": ["widgets"], "verbs": ["list"]}]
-    api.create(f"{RBAC}/clusterroles", "widgets", labels={"rbac.authorization.k8s.io/aggregate-to-view": "true"}, rules=rules)
+    api.create(
+        f"{RBAC}/clusterroles", "widgets", labels={"rbac.authorization.k8s.io/aggregate-to-view": "true"}, rules=rules
+    )
     eventually(lambda: api("GET", widgets, token="usertoken").get("items"))
-    blocking = {"apiVersion": "roles.example/v1", "kind": "Widget", "name": "one", "uid": owner["metadata"]["uid"], "blockOwnerDeletion": True}
+    blocking = {
+        "apiVersion": "roles.example/v1",
+        "kind": "Widget",
+        "name": "one",
+        "uid": owner["metadata"]["uid"],
+        "blockOwnerDeletion": True,
+    }
     refused = api("POST", f"{CORE}/configmaps", {"metadata": {"name": "a", "ownerReferences": [blocking]}}, "usertoken")
     assert "a resource you can't set finalizers on" in refused["message"]
 
@@ -167,7 +212,11 @@ def test_autoscalers_and_budgets_go_by_the_scale_of_a_custom_kind(api: Api) -> N
     widgets, budgets = api.define("scale.example"), "/apis/policy/v1/namespaces/default/poddisruptionbudgets"
     widget = api.create(widgets, "one", spec={"size": 9})
     target = {"apiVersion": "scale.example/v1", "kind": "Widget", "name": "one"}
-    api.create("/apis/autoscaling/v2/namespaces/default/horizontalpodautoscalers", "one", spec={"scaleTargetRef": target, "maxReplicas": 3})
+    api.create(
+        "/apis/autoscaling/v2/namespaces/default/horizontalpodautoscalers",
+        "one",
+        spec={"scaleTargetRef": target, "maxReplicas": 3},
+    )
     api.wait(f"{widgets}/one", "spec.size", 3)
     api.create(f"{CORE}/pods", "one", widget, {"of": "widget"}, spec={"containers": [{"name": "a", "image": "nginx"}]})
     api.create(budgets, "one", spec={"selector": {"matchLabels": {"of": "widget"}}, "maxUnavailable": 1})
@@ -183,21 +232,35 @@ def test_python_libraries_follow_a_custom_object(api: Api, library: str) -> None
 
 
 @pytest.mark.long
-@pytest.mark.skipif(not (NODE_PACKAGES / "node_modules").exists(), reason="not on this machine: @kubernetes/client-node (that takes npm)")
+@pytest.mark.skipif(
+    not (NODE_PACKAGES / "node_modules").exists(),
+    reason="not on this machine: @kubernetes/client-node (that takes npm)",
+)
 def test_an_informer_in_javascript_follows_a_custom_object(api: Api) -> None:
     api.define("node.example")
     script = (OPERATORS / "by_informer.mjs").read_bytes()
-    printed = subprocess.check_output(["node", "--input-type=module"], input=script, cwd=NODE_PACKAGES, env=api.environment, timeout=120)
+    printed = subprocess.check_output(
+        ["node", "--input-type=module"], input=script, cwd=NODE_PACKAGES, env=api.environment, timeout=120
+    )
     assert json.loads(printed) == LIFE
 
 
 def test_an_operator_of_kopf_admits_reconciles_and_finalizes(api: Api, tmp_path: Path) -> None:
     widgets, authority = api.define("kopf.example"), Authority(tmp_path, "operators")
     issued = authority.issue("kopf", addresses=["127.0.0.1"])
-    environment = {**api.environment, "CAFILE": authority.cert, "CERTFILE": issued.cert, "PKEYFILE": issued.key, "PORT": str(free_port())}
+    environment = {
+        **api.environment,
+        "CAFILE": authority.cert,
+        "CERTFILE": issued.cert,
+        "PKEYFILE": issued.key,
+        "PORT": str(free_port()),
+    }
     large = {"apiVersion": "kopf.example/v1", "kind": "Widget", "metadata": {"name": "large"}, "spec": {"size": 10}}
     with running("kopf", "run", "--all-namespaces", str(OPERATORS / "by_kopf.py"), environment=environment):
-        eventually(lambda: api("POST", f"{widgets}?dryRun=All", large), lambda said: "denied the request: too large" in str(said))
+        eventually(
+            lambda: api("POST", f"{widgets}?dryRun=All", large),
+            lambda said: "denied the request: too large" in str(said),
+        )
         eventually(lambda: api.create(f"{widgets}?dryRun=All", "tried").get("spec") == {"size": 1})
         api.create(widgets, "operated")
         api.wait(f"{widgets}/operated", "status.made", "yes")

@@ -14,21 +14,36 @@ from harness.kubectl import Kubectl
 
 pytestmark = [pytest.mark.needs("etcd"), pytest.mark.needs("kubectl"), pytest.mark.slow]
 
-SIZED = "{type: object, properties: {size: {type: integer, description: How many., x-validations: [{rule: self >= oldSelf, message: only grows}]}}}"
+SIZED = (
+    "{type: object, properties: {size: {type: integer, description: How many., x-validations: [{rule: self >= oldSelf, "
+    "message: only grows}]}}}"
+)
 
 
 @pytest.fixture(scope="module")
 def servers(tmp_path_factory: pytest.TempPathFactory) -> Iterator[list[Kubectl]]:
     directory = tmp_path_factory.mktemp("servers")
     environment = {**os.environ, "HOME": str(directory)}
-    with apiserver.running(directory / "first") as first, apiserver.running(directory / "second", etcd=first.etcd) as second:
-        yield [Kubectl(judges.find("kubectl") or "kubectl", one.kubeconfig, environment=environment) for one in (first, second)]
+    with (
+        apiserver.running(directory / "first") as first,
+        apiserver.running(directory / "second", etcd=first.etcd) as second,
+    ):
+        yield [
+            Kubectl(judges.find("kubectl") or "kubectl", one.kubeconfig, environment=environment)
+            for one in (first, second)
+        ]
 
 
-def test_what_one_server_established_is_watched_on_the_other_until_it_is_gone(servers: list[Kubectl], tmp_path: Path) -> None:
+def test_what_one_server_established_is_watched_on_the_other_until_it_is_gone(
+    servers: list[Kubectl], tmp_path: Path
+) -> None:
     first, second = servers
-    counted = version("v2", "{type: object, properties: {count: {type: integer}}}", selectableFields=[{"jsonPath": ".spec.count"}])
-    sized = version(spec=SIZED, subresources={"scale": {"specReplicasPath": ".spec.size", "statusReplicasPath": ".status.size"}})
+    counted = version(
+        "v2", "{type: object, properties: {count: {type: integer}}}", selectableFields=[{"jsonPath": ".spec.count"}]
+    )
+    sized = version(
+        spec=SIZED, subresources={"scale": {"specReplicasPath": ".spec.size", "statusReplicasPath": ".status.size"}}
+    )
     with converting(tmp_path) as converter:
         first.apply(definition("a.example", sized, counted, conversion=converter.conversion))
         first.wait("condition=Established", "crd/widgets.a.example")
@@ -50,11 +65,15 @@ def test_what_one_server_established_is_watched_on_the_other_until_it_is_gone(se
 def test_helm_installs_a_chart_with_its_definitions(servers: list[Kubectl], tmp_path: Path) -> None:
     first, second = servers
     names = {"plural": "widgets", "kind": "Widget", "shortNames": ["wd"], "categories": ["toys"]}
-    sized = version(spec=SIZED, additionalPrinterColumns=[{"name": "Size", "type": "integer", "jsonPath": ".spec.size"}])
+    sized = version(
+        spec=SIZED, additionalPrinterColumns=[{"name": "Size", "type": "integer", "jsonPath": ".spec.size"}]
+    )
     files = {
         "Chart.yaml": "{apiVersion: v2, name: toys, version: 1.0.0}",
         "crds/widgets.yaml": json.dumps(definition("helm.example", sized, names=names)),
-        "templates/widget.yaml": "apiVersion: helm.example/v1\nkind: Widget\nmetadata: {name: a}\nspec:\n  size: {{ .Values.size }}\n",
+        "templates/widget.yaml": (
+            "apiVersion: helm.example/v1\nkind: Widget\nmetadata: {name: a}\nspec:\n  size: {{ .Values.size }}\n"
+        ),
     }
     chart = tmp_path / "toys"
     for name, text in files.items():
@@ -63,7 +82,14 @@ def test_helm_installs_a_chart_with_its_definitions(servers: list[Kubectl], tmp_
 
     def helm(*words: str) -> str:
         environment = {"HOME": str(tmp_path), "KUBECONFIG": str(first.kubeconfig)}
-        done = subprocess.run([judges.find("helm") or "helm", *words], env=environment, capture_output=True, text=True, timeout=120, check=False)
+        done = subprocess.run(
+            [judges.find("helm") or "helm", *words],
+            env=environment,
+            capture_output=True,
+            text=True,
+            timeout=120,
+            check=False,
+        )
         return done.stdout + done.stderr
 
     assert "STATUS: deployed" in helm("install", "toys", str(chart), "--set=size=1")

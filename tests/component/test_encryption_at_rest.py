@@ -1,4 +1,6 @@
-"""Upstream's page "Encrypting Confidential Data at Rest", step by step, with the real kubectl, and the real etcdctl looking into the real etcd."""
+"""Upstream's page "Encrypting Confidential Data at Rest", step by step, with the real kubectl, and the real etcdctl
+looking into the real etcd.
+"""
 
 import base64
 import os
@@ -63,13 +65,19 @@ def kubectl_of(server: apiserver.Server) -> Kubectl:
 def typed(server: apiserver.Server, line: str) -> str:
     folder = Path(judges.find("kubectl") or "").parent
     environment = {**os.environ, "KUBECONFIG": str(server.kubeconfig), "PATH": f"{folder}:{os.environ['PATH']}"}
-    done = subprocess.run(["bash", "-o", "pipefail", "-c", line], env=environment, capture_output=True, text=True, timeout=60, check=False)
+    done = subprocess.run(
+        ["bash", "-o", "pipefail", "-c", line], env=environment, capture_output=True, text=True, timeout=60, check=False
+    )
     assert done.returncode == 0, done.stdout + done.stderr
     return done.stdout
 
 
 def reloads(kubectl: Kubectl, status: str) -> int:
-    found = re.search(rf'^{RELOADS}{{status="{status}",apiserver_id_hash="sha256:\w+"}} (\d+)$', kubectl("get", "--raw", "/metrics"), re.MULTILINE)
+    found = re.search(
+        rf'^{RELOADS}{{status="{status}",apiserver_id_hash="sha256:\w+"}} (\d+)$',
+        kubectl("get", "--raw", "/metrics"),
+        re.MULTILINE,
+    )
     return int(found[1]) if found else 0
 
 
@@ -86,12 +94,18 @@ def test_the_page_from_plain_text_over_two_keys_and_back(site: Site) -> None:
             before = reloads(kubectl, "success")
             site.configure(*providers)
             # One that was wrong is looked at less and less often.
-            eventually(lambda: reloads(kubectl, "success"), lambda count: count > before, timeout_s=60, what="the file is read again")
+            eventually(
+                lambda: reloads(kubectl, "success"),
+                lambda count: count > before,
+                timeout_s=60,
+                what="the file is read again",
+            )
 
         def value() -> str:
             return kubectl.jsonpath("{.data.mykey}", "secret", "secret1")
 
-        # What is new is encrypted, what was there is read, and is encrypted when it is written again, although it does not change.
+        # What is new is encrypted, what was there is read, and is encrypted when it is written again, although it does
+        # not change.
         kubectl("create", "secret", "generic", "secret2", "-n", "default", "--from-literal=mykey=mydata")
         assert site.in_etcd("secret2").startswith(b"k8s:enc:aescbc:v1:key1:")
         assert TEXT.encode() not in site.in_etcd("secret2")
@@ -100,7 +114,8 @@ def test_the_page_from_plain_text_over_two_keys_and_back(site: Site) -> None:
         assert site.in_etcd("secret1").startswith(b"k8s:enc:aescbc:v1:key1:")
         version = kubectl.jsonpath("{.metadata.resourceVersion}", "secret", "secret1")
         typed(server, REWRITE)
-        assert kubectl.jsonpath("{.metadata.resourceVersion}", "secret", "secret1") == version  # it was not stale any more
+        # it was not stale any more
+        assert kubectl.jsonpath("{.metadata.resourceVersion}", "secret", "secret1") == version
         kubectl("create", "configmap", "open", "--from-literal=mykey=mydata")
         assert b"mydata" in site.in_etcd("open", "configmaps")
 
@@ -137,13 +152,19 @@ def test_without_the_right_key_it_is_said_which_object_cannot_be_read(site: Site
         kubectl_of(server)("create", "secret", "generic", "locked", "--from-literal=mykey=mydata")
         # What was written before, or by others, is read beside it.
         kubectl_of(server)("get", "secrets")
-        site.etcdctl("put", "/registry/secrets/default/good", '{"kind":"Secret","apiVersion":"v1","metadata":{"name":"good","namespace":"default"}}')
+        site.etcdctl(
+            "put",
+            "/registry/secrets/default/good",
+            '{"kind":"Secret","apiVersion":"v1","metadata":{"name":"good","namespace":"default"}}',
+        )
         assert kubectl_of(server)("get", "secret", "good")
     site.configure(key("key1", "aesgcm", filler="another"), "identity: {}")
     with apiserver.running(site.directory / "reader", site.flags[:1], etcd=site.etcd) as server:
         kubectl = kubectl_of(server)
         why = "cipher: message authentication failed"
-        assert f"Error from server (InternalError): Internal error occurred: {why}" in kubectl.refused("get", "secret", "locked")
+        assert f"Error from server (InternalError): Internal error occurred: {why}" in kubectl.refused(
+            "get", "secret", "locked"
+        )
         assert f'unable to transform key "/registry/secrets/default/locked": {why}' in kubectl.refused("get", "secrets")
         assert kubectl("get", "secret", "good")
         assert kubectl("get", "namespaces")
@@ -162,7 +183,9 @@ def test_without_the_right_key_it_is_said_which_object_cannot_be_read(site: Site
 def test_a_plugin_keeps_the_key_of_everything(site: Site, tmp_path: Path) -> None:
     plugin = KmsPlugin()
     with serving(plugin, tmp_path / "kms.sock") as endpoint:
-        site.configure(f"kms: {{apiVersion: v2, name: vault, endpoint: '{endpoint}'}}", "identity: {}", resources="'*.*'")
+        site.configure(
+            f"kms: {{apiVersion: v2, name: vault, endpoint: '{endpoint}'}}", "identity: {}", resources="'*.*'"
+        )
         with apiserver.running(tmp_path / "server", site.flags[:1], etcd=site.etcd) as server:
             kubectl = kubectl_of(server)
             kubectl("create", "configmap", "sealed", "--from-literal=mykey=mydata")

@@ -40,7 +40,13 @@ class Members:
             "initial-advertise-peer-urls": self.peer_urls[index],
             "initial-cluster": cluster,
         }
-        arguments = [sys.executable, "-m", "kubette.etcd", *(f"--{name}={value}" for name, value in flags.items()), *more]
+        arguments = [
+            sys.executable,
+            "-m",
+            "kubette.etcd",
+            *(f"--{name}={value}" for name, value in flags.items()),
+            *more,
+        ]
         with (self.directory / f"m{index}.log").open("ab") as log:
             self.processes[index] = subprocess.Popen(arguments, stdout=log, stderr=log)
 
@@ -73,7 +79,9 @@ class Members:
                 pytest.fail("etcdctl is missing (Debian's etcd-client)")
             pytest.skip("etcdctl is missing (Debian's etcd-client)")
         command = [program, "--endpoints", ",".join(self.client_urls), *words]
-        done = subprocess.run(command, input=stdin, capture_output=True, text=True, env={**os.environ, "ETCDCTL_API": "3"}, timeout=60)
+        done = subprocess.run(
+            command, input=stdin, capture_output=True, text=True, env={**os.environ, "ETCDCTL_API": "3"}, timeout=60
+        )
         assert done.returncode == 0, done.stderr
         return done.stdout
 
@@ -108,7 +116,9 @@ async def test_etcdctl_works_as_typed(tmp_path: Path) -> None:
         ctl = cluster.etcdctl
         assert ctl("put", "foo", "bar") == "OK\n"
         assert ctl("get", "foo") == "foo\nbar\n"
-        assert ctl("txn", stdin='mod("foo") > "0"\n\nput foo new\nget foo\n\nget foo\n\n') == "SUCCESS\n\nOK\n\nfoo\nnew\n"
+        assert (
+            ctl("txn", stdin='mod("foo") > "0"\n\nput foo new\nget foo\n\nget foo\n\n') == "SUCCESS\n\nOK\n\nfoo\nnew\n"
+        )
         assert ctl("del", "foo", "--prev-kv") == "1\nfoo\nnew\n"
         assert json.loads(ctl("get", "foo", "-w", "json"))["header"]["revision"] == 4
         lease = ctl("lease", "grant", "100").split()[1]
@@ -202,6 +212,8 @@ async def test_a_used_port_is_refused(tmp_path: Path) -> None:
 
 
 def test_an_unknown_flag_is_refused() -> None:
-    done = subprocess.run([sys.executable, "-m", "kubette.etcd", "--no-such-flag"], capture_output=True, text=True, timeout=60)
+    done = subprocess.run(
+        [sys.executable, "-m", "kubette.etcd", "--no-such-flag"], capture_output=True, text=True, timeout=60
+    )
     assert done.returncode != 0
     assert "flag provided but not defined: -no-such-flag" in done.stderr

@@ -57,9 +57,13 @@ async def test_a_learner_serves_what_the_real_one_does(tmp_path: Path) -> None:
                 await calls.get(b"k", timeout_s=WAIT_S)  # the real one lets clients in before it has a leader
                 await calls.add_learner(peer_url)
             cluster = f"--initial-cluster=m0={voter.peer_url},m1={peer_url}"
-            with etcd.serving(kind, tmp_path / f"{kind}1", ports[2:], cluster, "--initial-cluster-state=existing", name="m1") as learner:
+            with etcd.serving(
+                kind, tmp_path / f"{kind}1", ports[2:], cluster, "--initial-cluster-state=existing", name="m1"
+            ) as learner:
                 async with connected(learner.url) as channel:
-                    requests = [(f"{service}/{name}", b"") for service, names in UNARY.items() for name in names.split()]
+                    requests = [
+                        (f"{service}/{name}", b"") for service, names in UNARY.items() for name in names.split()
+                    ]
                     requests += [("KV/Range", SERIALIZABLE), ("KV/Range", LINEARIZABLE)]
                     seen[kind] = [(method, await unary(channel, method, body)) for method, body in requests]
                     seen[kind] += [(method, await stream(channel, method)) for method in STREAMS]
@@ -70,7 +74,10 @@ async def test_a_learner_serves_what_the_real_one_does(tmp_path: Path) -> None:
                 async with Client([learner.url, voter.url]) as client, client.watch(b"k", start_revision=1) as watcher:
                     assert (await anext(watcher)).events[0].kv.value == b"v"
     # The code has changed since 3.4.
-    assert seen[OURS] == [(method, ended.replace(f"UNAVAILABLE {REFUSED}", f"FAILED_PRECONDITION {REFUSED}")) for method, ended in seen[REAL]]
+    assert seen[OURS] == [
+        (method, ended.replace(f"UNAVAILABLE {REFUSED}", f"FAILED_PRECONDITION {REFUSED}"))
+        for method, ended in seen[REAL]
+    ]
 
 
 async def test_who_wants_a_leader_is_told_at_once_that_there_is_none(tmp_path: Path) -> None:
@@ -88,5 +95,8 @@ async def test_who_wants_a_leader_is_told_at_once_that_there_is_none(tmp_path: P
                         break
                     await asyncio.sleep(LOOK_S)
             assert await unary(channel, "KV/Range", SERIALIZABLE) == "OK "
-            told = [await unary(channel, "KV/Range", SERIALIZABLE, wanted), *[await stream(channel, method, wanted) for method in STREAMS]]
+            told = [
+                await unary(channel, "KV/Range", SERIALIZABLE, wanted),
+                *[await stream(channel, method, wanted) for method in STREAMS],
+            ]
             assert told == ["UNAVAILABLE etcdserver: no leader"] * 3, kind

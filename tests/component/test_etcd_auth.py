@@ -114,7 +114,13 @@ def _token(server: Member, name: str, password: str) -> dict[str, str]:
 
 def test_what_etcdctl_cannot_ask_is_refused_too(tmp_path: Path) -> None:
     with member(tmp_path / "m", [sys.executable, "-m", "kubette.etcd"]) as server:
-        for command in ("user add root:r", "user grant-role root root", "user add ann:a", "role add own", "user grant-role ann own"):
+        for command in (
+            "user add root:r",
+            "user grant-role root root",
+            "user add ann:a",
+            "role add own",
+            "user grant-role ann own",
+        ):
             _ok(server, *command.split())
         _ok(server, "role", "grant-permission", "own", "readwrite", "own")
         lease = _ok(server, "lease", "grant", "100").split()[1]
@@ -133,25 +139,31 @@ def test_what_etcdctl_cannot_ask_is_refused_too(tmp_path: Path) -> None:
         assert asked("kv/put", {"key": own}, {}) == 400
         assert asked("kv/put", {"key": own}, {"Authorization": "none.1"}) == 401
         assert asked("kv/txn", inner, ann) == 403  # inside a transaction inside a transaction
-        assert asked("kv/txn", {"failure": [{"request_range": {"key": foreign}}]}, ann) == 403  # in the branch not taken
+        # in the branch not taken
+        assert asked("kv/txn", {"failure": [{"request_range": {"key": foreign}}]}, ann) == 403
         assert asked("kv/put", {"key": own, "lease": lease_id}, ann) == 403  # the lease holds somebody else's key
         assert asked("lease/revoke", {"ID": lease_id}, ann) == 403
         assert asked("lease/timetolive", {"ID": lease_id, "keys": True}, ann) == 403
         assert asked("lease/timetolive", {"ID": lease_id}, ann) == 200
         assert asked("maintenance/hash", {}, ann) == 403
         assert asked("cluster/member/remove", {"ID": "5"}, ann) == 403
-        assert asked("lock/lock", {"name": foreign}, ann) == 500  # as upstream: the lock's own client loses the code of the refusal
+        # as upstream: the lock's own client loses the code of the refusal
+        assert asked("lock/lock", {"name": foreign}, ann) == 500
         assert asked("cluster/member/remove", {"ID": "5"}, _token(server, "root", "r")) == 404
         for headers, code in ((ann, "PermissionDenied"), ({}, "InvalidArgument")):
             line = server.first_lines("/v3/watch", json.dumps({"create_request": {"key": foreign}}), 1, headers)[0]
             assert code in json.loads(line)["result"]["cancel_reason"]
         from_own_key_on = json.dumps({"create_request": {"key": own, "range_end": "AA=="}})
-        assert "PermissionDenied" in json.loads(server.first_lines("/v3/watch", from_own_key_on, 1, ann)[0])["result"]["cancel_reason"]
+        assert (
+            "PermissionDenied"
+            in json.loads(server.first_lines("/v3/watch", from_own_key_on, 1, ann)[0])["result"]["cancel_reason"]
+        )
         status = json.loads(server.http("POST", "/v3/auth/status", "{}", headers=_token(server, "root", "r")).body)
         assert (status["enabled"], status["authRevision"]) == (True, "7")
 
 
-# What 3.4.23 let everyone do, and releases since March 2026 do not: with which body, and what is answered to nobody, to ann and to root.
+# What 3.4.23 let everyone do, and releases since March 2026 do not: with which body, and what is answered to nobody, to
+# ann and to root.
 GUARDED = (
     ("cluster/member/list", {}, (400, 200, 200)),
     ("maintenance/status", {}, (400, 200, 200)),
@@ -177,7 +189,9 @@ def test_whoever_asks_must_say_who_it_is_and_what_concerns_all_is_roots(tmp_path
         _ok(server, "auth", "enable")
         callers = {}, _token(server, "ann", "a"), _token(server, "root", "r")
         for path, document, expected in GUARDED:
-            seen = tuple(server.http("POST", f"/v3/{path}", json.dumps(document), headers=headers).status for headers in callers)
+            seen = tuple(
+                server.http("POST", f"/v3/{path}", json.dumps(document), headers=headers).status for headers in callers
+            )
             assert seen == expected, (path, document)
 
 
@@ -194,8 +208,12 @@ def test_users_survive_restart_and_leases_expire_while_auth_is_on(tmp_path: Path
         # By the gateway, which is quick: the key has to be there before the lease ends.
         root = _token(server, "root", "r")
         lease = json.loads(server.http("POST", "/v3/lease/grant", '{"TTL":"3"}', headers=root).body)["ID"]
-        put = json.loads(server.http("POST", "/v3/kv/put", json.dumps({"key": "YnJpZWY=", "lease": lease}), headers=root).body)
-        watch = json.dumps({"create_request": {"key": "YnJpZWY=", "start_revision": put["header"]["revision"], "filters": ["NOPUT"]}})
+        put = json.loads(
+            server.http("POST", "/v3/kv/put", json.dumps({"key": "YnJpZWY=", "lease": lease}), headers=root).body
+        )
+        watch = json.dumps(
+            {"create_request": {"key": "YnJpZWY=", "start_revision": put["header"]["revision"], "filters": ["NOPUT"]}}
+        )
         lines = server.first_lines("/v3/watch", watch, 2, root)
         assert json.loads(lines[1])["result"]["events"][0]["type"] == "DELETE"
 
@@ -204,7 +222,9 @@ def test_users_survive_restart_and_leases_expire_while_auth_is_on(tmp_path: Path
 def test_jwt_tokens_carry_user_and_revision(tmp_path: Path) -> None:
     (tmp_path / "secret").write_text("s" * 64)
     command = [sys.executable, "-m", "kubette.etcd"]
-    with member(tmp_path / "m", command, f"--auth-token=jwt,sign-method=HS256,priv-key={tmp_path}/secret,ttl=1h") as server:
+    with member(
+        tmp_path / "m", command, f"--auth-token=jwt,sign-method=HS256,priv-key={tmp_path}/secret,ttl=1h"
+    ) as server:
         for line in ("user add root:r", "user grant-role root root", "auth enable"):
             _ok(server, *line.split())
         assert _ok(server, "--user", "root:r", "put", "k", "v") == "OK\n"

@@ -1,4 +1,6 @@
-"""Users, roles and permissions as they come, and who may then do what: the same on ours and on the real one, whatever was asked before."""
+"""Users, roles and permissions as they come, and who may then do what: the same on ours and on the real one, whatever
+was asked before.
+"""
 
 import random
 from collections.abc import Callable
@@ -33,7 +35,13 @@ class Side:
         """The answer, or how it is refused."""
         method, message, kind = request
         try:
-            token = self._call("Auth/Authenticate", pb.AuthenticateRequest(name=who, password="p"), pb.AuthenticateResponse).token if who else ""
+            token = (
+                self._call(
+                    "Auth/Authenticate", pb.AuthenticateRequest(name=who, password="p"), pb.AuthenticateResponse
+                ).token
+                if who
+                else ""
+            )
             document = MessageToDict(self._call(method, message, kind, (("token", token),) if token else ()))
         except grpc.RpcError as error:
             return error.code().name, error.details()  # type: ignore[attr-defined]
@@ -42,7 +50,9 @@ class Side:
         return {**document, "perm": sorted(document["perm"], key=str)} if "perm" in document else document
 
     def _call(self, method: str, message: Message, kind: Any, metadata: tuple[tuple[str, str], ...] = ()) -> Any:
-        stub = self._channel.unary_unary(f"/etcdserverpb.{method}", lambda each: each.SerializeToString(), kind.FromString)
+        stub = self._channel.unary_unary(
+            f"/etcdserverpb.{method}", lambda each: each.SerializeToString(), kind.FromString
+        )
         return stub(message, metadata=metadata, timeout=20)
 
 
@@ -55,15 +65,35 @@ def _administration(rng: random.Random) -> Request:
     user, role = rng.choice(USERS), rng.choice(ROLES)
     permission = Permission(permType=rng.randrange(3), **_range(rng))  # type: ignore[arg-type]
     requests: tuple[Callable[[], Request], ...] = (
-        lambda: ("Auth/UserAdd", pb.AuthUserAddRequest(name=rng.choice(["ann", "bob", ""]), password="p"), pb.AuthUserAddResponse),
+        lambda: (
+            "Auth/UserAdd",
+            pb.AuthUserAddRequest(name=rng.choice(["ann", "bob", ""]), password="p"),
+            pb.AuthUserAddResponse,
+        ),
         lambda: ("Auth/UserGet", pb.AuthUserGetRequest(name=user), pb.AuthUserGetResponse),
         lambda: ("Auth/UserGrantRole", pb.AuthUserGrantRoleRequest(user=user, role=role), pb.AuthUserGrantRoleResponse),
-        lambda: ("Auth/UserRevokeRole", pb.AuthUserRevokeRoleRequest(name=user, role=role), pb.AuthUserRevokeRoleResponse),
+        lambda: (
+            "Auth/UserRevokeRole",
+            pb.AuthUserRevokeRoleRequest(name=user, role=role),
+            pb.AuthUserRevokeRoleResponse,
+        ),
         lambda: ("Auth/RoleAdd", pb.AuthRoleAddRequest(name=rng.choice(["r", "s", ""])), pb.AuthRoleAddResponse),
         lambda: ("Auth/RoleGet", pb.AuthRoleGetRequest(role=role), pb.AuthRoleGetResponse),
-        lambda: ("Auth/RoleGrantPermission", pb.AuthRoleGrantPermissionRequest(name=role, perm=permission), pb.AuthRoleGrantPermissionResponse),
-        lambda: ("Auth/RoleGrantPermission", pb.AuthRoleGrantPermissionRequest(name=role, perm=permission), pb.AuthRoleGrantPermissionResponse),
-        lambda: ("Auth/RoleRevokePermission", pb.AuthRoleRevokePermissionRequest(role=role, **_range(rng)), pb.AuthRoleRevokePermissionResponse),
+        lambda: (
+            "Auth/RoleGrantPermission",
+            pb.AuthRoleGrantPermissionRequest(name=role, perm=permission),
+            pb.AuthRoleGrantPermissionResponse,
+        ),
+        lambda: (
+            "Auth/RoleGrantPermission",
+            pb.AuthRoleGrantPermissionRequest(name=role, perm=permission),
+            pb.AuthRoleGrantPermissionResponse,
+        ),
+        lambda: (
+            "Auth/RoleRevokePermission",
+            pb.AuthRoleRevokePermissionRequest(role=role, **_range(rng)),
+            pb.AuthRoleRevokePermissionResponse,
+        ),
         lambda: ("Auth/RoleList", pb.AuthRoleListRequest(), pb.AuthRoleListResponse),
     )
     if rng.random() < 0.03:
@@ -76,9 +106,15 @@ def _administration(rng: random.Random) -> Request:
 def _use(rng: random.Random) -> Request:
     put = pb.PutRequest(key=rng.choice(KEYS), prev_kv=rng.random() < 0.3)
     read, delete = pb.RangeRequest(**_range(rng)), pb.DeleteRangeRequest(**_range(rng), prev_kv=rng.random() < 0.3)  # type: ignore[arg-type]
-    operations = [pb.RequestOp(request_put=put), pb.RequestOp(request_range=read), pb.RequestOp(request_delete_range=delete)]
+    operations = [
+        pb.RequestOp(request_put=put),
+        pb.RequestOp(request_range=read),
+        pb.RequestOp(request_delete_range=delete),
+    ]
     compare = pb.Compare(target=pb.Compare.VERSION, **_range(rng))  # type: ignore[arg-type]
-    txn = pb.TxnRequest(compare=[compare][: rng.randrange(2)], success=[rng.choice(operations)], failure=[rng.choice(operations)])
+    txn = pb.TxnRequest(
+        compare=[compare][: rng.randrange(2)], success=[rng.choice(operations)], failure=[rng.choice(operations)]
+    )
     requests = (
         ("Put", put, pb.PutResponse),
         ("Range", read, pb.RangeResponse),

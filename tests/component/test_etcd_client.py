@@ -23,14 +23,26 @@ async def member(request: pytest.FixtureRequest, tmp_path: Path) -> AsyncIterato
     whose, scheme = request.param.split()
     authority, url = pki.Authority(tmp_path, "ca"), f"{scheme}://127.0.0.1:{free_port()}"
     pair = authority.issue("etcd", addresses=["127.0.0.1"])
-    flags = [f"--data-dir={tmp_path}/data", f"--listen-client-urls={url}", f"--advertise-client-urls={url}", "--max-concurrent-streams=20"]
+    flags = [
+        f"--data-dir={tmp_path}/data",
+        f"--listen-client-urls={url}",
+        f"--advertise-client-urls={url}",
+        "--max-concurrent-streams=20",
+    ]
     flags += [f"--listen-peer-urls=http://127.0.0.1:{free_port()}"]
     if scheme == "https":
-        flags += [f"--cert-file={pair.cert}", f"--key-file={pair.key}", f"--trusted-ca-file={authority.cert}", "--client-cert-auth"]
+        flags += [
+            f"--cert-file={pair.cert}",
+            f"--key-file={pair.key}",
+            f"--trusted-ca-file={authority.cert}",
+            "--client-cert-auth",
+        ]
     with subprocess.Popen([*(apiserver.OURS if whose == "ours" else apiserver.real("etcd")), *flags]) as process:  # noqa: ASYNC220
         try:
             endpoints = [f"http://127.0.0.1:{free_port()}", url]  # nobody listens at the first
-            async with Client(endpoints, ca_file=authority.cert, cert_file=pair.cert, key_file=pair.key, timeout_s=60, patience_s=60) as client:
+            async with Client(
+                endpoints, ca_file=authority.cert, cert_file=pair.cert, key_file=pair.key, timeout_s=60, patience_s=60
+            ) as client:
                 await client.range(b"up")
                 yield client, process
         finally:

@@ -1,4 +1,6 @@
-"""Disks that fail: fsync errors, a full disk, directories that may not be written, death at every step; by process, and what is acknowledged stays."""
+"""Disks that fail: fsync errors, a full disk, directories that may not be written, death at every step; by process, and
+what is acknowledged stays.
+"""
 
 import asyncio
 import contextlib
@@ -27,7 +29,9 @@ pytestmark = pytest.mark.slow
 
 def faulty(directory: Path, ports: list[int], *faults: str, more: tuple[str, ...] = ()) -> Member:
     variables = {**etcd.harness_path(), "ARM": str(directory / "arm")}
-    return Member(OURS, directory / "data", ports[0], ports[1], *more, command=etcd.with_faults(*faults), variables=variables)
+    return Member(
+        OURS, directory / "data", ports[0], ports[1], *more, command=etcd.with_faults(*faults), variables=variables
+    )
 
 
 async def put(url: str, key: bytes, value: bytes) -> bool:
@@ -85,13 +89,27 @@ async def test_a_snapshot_that_cannot_be_synced_ends_the_process(tmp_path: Path)
             assert await value_of(again.url, key) == key
 
 
-SINGLE = ("log write", "log fsync", "log release", "snapshot recorded", "apply", "answer", "snapshot capture", "database write", "snap write")
+SINGLE = (
+    "log write",
+    "log fsync",
+    "log release",
+    "snapshot recorded",
+    "apply",
+    "answer",
+    "snapshot capture",
+    "database write",
+    "snap write",
+)
 SINGLE += ("log cut", "snap purge", "compaction", "defragment", "lease revoke", "conf change")
-PLACES = [f"{when} {name}" for name in SINGLE for when in ("before", "after")] + [f"os.{call}" for call in faulty_etcd.DISK_CALLS]
+PLACES = [f"{when} {name}" for name in SINGLE for when in ("before", "after")] + [
+    f"os.{call}" for call in faulty_etcd.DISK_CALLS
+]
 
 
 async def test_a_power_cut_at_any_step_loses_nothing_that_was_acknowledged(tmp_path: Path, is_long: bool) -> None:
-    """On one member: each life goes on with what the one before left, and ends at another step; what was not synced is gone then, or some of it is."""
+    """On one member: each life goes on with what the one before left, and ends at another step; what was not synced is
+    gone then, or some of it is.
+    """
     for seed in range(20 if is_long else 1):
         directory = tmp_path / str(seed)
         directory.mkdir()
@@ -102,7 +120,8 @@ async def _lives(tmp_path: Path, seed: int) -> None:
     rng = random.Random(seed)
     ports = free_ports(2)
     acked: dict[bytes, set[bytes]] = {}
-    compacted = {False: 0, True: 0}  # the newest revision that a compaction was asked for, and the newest that was acknowledged
+    # the newest revision that a compaction was asked for, and the newest that was acknowledged
+    compacted = {False: 0, True: 0}
     revision = 1
     for life, place in enumerate(PLACES):
         (tmp_path / "arm").unlink(missing_ok=True)
@@ -127,7 +146,9 @@ async def _lives(tmp_path: Path, seed: int) -> None:
 async def test_what_is_not_synced_is_lost_by_a_power_cut(tmp_path: Path) -> None:
     """The other side of it: with `--unsafe-no-fsync` the same cut does take what was acknowledged."""
     ports = free_ports(2)
-    member = faulty(tmp_path, ports, f"power:{tmp_path / 'lost'}:all", "kill:after answer:20", more=("--unsafe-no-fsync",))
+    member = faulty(
+        tmp_path, ports, f"power:{tmp_path / 'lost'}:all", "kill:after answer:20", more=("--unsafe-no-fsync",)
+    )
     acked = []
     try:
         member.wait_serving()
@@ -190,7 +211,9 @@ async def _work(url: str, acked: dict[bytes, set[bytes]], compacted: dict[bool, 
 @pytest.mark.root
 @pytest.mark.needs("unshare", "nsenter")
 def test_a_full_disk_loses_nothing_and_ends_when_there_is_space(tmp_path: Path) -> None:
-    """A snapshot that has no room leaves the log in charge; a log that has none ends the process; with space all of it comes back."""
+    """A snapshot that has no room leaves the log in charge; a log that has none ends the process; with space all of it
+    comes back.
+    """
     ports, data = free_ports(2), tmp_path / "data"
     data.mkdir(mode=0o700)
     inside = 'mount -t tmpfs -o size="$1",mode=0700 tmpfs "$2"; shift 2; exec "$@"'
@@ -207,8 +230,13 @@ def test_a_full_disk_loses_nothing_and_ends_when_there_is_space(tmp_path: Path) 
     keeper = subprocess.Popen(on_tmpfs("72m", "sleep", "600"))
     try:
         enter = ["nsenter", "-t", str(keeper.pid), "-m"]
-        eventually(lambda: subprocess.run([*enter, "mountpoint", "-q", str(data)], check=False).returncode, lambda code: code == 0)
-        member = Member(OURS, data, ports[0], ports[1], "--snapshot-count=10", command=[*enter, *etcd.program(OURS, "etcd")])
+        eventually(
+            lambda: subprocess.run([*enter, "mountpoint", "-q", str(data)], check=False).returncode,
+            lambda code: code == 0,
+        )
+        member = Member(
+            OURS, data, ports[0], ports[1], "--snapshot-count=10", command=[*enter, *etcd.program(OURS, "etcd")]
+        )
         try:
             member.wait_serving()
             fill = ["sh", "-c", f"cat /dev/zero > {data}/filler 2>/dev/null; true"]
@@ -260,7 +288,18 @@ def test_directories_that_may_not_be_written_are_refused_in_upstreams_words(tmp_
     inside = 'mount --bind "$1" "$1"; mount -o remount,bind,ro "$1"; shift; exec "$@"'
     readonly = tmp_path / "readonly"
     readonly.mkdir(mode=0o700)
-    command = ["unshare", "-m", "--propagation", "private", "sh", "-ec", inside, "sh", str(readonly), *etcd.program(OURS, "etcd")]
+    command = [
+        "unshare",
+        "-m",
+        "--propagation",
+        "private",
+        "sh",
+        "-ec",
+        inside,
+        "sh",
+        str(readonly),
+        *etcd.program(OURS, "etcd"),
+    ]
     assert f"cannot access data directory: open {readonly}/.touch: read-only file system" in refused(readonly, command)
 
 
@@ -278,7 +317,10 @@ def test_another_users_directory_is_refused(tmp_path: Path) -> None:
     for folder in (tmp_path, *tmp_path.parents[:3]):
         os.chmod(folder, 0o755)
     # The condition must not run etcd itself: a broken etcd would then skip the test.
-    if subprocess.run([*nobody, sys.executable, "-c", "import kubette"], capture_output=True, check=False).returncode != 0:
+    if (
+        subprocess.run([*nobody, sys.executable, "-c", "import kubette"], capture_output=True, check=False).returncode
+        != 0
+    ):
         pytest.skip("another user may not read this checkout")
     member = Member(OURS, data, ports[0], ports[1], command=as_nobody)
     assert member.wait_exit() == 1
@@ -295,13 +337,20 @@ def test_another_users_directory_is_refused(tmp_path: Path) -> None:
 
 
 async def test_a_member_whose_disk_fails_falls_out_alone(tmp_path: Path, is_long: bool) -> None:
-    """The others go on, nothing acknowledged is lost, and it comes back: unless its files are corrupt, which it says instead."""
+    """The others go on, nothing acknowledged is lost, and it comes back: unless its files are corrupt, which it says
+    instead.
+    """
     rng = random.Random(33)
     async with Cluster(tmp_path, 3) as cluster:
         async with Clients(cluster.urls, 6) as clients:
             await clients.wait_acked(20)
             # The log cannot be written or synced, once; on a follower, and on the leader.
-            cases = [("pwrite", "ENOSPC", False), ("fdatasync", "EIO", True), ("pwrite", "ENOSPC", True), ("fdatasync", "EIO", False)]
+            cases = [
+                ("pwrite", "ENOSPC", False),
+                ("fdatasync", "EIO", True),
+                ("pwrite", "ENOSPC", True),
+                ("fdatasync", "EIO", False),
+            ]
             for call, number, is_leader in cases if is_long else cases[:2]:
                 leader = await cluster.wait_leader()
                 victim = leader if is_leader else (leader + 1) % 3

@@ -1,6 +1,8 @@
-"""Every method of the v3 API, found by its descriptors, called on our etcd and on the real 3.4 with requests good and bad: codes, texts and answers are equal.
+"""Every method of the v3 API, found by its descriptors, called on our etcd and on the real 3.4 with requests good and
+bad: codes, texts and answers are equal.
 
-Then random sequences of reads, writes, transactions, compactions and leases on both, seeded, each answer compared, and a watch over all of it.
+Then random sequences of reads, writes, transactions, compactions and leases on both, seeded, each answer compared, and
+a watch over all of it.
 """
 
 import queue
@@ -28,31 +30,79 @@ pytestmark = [pytest.mark.slow, pytest.mark.needs("etcd")]
 
 TIMEOUT_S = 30.0
 SERVICES = {each.full_name: each for file in (pb, lock, election) for each in file.DESCRIPTOR.services_by_name.values()}
-METHODS = {f"{service.name}/{method.name}": (name, method) for name, service in SERVICES.items() for method in service.methods}
+METHODS = {
+    f"{service.name}/{method.name}": (name, method) for name, service in SERVICES.items() for method in service.methods
+}
 # What the real 3.4 has not: that it says so is all that is compared.
 NEWER = {"Auth/AuthStatus": "since 3.5", "Maintenance/Downgrade": "since 3.5"}
-# What later releases refuse and 3.4 does not look at (an unknown sort_target even ends it): these must be refused by ours.
+# What later releases refuse and 3.4 does not look at (an unknown sort_target even ends it): these must be refused by
+# ours.
 REFUSED = {
-    "KV/Range: sort_order": ("KV/Range", pb.RangeRequest(key=b"k", sort_order=7), "INVALID_ARGUMENT", "etcdserver: invalid sort option"),
-    "KV/Range: sort_target": ("KV/Range", pb.RangeRequest(key=b"k", sort_target=7), "INVALID_ARGUMENT", "etcdserver: invalid sort option"),
-    "Auth/RoleGrantPermission: nothing": ("Auth/RoleGrantPermission", pb.AuthRoleGrantPermissionRequest(), "INVALID_ARGUMENT", "etcdserver: permission not given"),
-    "Watch/Watch: negative": ("Watch/Watch", pb.WatchRequest(create_request=pb.WatchCreateRequest(key=b"k", start_revision=-1)), "OK", {
-        "header": {"clusterId": "OWN", "memberId": "OWN", "revision": "1", "raftTerm": "OWN"},
-        "watchId": "-1", "created": True, "canceled": True, "cancelReason": "etcdserver: mvcc: required revision has been compacted",
-    }),
+    "KV/Range: sort_order": (
+        "KV/Range",
+        pb.RangeRequest(key=b"k", sort_order=7),
+        "INVALID_ARGUMENT",
+        "etcdserver: invalid sort option",
+    ),
+    "KV/Range: sort_target": (
+        "KV/Range",
+        pb.RangeRequest(key=b"k", sort_target=7),
+        "INVALID_ARGUMENT",
+        "etcdserver: invalid sort option",
+    ),
+    "Auth/RoleGrantPermission: nothing": (
+        "Auth/RoleGrantPermission",
+        pb.AuthRoleGrantPermissionRequest(),
+        "INVALID_ARGUMENT",
+        "etcdserver: permission not given",
+    ),
+    "Watch/Watch: negative": (
+        "Watch/Watch",
+        pb.WatchRequest(create_request=pb.WatchCreateRequest(key=b"k", start_revision=-1)),
+        "OK",
+        {
+            "header": {"clusterId": "OWN", "memberId": "OWN", "revision": "1", "raftTerm": "OWN"},
+            "watchId": "-1",
+            "created": True,
+            "canceled": True,
+            "cancelReason": "etcdserver: mvcc: required revision has been compacted",
+        },
+    ),
     # Upstream takes any text for an address until it dials it.
-    "Cluster/MemberUpdate: no URL": ("Cluster/MemberUpdate", pb.MemberUpdateRequest(ID=0x1234567887654321, peerURLs=["nonsense"]), "INVALID_ARGUMENT", "etcdserver: given member URLs are invalid"),
-}  # fmt: skip
+    "Cluster/MemberUpdate: no URL": (
+        "Cluster/MemberUpdate",
+        pb.MemberUpdateRequest(ID=0x1234567887654321, peerURLs=["nonsense"]),
+        "INVALID_ARGUMENT",
+        "etcdserver: given member URLs are invalid",
+    ),
+}
 # What differs from server to server, whatever its number.
 _OWN = frozenset(
     (
-        *("clusterId", "memberId", "raftTerm", "leader", "raftIndex", "raftAppliedIndex", "dbSize", "dbSizeInUse", "token", "blob"),
+        *(
+            "clusterId",
+            "memberId",
+            "raftTerm",
+            "leader",
+            "raftIndex",
+            "raftAppliedIndex",
+            "dbSize",
+            "dbSizeInUse",
+            "token",
+            "blob",
+        ),
         *("peerURLs", "clientURLs"),
     )
 )
 # Fields that came after 3.4, and methods whose answer has no (whole) header there.
 _NEWER_FIELDS = frozenset(("storageVersion", "dbSizeQuota", "downgradeInfo", "hashRevision", "remainingBytes"))
-_WITHOUT_HEADER = ("Cluster/MemberList", "Maintenance/Alarm", "Maintenance/Defragment", "Maintenance/MoveLeader", "Maintenance/Snapshot")
+_WITHOUT_HEADER = (
+    "Cluster/MemberList",
+    "Maintenance/Alarm",
+    "Maintenance/Defragment",
+    "Maintenance/MoveLeader",
+    "Maintenance/Snapshot",
+)
 
 
 @dataclass
@@ -75,7 +125,9 @@ class Side:
         )
         metadata = [("token", self.token)] if self.token else []
         try:
-            answers = stub(iter((request,)) if method.client_streaming else request, timeout=TIMEOUT_S, metadata=metadata)
+            answers = stub(
+                iter((request,)) if method.client_streaming else request, timeout=TIMEOUT_S, metadata=metadata
+            )
             answer = next(answers) if method.server_streaming else answers
             if method.server_streaming:
                 answers.cancel()
@@ -87,7 +139,8 @@ class Side:
         if name in _WITHOUT_HEADER:
             document.pop("header", None)
         if name == "Maintenance/Hash":
-            document.pop("hash", None)  # of all that the database holds, also who the member is; HashKV's is of the keys
+            # of all that the database holds, also who the member is; HashKV's is of the keys
+            document.pop("hash", None)
         if name in ("Maintenance/Status", "Maintenance/Snapshot"):
             document.pop("version", None)
         return "OK", document
@@ -95,7 +148,11 @@ class Side:
 
 def _without_own(value: Any, member: int) -> Any:
     if isinstance(value, dict):
-        return {name: "OWN" if name in _OWN else _without_own(each, member) for name, each in value.items() if name not in _NEWER_FIELDS}
+        return {
+            name: "OWN" if name in _OWN else _without_own(each, member)
+            for name, each in value.items()
+            if name not in _NEWER_FIELDS
+        }
     if isinstance(value, list):
         return [_without_own(each, member) for each in value]
     return "MEMBER" if value == str(member) else value
@@ -112,7 +169,8 @@ class Pair:
         """The real one's answer, which ours must be too."""
         real, ours = self.real.call(name, _own(request, self.real)), self.ours.call(name, _own(request, self.ours))
         if real[0] == "DEADLINE_EXCEEDED":
-            # It drops a change of the members that comes right after another ("possible unapplied conf change"), and answers nothing.
+            # It drops a change of the members that comes right after another ("possible unapplied conf change"), and
+            # answers nothing.
             real = self.real.call(name, _own(request, self.real))
         assert ours == real, f"{name}({request}): ours {ours}, real {real}"
         return real
@@ -143,7 +201,9 @@ def pair(tmp_path: Path) -> Iterator[Pair]:
         for side in sides:
             kind = pb.RangeResponse.FromString
             stub = side.channel.unary_unary(
-                "/etcdserverpb.KV/Range", request_serializer=pb.RangeRequest.SerializeToString, response_deserializer=kind
+                "/etcdserverpb.KV/Range",
+                request_serializer=pb.RangeRequest.SerializeToString,
+                response_deserializer=kind,
             )
             side.member = stub(pb.RangeRequest(key=b"x"), timeout=TIMEOUT_S, wait_for_ready=True).header.member_id
         yield Pair(*sides)
@@ -180,7 +240,16 @@ CALLS: tuple[tuple[str, Message], ...] = (
     ("KV/Range", pb.RangeRequest(key=b"k", revision=99)),
     ("KV/Range", pb.RangeRequest(key=b"k", revision=-1)),
     ("KV/Range", pb.RangeRequest(key=b"z", range_end=b"a")),
-    ("KV/Range", pb.RangeRequest(key=b"k", range_end=b"l", sort_order=pb.RangeRequest.DESCEND, sort_target=pb.RangeRequest.MOD, keys_only=True)),
+    (
+        "KV/Range",
+        pb.RangeRequest(
+            key=b"k",
+            range_end=b"l",
+            sort_order=pb.RangeRequest.DESCEND,
+            sort_target=pb.RangeRequest.MOD,
+            keys_only=True,
+        ),
+    ),
     ("KV/Range", pb.RangeRequest(key=b"k", range_end=b"l", count_only=True, serializable=True)),
     ("KV/Range", pb.RangeRequest(key=b"k", range_end=b"l", min_mod_revision=3, max_create_revision=4)),
     ("KV/DeleteRange", pb.DeleteRangeRequest(key=b"k\0", prev_kv=True)),
@@ -194,9 +263,27 @@ CALLS: tuple[tuple[str, Message], ...] = (
     ("KV/Txn", pb.TxnRequest(success=[_get(b"x", revision=99)])),
     ("KV/Txn", pb.TxnRequest(success=[_put(b"%d" % number) for number in range(200)])),
     ("KV/Txn", pb.TxnRequest(compare=[pb.Compare()])),
-    ("KV/Txn", pb.TxnRequest(compare=[pb.Compare(key=b"t", target=pb.Compare.VALUE, value=b"v")], success=[_get(b"t")], failure=[_get(b"k")])),
-    ("KV/Txn", pb.TxnRequest(compare=[pb.Compare(key=b"k", range_end=b"l", target=pb.Compare.MOD, result=pb.Compare.GREATER, mod_revision=2)], success=[_put(b"r")])),
-    ("KV/Txn", pb.TxnRequest(success=[pb.RequestOp(request_txn=pb.TxnRequest(success=[_put(b"n"), _get(b"n")])), _get(b"n")])),
+    (
+        "KV/Txn",
+        pb.TxnRequest(
+            compare=[pb.Compare(key=b"t", target=pb.Compare.VALUE, value=b"v")],
+            success=[_get(b"t")],
+            failure=[_get(b"k")],
+        ),
+    ),
+    (
+        "KV/Txn",
+        pb.TxnRequest(
+            compare=[
+                pb.Compare(key=b"k", range_end=b"l", target=pb.Compare.MOD, result=pb.Compare.GREATER, mod_revision=2)
+            ],
+            success=[_put(b"r")],
+        ),
+    ),
+    (
+        "KV/Txn",
+        pb.TxnRequest(success=[pb.RequestOp(request_txn=pb.TxnRequest(success=[_put(b"n"), _get(b"n")])), _get(b"n")]),
+    ),
     ("KV/Txn", pb.TxnRequest(success=[pb.RequestOp(request_txn=pb.TxnRequest(success=[_put(b"n")])), _put(b"n")])),
     ("KV/Compact", pb.CompactionRequest(revision=3)),
     ("KV/Compact", pb.CompactionRequest(revision=3)),
@@ -206,7 +293,10 @@ CALLS: tuple[tuple[str, Message], ...] = (
     ("KV/Range", pb.RangeRequest(key=b"k", revision=2)),
     ("KV/Txn", pb.TxnRequest(success=[_get(b"k", revision=2)])),
     ("Watch/Watch", pb.WatchRequest(create_request=pb.WatchCreateRequest(key=b"k"))),
-    ("Watch/Watch", pb.WatchRequest(create_request=pb.WatchCreateRequest(key=b"k", range_end=b"l", start_revision=5, watch_id=8))),
+    (
+        "Watch/Watch",
+        pb.WatchRequest(create_request=pb.WatchCreateRequest(key=b"k", range_end=b"l", start_revision=5, watch_id=8)),
+    ),
     ("Watch/Watch", pb.WatchRequest(create_request=pb.WatchCreateRequest(key=b"z", range_end=b"a"))),
     ("Lease/LeaseGrant", pb.LeaseGrantRequest(ID=7, TTL=5000)),
     ("Lease/LeaseGrant", pb.LeaseGrantRequest(ID=7, TTL=5000)),
@@ -247,7 +337,10 @@ CALLS: tuple[tuple[str, Message], ...] = (
     ("Election/Campaign", election.CampaignRequest(name=b"e", lease=99, value=b"me")),
     ("Election/Leader", election.LeaderRequest(name=b"e")),
     ("Election/Observe", election.LeaderRequest(name=b"e")),
-    ("Election/Proclaim", election.ProclaimRequest(leader=election.LeaderKey(name=b"e", key=b"e/7", rev=1, lease=7), value=b"x")),
+    (
+        "Election/Proclaim",
+        election.ProclaimRequest(leader=election.LeaderKey(name=b"e", key=b"e/7", rev=1, lease=7), value=b"x"),
+    ),
     ("Election/Resign", election.ResignRequest(leader=election.LeaderKey(name=b"e", key=b"e/7", rev=1, lease=7))),
     # The shortest that there is: what comes behind it does not ask for leases, of which one server might still have it.
     ("Lease/LeaseGrant", pb.LeaseGrantRequest(ID=11, TTL=1)),
@@ -306,7 +399,7 @@ CALLS: tuple[tuple[str, Message], ...] = (
     ("Auth/RoleDelete", pb.AuthRoleDeleteRequest(role="r")),
     ("Auth/UserDelete", pb.AuthUserDeleteRequest(name="u")),
     ("Auth/AuthDisable", pb.AuthDisableRequest()),
-)  # fmt: skip
+)
 # The empty request is for every method but these, whose answer to it never comes or is a random one.
 NO_EMPTY = {
     "Watch/Watch": "asks for nothing, and gets nothing",
@@ -327,7 +420,11 @@ def test_the_calls_are_of_every_method() -> None:
 
 def test_every_method_answers_as_the_real_one(pair: Pair) -> None:
     differing = []
-    empty = [(name, message_factory.GetMessageClass(method.input_type)()) for name, (_, method) in METHODS.items() if name not in NO_EMPTY]
+    empty = [
+        (name, message_factory.GetMessageClass(method.input_type)())
+        for name, (_, method) in METHODS.items()
+        if name not in NO_EMPTY
+    ]
     for name, request in (*empty, *CALLS):
         if name in NEWER:
             assert pair.real.call(name, request)[0] == "UNIMPLEMENTED"
@@ -368,7 +465,9 @@ class Watches:
     def __init__(self, side: Side) -> None:
         self._asked: queue.SimpleQueue[pb.WatchRequest | None] = queue.SimpleQueue()
         stub = side.channel.stream_stream(
-            "/etcdserverpb.Watch/Watch", request_serializer=pb.WatchRequest.SerializeToString, response_deserializer=pb.WatchResponse.FromString
+            "/etcdserverpb.Watch/Watch",
+            request_serializer=pb.WatchRequest.SerializeToString,
+            response_deserializer=pb.WatchResponse.FromString,
         )
         self._answers = stub(iter(self._asked.get, None), timeout=TIMEOUT_S)
         self._member = side.member
@@ -401,26 +500,35 @@ def _create(**more: Any) -> pb.WatchRequest:
 
 
 def test_many_watches_of_one_stream_are_answered_as_by_the_real_one(pair: Pair) -> None:
-    """Filters, previous values, starts in the past, in the future and before a compaction, ids of the client's own, progress, cancelling."""
+    """Filters, previous values, starts in the past, in the future and before a compaction, ids of the client's own,
+    progress, cancelling.
+    """
     for value in (b"1", b"2", b"3", b"4"):
         pair.both("KV/Put", pb.PutRequest(key=b"w1", value=value))
     pair.both("KV/Compact", pb.CompactionRequest(revision=4))
     streams = [Watches(side) for side in (pair.ours, pair.real)]
     for each in streams:
         each.ask(_create(watch_id=1), _create(watch_id=2, filters=[pb.WatchCreateRequest.NOPUT], prev_kv=True))
-        each.ask(_create(watch_id=3, filters=[pb.WatchCreateRequest.NODELETE]), _create(watch_id=1), _create(watch_id=4, key=b"w1", range_end=b""))
+        each.ask(
+            _create(watch_id=3, filters=[pb.WatchCreateRequest.NODELETE]),
+            _create(watch_id=1),
+            _create(watch_id=4, key=b"w1", range_end=b""),
+        )
         each.read(answers=5)
-        each.ask(_create(watch_id=5, start_revision=2))  # compacted: made, and cancelled with the revision to go on from
+        # compacted: made, and cancelled with the revision to go on from
+        each.ask(_create(watch_id=5, start_revision=2))
         each.read(answers=2)
         each.ask(_create(watch_id=6, start_revision=5, prev_kv=True), _create(watch_id=7, start_revision=8))
         each.read(answers=2, events=1)
     pair.both("KV/Txn", pb.TxnRequest(success=[_put(b"w1", b"5"), _put(b"w2", b"5")]))
     pair.both("KV/DeleteRange", pb.DeleteRangeRequest(key=b"w", range_end=b"x"))
     for each in streams:
-        # 1 and 6 see all four events, 2 the deletions, 3 the puts, 4 what is of w1, 7 what is from revision 8 on: nothing yet.
+        # 1 and 6 see all four events, 2 the deletions, 3 the puts, 4 what is of w1, 7 what is from revision 8 on:
+        # nothing yet.
         each.read(events=4 + 4 + 2 + 2 + 2)
         each.ask(
-            pb.WatchRequest(cancel_request=pb.WatchCancelRequest(watch_id=4)), pb.WatchRequest(cancel_request=pb.WatchCancelRequest(watch_id=77))
+            pb.WatchRequest(cancel_request=pb.WatchCancelRequest(watch_id=4)),
+            pb.WatchRequest(cancel_request=pb.WatchCancelRequest(watch_id=77)),
         )
         each.read(answers=1)
         each.ask(pb.WatchRequest(progress_request=pb.WatchProgressRequest()))
@@ -457,7 +565,9 @@ def _key(rng: random.Random) -> dict[str, Any]:
 
 
 def _some_range(rng: random.Random, last: int) -> pb.RangeRequest:
-    request = pb.RangeRequest(**_key(rng), limit=rng.choice([0, 0, 1, 2]), keys_only=rng.random() < 0.1, count_only=rng.random() < 0.1)
+    request = pb.RangeRequest(
+        **_key(rng), limit=rng.choice([0, 0, 1, 2]), keys_only=rng.random() < 0.1, count_only=rng.random() < 0.1
+    )
     request.revision = rng.choice([0, 0, 0, rng.randint(1, last + 2)])
     request.serializable = rng.random() < 0.3
     request.sort_order, request.sort_target = rng.choice([0, 0, 1, 2]), rng.randrange(5)
@@ -519,7 +629,9 @@ def _some_txn(rng: random.Random, last: int, depth: int = 1) -> pb.TxnRequest:
 
 
 def _some_call(rng: random.Random, last: int) -> tuple[str, Message]:
-    kind = rng.choices(("put", "range", "delete", "txn", "compact", "grant", "revoke", "leases"), (30, 25, 10, 25, 2, 4, 2, 2))[0]
+    kind = rng.choices(
+        ("put", "range", "delete", "txn", "compact", "grant", "revoke", "leases"), (30, 25, 10, 25, 2, 4, 2, 2)
+    )[0]
     match kind:
         case "put":
             return "KV/Put", _some_put(rng)
@@ -530,7 +642,9 @@ def _some_call(rng: random.Random, last: int) -> tuple[str, Message]:
         case "txn":
             return "KV/Txn", _some_txn(rng, last)
         case "compact":
-            return "KV/Compact", pb.CompactionRequest(revision=max(0, last - rng.randrange(-1, 30)), physical=rng.random() < 0.5)
+            return "KV/Compact", pb.CompactionRequest(
+                revision=max(0, last - rng.randrange(-1, 30)), physical=rng.random() < 0.5
+            )
         case "grant":
             return "Lease/LeaseGrant", pb.LeaseGrantRequest(ID=rng.choice(LEASES), TTL=5000)
         case "revoke":

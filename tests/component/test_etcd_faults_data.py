@@ -65,11 +65,17 @@ class _Writer:
         return revision
 
 
-async def test_watches_that_begin_anywhere_around_compactions_show_everything_or_say_that_they_cannot(tmp_path: Path, is_long: bool) -> None:
+async def test_watches_that_begin_anywhere_around_compactions_show_everything_or_say_that_they_cannot(
+    tmp_path: Path, is_long: bool
+) -> None:
     """They begin at revisions 100 before to 100 after the newest, also at the very one that is compacted."""
     rng = random.Random(19)
     # One leader for the writer, who has to hear the revision of all it wrote.
-    async with Cluster(tmp_path, 3, ONE_LEADER) as cluster, Calls(cluster.url(0)) as calls, contextlib.AsyncExitStack() as stack:
+    async with (
+        Cluster(tmp_path, 3, ONE_LEADER) as cluster,
+        Calls(cluster.url(0)) as calls,
+        contextlib.AsyncExitStack() as stack,
+    ):
         writer = _Writer(calls, rng)
         compacted = 0
 
@@ -106,8 +112,14 @@ async def test_watches_that_begin_anywhere_around_compactions_show_everything_or
 
 async def test_bookmarks_promise_nothing_that_is_still_to_come(tmp_path: Path, is_long: bool) -> None:
     """Every 10 ms, while leaders die; the watches go on at other members."""
-    async with Cluster(tmp_path, 3, "--watch-progress-notify-interval=10ms") as cluster, contextlib.AsyncExitStack() as stack:
-        watchers = [await stack.enter_async_context(Watcher(cluster.urls, b"r", b"s", seed=number)) for number in range(20 if is_long else 6)]
+    async with (
+        Cluster(tmp_path, 3, "--watch-progress-notify-interval=10ms") as cluster,
+        contextlib.AsyncExitStack() as stack,
+    ):
+        watchers = [
+            await stack.enter_async_context(Watcher(cluster.urls, b"r", b"s", seed=number))
+            for number in range(20 if is_long else 6)
+        ]
         async with Clients(cluster.urls, 6) as clients:
             for _ in range(50 if is_long else 2):
                 await clients.wait_acked(60)
@@ -122,7 +134,9 @@ async def test_bookmarks_promise_nothing_that_is_still_to_come(tmp_path: Path, i
         for watcher in watchers:
             await watcher.wait_seen(revision)
             assert watch_checks.check(history, watcher.record) == []
-            bookmarks = sum(not response.events for segment in watcher.record.segments for response in segment.responses)
+            bookmarks = sum(
+                not response.events for segment in watcher.record.segments for response in segment.responses
+            )
             assert bookmarks > 10
         cluster.logs_are_clean()
 
@@ -131,18 +145,31 @@ async def test_bookmarks_promise_nothing_that_is_still_to_come(tmp_path: Path, i
 
 
 async def test_leases_outlive_their_leader_and_end_once(tmp_path: Path, is_long: bool) -> None:
-    """No key goes before its time, whoever leads; all of a lease's keys go in one revision; a client that slept too long hears that its lease is gone."""
+    """No key goes before its time, whoever leads; all of a lease's keys go in one revision; a client that slept too
+    long hears that its lease is gone.
+    """
     ttl, leases, keys = (5, 1000, 10) if is_long else (3, 20, 10)
     clock = asyncio.get_running_loop().time
     async with Cluster(tmp_path, 3) as cluster:
         leader = await cluster.wait_leader()
         followers = [index for index in range(3) if index != leader]
-        async with Watcher([cluster.url(index) for index in followers], b"l", b"m") as watcher, Calls(cluster.url(followers[0])) as calls:
+        async with (
+            Watcher([cluster.url(index) for index in followers], b"l", b"m") as watcher,
+            Calls(cluster.url(followers[0])) as calls,
+        ):
             # A client that keeps its lease alive, is stopped for longer than that, and goes on.
             lease = await insist(calls.grant, 2)
             created = (await insist(calls.put, b"lock", b"held", lease)).header.revision
-            words = [*etcd.program(OURS, "etcdctl"), f"--endpoints={cluster.url(followers[0])}", "lease", "keep-alive", f"{lease:x}"]
-            holder = await asyncio.create_subprocess_exec(*words, stdout=asyncio.subprocess.PIPE, env=etcd.environment())
+            words = [
+                *etcd.program(OURS, "etcdctl"),
+                f"--endpoints={cluster.url(followers[0])}",
+                "lease",
+                "keep-alive",
+                f"{lease:x}",
+            ]
+            holder = await asyncio.create_subprocess_exec(
+                *words, stdout=asyncio.subprocess.PIPE, env=etcd.environment()
+            )
             try:
                 assert holder.stdout is not None
                 first_line = asyncio.ensure_future(holder.stdout.readline())
@@ -155,8 +182,12 @@ async def test_leases_outlive_their_leader_and_end_once(tmp_path: Path, is_long:
                 async with asyncio.timeout(WAIT_S):
                     while (await calls.get(b"lock")).kvs:  # noqa: ASYNC110  # another process's state
                         await asyncio.sleep(LOOK_S)
-                guard = pb.Compare(key=b"lock", target=pb.Compare.CREATE, result=pb.Compare.EQUAL, create_revision=created)
-                guarded = await insist(calls.txn, [guard], [pb.RequestOp(request_put=pb.PutRequest(key=b"of the holder", value=b"1"))])
+                guard = pb.Compare(
+                    key=b"lock", target=pb.Compare.CREATE, result=pb.Compare.EQUAL, create_revision=created
+                )
+                guarded = await insist(
+                    calls.txn, [guard], [pb.RequestOp(request_put=pb.PutRequest(key=b"of the holder", value=b"1"))]
+                )
                 assert not guarded.succeeded
                 os.kill(holder.pid, signal.SIGCONT)
                 async with asyncio.timeout(WAIT_S):
@@ -171,7 +202,9 @@ async def test_leases_outlive_their_leader_and_end_once(tmp_path: Path, is_long:
                 await insist(calls.revoke, lease)
             # The leader dies before the leases end.
             began = clock()
-            await asyncio.gather(*(_hang(calls, ttl, [b"l%d-%d" % (number, key) for key in range(keys)]) for number in range(leases)))
+            await asyncio.gather(
+                *(_hang(calls, ttl, [b"l%d-%d" % (number, key) for key in range(keys)]) for number in range(leases))
+            )
             await asyncio.sleep(max(0.0, began + ttl - 1 - clock()))  # what makes the moment interesting
             leader = await cluster.wait_leader()
             killed = clock()
@@ -180,7 +213,10 @@ async def test_leases_outlive_their_leader_and_end_once(tmp_path: Path, is_long:
             first_gone: list[float] = []
 
             def gone(watcher: Watcher) -> bool:
-                count = sum(event.value is None and event.key.startswith(b"l") and event.key != b"lock" for event in watcher.record.events())
+                count = sum(
+                    event.value is None and event.key.startswith(b"l") and event.key != b"lock"
+                    for event in watcher.record.events()
+                )
                 if count and not first_gone:
                     first_gone.append(clock())
                 return count == leases * keys
@@ -244,7 +280,9 @@ async def test_a_backup_taken_under_load_is_the_state_at_its_revision_and_a_clus
                 backup.write_bytes(await calls.snapshot())
                 await clients.wait_acked(100)
                 # In a thread: what members say to each other passes through this loop.
-                said = await asyncio.to_thread(etcd.run, OURS, ["snapshot", "status", str(backup), "-w", "json"], name="etcdutl")
+                said = await asyncio.to_thread(
+                    etcd.run, OURS, ["snapshot", "status", str(backup), "-w", "json"], name="etcdutl"
+                )
                 revision = json.loads(said.stdout)["revision"]
                 expected = await _state(calls, revision)
         clients.check()
@@ -256,7 +294,9 @@ async def test_a_backup_taken_under_load_is_the_state_at_its_revision_and_a_clus
         for index in range(3):
             words = ["snapshot", "restore", str(backup), "--data-dir", str(cluster.data(index)), "--name", f"m{index}"]
             words += ["--initial-cluster", cluster.initial_cluster(range(3)), "--initial-cluster-token", "restored"]
-            done = etcd.run(OURS, [*words, "--initial-advertise-peer-urls", cluster.network.urls[index]], name="etcdutl")
+            done = etcd.run(
+                OURS, [*words, "--initial-advertise-peer-urls", cluster.network.urls[index]], name="etcdutl"
+            )
             assert done.code == 0, done.stderr
 
     (tmp_path / "new").mkdir()
@@ -310,7 +350,10 @@ async def test_jumps_of_the_wall_clock_move_nothing(tmp_path: Path, is_long: boo
     def clock_of(index: int) -> Path:
         return tmp_path / f"clock{index}"
 
-    async with Cluster(tmp_path, 3, ONE_LEADER, faults=lambda index: (f"clock:{clock_of(index)}",)) as cluster, Calls(cluster.url(0)) as calls:
+    async with (
+        Cluster(tmp_path, 3, ONE_LEADER, faults=lambda index: (f"clock:{clock_of(index)}",)) as cluster,
+        Calls(cluster.url(0)) as calls,
+    ):
         async with Clients(cluster.urls, 6, patience_s=WAIT_S) as clients:
             await clients.wait_acked(20)
             leader, term = await cluster.wait_leader(), await cluster.term()
@@ -329,9 +372,12 @@ async def test_jumps_of_the_wall_clock_move_nothing(tmp_path: Path, is_long: boo
             answer = await asyncio.to_thread(_probe, cluster.members[leader].peer_url)
             ahead = float(answer["ahead_s"])
             assert 86000 < ahead < 87000
-            await asyncio.sleep(2 * ELECTION_S)  # in which an election would have been: a day is longer than any timeout
+            # in which an election would have been: a day is longer than any timeout
+            await asyncio.sleep(2 * ELECTION_S)
             assert (await cluster.wait_leader(), await cluster.term()) == (leader, term)
-            left = await calls.call("Lease/LeaseTimeToLive", pb.LeaseTimeToLiveRequest(ID=lease), pb.LeaseTimeToLiveResponse)
+            left = await calls.call(
+                "Lease/LeaseTimeToLive", pb.LeaseTimeToLiveRequest(ID=lease), pb.LeaseTimeToLiveResponse
+            )
             assert 1000 < left.TTL <= 1200
         assert sum(clients.failed.values()) == 0
         clients.check()

@@ -42,7 +42,8 @@ async def test_the_leader_dies_under_eight_clients(tmp_path: Path) -> None:
             leader, term = await cluster.wait_leader(), await cluster.term()
             cluster.kill(leader)
             await cluster.wait_leader()
-            assert term < await cluster.term() <= term + 4  # each time that the two left split their votes takes another term
+            # each time that the two left split their votes takes another term
+            assert term < await cluster.term() <= term + 4
             await clients.wait_acked(50)
             cluster.start(leader)
             await cluster.wait_serving([leader])
@@ -138,7 +139,11 @@ async def test_a_paused_follower_reads_nothing_old(tmp_path: Path) -> None:
     async with Cluster(tmp_path, 3) as cluster:
         leader = await cluster.wait_leader()
         follower, other = (index for index in range(3) if index != leader)
-        async with Clients(cluster.urls, 6) as clients, Calls(cluster.url(follower)) as behind, Calls(cluster.url(other)) as ahead:
+        async with (
+            Clients(cluster.urls, 6) as clients,
+            Calls(cluster.url(follower)) as behind,
+            Calls(cluster.url(other)) as ahead,
+        ):
             for turn in range(4):
                 value = b"%d" % turn
                 await behind.get(b"newest")
@@ -217,7 +222,9 @@ async def test_a_follower_that_was_cut_off_disturbs_nobody(tmp_path: Path, is_lo
 
 
 class _Twins:
-    """Two keys that are always written together, and a reader of one member's own state, which must never see one without the other."""
+    """Two keys that are always written together, and a reader of one member's own state, which must never see one
+    without the other.
+    """
 
     def __init__(self, written: str, read: str) -> None:
         self._written, self._read = written, read
@@ -234,7 +241,10 @@ class _Twins:
     async def _write(self) -> None:
         async with Calls(self._written) as calls:
             for number in itertools.count():
-                puts = [pb.RequestOp(request_put=pb.PutRequest(key=key, value=b"%d" % number)) for key in (b"twin a", b"twin z")]
+                puts = [
+                    pb.RequestOp(request_put=pb.PutRequest(key=key, value=b"%d" % number))
+                    for key in (b"twin a", b"twin z")
+                ]
                 with contextlib.suppress(CallError):
                     await calls.txn([], puts, timeout_s=2.0)
                 await asyncio.sleep(LOOK_S)
@@ -250,13 +260,22 @@ class _Twins:
 
 
 SNAPSHOTS_OFTEN = ("--snapshot-count=50", "--snapshot-catchup-entries=5")
-RECEIVING = ("before snapshot receive", "after snapshot receive", "before snapshot install", "after received load", "after snapshot recorded")
+RECEIVING = (
+    "before snapshot receive",
+    "after snapshot receive",
+    "before snapshot install",
+    "after received load",
+    "after snapshot recorded",
+)
 SENDING = "before snapshot send"
 
 
 @pytest.mark.flag("snapshot-catchup-entries")
 async def test_a_snapshot_arrives_though_sender_and_receiver_die(tmp_path: Path, is_long: bool) -> None:
-    """The follower was away for longer than the log reaches back; more snapshots are taken meanwhile. Death in the middle of the transfer, and at each step of it."""
+    """The follower was away for longer than the log reaches back; more snapshots are taken meanwhile.
+
+    Death in the middle of the transfer, and at each step of it.
+    """
     values, count = (1 << 20, 64) if is_long else (50_000, 40)
     rng = random.Random(13)
     # Who leads has to do so until the follower is there to be sent something.
@@ -318,7 +337,9 @@ async def test_a_snapshot_arrives_though_sender_and_receiver_die(tmp_path: Path,
 
 
 async def test_a_snapshot_that_was_cut_goes_on_where_it_was(tmp_path: Path) -> None:
-    """Its connection is reset when a third of it has arrived, and once more after another third: the rest comes in further ones, none begins anew."""
+    """Its connection is reset when a third of it has arrived, and once more after another third: the rest comes in
+    further ones, none begins anew.
+    """
     value, count = 100_000, 60
     rng = random.Random(14)
     async with Cluster(tmp_path, 3, *SNAPSHOTS_OFTEN, ONE_LEADER) as cluster:
@@ -355,7 +376,9 @@ async def test_a_snapshot_that_was_cut_goes_on_where_it_was(tmp_path: Path) -> N
 
 
 async def test_a_snapshot_carries_a_large_v2_store(tmp_path: Path) -> None:
-    """It travels in the snapshot's message, which once might not be larger than 1 MiB: a member that had fallen behind never came back."""
+    """It travels in the snapshot's message, which once might not be larger than 1 MiB: a member that had fallen behind
+    never came back.
+    """
 
     def put(leader: int, number: int) -> None:
         form = urllib.parse.urlencode({"value": str(number) * 200_000}).encode()
@@ -382,7 +405,8 @@ async def test_a_snapshot_carries_a_large_v2_store(tmp_path: Path) -> None:
 async def _arrived(cluster: Cluster, index: int, directory: Path, size: int) -> None:
     """Until so much of a snapshot is there."""
     async with asyncio.timeout(WAIT_S):
-        while max((path.stat().st_size for path in directory.glob("*.snap.db.part*")), default=0) < size:  # another process's file
+        # another process's file
+        while max((path.stat().st_size for path in directory.glob("*.snap.db.part*")), default=0) < size:
             assert cluster.members[index].is_running(), cluster.members[index].log[-3000:]
             await asyncio.sleep(LOOK_S)
 
@@ -395,7 +419,9 @@ async def _transfers(cluster: Cluster, index: int, count: str) -> int:
             return answer.read().decode()  # type: ignore[no-any-return]
 
     text = await asyncio.to_thread(read)
-    return sum(int(value) for value in re.findall(rf"^etcd_network_snapshot_{count}\{{.*\}} (\d+)$", text, re.MULTILINE))
+    return sum(
+        int(value) for value in re.findall(rf"^etcd_network_snapshot_{count}\{{.*\}} (\d+)$", text, re.MULTILINE)
+    )
 
 
 def _lines(cluster: Cluster, index: int, message: str) -> list[dict[str, Any]]:
@@ -424,8 +450,12 @@ async def test_connections_that_are_reset_inside_a_message(tmp_path: Path, is_lo
         leader = await cluster.wait_leader()
         follower, other = (index for index in range(3) if index != leader)
         ways = ((leader, follower), (follower, leader))
-        # Nothing is written by way of the follower: what it passes on and is lost is not repeated (its client waits for the timeout, as with upstream).
-        async with Clients([cluster.url(leader), cluster.url(other)], 4) as clients, Calls(cluster.url(follower)) as calls:
+        # Nothing is written by way of the follower: what it passes on and is lost is not repeated (its client waits for
+        # the timeout, as with upstream).
+        async with (
+            Clients([cluster.url(leader), cluster.url(other)], 4) as clients,
+            Calls(cluster.url(follower)) as calls,
+        ):
             for turn in range(1, 201 if is_long else 25):
                 size = turn if is_long else turn * 8 - turn % 8
                 link = cluster.network.link(*ways[turn % 2])
@@ -441,7 +471,9 @@ async def test_connections_that_are_reset_inside_a_message(tmp_path: Path, is_lo
 
 
 async def test_who_does_not_belong_to_the_cluster_is_kept_out(tmp_path: Path) -> None:
-    """A removed member with its old data, a member that has lost its data, one of another cluster: each is refused, and nothing changes."""
+    """A removed member with its old data, a member that has lost its data, one of another cluster: each is refused, and
+    nothing changes.
+    """
     async with Cluster(tmp_path, 3, ONE_LEADER) as cluster:
         leader = await cluster.wait_leader()
         victim, other = (index for index in range(3) if index != leader)

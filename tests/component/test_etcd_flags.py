@@ -1,4 +1,7 @@
-"""Every flag of etcd does what it says, or is refused: seen from outside, beside a member that does not have it. `pytest.mark.flag` names the flags that a test sees."""
+"""Every flag of etcd does what it says, or is refused: seen from outside, beside a member that does not have it.
+
+`pytest.mark.flag` names the flags that a test sees.
+"""
 
 import asyncio
 import contextlib
@@ -82,7 +85,10 @@ def test_an_older_name_means_the_newer_one_and_is_said_to_be_old(name: str) -> N
 REFUSED_VALUES = [
     (("--heartbeat-interval=0",), "--heartbeat-interval must be >0 (set to 0ms)"),
     (("--election-timeout=0",), "--election-timeout must be >0 (set to 0ms)"),
-    (("--election-timeout=499",), "--election-timeout[499ms] should be at least as 5 times as --heartbeat-interval[100ms]"),
+    (
+        ("--election-timeout=499",),
+        "--election-timeout[499ms] should be at least as 5 times as --heartbeat-interval[100ms]",
+    ),
     (("--election-timeout=60000",), "--election-timeout[60000ms] is too long, and should be set less than 50000ms"),
     (("--logger=capnslog",), "--logger=capnslog is removed in v3.5"),
     (("--logger=other",), 'unknown logger option "other"'),
@@ -98,20 +104,41 @@ REFUSED_VALUES = [
     (("--compact-hash-check-time=0s",), "--compact-hash-check-time must be >0 (set to 0s)"),
     (("--watch-progress-notify-interval=0s",), "--watch-progress-notify-interval must be >0"),
     (("--auto-tls", "--self-signed-cert-validity=0"), "selfSignedCertValidity is invalid,it should be greater than 0"),
-    (("--listen-client-urls=http://some.name:2379", "--advertise-client-urls=http://x:1"), "expected IP in URL for binding (http://some.name:2379)"),
-    (("--listen-client-urls=http://127.0.0.1:1",), "--advertise-client-urls is required when --listen-client-urls is set explicitly"),
+    (
+        ("--listen-client-urls=http://some.name:2379", "--advertise-client-urls=http://x:1"),
+        "expected IP in URL for binding (http://some.name:2379)",
+    ),
+    (
+        ("--listen-client-urls=http://127.0.0.1:1",),
+        "--advertise-client-urls is required when --listen-client-urls is set explicitly",
+    ),
     (
         ("--listen-client-urls=https://127.0.0.1:1", "--advertise-client-urls=https://127.0.0.1:1"),
         "TLS key/cert (--cert-file, --key-file) must be provided for client url https://127.0.0.1:1 with HTTPS scheme",
     ),
-    (("--listen-metrics-urls=https://127.0.0.1:1",), "client TLS key/cert (--cert-file, --key-file) must be provided for metrics secure url"),
+    (
+        ("--listen-metrics-urls=https://127.0.0.1:1",),
+        "client TLS key/cert (--cert-file, --key-file) must be provided for metrics secure url",
+    ),
     (("--feature-gates=Unheard=true",), "unrecognized feature gate: Unheard"),
-    (("--feature-gates=LeaseCheckpoint=true",), "cannot set feature gate LeaseCheckpoint to true, feature is locked to false"),
+    (
+        ("--feature-gates=LeaseCheckpoint=true",),
+        "cannot set feature gate LeaseCheckpoint to true, feature is locked to false",
+    ),
     (("--peer-client-cert-file=x",), "ClientKeyFile and ClientCertFile must both be present or both absent"),
-    (("--peer-cert-allowed-cn=a", "--peer-cert-allowed-hostname=b"), "AllowedCNs and AllowedHostnames are mutually exclusive"),
+    (
+        ("--peer-cert-allowed-cn=a", "--peer-cert-allowed-hostname=b"),
+        "AllowedCNs and AllowedHostnames are mutually exclusive",
+    ),
     (("--tls-min-version=TLS1.1",), 'unexpected TLS version "TLS1.1" (must be one of: TLS1.2, TLS1.3)'),
-    (("--tls-min-version=TLS1.3", "--tls-max-version=TLS1.2"), "min version (TLS1.3) is greater than max version (TLS1.2)"),
-    (("--tls-min-version=TLS1.3", "--cipher-suites=TLS_AES_128_GCM_SHA256"), "cipher suites cannot be configured when only TLS1.3 is enabled"),
+    (
+        ("--tls-min-version=TLS1.3", "--tls-max-version=TLS1.2"),
+        "min version (TLS1.3) is greater than max version (TLS1.2)",
+    ),
+    (
+        ("--tls-min-version=TLS1.3", "--cipher-suites=TLS_AES_128_GCM_SHA256"),
+        "cipher suites cannot be configured when only TLS1.3 is enabled",
+    ),
     (("--cipher-suites=TLS_NONE",), "TLS_NONE"),
 ]
 UNREADABLE = [
@@ -137,16 +164,29 @@ def test_gates_have_one_meaning_by_each_of_their_names() -> None:
     def checked(*words: str) -> config.Config:
         return config.check(flag_table.flag_set().parse(words))
 
-    assert checked("--experimental-compact-hash-check-enabled") == checked("--feature-gates=CompactHashCheck=true") != checked()
     assert (
-        checked("--experimental-initial-corrupt-check") == checked("--feature-gates=InitialCorruptCheck=true") == checked("--initial-corrupt-check")
+        checked("--experimental-compact-hash-check-enabled")
+        == checked("--feature-gates=CompactHashCheck=true")
+        != checked()
+    )
+    assert (
+        checked("--experimental-initial-corrupt-check")
+        == checked("--feature-gates=InitialCorruptCheck=true")
+        == checked("--initial-corrupt-check")
     )
     with pytest.raises(FlagError, match="cannot specify both flags"):
         checked("--experimental-initial-corrupt-check", "--feature-gates=InitialCorruptCheck=true")
 
 
 # What 3.6 has other defaults for than 3.4, or writes in other words.
-_OTHER_DEFAULTS = {"snapshot-count", "max-concurrent-streams", "pre-vote", "enable-v2", "logger", "grpc-keepalive-interval"}
+_OTHER_DEFAULTS = {
+    "snapshot-count",
+    "max-concurrent-streams",
+    "pre-vote",
+    "enable-v2",
+    "logger",
+    "grpc-keepalive-interval",
+}
 
 
 @pytest.mark.needs("etcd")
@@ -155,7 +195,9 @@ def test_help_is_laid_out_as_the_real_ones() -> None:
 
     def shown(program: str, *words: str) -> tuple[dict[str, str], str]:
         run = subprocess.run([program, *words, "--help"], capture_output=True, text=True, check=True)
-        return {name: default.strip("'") for name, default in re.findall(r"^  --(\S+) (.+)$", run.stdout, re.MULTILINE)}, run.stderr
+        return {
+            name: default.strip("'") for name, default in re.findall(r"^  --(\S+) (.+)$", run.stdout, re.MULTILINE)
+        }, run.stderr
 
     ours, commands = shown(sys.executable, "-m", "kubette.etcd")
     theirs, their_commands = shown("etcd")
@@ -205,7 +247,11 @@ def changed(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Changed]:
         *("--grpc-keepalive-min-time=1ms", "--grpc-keepalive-interval=500ms", "--grpc-keepalive-timeout=2s"),
         *("--socket-reuse-port", "--socket-reuse-address", "--enable-pprof", "--metrics=extensive", "--pre-vote=false"),
         *(f"--log-outputs={directory / 'etcd.log'}", "--log-level=debug", "--log-format=console", "--logger=zap"),
-        *("--watch-progress-notify-interval=50ms", "--warning-apply-duration=1ns", "--warning-unary-request-duration=1ns"),
+        *(
+            "--watch-progress-notify-interval=50ms",
+            "--warning-apply-duration=1ns",
+            "--warning-unary-request-duration=1ns",
+        ),
         *("--cors=http://good.example:80", "--host-whitelist=good.example,127.0.0.1"),
         *("--auto-compaction-mode=periodic", "--auto-compaction-retention=1s"),
         *("--heartbeat-interval=700", "--election-timeout=4000"),
@@ -213,7 +259,9 @@ def changed(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Changed]:
         *(("--memory-mlock",) if os.geteuid() == 0 else ()),
     ]
     command = etcd.with_faults("segment:4096")
-    with etcd.serving(OURS, directory / "data", (client, peer), *flags, command=command, variables=etcd.harness_path()) as member:
+    with etcd.serving(
+        OURS, directory / "data", (client, peer), *flags, command=command, variables=etcd.harness_path()
+    ) as member:
         yield Changed(member, directory / "data", directory / "log", directory / "etcd.log", http_port, metrics)
         assert "Traceback" not in member.log, member.log[-3000:]
 
@@ -222,7 +270,9 @@ def _port(url: str) -> int:
     return int(url.rpartition(":")[2])
 
 
-def _http(port: int, path: str, headers: dict[str, str] | None = None, method: str = "GET", body: bytes | None = None) -> tuple[int, Any, str]:
+def _http(
+    port: int, path: str, headers: dict[str, str] | None = None, method: str = "GET", body: bytes | None = None
+) -> tuple[int, Any, str]:
     """Status, headers and text."""
     connection = http.client.HTTPConnection("127.0.0.1", port, timeout=10)
     try:
@@ -341,7 +391,9 @@ async def test_logs_go_where_and_are_as_the_flags_say(changed: Changed, plain: M
 async def test_what_takes_too_long_is_told_of(changed: Changed, plain: Member) -> None:
     async with Calls(changed.member.url) as calls:
         await calls.put(b"slow", b"")
-    text = eventually(changed.log.read_text, lambda text: "apply request took too long" in text and "request stats" in text)
+    text = eventually(
+        changed.log.read_text, lambda text: "apply request took too long" in text and "request stats" in text
+    )
     assert "/etcdserverpb.KV/Put" in text
     told = [json.loads(line) for line in plain.log.splitlines() if '"request stats"' in line]
     assert all(float(each["time-spent"].removesuffix("s")) >= 0.3 for each in told)  # the default
@@ -386,7 +438,9 @@ async def test_a_watch_that_begins_later_has_no_bookmarks_before(changed: Change
         start = (await calls.put(b"elsewhere", b"")).header.revision + 5
         stream = calls.watch()
         for watch_id, revision in ((1, 0), (2, start)):
-            request = pb.WatchCreateRequest(key=b"nothing here", progress_notify=True, watch_id=watch_id, start_revision=revision)
+            request = pb.WatchCreateRequest(
+                key=b"nothing here", progress_notify=True, watch_id=watch_id, start_revision=revision
+            )
             await stream.write(pb.WatchRequest(create_request=request).SerializeToString())
         await stream.write(pb.WatchRequest(progress_request=pb.WatchProgressRequest()).SerializeToString())
         told: dict[int, list[int]] = {1: [], 2: [], -1: []}
@@ -500,7 +554,10 @@ async def test_clients_may_ping_as_often_as_said_and_silent_ones_are_found_out(c
 
 @flag("auth-token-ttl", "bcrypt-cost")
 async def test_tokens_and_passwords_are_as_the_flags_say(changed: Changed) -> None:
-    async with Calls(changed.member.url) as calls, grpc.aio.insecure_channel(changed.member.url.removeprefix("http://")) as channel:
+    async with (
+        Calls(changed.member.url) as calls,
+        grpc.aio.insecure_channel(changed.member.url.removeprefix("http://")) as channel,
+    ):
 
         async def ask(token: str, method: str, request: Any) -> bytes:
             call = channel.unary_unary(f"/etcdserverpb.{method}")
@@ -508,7 +565,9 @@ async def test_tokens_and_passwords_are_as_the_flags_say(changed: Changed) -> No
 
         await calls.call("Auth/UserAdd", pb.AuthUserAddRequest(name="root", password="secret"), pb.AuthUserAddResponse)
         await calls.call("Auth/RoleAdd", pb.AuthRoleAddRequest(name="root"), pb.AuthRoleAddResponse)
-        await calls.call("Auth/UserGrantRole", pb.AuthUserGrantRoleRequest(user="root", role="root"), pb.AuthUserGrantRoleResponse)
+        await calls.call(
+            "Auth/UserGrantRole", pb.AuthUserGrantRoleRequest(user="root", role="root"), pb.AuthUserGrantRoleResponse
+        )
         await calls.call("Auth/AuthEnable", pb.AuthEnableRequest(), pb.AuthEnableResponse)
 
         async def authenticate() -> str:
@@ -586,13 +645,25 @@ async def test_a_configuration_file_replaces_the_command_line(tmp_path: Path) ->
         f"listen-client-urls: {urls[0]}",
         f"advertise-client-urls: {urls[0]}",
     ]
-    lines += [f"listen-peer-urls: {urls[1]}", f"initial-advertise-peer-urls: {urls[1]}", f"initial-cluster: filed={urls[1]}"]
+    lines += [
+        f"listen-peer-urls: {urls[1]}",
+        f"initial-advertise-peer-urls: {urls[1]}",
+        f"initial-cluster: filed={urls[1]}",
+    ]
     file.write_text("\n".join(lines) + "\n")
     puts = [pb.RequestOp(request_put=pb.PutRequest(key=b"op%d" % number)) for number in range(3)]
-    with etcd.serving(OURS, tmp_path / "said", (client, peer), "--max-txn-ops=100", f"--config-file={file}", variables={"ETCD_NAME": "x"}) as member:
+    with etcd.serving(
+        OURS,
+        tmp_path / "said",
+        (client, peer),
+        "--max-txn-ops=100",
+        f"--config-file={file}",
+        variables={"ETCD_NAME": "x"},
+    ) as member:
         assert (
-            "loaded server configuration, other configuration command line flags and environment variables will be ignored if provided" in member.log
-        )
+            "loaded server configuration, other configuration command line flags and environment variables will be "
+            "ignored if provided"
+        ) in member.log
         async with Calls(member.url) as calls:
             with pytest.raises(CallError, match="too many operations"):
                 await calls.txn([], puts)
@@ -608,7 +679,9 @@ async def test_environment_variables_say_what_the_command_line_does_not(tmp_path
     """Every flag has one; what is said twice is refused."""
     ports = free_ports(2)
     puts = [pb.RequestOp(request_put=pb.PutRequest(key=b"op%d" % number)) for number in range(3)]
-    with etcd.serving(OURS, tmp_path / "data", ports, variables={"ETCD_MAX_TXN_OPS": "2", "ETCD_UNHEARD": "1"}) as member:
+    with etcd.serving(
+        OURS, tmp_path / "data", ports, variables={"ETCD_MAX_TXN_OPS": "2", "ETCD_UNHEARD": "1"}
+    ) as member:
         assert "recognized and used environment variable ETCD_MAX_TXN_OPS=2" in member.log
         assert "unrecognized environment variable ETCD_UNHEARD=1" in member.log
         async with Calls(member.url) as calls:
@@ -616,7 +689,9 @@ async def test_environment_variables_say_what_the_command_line_does_not(tmp_path
                 await calls.txn([], puts)
     twice = Member(OURS, tmp_path / "data", *ports, variables={"ETCD_NAME": "x"})
     assert twice.wait_exit() == 1
-    assert 'conflicting environment variable \\"ETCD_NAME\\" is shadowed by corresponding command-line flag' in twice.log
+    assert (
+        'conflicting environment variable \\"ETCD_NAME\\" is shadowed by corresponding command-line flag' in twice.log
+    )
     for name, known in flag_table.flag_set().flags.items():
         value = {"bool": "true", "duration": "7s", "uint": "7", "int": "7", "string": "x"}.get(known.kind)
         if value is None or name in flag_table.REFUSED:
@@ -629,7 +704,9 @@ async def test_environment_variables_say_what_the_command_line_does_not(tmp_path
 
 @flag("socket-reuse-address")
 async def test_a_port_with_a_connection_that_is_being_forgotten_is_taken_again(tmp_path: Path) -> None:
-    """TIME_WAIT, which is the server's when it closes first: Go's listeners take such a port without being told, and so do ours."""
+    """TIME_WAIT, which is the server's when it closes first: Go's listeners take such a port without being told, and so
+    do ours.
+    """
     ports = free_ports(2)
     for more in ((), ("--socket-reuse-address",)):
         with etcd.serving(OURS, tmp_path / "data", ports, *more):
@@ -709,12 +786,16 @@ async def test_a_member_with_other_data_is_found_out(tmp_path: Path) -> None:
                 member = cluster.start(victim, f"--{name}")
                 assert await cluster.wait_exit(victim) == 1
                 assert f"{cluster.ids[victim]:x} found data inconsistency with peers" in member.log.splitlines()[-1]
-            # Later, by the leader: at compactions, and from time to time. All have compacted before it looks: of two that differ nobody knows which is wrong.
+            # Later, by the leader: at compactions, and from time to time. All have compacted before it looks: of two
+            # that differ nobody knows which is wrong.
             others = [index for index in range(3) if index != victim]
             cluster.start(victim)
             await cluster.wait_serving([victim])
             await _compact(cluster, calls, range(3))
-            for more in (("--feature-gates=CompactHashCheck=true", "--compact-hash-check-time=200ms"), ("--corrupt-check-time=200ms",)):
+            for more in (
+                ("--feature-gates=CompactHashCheck=true", "--compact-hash-check-time=200ms"),
+                ("--corrupt-check-time=200ms",),
+            ):
                 for index in others:
                     await cluster.restart(index, *more)
                 async with asyncio.timeout(WAIT_S):
@@ -729,7 +810,8 @@ async def test_a_member_with_other_data_is_found_out(tmp_path: Path) -> None:
                     await insist(calls.put, b"key", b"refused")
                 for index in others:
                     await cluster.restart(index)  # who does not look
-                # While one was away the other may have looked again: of two that differ nobody knows which is wrong, and the alarm names none.
+                # While one was away the other may have looked again: of two that differ nobody knows which is wrong,
+                # and the alarm names none.
                 for alarm, node in await _alarms(calls):
                     disarm = pb.AlarmRequest(action=pb.AlarmRequest.DEACTIVATE, alarm=alarm, memberID=node)
                     await insist(calls.call, "Maintenance/Alarm", disarm, pb.AlarmResponse)
@@ -760,5 +842,7 @@ async def _compact(cluster: Cluster, calls: Calls, indices: Sequence[int]) -> No
 
 
 async def _alarms(calls: Calls) -> list[tuple[int, int]]:
-    answer = await insist(calls.call, "Maintenance/Alarm", pb.AlarmRequest(action=pb.AlarmRequest.GET), pb.AlarmResponse)
+    answer = await insist(
+        calls.call, "Maintenance/Alarm", pb.AlarmRequest(action=pb.AlarmRequest.GET), pb.AlarmResponse
+    )
     return [(alarm.alarm, alarm.memberID) for alarm in answer.alarms]

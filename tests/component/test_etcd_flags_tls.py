@@ -1,4 +1,7 @@
-"""etcd's flags of security: which certificates are made, shown and let in, by which versions and ciphers. See test_etcd_flags.py."""
+"""etcd's flags of security: which certificates are made, shown and let in, by which versions and ciphers.
+
+See test_etcd_flags.py.
+"""
 
 import asyncio
 import datetime
@@ -52,7 +55,10 @@ def secured(directory: Path, *flags: str, more_members: str = "") -> Iterator[Po
 def talk(port: int, context: ssl.SSLContext) -> tuple[str, str, bytes] | None:
     """Version, cipher and the server's certificate of a connection that gets an answer."""
     try:
-        with socket.create_connection(("127.0.0.1", port), timeout=10) as plain, context.wrap_socket(plain, server_hostname="127.0.0.1") as stream:
+        with (
+            socket.create_connection(("127.0.0.1", port), timeout=10) as plain,
+            context.wrap_socket(plain, server_hostname="127.0.0.1") as stream,
+        ):
             stream.sendall(REQUEST)
             if not stream.recv(100):
                 return None
@@ -69,7 +75,14 @@ def only(context: ssl.SSLContext, version: ssl.TLSVersion) -> ssl.SSLContext:
 
 
 @flag("cert-file", "key-file", "trusted-ca-file", "client-cert-auth", "client-crl-file", "client-cert-allowed-hostname")
-@flag("peer-cert-file", "peer-key-file", "peer-trusted-ca-file", "peer-client-cert-auth", "peer-crl-file", "peer-cert-allowed-cn")
+@flag(
+    "peer-cert-file",
+    "peer-key-file",
+    "peer-trusted-ca-file",
+    "peer-client-cert-auth",
+    "peer-crl-file",
+    "peer-cert-allowed-cn",
+)
 @flag("cipher-suites", "tls-max-version")
 def test_who_is_let_in_and_how_is_what_the_flags_say(tmp_path: Path) -> None:
     ours, others = pki.Authority(tmp_path, "ours"), pki.Authority(tmp_path, "others")
@@ -80,9 +93,19 @@ def test_who_is_let_in_and_how_is_what_the_flags_say(tmp_path: Path) -> None:
     peer, peer_revoked, stranger = (ours.issue(name, addresses=here) for name in ("member", "member", "stranger"))
     away = ours.issue("member", addresses=["10.1.1.1"])
     list_of_both = ours.revoke(revoked, peer_revoked)
-    flags = [f"--cert-file={server.cert}", f"--key-file={server.key}", f"--trusted-ca-file={ours.cert}", "--client-cert-auth"]
+    flags = [
+        f"--cert-file={server.cert}",
+        f"--key-file={server.key}",
+        f"--trusted-ca-file={ours.cert}",
+        "--client-cert-auth",
+    ]
     flags += [f"--client-crl-file={list_of_both}", "--client-cert-allowed-hostname=good.example"]
-    flags += [f"--peer-cert-file={peer.cert}", f"--peer-key-file={peer.key}", f"--peer-trusted-ca-file={ours.cert}", "--peer-client-cert-auth"]
+    flags += [
+        f"--peer-cert-file={peer.cert}",
+        f"--peer-key-file={peer.key}",
+        f"--peer-trusted-ca-file={ours.cert}",
+        "--peer-client-cert-auth",
+    ]
     flags += [f"--peer-crl-file={list_of_both}", "--peer-cert-allowed-cn=member"]
     flags += ["--tls-max-version=TLS1.2", "--cipher-suites=TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256"]
     with secured(tmp_path, *flags) as ports:
@@ -111,7 +134,9 @@ def test_who_is_let_in_and_how_is_what_the_flags_say(tmp_path: Path) -> None:
 
 @flag("auto-tls", "peer-auto-tls", "self-signed-cert-validity", "tls-min-version")
 def test_certificates_are_made_when_that_is_asked_for(tmp_path: Path) -> None:
-    with secured(tmp_path, "--auto-tls", "--peer-auto-tls", "--self-signed-cert-validity=3", "--tls-min-version=TLS1.3") as ports:
+    with secured(
+        tmp_path, "--auto-tls", "--peer-auto-tls", "--self-signed-cert-validity=3", "--tls-min-version=TLS1.3"
+    ) as ports:
         for port, side in ((ports.client, "client"), (ports.peer, "peer")):
             context = ssl.create_default_context()
             context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
@@ -119,7 +144,9 @@ def test_certificates_are_made_when_that_is_asked_for(tmp_path: Path) -> None:
             assert found is not None
             assert found[0] == "TLSv1.3"
             shown = x509.load_der_x509_certificate(found[2])
-            assert shown == x509.load_pem_x509_certificate((tmp_path / "data" / "fixtures" / side / "cert.pem").read_bytes())
+            assert shown == x509.load_pem_x509_certificate(
+                (tmp_path / "data" / "fixtures" / side / "cert.pem").read_bytes()
+            )
             years = (shown.not_valid_after_utc - shown.not_valid_before_utc) / datetime.timedelta(days=365)
             assert 2.9 < years < 3.1
             with warnings.catch_warnings():
@@ -127,24 +154,35 @@ def test_certificates_are_made_when_that_is_asked_for(tmp_path: Path) -> None:
                 assert talk(port, only(context, ssl.TLSVersion.TLSv1_2)) is None
 
 
-@flag("peer-client-cert-file", "peer-client-key-file", "peer-skip-client-san-verification", "peer-cert-allowed-hostname")
+@flag(
+    "peer-client-cert-file", "peer-client-key-file", "peer-skip-client-san-verification", "peer-cert-allowed-hostname"
+)
 async def test_a_member_shows_its_own_certificate_to_members_and_looks_at_theirs_as_told(tmp_path: Path) -> None:
     ours = pki.Authority(tmp_path, "ours")
-    server, caller = (ours.issue(name, addresses=["127.0.0.1"], names=["member.example"]) for name in ("server", "caller"))
+    server, caller = (
+        ours.issue(name, addresses=["127.0.0.1"], names=["member.example"]) for name in ("server", "caller")
+    )
     away = ours.issue("away", addresses=["10.1.1.1"], names=["member.example"])
     unnamed = ours.issue("unnamed", addresses=["127.0.0.1"])
     shown = asyncio.get_running_loop().create_future()
 
     async def other_member(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         if not shown.done():
-            shown.set_result(x509.load_der_x509_certificate(writer.get_extra_info("ssl_object").getpeercert(binary_form=True)))
+            shown.set_result(
+                x509.load_der_x509_certificate(writer.get_extra_info("ssl_object").getpeercert(binary_form=True))
+            )
         writer.close()
 
     context = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH, cafile=ours.cert)
     context.verify_mode = ssl.CERT_REQUIRED
     context.load_cert_chain(server.cert, server.key)
     listening = await asyncio.start_server(other_member, "127.0.0.1", 0, ssl=context)
-    flags = [f"--peer-cert-file={server.cert}", f"--peer-key-file={server.key}", f"--peer-trusted-ca-file={ours.cert}", "--peer-client-cert-auth"]
+    flags = [
+        f"--peer-cert-file={server.cert}",
+        f"--peer-key-file={server.key}",
+        f"--peer-trusted-ca-file={ours.cert}",
+        "--peer-client-cert-auth",
+    ]
     flags += [f"--peer-client-cert-file={caller.cert}", f"--peer-client-key-file={caller.key}"]
     flags += ["--peer-skip-client-san-verification", "--peer-cert-allowed-hostname=member.example"]
     flags += [f"--cert-file={server.cert}", f"--key-file={server.key}"]

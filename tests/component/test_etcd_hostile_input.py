@@ -44,17 +44,52 @@ IMPOSSIBLE = [
     ("KV/Range", pb.RangeRequest(), Code.INVALID_ARGUMENT, "etcdserver: key is not provided"),
     ("KV/DeleteRange", pb.DeleteRangeRequest(), Code.INVALID_ARGUMENT, "etcdserver: key is not provided"),
     ("KV/Txn", pb.TxnRequest(success=[put(b"")]), Code.INVALID_ARGUMENT, "etcdserver: key is not provided"),
-    ("KV/Txn", pb.TxnRequest(success=[put(b"%d" % n) for n in range(129)]), Code.INVALID_ARGUMENT, "etcdserver: too many operations in txn request"),
-    ("KV/Txn", pb.TxnRequest(success=[put(b"a"), put(b"a")]), Code.INVALID_ARGUMENT, "etcdserver: duplicate key given in txn request"),
-    ("KV/Range", pb.RangeRequest(key=b"a", revision=1 << 40), Code.OUT_OF_RANGE, "etcdserver: mvcc: required revision is a future revision"),
-    ("KV/Compact", pb.CompactionRequest(revision=1 << 40), Code.OUT_OF_RANGE, "etcdserver: mvcc: required revision is a future revision"),
-    ("KV/Range", pb.RangeRequest(key=b"a", revision=1), Code.OUT_OF_RANGE, "etcdserver: mvcc: required revision has been compacted"),
+    (
+        "KV/Txn",
+        pb.TxnRequest(success=[put(b"%d" % n) for n in range(129)]),
+        Code.INVALID_ARGUMENT,
+        "etcdserver: too many operations in txn request",
+    ),
+    (
+        "KV/Txn",
+        pb.TxnRequest(success=[put(b"a"), put(b"a")]),
+        Code.INVALID_ARGUMENT,
+        "etcdserver: duplicate key given in txn request",
+    ),
+    (
+        "KV/Range",
+        pb.RangeRequest(key=b"a", revision=1 << 40),
+        Code.OUT_OF_RANGE,
+        "etcdserver: mvcc: required revision is a future revision",
+    ),
+    (
+        "KV/Compact",
+        pb.CompactionRequest(revision=1 << 40),
+        Code.OUT_OF_RANGE,
+        "etcdserver: mvcc: required revision is a future revision",
+    ),
+    (
+        "KV/Range",
+        pb.RangeRequest(key=b"a", revision=1),
+        Code.OUT_OF_RANGE,
+        "etcdserver: mvcc: required revision has been compacted",
+    ),
     ("KV/Put", pb.PutRequest(key=b"a", lease=12345), Code.NOT_FOUND, "etcdserver: requested lease not found"),
     ("Lease/LeaseRevoke", pb.LeaseRevokeRequest(ID=12345), Code.NOT_FOUND, "etcdserver: requested lease not found"),
     ("Lease/LeaseGrant", pb.LeaseGrantRequest(TTL=9_000_000_001), Code.OUT_OF_RANGE, "etcdserver: too large lease TTL"),
-    ("KV/Put", pb.PutRequest(key=b"a", value=b"v", ignore_value=True), Code.INVALID_ARGUMENT, "etcdserver: value is provided"),
+    (
+        "KV/Put",
+        pb.PutRequest(key=b"a", value=b"v", ignore_value=True),
+        Code.INVALID_ARGUMENT,
+        "etcdserver: value is provided",
+    ),
     ("KV/Range", pb.RangeRequest(key=b"a", sort_target=77), Code.INVALID_ARGUMENT, "etcdserver: invalid sort option"),
-    ("KV/Put", pb.PutRequest(key=b"a", value=bytes(1536 * 1024 + 1)), Code.INVALID_ARGUMENT, "etcdserver: request is too large"),
+    (
+        "KV/Put",
+        pb.PutRequest(key=b"a", value=bytes(1536 * 1024 + 1)),
+        Code.INVALID_ARGUMENT,
+        "etcdserver: request is too large",
+    ),
 ]
 
 
@@ -98,8 +133,14 @@ async def connected(url: str) -> tuple[asyncio.StreamReader, asyncio.StreamWrite
 def _grpc_frames(path: bytes, body: bytes) -> bytes:
     from kubette.etcd.serving import hpack, http2
 
-    block = hpack.encode([(b":method", b"POST"), (b":scheme", b"http"), (b":path", path), (b"content-type", b"application/grpc")])
-    parts = [http2.PREFACE, http2.frame(http2.SETTINGS, 0, 0, b""), http2.frame(http2.HEADERS, http2.END_HEADERS, 1, block)]
+    block = hpack.encode(
+        [(b":method", b"POST"), (b":scheme", b"http"), (b":path", path), (b"content-type", b"application/grpc")]
+    )
+    parts = [
+        http2.PREFACE,
+        http2.frame(http2.SETTINGS, 0, 0, b""),
+        http2.frame(http2.HEADERS, http2.END_HEADERS, 1, block),
+    ]
     parts += [http2.frame(http2.DATA, 0, 1, body[at : at + 16384]) for at in range(0, len(body), 16384)]
     return b"".join(parts)
 
@@ -116,7 +157,15 @@ MALFORMED = {
 async def test_malformed_protobuf_gets_an_error_and_unknown_fields_get_an_answer(member: Member) -> None:
     async with Calls(member.url) as calls:
         for what, body in MALFORMED.items():
-            for method in ("KV/Put", "KV/Range", "KV/Txn", "Lease/LeaseGrant", "Cluster/MemberAdd", "Auth/UserAdd", "Maintenance/Alarm"):
+            for method in (
+                "KV/Put",
+                "KV/Range",
+                "KV/Txn",
+                "Lease/LeaseGrant",
+                "Cluster/MemberAdd",
+                "Auth/UserAdd",
+                "Maintenance/Alarm",
+            ):
                 with pytest.raises(CallError) as caught:
                     await calls.raw(method, body)
                 assert caught.value.code() in (Code.INTERNAL, Code.INVALID_ARGUMENT), what
@@ -165,7 +214,12 @@ VALID = [
     ("KV/Put", pb.PutRequest(key=b"k", value=b"v", prev_kv=True)),
     ("KV/Range", pb.RangeRequest(key=b"k", range_end=b"z", limit=5, sort_order=1, revision=0)),
     ("KV/DeleteRange", pb.DeleteRangeRequest(key=b"k", range_end=b"l", prev_kv=True)),
-    ("KV/Txn", pb.TxnRequest(compare=[pb.Compare(key=b"k", target=1, mod_revision=5)], success=[put(b"k")], failure=[put(b"l")])),
+    (
+        "KV/Txn",
+        pb.TxnRequest(
+            compare=[pb.Compare(key=b"k", target=1, mod_revision=5)], success=[put(b"k")], failure=[put(b"l")]
+        ),
+    ),
     ("Lease/LeaseGrant", pb.LeaseGrantRequest(TTL=60, ID=7)),
     ("Lease/LeaseTimeToLive", pb.LeaseTimeToLiveRequest(ID=7, keys=True)),
     ("Maintenance/Status", pb.StatusRequest()),
@@ -187,7 +241,11 @@ async def test_random_mutations_of_valid_requests_end_no_process(member: Member)
                 return error.code() is not Code.DEADLINE_EXCEEDED
             return True
 
-        work = [(method, mutated(request.SerializeToString(), rng)) for _ in range(MUTATIONS // len(VALID)) for method, request in VALID]
+        work = [
+            (method, mutated(request.SerializeToString(), rng))
+            for _ in range(MUTATIONS // len(VALID))
+            for method, request in VALID
+        ]
         for at in range(0, len(work), 50):
             assert all(await asyncio.gather(*(one(*each) for each in work[at : at + 50])))
         await calls.put(b"alive", b"1")
@@ -220,11 +278,21 @@ async def test_clients_that_reset_their_connection_before_the_answer_end_nothing
     """By every protocol and kind of answer: what is written then is written to a connection that is no more."""
     put = json.dumps({"key": "a2V5", "value": "dmFsdWU="}).encode()
     watch = json.dumps({"create_request": {"key": "a2V5"}}).encode()
-    posts = [(b"/v3/kv/put", put), (b"/v3/kv/range", b'{"key":"a2V5"}'), (b"/v3/watch", watch), (b"/v3/lease/grant", b'{"TTL":"60"}')]
-    requests = [b"POST %b HTTP/1.1\r\nHost: x\r\nContent-Length: %d\r\n\r\n%b" % (path, len(body), body) for path, body in posts]
+    posts = [
+        (b"/v3/kv/put", put),
+        (b"/v3/kv/range", b'{"key":"a2V5"}'),
+        (b"/v3/watch", watch),
+        (b"/v3/lease/grant", b'{"TTL":"60"}'),
+    ]
+    requests = [
+        b"POST %b HTTP/1.1\r\nHost: x\r\nContent-Length: %d\r\n\r\n%b" % (path, len(body), body) for path, body in posts
+    ]
     gets = (b"/health", b"/metrics", b"/v2/keys/?recursive=true", b"/v2/keys/key?wait=true", b"/v2/stats/self")
     requests += [b"GET %b HTTP/1.1\r\nHost: x\r\n\r\n" % path for path in gets]
-    requests.append(b"PUT /v2/keys/key HTTP/1.1\r\nHost: x\r\nContent-Type: application/x-www-form-urlencoded\r\nContent-Length: 7\r\n\r\nvalue=1")
+    requests.append(
+        b"PUT /v2/keys/key HTTP/1.1\r\nHost: x\r\nContent-Type: application/x-www-form-urlencoded\r\n"
+        b"Content-Length: 7\r\n\r\nvalue=1"
+    )
     requests.append(_grpc_frames(b"/etcdserverpb.KV/Put", b"\0\0\0\0\x06\x0a\x01k\x12\x01v"))
     for url in [member.url] * 10 + [member.peer_url]:
         for request in requests:
@@ -246,8 +314,18 @@ async def peer_request(
     member: Member, method: str, path: str, headers: dict[str, str], body: bytes = b"", length: int | None = None
 ) -> tuple[int, str]:
     reader, writer = await connected(member.peer_url)
-    head = {"Host": "x", "Content-Length": str(len(body) if length is None else length), "Connection": "close", **headers}
-    writer.write(f"{method} {path} HTTP/1.1\r\n".encode() + "".join(f"{k}: {v}\r\n" for k, v in head.items()).encode() + b"\r\n" + body)
+    head = {
+        "Host": "x",
+        "Content-Length": str(len(body) if length is None else length),
+        "Connection": "close",
+        **headers,
+    }
+    writer.write(
+        f"{method} {path} HTTP/1.1\r\n".encode()
+        + "".join(f"{k}: {v}\r\n" for k, v in head.items()).encode()
+        + b"\r\n"
+        + body
+    )
     answer = await asyncio.wait_for(reader.read(1 << 16), 15)
     writer.close()
     return int(answer.split(b" ")[1]), answer.partition(b"\r\n\r\n")[2].decode(errors="replace")
@@ -257,7 +335,13 @@ async def test_the_peer_port_answers_as_upstream(member: Member) -> None:
     async with Calls(member.url) as calls:
         header = (await calls.get(b"x")).header
     cluster, own = f"{header.cluster_id:x}", f"{header.member_id:x}"
-    good = {"X-Etcd-Cluster-ID": cluster, "X-Raft-To": own, "X-Server-From": "5", "X-Server-Version": "3.6.5", "X-Min-Cluster-Version": "3.0.0"}
+    good = {
+        "X-Etcd-Cluster-ID": cluster,
+        "X-Raft-To": own,
+        "X-Server-From": "5",
+        "X-Server-Version": "3.6.5",
+        "X-Min-Cluster-Version": "3.0.0",
+    }
     stream, snapshot = "/raft/stream/message/5", "/raft/snapshot"
     cases: list[tuple[str, str, dict[str, str], bytes, int]] = [
         ("GET", "/raft", good, b"", 405),
@@ -295,13 +379,36 @@ async def test_the_peer_port_answers_as_upstream(member: Member) -> None:
     assert [each["id"] for each in members] == [header.member_id]
 
 
-STREAM, SNAPSHOT, NOTHING = "/raft/stream/message/5", "/raft/snapshot", {"X-Etcd-Cluster-ID": "", "X-Server-Version": "", "X-Min-Cluster-Version": ""}
+STREAM, SNAPSHOT, NOTHING = (
+    "/raft/stream/message/5",
+    "/raft/snapshot",
+    {"X-Etcd-Cluster-ID": "", "X-Server-Version": "", "X-Min-Cluster-Version": ""},
+)
 STRANGE = ({"X-Etcd-Cluster-ID": "1"}, {"X-Server-Version": "2.0.0"}, {"X-Min-Cluster-Version": "9.0.0"}, NOTHING)
 REFUSED: list[tuple[str, str, dict[str, str]]] = [
-    *((method, path, headers) for method, path in (("POST", "/raft"), ("GET", STREAM), ("POST", SNAPSHOT)) for headers in STRANGE),
-    *((method, path, {}) for path in ("/leases", "/leases/internal", "/members/promote/5", "/raft", SNAPSHOT) for method in ("GET", "HEAD")),
+    *(
+        (method, path, headers)
+        for method, path in (("POST", "/raft"), ("GET", STREAM), ("POST", SNAPSHOT))
+        for headers in STRANGE
+    ),
+    *(
+        (method, path, {})
+        for path in ("/leases", "/leases/internal", "/members/promote/5", "/raft", SNAPSHOT)
+        for method in ("GET", "HEAD")
+    ),
     *((method, path, {}) for path in ("/members", "/version", STREAM) for method in ("POST", "HEAD")),
-    *(("GET", path, {}) for path in (STREAM, "/raft/stream/nonsense/5", "/raft/stream/message/zz", "/members/x", "/health", "/metrics", "/v2/keys")),
+    *(
+        ("GET", path, {})
+        for path in (
+            STREAM,
+            "/raft/stream/nonsense/5",
+            "/raft/stream/message/zz",
+            "/members/x",
+            "/health",
+            "/metrics",
+            "/v2/keys",
+        )
+    ),
     *(("POST", path, {}) for path in (SNAPSHOT, "/members/promote/", "/members/promote/five")),
 ]
 
@@ -313,10 +420,17 @@ async def test_the_peer_port_refuses_in_the_real_ones_words(member: Member, tmp_
         told: list[list[tuple[int, str]]] = []
         for each in (member, real):
             async with Calls(each.url) as calls:
-                header = (await calls.get(b"x", timeout_s=30)).header  # the real one lets clients in before it has a leader
-            good = {"X-Etcd-Cluster-ID": f"{header.cluster_id:x}", "X-Raft-To": f"{header.member_id:x}", "X-Server-From": "5"}
+                # the real one lets clients in before it has a leader
+                header = (await calls.get(b"x", timeout_s=30)).header
+            good = {
+                "X-Etcd-Cluster-ID": f"{header.cluster_id:x}",
+                "X-Raft-To": f"{header.member_id:x}",
+                "X-Server-From": "5",
+            }
             good |= {"X-Server-Version": "3.4.23", "X-Min-Cluster-Version": "3.0.0"}
-            told.append([await peer_request(each, method, path, {**good, **headers}) for method, path, headers in REFUSED])
+            told.append(
+                [await peer_request(each, method, path, {**good, **headers}) for method, path, headers in REFUSED]
+            )
     for request, ours, theirs in zip(REFUSED, *told, strict=True):
         assert ours == theirs, request
         assert ours[0] >= 400, request
@@ -328,9 +442,15 @@ async def test_a_removed_member_is_told_so_on_the_peer_port(member: Member) -> N
         removed = await calls.add_learner("http://127.0.0.1:1")
         await calls.remove(removed)
         header = (await calls.get(b"x")).header
-    headers = {"X-Etcd-Cluster-ID": f"{header.cluster_id:x}", "X-Raft-To": f"{header.member_id:x}", "X-Server-From": f"{removed:x}"}
+    headers = {
+        "X-Etcd-Cluster-ID": f"{header.cluster_id:x}",
+        "X-Raft-To": f"{header.member_id:x}",
+        "X-Server-From": f"{removed:x}",
+    }
     headers |= {"X-Server-Version": "3.6.5", "X-Min-Cluster-Version": "3.0.0"}
-    body = raft_codec.message_bytes(Message(MessageType.HEARTBEAT, to=header.member_id, from_=removed, term=header.raft_term + 1))
+    body = raft_codec.message_bytes(
+        Message(MessageType.HEARTBEAT, to=header.member_id, from_=removed, term=header.raft_term + 1)
+    )
     for method, path in (("GET", f"/raft/stream/message/{removed:x}"), ("POST", "/raft"), ("POST", "/raft/snapshot")):
         status, text = await peer_request(member, method, path, headers, body if method == "POST" else b"")
         assert status == 410, path
@@ -340,7 +460,9 @@ async def test_a_removed_member_is_told_so_on_the_peer_port(member: Member) -> N
 
 
 async def test_raft_messages_of_nobody_change_nothing(member: Member) -> None:
-    """A term, a vote, an entry from a member that there is not, and that answers "you have been removed" when it is called back."""
+    """A term, a vote, an entry from a member that there is not, and that answers "you have been removed" when it is
+    called back.
+    """
     called = asyncio.Event()
 
     async def answer(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
@@ -352,12 +474,18 @@ async def test_raft_messages_of_nobody_change_nothing(member: Member) -> None:
     nobody = await asyncio.start_server(answer, "127.0.0.1", 0)
     async with nobody, Calls(member.url) as calls:
         header = (await calls.put(b"before", b"1")).header
-        good = {"X-Etcd-Cluster-ID": f"{header.cluster_id:x}", "X-Raft-To": f"{header.member_id:x}", "X-Server-From": "5"}
+        good = {
+            "X-Etcd-Cluster-ID": f"{header.cluster_id:x}",
+            "X-Raft-To": f"{header.member_id:x}",
+            "X-Server-From": "5",
+        }
         good |= {"X-Server-Version": "3.6.5", "X-Min-Cluster-Version": "3.0.0"}
         good["X-PeerURLs"] = f"http://127.0.0.1:{nobody.sockets[0].getsockname()[1]}"
         rng = random.Random(57)
         for kind in (MessageType.APP, MessageType.HEARTBEAT, MessageType.VOTE, MessageType.TIMEOUT_NOW):
-            body = raft_codec.message_bytes(Message(kind, to=header.member_id, from_=5, term=header.raft_term + 5, index=1, log_term=1, commit=1))
+            body = raft_codec.message_bytes(
+                Message(kind, to=header.member_id, from_=5, term=header.raft_term + 5, index=1, log_term=1, commit=1)
+            )
             for sent in (*(mutated(body, rng) for _ in range(15)), body):
                 await peer_request(member, "POST", "/raft", good, sent)
         await asyncio.wait_for(called.wait(), 10)
@@ -375,8 +503,18 @@ def secured(tmp_path_factory: pytest.TempPathFactory) -> Iterator[tuple[str, str
     server = ours.issue("server", addresses=["127.0.0.1"])
     client, peer = free_ports(2)
     urls = f"https://127.0.0.1:{client}", f"https://127.0.0.1:{peer}"
-    flags = [f"--cert-file={server.cert}", f"--key-file={server.key}", f"--trusted-ca-file={ours.cert}", "--client-cert-auth"]
-    flags += [f"--peer-cert-file={server.cert}", f"--peer-key-file={server.key}", f"--peer-trusted-ca-file={ours.cert}", "--peer-client-cert-auth"]
+    flags = [
+        f"--cert-file={server.cert}",
+        f"--key-file={server.key}",
+        f"--trusted-ca-file={ours.cert}",
+        "--client-cert-auth",
+    ]
+    flags += [
+        f"--peer-cert-file={server.cert}",
+        f"--peer-key-file={server.key}",
+        f"--peer-trusted-ca-file={ours.cert}",
+        "--peer-client-cert-auth",
+    ]
     flags += [f"--listen-client-urls={urls[0]}", f"--advertise-client-urls={urls[0]}", f"--listen-peer-urls={urls[1]}"]
     flags += [f"--initial-advertise-peer-urls={urls[1]}", f"--initial-cluster=m0={urls[1]}"]
     running = Member(OURS, directory / "data", client, peer, *flags)
@@ -400,7 +538,9 @@ def _reaches(address: str, context: ssl.SSLContext | None, request: bytes) -> bo
         return False
 
 
-def test_only_certificates_of_the_right_authority_get_in(secured: tuple[str, str, pki.Authority, pki.Authority]) -> None:
+def test_only_certificates_of_the_right_authority_get_in(
+    secured: tuple[str, str, pki.Authority, pki.Authority],
+) -> None:
     """On the client port and on the peer port: plain text, no certificate, another CA's, a kubelet's."""
     client, peer, ours, kubelets = secured
     request = b"GET /version HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n"
@@ -408,9 +548,15 @@ def test_only_certificates_of_the_right_authority_get_in(secured: tuple[str, str
         assert not _reaches(port, None, request), "plain text"
         assert not _reaches(port, ours.client_context(), request), "no certificate"
         stranger = pki.Authority(Path(ours.cert).parent, f"stranger-{port.rpartition(':')[2]}")
-        assert not _reaches(port, ours.client_context(stranger.issue("apiserver-etcd-client")), request), "another authority's"
-        assert not _reaches(port, ours.client_context(kubelets.issue("system:node:node01", organization="system:nodes")), request), "a kubelet's"
-        assert _reaches(port, ours.client_context(ours.issue("apiserver-etcd-client", addresses=["127.0.0.1"])), request), "the right one"
+        assert not _reaches(port, ours.client_context(stranger.issue("apiserver-etcd-client")), request), (
+            "another authority's"
+        )
+        assert not _reaches(
+            port, ours.client_context(kubelets.issue("system:node:node01", organization="system:nodes")), request
+        ), "a kubelet's"
+        assert _reaches(
+            port, ours.client_context(ours.issue("apiserver-etcd-client", addresses=["127.0.0.1"])), request
+        ), "the right one"
     elsewhere = ours.client_context(ours.issue("elsewhere", addresses=["192.0.2.7"]))
     assert _reaches(client, elsewhere, request), "clients may live anywhere"
     assert not _reaches(peer, elsewhere, request), "members call from where their certificate says"
@@ -424,9 +570,19 @@ def test_a_production_start_cannot_be_armed(member: Member) -> None:
     done = etcd.run(OURS, ["kill:before apply:1", "--"], name="etcd")
     assert done.code == 1
     assert "'kill:before apply:1' is not a valid flag" in done.stderr
-    inodes = {link for fd in Path(f"/proc/{member.pid}/fd").iterdir() if (link := str(fd.readlink())).startswith("socket:")}
-    listening = [line.split() for name in ("tcp", "tcp6") for line in Path(f"/proc/{member.pid}/net/{name}").read_text().splitlines()[1:]]
-    ports = {int(words[1].rpartition(":")[2], 16) for words in listening if words[3] == "0A" and f"socket:[{words[9]}]" in inodes}
+    inodes = {
+        link for fd in Path(f"/proc/{member.pid}/fd").iterdir() if (link := str(fd.readlink())).startswith("socket:")
+    }
+    listening = [
+        line.split()
+        for name in ("tcp", "tcp6")
+        for line in Path(f"/proc/{member.pid}/net/{name}").read_text().splitlines()[1:]
+    ]
+    ports = {
+        int(words[1].rpartition(":")[2], 16)
+        for words in listening
+        if words[3] == "0A" and f"socket:[{words[9]}]" in inodes
+    }
     assert ports == {int(url.rpartition(":")[2]) for url in (member.url, member.peer_url)}
     unix = [line.split() for line in Path(f"/proc/{member.pid}/net/unix").read_text().splitlines()[1:]]
     named = [words[7] for words in unix if len(words) > 7 and f"socket:[{words[6]}]" in inodes]

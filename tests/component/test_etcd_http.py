@@ -1,4 +1,6 @@
-"""The client port's HTTP/1.1, compared with the real etcd: the JSON gateway and the v2 API, by hand and by the real etcdctl."""
+"""The client port's HTTP/1.1, compared with the real etcd: the JSON gateway and the v2 API, by hand and by the real
+etcdctl.
+"""
 
 import asyncio
 import base64
@@ -44,14 +46,18 @@ GATEWAY = (
     ("kv/range", '{"key":"Zm9v"}'),
     ("kv/range", '{"key":"Zm9v","revision":"99"}'),
     ("kv/range", '{"key":"Zm9v","revision":2}'),
-    ("kv/range", '{"key":"AA==","range_end":"AA==","sort_order":"DESCEND","sort_target":"KEY","limit":"3","keys_only":true}'),
+    (
+        "kv/range",
+        '{"key":"AA==","range_end":"AA==","sort_order":"DESCEND","sort_target":"KEY","limit":"3","keys_only":true}',
+    ),
     ("kv/range", '{"key":"Zm9'),
     ("kv/range", '{"ley":"Zm9v"}'),
     ("kv/range", ""),
     ("kv/nope", "{}"),
     (
         "kv/txn",
-        '{"compare":[{"key":"Zm9v","result":"EQUAL","target":"VALUE","value":"YmF6"}],"success":[{"request_put":{"key":"Zm9v","value":"MQ=="}},'
+        '{"compare":[{"key":"Zm9v","result":"EQUAL","target":"VALUE","value":"YmF6"}],'
+        '"success":[{"request_put":{"key":"Zm9v","value":"MQ=="}},'
         '{"requestRange":{"key":"Zm9v"}}],"failure":[{"request_delete_range":{"key":"Zm9v"}}]}',
     ),
     ("lease/grant", '{"TTL":"60","ID":"77"}'),
@@ -75,7 +81,10 @@ def test_the_json_gateway_answers_as_the_real_one(servers: Pair) -> None:
 
 
 def test_the_json_gateway_streams(servers: Pair) -> None:
-    for body in (b'{"create_request":{"key":"d2F0Y2hlZA=="}}', b'{"create_request":{"key":"d2F0Y2hlZA==","start_revision":"1"}}'):
+    for body in (
+        b'{"create_request":{"key":"d2F0Y2hlZA=="}}',
+        b'{"create_request":{"key":"d2F0Y2hlZA==","start_revision":"1"}}',
+    ):
         seen = []
         for each in servers:
             with urllib.request.urlopen(f"{each.url}/v3/watch", body, timeout=20) as answer:
@@ -88,7 +97,19 @@ def test_the_json_gateway_streams(servers: Pair) -> None:
 
 
 # On one connection, so that an answer with a byte too many or too few would be noticed at the next.
-PATHS = ("/", "/version", "/version/", "/health", "/metrics", "/members", "/v2", "/v2/keys/none", "/v2/stats/none", "/v3beta/kv/range", "/livez/none")
+PATHS = (
+    "/",
+    "/version",
+    "/version/",
+    "/health",
+    "/metrics",
+    "/members",
+    "/v2",
+    "/v2/keys/none",
+    "/v2/stats/none",
+    "/v3beta/kv/range",
+    "/livez/none",
+)
 
 
 def test_each_path_has_its_methods_as_with_the_real_one(servers: Pair) -> None:
@@ -122,7 +143,11 @@ async def test_the_v2_api_tells_how_the_members_do(tmp_path: Path) -> None:
             return json.load(answer)
 
     def names(document: Any) -> Any:
-        return {key: names(value) for key, value in document.items() if "Rate" not in key} if isinstance(document, dict) else None
+        return (
+            {key: names(value) for key, value in document.items() if "Rate" not in key}
+            if isinstance(document, dict)
+            else None
+        )
 
     seen = []
     one_leader = "--election-timeout=2000"  # who leads is asked for what only a leader knows, on a busy machine too
@@ -198,14 +223,23 @@ def _in_tens(body: str) -> str:
 def test_the_v2_keys_api_answers_as_the_real_one(servers: Pair) -> None:
     for method, path, form in V2_REQUESTS:
         ours, theirs = (each.http(method, f"/v2/keys{path}", form, form=True) for each in servers)
-        assert (ours.status, _in_tens(masked(ours.body))) == (theirs.status, _in_tens(masked(theirs.body))), (method, path, form)
+        assert (ours.status, _in_tens(masked(ours.body))) == (theirs.status, _in_tens(masked(theirs.body))), (
+            method,
+            path,
+            form,
+        )
         assert ours.headers.get("X-Etcd-Index") == theirs.headers.get("X-Etcd-Index"), (method, path, form)
 
 
 _V2_PATHS = ("/r", "/r/a", "/r/b", "/r/d", "/r/d/x", "/r/d/y", "/r/d/e/f", "/r/_h", "/r/d/_h", "/r/a/z")
 # What a request may say, how often, and with which values.
 _V2_READ = {"recursive": (0.3, "true", "false"), "quorum": (0.2, "true", "x")}
-_V2_DELETE = {"recursive": (0.4, "true", "false"), "dir": (0.4, "true", "false"), "prevValue": (0.2, "1", ""), "prevIndex": (0.1, "5", "x", "0")}
+_V2_DELETE = {
+    "recursive": (0.4, "true", "false"),
+    "dir": (0.4, "true", "false"),
+    "prevValue": (0.2, "1", ""),
+    "prevIndex": (0.1, "5", "x", "0"),
+}
 _V2_WRITE = {
     "value": (0.85, "1", "2", "", "é"),
     "dir": (0.15, "true", "false"),
@@ -223,7 +257,9 @@ def test_random_requests_of_the_v2_api_leave_both_alike(servers: Pair) -> None:
     for number in range(1000):
         method = rng.choice(("GET", "PUT", "PUT", "POST", "DELETE"))
         table = {"GET": _V2_READ, "DELETE": _V2_DELETE}.get(method, _V2_WRITE)
-        asked = urllib.parse.urlencode({name: rng.choice(values) for name, (chance, *values) in table.items() if rng.random() < chance})
+        asked = urllib.parse.urlencode(
+            {name: rng.choice(values) for name, (chance, *values) in table.items() if rng.random() < chance}
+        )
         path = f"/v2/keys{rng.choice(_V2_PATHS)}"
         line, form = (path, asked) if table is _V2_WRITE else (f"{path}?{asked}&sorted=true", "")
         everything = ("GET", "/v2/keys/r?recursive=true&sorted=true", "")
@@ -267,18 +303,47 @@ V2_COMMANDS = (
 
 def test_etcdctl_of_the_v2_api_works_as_typed(servers: Pair) -> None:
     for command in V2_COMMANDS:
-        ours, theirs = (each.etcdctl("--timeout=30s", "--total-timeout=30s", *command.split(), api=2) for each in servers)
+        ours, theirs = (
+            each.etcdctl("--timeout=30s", "--total-timeout=30s", *command.split(), api=2) for each in servers
+        )
         assert (ours[0], masked(ours[1])) == (theirs[0], masked(theirs[1])), command
 
 
-# Who (user:password), what, where, and with what. After each of them the next one finds the world as the earlier ones left it.
+# Who (user:password), what, where, and with what. After each of them the next one finds the world as the earlier ones
+# left it.
 V2_AUTH_REQUESTS = (
-    *(("", "GET", path, "") for path in ("/users", "/roles", "/roles/", "/users/root", "/roles/root", "/roles/guest", "/enable", "", "/none", "/enable/x")),
+    *(
+        ("", "GET", path, "")
+        for path in (
+            "/users",
+            "/roles",
+            "/roles/",
+            "/users/root",
+            "/roles/root",
+            "/roles/guest",
+            "/enable",
+            "",
+            "/none",
+            "/enable/x",
+        )
+    ),
     *(("", "GET", path, "") for path in ("/users/a/b", "/users/a%2Fb", "/users/../roles")),
     *(("", method, "/users", "{}") for method in ("PUT", "DELETE", "PATCH")),
     ("", "PUT", "/enable", ""),
     ("", "DELETE", "/enable", ""),
-    *(("", "PUT", "/users/u", body) for body in ("", "{", "[]", "null", '{"user":"other"}', '{"user":7}', '{"user":"u"}', '{"user":"u","password":""}')),
+    *(
+        ("", "PUT", "/users/u", body)
+        for body in (
+            "",
+            "{",
+            "[]",
+            "null",
+            '{"user":"other"}',
+            '{"user":7}',
+            '{"user":"u"}',
+            '{"user":"u","password":""}',
+        )
+    ),
     ("", "PUT", "/users/u", '{"user":"u","password":"pw"}'),
     ("", "PUT", "/users/u", '{"user":"u"}'),
     ("", "PUT", "/users/u", '{"user":"u"}'),
@@ -292,7 +357,10 @@ V2_AUTH_REQUESTS = (
     ("", "PUT", "/users/u", '{"user":"u","revoke":["q"]}'),
     ("", "PUT", "/users/u", '{"user":"u","revoke":["a"]}'),
     ("", "PUT", "/users/none", '{"user":"none","revoke":["a"]}'),
-    *(("", "PUT", "/roles/r", body) for body in ("{", '{"role":"other"}', '{"role":"r","permissions":{"kv":{"read":"/a"}}}')),
+    *(
+        ("", "PUT", "/roles/r", body)
+        for body in ("{", '{"role":"other"}', '{"role":"r","permissions":{"kv":{"read":"/a"}}}')
+    ),
     ("", "PUT", "/roles/r", '{"role":"r","permissions":{"kv":{"read":["/open/*"],"write":null}}}'),
     ("", "PUT", "/roles/r", '{"role":"r"}'),
     ("", "PUT", "/roles/r", '{"role":"r","permissions":{"kv":{"read":["/x"]}},"grant":{"kv":{"read":["/open"]}}}'),
@@ -318,13 +386,39 @@ V2_AUTH_REQUESTS = (
     *((who, "PUT", "/enable", "") for who in ("", "u:pw", "root:bad", "root:top")),
     ("", "GET", "/v2/keys/shut/a", ""),
     ("root:top", "GET", "/roles/guest", ""),
-    ("root:top", "PUT", "/roles/guest", '{"role":"guest","revoke":{"kv":{"read":["/*"],"write":["/*"]}},"grant":{"kv":{"read":["/open/a"]}}}'),
+    (
+        "root:top",
+        "PUT",
+        "/roles/guest",
+        '{"role":"guest","revoke":{"kv":{"read":["/*"],"write":["/*"]}},"grant":{"kv":{"read":["/open/a"]}}}',
+    ),
     *(
         (who, method, f"/v2/keys{path}", form)
         for who, method, path, form in (
-            *(("", "GET", path, "") for path in ("", "/", "/open?sorted=true", "/open/", "/open/a", "/shut/a", "/open/%2e%2e/shut/a", "/none?prevValue=")),
+            *(
+                ("", "GET", path, "")
+                for path in (
+                    "",
+                    "/",
+                    "/open?sorted=true",
+                    "/open/",
+                    "/open/a",
+                    "/shut/a",
+                    "/open/%2e%2e/shut/a",
+                    "/none?prevValue=",
+                )
+            ),
             *(("", method, "/open/a", "value=2") for method in ("PUT", "POST", "DELETE")),
-            *(("u:pw", "GET", path, "") for path in ("/", "/open/a?quorum=true", "/shut/none", "/open?recursive=true&sorted=true", "/open/%2e%2e/shut/a")),
+            *(
+                ("u:pw", "GET", path, "")
+                for path in (
+                    "/",
+                    "/open/a?quorum=true",
+                    "/shut/none",
+                    "/open?recursive=true&sorted=true",
+                    "/open/%2e%2e/shut/a",
+                )
+            ),
             *(("u:pw", "PUT", path, "value=2") for path in ("/open/a", "/open/w", "/open/s1", "/open/s/x")),
             *(("u:pw", "DELETE", path, "") for path in ("/open/w", "/open/s?recursive=true", "/open?recursive=true")),
             ("u:pw", "POST", "/open/s", "value=3"),
@@ -342,9 +436,20 @@ V2_AUTH_REQUESTS = (
     ("root:top", "GET", "/users", ""),
     ("root:new", "DELETE", "/enable", ""),
     ("", "GET", "/v2/keys/open?recursive=true&sorted=true", ""),
-    *(("", "DELETE", path, "") for path in ("/users/root", "/users/u", "/users/v", "/roles/r", "/roles/guest", "/v2/keys/open?recursive=true", "/v2/keys/shut?recursive=true")),
+    *(
+        ("", "DELETE", path, "")
+        for path in (
+            "/users/root",
+            "/users/u",
+            "/users/v",
+            "/roles/r",
+            "/roles/guest",
+            "/v2/keys/open?recursive=true",
+            "/v2/keys/shut?recursive=true",
+        )
+    ),
     ("", "GET", "/users", ""),
-)  # fmt: skip
+)
 
 
 def test_users_and_roles_of_the_v2_api_are_as_the_real_ones(servers: Pair) -> None:
@@ -364,7 +469,11 @@ def test_a_v2_watcher_gets_what_happens_after_it_came(servers: Pair) -> None:
         for each in servers:
             watching = beside.submit(each.etcdctl, "watch", "-r", "w", api=2)
             # Nobody tells when it has come: it is written until it has been seen.
-            eventually(lambda: (each.etcdctl("set", "w/x", "1", api=2), watching.done())[1], timeout_s=60, what="the watcher has its event")
+            eventually(
+                lambda: (each.etcdctl("set", "w/x", "1", api=2), watching.done())[1],
+                timeout_s=60,
+                what="the watcher has its event",
+            )
             seen.append(watching.result())
     assert seen[0] == seen[1]
 
@@ -372,7 +481,8 @@ def test_a_v2_watcher_gets_what_happens_after_it_came(servers: Pair) -> None:
 def test_a_v2_key_expires_on_its_own(servers: Pair) -> None:
     ours = servers[0]
     made = json.loads(ours.http("PUT", "/v2/keys/brief", "value=x&ttl=1", form=True).body)["node"]["modifiedIndex"]
-    event = json.loads(ours.http("GET", f"/v2/keys/brief?wait=true&waitIndex={made + 1}").body)  # it may have ended already
+    # it may have ended already
+    event = json.loads(ours.http("GET", f"/v2/keys/brief?wait=true&waitIndex={made + 1}").body)
     assert (event["action"], event["prevNode"]["value"]) == ("expire", "x")
     assert ours.http("GET", "/v2/keys/brief").status == 404
 
@@ -422,7 +532,16 @@ def test_an_election_has_one_leader_who_may_speak_and_resign(servers: Pair) -> N
         _post(each, "election/resign", {"leader": won})
         late = _post(each, "election/proclaim", {"leader": won, "value": "Yw=="})
         seen.append(
-            (nobody["message"], won["key"], leader["value"], spoken["value"], spoken["version"], observed["value"], late["code"], late["message"])
+            (
+                nobody["message"],
+                won["key"],
+                leader["value"],
+                spoken["value"],
+                spoken["version"],
+                observed["value"],
+                late["code"],
+                late["message"],
+            )
         )
     assert seen[0] == seen[1]
     assert seen[0][0] == "election: no leader"
@@ -440,8 +559,13 @@ async def test_health_and_reflection_answer_grpc_clients(servers: Pair) -> None:
             with pytest.raises(grpc.aio.AioRpcError) as caught:
                 await check(health_pb2.HealthCheckRequest(service="none").SerializeToString())
             assert caught.value.code() == grpc.StatusCode.NOT_FOUND
-            watch = channel.unary_stream("/grpc.health.v1.Health/Watch", None, health_pb2.HealthCheckResponse.FromString)
-            for service, status in (("", health_pb2.HealthCheckResponse.SERVING), ("none", health_pb2.HealthCheckResponse.SERVICE_UNKNOWN)):
+            watch = channel.unary_stream(
+                "/grpc.health.v1.Health/Watch", None, health_pb2.HealthCheckResponse.FromString
+            )
+            for service, status in (
+                ("", health_pb2.HealthCheckResponse.SERVING),
+                ("none", health_pb2.HealthCheckResponse.SERVICE_UNKNOWN),
+            ):
                 call = watch(health_pb2.HealthCheckRequest(service=service).SerializeToString())
                 assert (await call.read()).status == status
                 call.cancel()
@@ -453,7 +577,8 @@ async def test_health_and_reflection_answer_grpc_clients(servers: Pair) -> None:
             reflection_pb2.ServerReflectionRequest(file_by_filename="none"),
         ]
         answers = [
-            reflection_pb2.ServerReflectionResponse.FromString(each) async for each in info(iter(each.SerializeToString() for each in requests))
+            reflection_pb2.ServerReflectionResponse.FromString(each)
+            async for each in info(iter(each.SerializeToString() for each in requests))
         ]
         assert "etcdserverpb.KV" in [service.name for service in answers[0].list_services_response.service]
         assert len(answers[1].file_descriptor_response.file_descriptor_proto) == 3

@@ -1,4 +1,5 @@
-"""Files between us and the real etcd 3.4, in every direction: data directories of stopped members, snapshots, restored directories.
+"""Files between us and the real etcd 3.4, in every direction: data directories of stopped members, snapshots, restored
+directories.
 
 Each direction ends with a server that answers every key with its value, its revisions and its leases as they were.
 """
@@ -29,7 +30,9 @@ def ctl(kind: str, member: Member, *words: str, stdin: str = "") -> str:
 
 
 def fill(member: Member) -> None:
-    """Every kind of history: overwritten, deleted, made again, in one transaction, on a lease, big, binary; a compaction in the middle."""
+    """Every kind of history: overwritten, deleted, made again, in one transaction, on a lease, big, binary; a
+    compaction in the middle.
+    """
     operations = "".join(f"put /bulk/{number:03} value-{number}\n" for number in range(BULK))
     ctl(REAL, member, "txn", stdin=f"\n{operations}\n\n")
     for value in ("1", "2", "3"):
@@ -98,7 +101,9 @@ def status(kind: str, path: Path) -> dict[str, int]:
 def restore(kind: str, path: Path, data: Path, ports: Sequence[int], *more: str, name: str = "etcdctl") -> None:
     peer = f"http://127.0.0.1:{ports[1]}"
     words = ["snapshot", "restore", str(path), "--data-dir", str(data), "--name=m0", f"--initial-cluster=m0={peer}"]
-    done = etcd.run(kind, [*words, f"--initial-advertise-peer-urls={peer}", "--initial-cluster-token=new", *more], name=name)
+    done = etcd.run(
+        kind, [*words, f"--initial-advertise-peer-urls={peer}", "--initial-cluster-token=new", *more], name=name
+    )
     assert done.code == 0, done
 
 
@@ -155,7 +160,10 @@ def test_bumped_revisions_are_compacted(kind: str, tmp_path: Path) -> None:
         assert after["revision"] == before["revision"] + 1_000_000
         old = etcd.run(REAL, ["--endpoints", member.url, "get", "/again", f"--rev={before['revision']}"])
         assert "required revision has been compacted" in old.stderr
-    assert etcd.run(OURS, ["snapshot", "restore", str(file), "--bump-revision=5"], name="etcdutl", cwd=tmp_path).code == 128
+    assert (
+        etcd.run(OURS, ["snapshot", "restore", str(file), "--bump-revision=5"], name="etcdutl", cwd=tmp_path).code
+        == 128
+    )
 
 
 def test_the_hash_of_a_file_is_the_servers(tmp_path: Path) -> None:

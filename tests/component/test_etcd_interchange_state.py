@@ -1,7 +1,9 @@
-"""Files between us and the real etcd 3.4: what else a data directory or a snapshot may hold, and what may have happened to it before.
+"""Files between us and the real etcd 3.4: what else a data directory or a snapshot may hold, and what may have happened
+to it before.
 
-Users and roles with authentication on, v2 keys, leases, a log of several segments, a database compacted and defragmented, a snapshot of which a whole
-cluster is made. Each goes both ways; test_etcd_interchange has the directions themselves.
+Users and roles with authentication on, v2 keys, leases, a log of several segments, a database compacted and
+defragmented, a snapshot of which a whole cluster is made. Each goes both ways; test_etcd_interchange has the directions
+themselves.
 """
 
 import asyncio
@@ -56,8 +58,16 @@ def keys_and_hash(member: Member, *flags: str) -> Any:
 
 def _protect(member: Member) -> None:
     for words in (
-        *(["user", "add", "root:pw"], ["user", "add", "reader:pw"], ["user", "add", "nopassword", "--no-password"], ["role", "add", "r"]),
-        *(["role", "grant-permission", "r", "read", "/a", "/c"], ["role", "grant-permission", "r", "readwrite", "/w/", "--prefix"]),
+        *(
+            ["user", "add", "root:pw"],
+            ["user", "add", "reader:pw"],
+            ["user", "add", "nopassword", "--no-password"],
+            ["role", "add", "r"],
+        ),
+        *(
+            ["role", "grant-permission", "r", "read", "/a", "/c"],
+            ["role", "grant-permission", "r", "readwrite", "/w/", "--prefix"],
+        ),
         *(
             ["role", "add", "root"],
             ["user", "grant-role", "root", "root"],
@@ -150,10 +160,27 @@ def test_v2_keys_go_with_a_directory(first: str, second: str, snapshots: Sequenc
     ports, data = free_ports(2), tmp_path / "data"
     flags = ("--enable-v2", *snapshots)
     with etcd.serving(first, data, ports, *flags) as member:
-        for words in (["set", "/a", "1"], ["set", "/d/b", "ü"], ["mk", "--in-order", "/q", "x"], ["set", "/t", "3", "--ttl", "5000"], ["set", "/a", "2"], ["mkdir", "/e", "--ttl", "5000"], ["rm", "/d/b"], ["set", "/d/_hidden", "h"], ["set", "/d/c", "4"]):  # fmt: skip
+        for words in (
+            ["set", "/a", "1"],
+            ["set", "/d/b", "ü"],
+            ["mk", "--in-order", "/q", "x"],
+            ["set", "/t", "3", "--ttl", "5000"],
+            ["set", "/a", "2"],
+            ["mkdir", "/e", "--ttl", "5000"],
+            ["rm", "/d/b"],
+            ["set", "/d/_hidden", "h"],
+            ["set", "/d/c", "4"],
+        ):
             ctl(member, *words, api="2")
             ctl(member, "put", "/v3" + words[-1], "beside")
-        for words in (["user", "add", "root:hunter-2"], ["user", "add", "u:hunter-2"], ["role", "add", "r"], ["role", "grant", "r", "--path", "/a", "--read"], ["user", "grant", "u", "--roles", "r"], ["auth", "enable"]):  # fmt: skip
+        for words in (
+            ["user", "add", "root:hunter-2"],
+            ["user", "add", "u:hunter-2"],
+            ["role", "add", "r"],
+            ["role", "grant", "r", "--path", "/a", "--read"],
+            ["user", "grant", "u", "--roles", "r"],
+            ["auth", "enable"],
+        ):
             ctl(member, *words, api="2")
         before, v3 = _v2_tree(member), keys_and_hash(member)
     assert not [path for path in data.rglob("*") if path.is_file() and b"hunter-2" in path.read_bytes()]
@@ -164,7 +191,10 @@ def test_v2_keys_go_with_a_directory(first: str, second: str, snapshots: Sequenc
             assert [run(member, "-u", who, "get", key, api="2").code for who, key in ways] == [0, 4, 4, 0]
             assert ctl(member, "get", "/d/_hidden", api="2") == "h\n"
             # The history, and the next index.
-            assert ctl(member, "watch", "--after-index", str(before["nodes"][0]["modifiedIndex"] - 1), "/a", api="2") == "2\n"
+            assert (
+                ctl(member, "watch", "--after-index", str(before["nodes"][0]["modifiedIndex"] - 1), "/a", api="2")
+                == "2\n"
+            )
             ctl(member, "set", "/d/c", kind, api="2")
             before = _v2_tree(member)
 
@@ -228,15 +258,22 @@ def test_a_log_of_several_segments_is_gone_on_with(first: str, second: str, tmp_
 
 
 @contextlib.contextmanager
-def _cluster(kinds: Sequence[str], directory: Path, ports: Sequence[int], urls: dict[str, str]) -> Iterator[list[Member]]:
+def _cluster(
+    kinds: Sequence[str], directory: Path, ports: Sequence[int], urls: dict[str, str]
+) -> Iterator[list[Member]]:
     """Members of these kinds on restored directories, serving."""
     members: list[Member] = []
     initial = ",".join(f"{name}={url}" for name, url in urls.items())
     flags = (f"--initial-cluster={initial}", "--initial-cluster-state=existing", "--initial-cluster-token=new")
-    flags += ("--election-timeout=5000",)  # one leader, on a busy machine too: a write that is lost with it is not repeated
+    # one leader, on a busy machine too: a write that is lost with it is not repeated
+    flags += ("--election-timeout=5000",)
     try:
         for number, kind in enumerate(kinds):
-            members.append(Member(kind, directory / f"m{number}", ports[2 * number], ports[2 * number + 1], *flags, name=f"m{number}"))
+            members.append(
+                Member(
+                    kind, directory / f"m{number}", ports[2 * number], ports[2 * number + 1], *flags, name=f"m{number}"
+                )
+            )
         for member in members:
             member.wait_serving()
         yield members
@@ -247,7 +284,9 @@ def _cluster(kinds: Sequence[str], directory: Path, ports: Sequence[int], urls: 
 
 @pytest.mark.parametrize("kinds", [(REAL, REAL, REAL), (OURS, OURS, OURS)], ids=["real", "ours"])
 @pytest.mark.parametrize(("server", "restorer"), [(REAL, OURS), (OURS, REAL)])
-def test_three_directories_of_one_snapshot_are_a_cluster(server: str, restorer: str, kinds: Sequence[str], tmp_path: Path) -> None:
+def test_three_directories_of_one_snapshot_are_a_cluster(
+    server: str, restorer: str, kinds: Sequence[str], tmp_path: Path
+) -> None:
     ports, file = free_ports(6), tmp_path / "snapshot.db"
     with etcd.serving(server, tmp_path / "data", ports) as member:
         lease = ctl(member, "lease", "grant", "5000").split()[1]
@@ -263,7 +302,9 @@ def test_three_directories_of_one_snapshot_are_a_cluster(server: str, restorer: 
         for member in members:
             assert keys_and_hash(member) == before
         listed = json.loads(ctl(members[0], "member", "list", "-w", "json"))["members"]
-        assert sorted((each["name"], each["peerURLs"]) for each in listed) == sorted((name, [url]) for name, url in urls.items())
+        assert sorted((each["name"], each["peerURLs"]) for each in listed) == sorted(
+            (name, [url]) for name, url in urls.items()
+        )
         for number, member in enumerate(members):
             ctl(member, "put", "/after", str(number))
             assert {ctl(each, "get", "/after", "--print-value-only") for each in members} == {f"{number}\n"}
@@ -286,7 +327,17 @@ def test_a_backup_is_the_beginning_of_a_new_cluster(first: str, second: str, by:
         old = json.loads(ctl(member, "member", "list", "-w", "json"))
     log, log_copy = tmp_path / "wal", tmp_path / "wal-copy"  # logs may be elsewhere, on either side
     (data / "member/wal").rename(log)
-    words = ["backup", "--data-dir", str(data), "--backup-dir", str(copy), "--wal-dir", str(log), "--backup-wal-dir", str(log_copy)]
+    words = [
+        "backup",
+        "--data-dir",
+        str(data),
+        "--backup-dir",
+        str(copy),
+        "--wal-dir",
+        str(log),
+        "--backup-wal-dir",
+        str(log_copy),
+    ]
     done = etcd.run(OURS, words, name=by) if by == "etcdutl" else etcd.run(by, [*words, "--with-v3"], api="2")
     assert done.code == 0, done
     log_copy.rename(copy / "member/wal")
@@ -297,5 +348,7 @@ def test_a_backup_is_the_beginning_of_a_new_cluster(first: str, second: str, by:
             assert (_v2_tree(member), keys_and_hash(member)) == (tree, pairs)
             new = json.loads(ctl(member, "member", "list", "-w", "json"))
             assert new["header"]["cluster_id"] != old["header"]["cluster_id"]
-            assert [each["ID"] for each in new["members"]] == [new["header"]["member_id"]] != [old["header"]["member_id"]]
+            assert (
+                [each["ID"] for each in new["members"]] == [new["header"]["member_id"]] != [old["header"]["member_id"]]
+            )
             ctl(member, "set", "/after", "1", api="2")

@@ -40,10 +40,14 @@ def test_a_read_that_takes_too_long_is_told_of_as_by_the_real_one(tmp_path: Path
         more = ["--experimental-warning-apply-duration=1ns", *(["--logger=zap"] if kind == REAL else [])]
         with etcd.serving(kind, tmp_path / kind, free_ports(2), *more) as member:
             for words in (("put", "a\"'b", "x"), *(("get", *read) for read in READS)):
-                # The real one lets clients in before it has a leader: that takes longer than etcdctl's two seconds on a busy machine.
+                # The real one lets clients in before it has a leader: that takes longer than etcdctl's two seconds on a
+                # busy machine.
                 etcd.run(REAL, ["--endpoints", member.url, "--dial-timeout=30s", "--command-timeout=30s", *words])
         lines = [json.loads(line) for line in member.log.splitlines() if '"read-only range ' in line]
-        told[kind] = [(line["msg"], line["expected-duration"], line["request"], line["response"].partition(" size:")[0]) for line in lines]
+        told[kind] = [
+            (line["msg"], line["expected-duration"], line["request"], line["response"].partition(" size:")[0])
+            for line in lines
+        ]
     assert told[OURS] == told[REAL]
     assert len(told[OURS]) >= len(READS)
 

@@ -1,4 +1,7 @@
-"""Memory stays bounded, whoever does not read: a watcher, a client that asks, a member. Each has an outcome that is defined, and nobody else notices."""
+"""Memory stays bounded, whoever does not read: a watcher, a client that asks, a member.
+
+Each has an outcome that is defined, and nobody else notices.
+"""
 
 import asyncio
 import contextlib
@@ -24,7 +27,8 @@ BIG = 1 << 20
 COUNT = 200  # of such values
 BOUND = 120 << 20  # a good half of what they are
 HELD_BACK_S = 3.0  # without a byte leaving
-SNAPSHOTS_OFTEN = ("--snapshot-count=20", "--snapshot-catchup-entries=5")  # entries are kept in memory until there is one
+# entries are kept in memory until there is one
+SNAPSHOTS_OFTEN = ("--snapshot-count=20", "--snapshot-catchup-entries=5")
 
 
 def resident(pid: int) -> int:
@@ -32,7 +36,10 @@ def resident(pid: int) -> int:
 
 
 async def write_much(calls: Calls, key: bytes, *told: Watcher) -> int:
-    """Much more than may be kept, and nearly all of it compacted away, but not before these watchers have seen it. Returns the last revision."""
+    """Much more than may be kept, and nearly all of it compacted away, but not before these watchers have seen it.
+
+    Returns the last revision.
+    """
     revision = 0
     for number in range(COUNT):
         revision = (await calls.put(key, b"%d" % number + bytes(BIG))).header.revision
@@ -61,7 +68,11 @@ async def messages(raw: RawClient, stream: int) -> AsyncIterator[bytes]:
 async def test_a_watcher_that_does_not_read_costs_what_one_queue_costs(tmp_path: Path) -> None:
     """It is told later what it missed, as far as that is there; the others are told at once."""
     with etcd.serving(OURS, tmp_path / "data", free_ports(2), *SNAPSHOTS_OFTEN) as member:
-        async with Calls(member.url) as calls, RawClient(int(member.url.rpartition(":")[2])) as slow, Watcher([member.url], b"big", b"bih") as other:
+        async with (
+            Calls(member.url) as calls,
+            RawClient(int(member.url.rpartition(":")[2])) as slow,
+            Watcher([member.url], b"big", b"bih") as other,
+        ):
             slow.call(b"/etcdserverpb.Watch/Watch", 1)
             slow.message(1, pb.WatchRequest(create_request=pb.WatchCreateRequest(key=b"big")).SerializeToString())
             await write_much(calls, b"big", other)
@@ -84,7 +95,10 @@ async def test_a_watcher_that_does_not_read_costs_what_one_queue_costs(tmp_path:
 
 
 async def test_a_client_that_asks_without_reading_is_stopped(tmp_path: Path) -> None:
-    """Its window is shut. Answers wait for it: so many that it gets no new calls, and one by one on a stream, which takes only so much ahead."""
+    """Its window is shut.
+
+    Answers wait for it: so many that it gets no new calls, and one by one on a stream, which takes only so much ahead.
+    """
     with etcd.serving(OURS, tmp_path / "data", free_ports(2), *SNAPSHOTS_OFTEN) as member:
         port = int(member.url.rpartition(":")[2])
         async with Calls(member.url) as calls:

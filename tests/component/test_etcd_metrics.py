@@ -1,4 +1,6 @@
-"""`/metrics`, `/health`, `/livez`, `/readyz`: names, kinds and labels are the real etcd's; what is left out is listed, with its reason."""
+"""`/metrics`, `/health`, `/livez`, `/readyz`: names, kinds and labels are the real etcd's; what is left out is listed,
+with its reason.
+"""
 
 import asyncio
 import re
@@ -22,14 +24,22 @@ pytestmark = [pytest.mark.slow, pytest.mark.needs("etcd", "etcdctl")]
 LEFT_OUT = {
     r"go_.*": "Go's runtime; process_* tells of memory, files and time here too",
     r"etcd_grpc_proxy_.*": "there is no gRPC proxy; upstream's server has them by linking it",
-    r"etcd_debugging_disk_backend_commit_(rebalance|spill)_duration_seconds": "the database is written whole, no page is rebalanced or spilled",
+    (
+        r"etcd_debugging_disk_backend_commit_(rebalance|spill)_duration_second"
+        r"s"
+    ): "the database is written whole, no page is rebalanced or spilled",
     r"etcd_disk_defrag_inflight": "defragmenting takes no time that a scrape could see",
     r"etcd_mvcc_db_open_read_transactions": "reads are of the memory, without transactions",
     r"etcd_network_peer_round_trip_time_seconds": "the first round comes after five seconds",  # on the real one at once
 }
 # etcd 3.5 and 3.6 added these.
 NEWER = (
-    *("etcd_server_healthcheck", "etcd_server_healthchecks_total", "etcd_disk_wal_write_duration_seconds", "etcd_server_learner_promote_successes"),
+    *(
+        "etcd_server_healthcheck",
+        "etcd_server_healthchecks_total",
+        "etcd_disk_wal_write_duration_seconds",
+        "etcd_server_learner_promote_successes",
+    ),
     *(
         "etcd_network_known_peers",
         "etcd_snap_fsync_duration_seconds",
@@ -68,7 +78,10 @@ class Pair:
             *(["--enable-v2", "--logger=zap"] if kind == REAL else []),
         ]
         self.members = [
-            etcd.Member(kind, directory / f"{kind}{place}", ports[2 * place], ports[2 * place + 1], *more, name=f"m{place}") for place in (0, 1)
+            etcd.Member(
+                kind, directory / f"{kind}{place}", ports[2 * place], ports[2 * place + 1], *more, name=f"m{place}"
+            )
+            for place in (0, 1)
         ]
         for member in self.members:
             stack.callback(member.stop)
@@ -88,7 +101,10 @@ def used(pair: Pair) -> str:
     """Each is asked until it is done: a busy machine may lose its leader."""
     each = pair.first
     eventually(lambda: each.etcdctl("put", "counted", "1")[0], lambda code: code == 0)
-    eventually(lambda: each.etcdctl("get", "counted", "--rev", "99999")[1], lambda said: "required revision is a future revision" in said)
+    eventually(
+        lambda: each.etcdctl("get", "counted", "--rev", "99999")[1],
+        lambda said: "required revision is a future revision" in said,
+    )
     eventually(lambda: each.etcdctl("lease", "grant", "60")[0], lambda code: code == 0)
     eventually(lambda: each.etcdctl("set", "k", "v", api=2)[0], lambda code: code == 0)
     each.http("GET", "/health")
@@ -102,23 +118,52 @@ def answered(member: Endpoint, path: str, body: str) -> Answer:
 
 def test_every_metric_of_the_real_one_is_there_with_its_kind_and_labels(clusters: tuple[Pair, Pair]) -> None:
     (ours, samples), (theirs, _) = (described(used(pair)) for pair in clusters)
-    missing = {name for name in theirs if name not in ours and not any(re.fullmatch(pattern, name) for pattern in LEFT_OUT)}
+    missing = {
+        name for name in theirs if name not in ours and not any(re.fullmatch(pattern, name) for pattern in LEFT_OUT)
+    }
     assert missing == set()
     differing = {
         name: (ours[name], theirs[name])
         for name in theirs
-        if name in ours and (ours[name][0] != theirs[name][0] or (ours[name][1] and theirs[name][1] and ours[name][1] != theirs[name][1]))
+        if name in ours
+        and (
+            ours[name][0] != theirs[name][0] or (ours[name][1] and theirs[name][1] and ours[name][1] != theirs[name][1])
+        )
     }
     assert differing == {}
     assert set(NEWER) <= set(ours)
-    assert samples['grpc_server_handled_total{grpc_code="OK",grpc_method="Put",grpc_service="etcdserverpb.KV",grpc_type="unary"}'] == "1"
-    assert samples['grpc_server_handled_total{grpc_code="OutOfRange",grpc_method="Range",grpc_service="etcdserverpb.KV",grpc_type="unary"}'] == "1"
-    for name in ("etcd_disk_wal_fsync_duration_seconds_count", "etcd_disk_wal_write_bytes_total", "etcd_debugging_lease_ttl_total_count"):
+    assert (
+        samples[
+            (
+                'grpc_server_handled_total{grpc_code="OK",grpc_method="Put",grpc_service="etcdserverpb.KV",'
+                'grpc_type="unary"}'
+            )
+        ]
+        == "1"
+    )
+    assert (
+        samples[
+            (
+                'grpc_server_handled_total{grpc_code="OutOfRange",grpc_method="Range",grpc_service="etcdserverpb.KV",'
+                'grpc_type="unary"}'
+            )
+        ]
+        == "1"
+    )
+    for name in (
+        "etcd_disk_wal_fsync_duration_seconds_count",
+        "etcd_disk_wal_write_bytes_total",
+        "etcd_debugging_lease_ttl_total_count",
+    ):
         assert int(samples[name]) > 0, name
     sent = [value for sample, value in samples.items() if sample.startswith("etcd_network_peer_sent_bytes_total")]
     assert len(sent) == 1
     assert int(sent[0]) > 0
-    handling = [sample for sample in samples if sample.startswith("grpc_server_handling_seconds_bucket") and 'grpc_method="Put"' in sample]
+    handling = [
+        sample
+        for sample in samples
+        if sample.startswith("grpc_server_handling_seconds_bucket") and 'grpc_method="Put"' in sample
+    ]
     assert handling, "--metrics=extensive"
 
 
@@ -132,7 +177,11 @@ def test_applying_and_reading_are_timed_and_states_told(clusters: tuple[Pair, Pa
     answered(ours, "/v3/maintenance/alarm", alarm % "ACTIVATE")
     _, samples = described(ours.http("GET", "/metrics").body)
     answered(ours, "/v3/maintenance/alarm", alarm % "DEACTIVATE")
-    for labels in ('version="v3",op="Put",success="true"', 'version="v3",op="LeaseGrant",success="true"', 'version="v2",op="PUT",success="true"'):
+    for labels in (
+        'version="v3",op="Put",success="true"',
+        'version="v3",op="LeaseGrant",success="true"',
+        'version="v2",op="PUT",success="true"',
+    ):
         assert int(samples[f"etcd_server_apply_duration_seconds_count{{{labels}}}"]) > 0
     assert int(samples['etcd_server_range_duration_seconds_count{success="false"}']) > 0
     assert int(samples["etcd_debugging_mvcc_db_compaction_last"]) > 0
@@ -145,7 +194,9 @@ def test_applying_and_reading_are_timed_and_states_told(clusters: tuple[Pair, Pa
 async def test_watch_and_client_counters_count(clusters: tuple[Pair, Pair]) -> None:
     url = clusters[0].first.url.removeprefix("http://")
     async with grpc.aio.insecure_channel(url) as channel:
-        watch = channel.stream_stream("/etcdserverpb.Watch/Watch", pb.WatchRequest.SerializeToString, pb.WatchResponse.FromString)
+        watch = channel.stream_stream(
+            "/etcdserverpb.Watch/Watch", pb.WatchRequest.SerializeToString, pb.WatchResponse.FromString
+        )
         stream = watch(metadata=(("client-api-version", "9.9"),))
         await stream.write(pb.WatchRequest(create_request=pb.WatchCreateRequest(key=b"seen")))
         assert (await stream.read()).created
@@ -158,7 +209,10 @@ async def test_watch_and_client_counters_count(clusters: tuple[Pair, Pair]) -> N
     assert int(samples["etcd_debugging_mvcc_events_total"]) >= 1
     assert samples['etcd_server_client_requests_total{type="stream",client_api_version="9.9"}'] == "1"
     labels = 'grpc_method="Watch",grpc_service="etcdserverpb.Watch",grpc_type="bidi_stream"'
-    assert (samples[f"grpc_server_msg_received_total{{{labels}}}"], samples[f"grpc_server_msg_sent_total{{{labels}}}"]) == ("1", "2")
+    assert (
+        samples[f"grpc_server_msg_received_total{{{labels}}}"],
+        samples[f"grpc_server_msg_sent_total{{{labels}}}"],
+    ) == ("1", "2")
 
 
 def test_health_checks_say_what_is_wrong(clusters: tuple[Pair, Pair]) -> None:
@@ -167,7 +221,12 @@ def test_health_checks_say_what_is_wrong(clusters: tuple[Pair, Pair]) -> None:
     assert ours.http("GET", "/livez?verbose").body == "[+]serializable_read ok\nok\n"
     everything = "[+]data_corruption ok\n[+]serializable_read ok\n[+]linearizable_read ok\n[+]non_learner ok\nok\n"
     assert ours.http("GET", "/readyz?verbose").body == everything
-    assert ours.http("GET", "/readyz?verbose&exclude=linearizable_read&exclude=non_learner&exclude=nothing").body.count("\n") == 3
+    assert (
+        ours.http("GET", "/readyz?verbose&exclude=linearizable_read&exclude=non_learner&exclude=nothing").body.count(
+            "\n"
+        )
+        == 3
+    )
     assert ours.http("GET", "/readyz/linearizable_read").body == "ok\n"
     assert ours.http("GET", "/readyz/nothing").status == 404
     assert ours.http("POST", "/readyz").status == ours.http("POST", "/health").status == 405

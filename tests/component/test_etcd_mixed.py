@@ -1,4 +1,6 @@
-"""Clusters of our members and of real ones of etcd 3.4 together: who leads, who joins and who is replaced makes no difference to anybody."""
+"""Clusters of our members and of real ones of etcd 3.4 together: who leads, who joins and who is replaced makes no
+difference to anybody.
+"""
 
 import asyncio
 import contextlib
@@ -21,8 +23,10 @@ from kubette.etcd_api import rpc_pb2 as pb
 pytestmark = [pytest.mark.slow, pytest.mark.needs("etcd", "etcdctl")]
 
 ROOT = "--user=root:pw"
-PATIENT = {"2": ("--timeout=50s", "--total-timeout=50s"), "3": ("--dial-timeout=50s", "--command-timeout=50s")}  # of etcdctl, by API
-SAME = (b"alarm", b"auth", b"authRoles", b"cluster", b"lease", b"members", b"members_removed")  # of a database: what every member has alike
+# of etcdctl, by API
+PATIENT = {"2": ("--timeout=50s", "--total-timeout=50s"), "3": ("--dial-timeout=50s", "--command-timeout=50s")}
+# of a database: what every member has alike
+SAME = (b"alarm", b"auth", b"authRoles", b"cluster", b"lease", b"members", b"members_removed")
 
 
 async def ctl(url: str, *words: str, api: str = "3") -> str:
@@ -89,7 +93,9 @@ async def exchange(here: str, there: str) -> None:
             with pytest.raises(CallError, match="database space exceeded"):
                 await each.txn([], [delete], [put])
         await one.txn([], [delete])
-        await other.call("Maintenance/Alarm", pb.AlarmRequest(action=pb.AlarmRequest.DEACTIVATE, **full), pb.AlarmResponse)
+        await other.call(
+            "Maintenance/Alarm", pb.AlarmRequest(action=pb.AlarmRequest.DEACTIVATE, **full), pb.AlarmResponse
+        )
         revision = (await one.put(b"after", b"1")).header.revision
         await one.compact(revision)
         with pytest.raises(CallError) as refused:
@@ -102,7 +108,12 @@ async def exchange(here: str, there: str) -> None:
 
 async def protect(here: str, there: str) -> None:
     """Users made at one member log in at the other; a password is changed there."""
-    for words in (("user", "add", "root:pw"), ("role", "add", "root"), ("user", "grant-role", "root", "root"), ("user", "add", "reader:pw")):
+    for words in (
+        ("user", "add", "root:pw"),
+        ("role", "add", "root"),
+        ("user", "grant-role", "root", "root"),
+        ("user", "add", "reader:pw"),
+    ):
         await ctl(here, *words)
     await ctl(there, "role", "add", "r")
     await ctl(there, "role", "grant-permission", "r", "read", "after")
@@ -110,10 +121,13 @@ async def protect(here: str, there: str) -> None:
     await ctl(there, "auth", "enable")
     for url in (here, there):
         async with Calls(url) as calls:
-            with pytest.raises(CallError, match="user name is empty"):  # a linearizable read: from now on this member knows that it is on
+            # a linearizable read: from now on this member knows that it is on
+            with pytest.raises(CallError, match="user name is empty"):
                 await calls.get(b"after")
         assert await ctl(url, "--user=reader:pw", "get", "after", "--print-value-only") == "1\n"
-        refused = await asyncio.to_thread(etcd.run, REAL, ["--endpoints", url, *PATIENT["3"], "--user=reader:pw", "put", "after", "2"])
+        refused = await asyncio.to_thread(
+            etcd.run, REAL, ["--endpoints", url, *PATIENT["3"], "--user=reader:pw", "put", "after", "2"]
+        )
         assert "permission denied" in refused.stderr
     await ctl(here, ROOT, "auth", "disable")
 
@@ -140,7 +154,10 @@ async def test_members_of_both_kinds_are_one_cluster(tmp_path: Path) -> None:
 
 
 async def test_a_cluster_changes_hands_member_by_member_and_back(tmp_path: Path) -> None:
-    """The way from etcd to us, and back, without a backup. Among ours alone the cluster is a newer one, which real members of 3.4 could not join."""
+    """The way from etcd to us, and back, without a backup.
+
+    Among ours alone the cluster is a newer one, which real members of 3.4 could not join.
+    """
     # A strict real member lets five quiet seconds pass between two changes.
     async with Cluster(tmp_path, 3, "--strict-reconfig-check=false", kinds=(REAL, REAL, REAL)) as cluster:
         async with Clients(cluster.urls, 6) as clients:
@@ -182,7 +199,17 @@ async def test_a_real_member_sends_ours_its_snapshot(tmp_path: Path) -> None:
             await calls.add_member(urls[2])
         flags = (f"--initial-cluster=m0={urls[1]},m1={urls[2]}", "--initial-cluster-state=existing", "--enable-v2")
         for _ in range(2):  # and it can begin with what it has kept of it
-            members.append(Member(OURS, tmp_path / "ours", our_client, our_peer, *flags, name="m1", variables={"KUBETTE_ETCD_VERSION": ""}))
+            members.append(
+                Member(
+                    OURS,
+                    tmp_path / "ours",
+                    our_client,
+                    our_peer,
+                    *flags,
+                    name="m1",
+                    variables={"KUBETTE_ETCD_VERSION": ""},
+                )
+            )
             members[-1].wait_serving()
             async with Calls(members[-1].url) as calls:
                 # The real one alone is no majority, and may have to be elected anew before it can send anything.

@@ -1,4 +1,6 @@
-"""From one release of etcd to another: `etcdctl downgrade`, and the data directory of a newer real etcd than Debian's."""
+"""From one release of etcd to another: `etcdctl downgrade`,
+and the data directory of a newer real etcd than Debian's.
+"""
 
 import contextlib
 import json
@@ -48,7 +50,9 @@ def test_a_cluster_is_downgraded_member_by_member(tmp_path: Path) -> None:
         for name in names:
             if name in members:
                 members[name].stop()
-            members[name] = Member(OURS, tmp_path / name, *ports[name], f"--initial-cluster={initial}", name=name, variables=release)
+            members[name] = Member(
+                OURS, tmp_path / name, *ports[name], f"--initial-cluster={initial}", name=name, variables=release
+            )
             stack.callback(members[name].stop)
         for name in names:
             members[name].wait_serving()
@@ -68,7 +72,8 @@ def test_a_cluster_is_downgraded_member_by_member(tmp_path: Path) -> None:
 
         assert "success" in ctl(members["b"], "downgrade", "enable", "3.5")
         all_are_at("3.5.0")
-        assert [snapshot_files.status(tmp_path / name / "member/snap/db").version for name in ports] == ["", ""]  # 3.5 has no mark
+        # 3.5 has no mark
+        assert [snapshot_files.status(tmp_path / name / "member/snap/db").version for name in ports] == ["", ""]
         start(AS_35, "a")
         assert downgrade_of(members["a"]) == {"enabled": True, "targetVersion": "3.5.0"}
         start(AS_35, "b")
@@ -78,7 +83,9 @@ def test_a_cluster_is_downgraded_member_by_member(tmp_path: Path) -> None:
 
 
 def as_written_by_36(directory: Path) -> None:
-    """What etcd 3.6 writes and 3.5 does not, by its source: a mark in the database, and a member's name and the version as requests of their own."""
+    """What etcd 3.6 writes and 3.5 does not, by its source: a mark in the database, and a member's name and the version
+    as requests of their own.
+    """
     path = directory / "member/snap/db"
     database = bbolt.Database(path.read_bytes())
     buckets = {name: dict(database.items(name)) for name in database.buckets()}
@@ -86,19 +93,29 @@ def as_written_by_36(directory: Path) -> None:
     buckets[b"cluster"][b"downgrade"] = b'{"target-version":"","enabled":false}'
     snapshot_files.write_database(path, {name: sorted(items.items()) for name, items in buckets.items()})
     (member,) = buckets[b"members"]
-    named = InternalRaftRequest(cluster_member_attr_set={"member_ID": int(member, 16), "member_attributes": {"name": "m0"}})
-    requests = (named, InternalRaftRequest(cluster_version_set={"ver": "3.6.0"}), InternalRaftRequest(downgrade_info_set={}))
+    named = InternalRaftRequest(
+        cluster_member_attr_set={"member_ID": int(member, 16), "member_attributes": {"name": "m0"}}
+    )
+    requests = (
+        named,
+        InternalRaftRequest(cluster_version_set={"ver": "3.6.0"}),
+        InternalRaftRequest(downgrade_info_set={}),
+    )
     with contextlib.closing(Wal.lock(directory / "member/wal")) as log:
         found = log.recover(0)
         last = found.entries[-1]
-        entries = [Entry(last.term, index, one.SerializeToString()) for index, one in enumerate(requests, last.index + 1)]
+        entries = [
+            Entry(last.term, index, one.SerializeToString()) for index, one in enumerate(requests, last.index + 1)
+        ]
         log.save(found.hard_state._replace(commit=entries[-1].index), entries)
         log.sync()
 
 
 @pytest.mark.parametrize("release", ["3.5", "3.6"])
 def test_the_directory_of_a_newer_etcd_opens(release: str, tmp_path: Path) -> None:
-    """The archive is what the real etcd 3.5.30 left after a few writes, a compaction and a snapshot; the hash is the one that it told."""
+    """The archive is what the real etcd 3.5.30 left after a few writes, a compaction and a snapshot; the hash is the
+    one that it told.
+    """
     directory = tmp_path / "data"
     directory.mkdir(0o700)
     subprocess.run(["tar", "-xf", Path(__file__).with_name("etcd-3.5.30.tar.xz"), "-C", directory], check=True)

@@ -1,6 +1,8 @@
-"""Golden: our etcdctl beside the real one, command by command, on the same server; outputs, errors and exit codes are equal.
+"""Golden: our etcdctl beside the real one, command by command, on the same server; outputs, errors and exit codes are
+equal.
 
-Each client has keys of its own (a prefix of the same length), so that both find the same state; revisions, ids and durations are masked.
+Each client has keys of its own (a prefix of the same length), so that both find the same state; revisions, ids and
+durations are masked.
 """
 
 import json
@@ -51,7 +53,8 @@ on_both_servers = pytest.mark.parametrize("server", [OURS, REAL], indirect=True)
 
 
 def in_formats(*line: str) -> list[list[str]]:
-    # protobuf holds revisions and prefixes that cannot be masked: compared where both clients send the same (see below).
+    # protobuf holds revisions and prefixes that cannot be masked: compared where both clients send the same (see
+    # below).
     return [[*line, "-w", each] for each in ("simple", "json", "fields", "table")]
 
 
@@ -81,7 +84,15 @@ def test_put_get_and_del(server: Member) -> None:
 
 
 def test_values_come_from_standard_input(server: Member) -> None:
-    both(server, ["put", "PRE/in"], ["get", "PRE/in"], ["put", "--", "PRE/-x", "-v"], ["get", "PRE/-x"], ["del", "PRE", "--prefix"], stdin="line\n")
+    both(
+        server,
+        ["put", "PRE/in"],
+        ["get", "PRE/in"],
+        ["put", "--", "PRE/-x", "-v"],
+        ["get", "PRE/-x"],
+        ["del", "PRE", "--prefix"],
+        stdin="line\n",
+    )
 
 
 def test_mistakes_are_told_alike(server: Member) -> None:
@@ -132,8 +143,25 @@ def test_mistakes_are_told_alike(server: Member) -> None:
 def test_help_is_the_same_text(server: Member) -> None:
     both(
         server,
-        *(["help", *each.split()] for each in ("put", "get", "del", "txn", "watch", "lease", "lease grant", "member", "endpoint status", "lock")),
-        *(["help", *each.split()] for each in ("user add", "role revoke-permission", "check perf", "check datascale", "make-mirror", "elect")),
+        *(
+            ["help", *each.split()]
+            for each in (
+                "put",
+                "get",
+                "del",
+                "txn",
+                "watch",
+                "lease",
+                "lease grant",
+                "member",
+                "endpoint status",
+                "lock",
+            )
+        ),
+        *(
+            ["help", *each.split()]
+            for each in ("user add", "role revoke-permission", "check perf", "check datascale", "make-mirror", "elect")
+        ),
         ["lease"],
         ["get", "--no-such-flag"],
         ["get", "x", "--limit=many"],
@@ -156,7 +184,9 @@ def test_a_watch_prints_its_events(server: Member) -> None:
     outputs: dict[str, list[str]] = {}
     for kind in (REAL, OURS):
         base = ["--endpoints", server.url]
-        first = json.loads(etcd.run(kind, [*base, "put", f"{PREFIXES[kind]}/w1", "a", "-w", "json"]).stdout)["header"]["revision"]
+        first = json.loads(etcd.run(kind, [*base, "put", f"{PREFIXES[kind]}/w1", "a", "-w", "json"]).stdout)["header"][
+            "revision"
+        ]
         etcd.run(kind, [*base, "put", f"{PREFIXES[kind]}/w1", "b"])
         etcd.run(kind, [*base, "del", f"{PREFIXES[kind]}/w1"])
         outputs[kind] = []
@@ -216,10 +246,22 @@ def test_leases(server: Member) -> None:
             assert found is not None, granted
             lease = found[1] if form == "simple" else f"{int(found[1]):x}"
             etcd.run(kind, [*base, "put", "--lease", lease, f"{PREFIXES[kind]}/l", "x"])
-            lines = [["timetolive", lease], ["timetolive", lease, "--keys"], ["keep-alive", "--once", lease], ["list"], ["revoke", lease]]
+            lines = [
+                ["timetolive", lease],
+                ["timetolive", lease, "--keys"],
+                ["keep-alive", "--once", lease],
+                ["list"],
+                ["revoke", lease],
+            ]
             done += [granted, *(etcd.run(kind, [*base, "lease", *line]) for line in lines)]
         endings[kind] = [
-            (each.code, re.sub(r'"(ttl|TTL)"( ?:) ?2\d\d', r'"\1"\2 300', masked(each.stdout).replace('"ttl":300', '"ttl": 300'))) for each in done
+            (
+                each.code,
+                re.sub(
+                    r'"(ttl|TTL)"( ?:) ?2\d\d', r'"\1"\2 300', masked(each.stdout).replace('"ttl":300', '"ttl": 300')
+                ),
+            )
+            for each in done
         ]
     assert endings[OURS] == endings[REAL]
 
@@ -250,7 +292,11 @@ def test_members_endpoints_and_alarms(server: Member) -> None:
     both(server, ["put", "same", "1"], ["defrag"])
     # The same bytes, since nothing of this changes anything.
     both(
-        server, ["get", "same", "-w", "protobuf"], ["member", "list", "-w", "protobuf"], ["endpoint", "status", "-w", "table"], ["endpoint", "status"]
+        server,
+        ["get", "same", "-w", "protobuf"],
+        ["member", "list", "-w", "protobuf"],
+        ["endpoint", "status", "-w", "table"],
+        ["endpoint", "status"],
     )
 
 
@@ -260,7 +306,9 @@ def test_member_add_and_remove(server: Member) -> None:
         base = ["--endpoints", server.url]
         added = etcd.run(kind, [*base, "member", "add", "new", "--learner", f"--peer-urls=http://127.0.0.1:{port}"])
         member = next(
-            each["ID"] for each in json.loads(etcd.run(REAL, [*base, "member", "list", "-w", "json"]).stdout)["members"] if each.get("isLearner")
+            each["ID"]
+            for each in json.loads(etcd.run(REAL, [*base, "member", "list", "-w", "json"]).stdout)["members"]
+            if each.get("isLearner")
         )
         lines = [
             ["list"],
@@ -269,7 +317,9 @@ def test_member_add_and_remove(server: Member) -> None:
             ["remove", f"{member:x}"],
         ]
         done = [added, *(etcd.run(kind, [*base, "member", *line]) for line in lines)]
-        texts = [re.sub(r"127\.0\.0\.1:\d\b", "A", masked(re.sub(rf"\b *{member:x}\b", " ID", each.stdout))) for each in done]
+        texts = [
+            re.sub(r"127\.0\.0\.1:\d\b", "A", masked(re.sub(rf"\b *{member:x}\b", " ID", each.stdout))) for each in done
+        ]
         # Members come in the order of their ids, which are made of the time.
         sorted_texts = [sorted(re.split(r"[\n,\"]", text)) for text in texts]
         endings[kind] = [(each.code, text, said(each.stderr)) for each, text in zip(done, sorted_texts, strict=True)]
@@ -278,15 +328,39 @@ def test_member_add_and_remove(server: Member) -> None:
 
 def test_a_lock_runs_a_command_and_is_given_back(server: Member) -> None:
     script = 'echo "${ETCD_LOCK_KEY%%/*}" "${ETCD_LOCK_REV:+held}"'
-    lines = [["sh", "-c", script], ["sh", "-c", "exit 3"], ["sh", "-c", "kill -9 $$"], ["cat"], ["no-such-program"], ["/no/such/program"]]
-    both(server, *(["lock", "PRElock", "--", *line] for line in lines), ["get", "PRElock/", "--prefix"], stdin="not for the command\n")
+    lines = [
+        ["sh", "-c", script],
+        ["sh", "-c", "exit 3"],
+        ["sh", "-c", "kill -9 $$"],
+        ["cat"],
+        ["no-such-program"],
+        ["/no/such/program"],
+    ]
+    both(
+        server,
+        *(["lock", "PRElock", "--", *line] for line in lines),
+        ["get", "PRElock/", "--prefix"],
+        stdin="not for the command\n",
+    )
 
 
 def test_a_lock_is_held_until_its_command_ends_also_when_told_to_stop(server: Member, tmp_path: Path) -> None:
     for kind in (REAL, OURS):
         script = f"echo begun; until [ -e {tmp_path / kind} ]; do sleep 0.05; done; echo ended"
-        command = [*etcd.program(kind, "etcdctl"), "--endpoints", server.url, "lock", "patient", "--", "sh", "-c", script]
-        with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.PIPE, env=etcd.environment()) as process:
+        command = [
+            *etcd.program(kind, "etcdctl"),
+            "--endpoints",
+            server.url,
+            "lock",
+            "patient",
+            "--",
+            "sh",
+            "-c",
+            script,
+        ]
+        with subprocess.Popen(
+            command, stdout=subprocess.PIPE, stderr=subprocess.PIPE, env=etcd.environment()
+        ) as process:
             assert process.stdout is not None
             assert process.stdout.readline() == b"begun\n"
             process.terminate()
@@ -298,14 +372,25 @@ def test_a_lock_is_held_until_its_command_ends_also_when_told_to_stop(server: Me
 
 def test_both_clients_contend_for_one_lock_and_one_election(server: Member) -> None:
     for words, name in ((["lock", "shared"], "shared/"), (["elect", "chosen", "me"], "chosen/")):
-        first = subprocess.Popen([*etcd.program(REAL, "etcdctl"), "--endpoints", server.url, *words], stdout=subprocess.PIPE, env=etcd.environment())
+        first = subprocess.Popen(
+            [*etcd.program(REAL, "etcdctl"), "--endpoints", server.url, *words],
+            stdout=subprocess.PIPE,
+            env=etcd.environment(),
+        )
         assert first.stdout is not None
         holder = first.stdout.readline()
         assert holder.startswith(name.encode())
-        second = subprocess.Popen([*etcd.program(OURS, "etcdctl"), "--endpoints", server.url, *words], stdout=subprocess.PIPE, env=etcd.environment())
+        second = subprocess.Popen(
+            [*etcd.program(OURS, "etcdctl"), "--endpoints", server.url, *words],
+            stdout=subprocess.PIPE,
+            env=etcd.environment(),
+        )
         assert second.stdout is not None
         for _ in range(100):
-            if len(etcd.run(REAL, ["--endpoints", server.url, "get", name, "--prefix", "--keys-only"]).stdout.split()) == 2:
+            if (
+                len(etcd.run(REAL, ["--endpoints", server.url, "get", name, "--prefix", "--keys-only"]).stdout.split())
+                == 2
+            ):
                 break
         first.terminate()
         mine = second.stdout.readline()

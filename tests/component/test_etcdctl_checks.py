@@ -1,4 +1,6 @@
-"""`check perf` and `check datascale` to their end: with a load that takes a second, and (--long) with their own beside the real ones."""
+"""`check perf` and `check datascale` to their end: with a load that takes a second, and (--long) with their own beside
+the real ones.
+"""
 
 import re
 import subprocess
@@ -22,7 +24,12 @@ sys.exit(__main__.main(sys.argv[1:]))
 """
 JUDGED = ["Throughput", "Slowest request", "Stddev", "PASS"]
 COUNTED = "Start data scale check for work load [N key-value pairs, N bytes per key-value, N concurrent clients]."
-CLEANED = ["Compacting with revision N", "Compacted with revision N", 'Defragmenting "http://N.N:N"', 'Defragmented "http://N.N:N"']
+CLEANED = [
+    "Compacting with revision N",
+    "Compacted with revision N",
+    'Defragmenting "http://N.N:N"',
+    'Defragmented "http://N.N:N"',
+]
 
 
 @pytest.fixture(scope="module")
@@ -34,11 +41,16 @@ def server(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Member]:
 def _lines(text: str) -> list[str]:
     """Without numbers, and without the verdict: whether a machine that is busy passes is not for a test to say."""
     text = re.sub(r"\d+(\.\d+)?", "N", text)
-    return re.sub(r"(?m)^(?:(?:PASS|FAIL): )?(Throughput|Slowest request|Stddev).*$", r"\1", text).replace("\nFAIL\n", "\nPASS\n").splitlines()
+    return (
+        re.sub(r"(?m)^(?:(?:PASS|FAIL): )?(Throughput|Slowest request|Stddev).*$", r"\1", text)
+        .replace("\nFAIL\n", "\nPASS\n")
+        .splitlines()
+    )
 
 
 @pytest.mark.parametrize(
-    ("kind", "told"), [("perf", [*CLEANED, *JUDGED]), ("datascale", [COUNTED, *CLEANED, "PASS: Approximate system memory used : N MB."])]
+    ("kind", "told"),
+    [("perf", [*CLEANED, *JUDGED]), ("datascale", [COUNTED, *CLEANED, "PASS: Approximate system memory used : N MB."])],
 )
 def test_a_check_cleans_up_behind_itself(server: Member, kind: str, told: list[str]) -> None:
     prefix = f"/own-{kind}/"
@@ -48,7 +60,9 @@ def test_a_check_cleans_up_behind_itself(server: Member, kind: str, told: list[s
 
     def check() -> subprocess.CompletedProcess[str]:
         words = ["--endpoints", server.url, "check", kind, "--prefix", prefix, "--auto-compact", "--auto-defrag"]
-        return subprocess.run([sys.executable, "-c", SMALL, *words], capture_output=True, text=True, env=etcd.environment(), timeout=60)
+        return subprocess.run(
+            [sys.executable, "-c", SMALL, *words], capture_output=True, text=True, env=etcd.environment(), timeout=60
+        )
 
     ctl("put", prefix, "in the way")
     refused = check()
@@ -66,6 +80,16 @@ def test_a_check_cleans_up_behind_itself(server: Member, kind: str, told: list[s
 def test_the_whole_check_says_what_the_real_one_says(server: Member, kind: str) -> None:
     said = []
     for program in (REAL, OURS):
-        command = [*etcd.program(program, "etcdctl"), "--endpoints", server.url, "check", kind, "--auto-compact", "--auto-defrag"]
-        said.append(_lines(subprocess.run(command, capture_output=True, text=True, env=etcd.environment(), timeout=300).stdout))
+        command = [
+            *etcd.program(program, "etcdctl"),
+            "--endpoints",
+            server.url,
+            "check",
+            kind,
+            "--auto-compact",
+            "--auto-defrag",
+        ]
+        said.append(
+            _lines(subprocess.run(command, capture_output=True, text=True, env=etcd.environment(), timeout=300).stdout)
+        )
     assert said[1] == said[0]

@@ -1,7 +1,8 @@
-"""`completion SHELL`: the scripts at work, in the shells themselves, on a terminal; and the answers that they live on, beside the real etcdctl's.
+"""`completion SHELL`: the scripts at work, in the shells themselves, on a terminal; and the answers that they live on,
+beside the real etcdctl's.
 
-The scripts are our own, not the text of cobra's: what is compared is what they do. PowerShell is in no Debian release, so that of its script only
-the calls are looked at.
+The scripts are our own, not the text of cobra's: what is compared is what they do. PowerShell is in no Debian release,
+so that of its script only the calls are looked at.
 """
 
 import os
@@ -21,8 +22,14 @@ PROMPT = "READY> "
 # How a shell is started without anybody's settings, and how the help of the command says that its completion is loaded.
 SHELLS = {
     "bash": (["--norc", "--noprofile", "-i"], ["source <(PROGRAM completion bash)"]),
-    "zsh": (["-f", "-i"], ["autoload -U compinit; compinit -u -D", "source <(PROGRAM completion zsh); compdef _PROGRAM PROGRAM"]),
-    "fish": (["--no-config", "-i", "-C", f"function fish_prompt; echo -n '{PROMPT}'; end"], ["PROGRAM completion fish | source"]),
+    "zsh": (
+        ["-f", "-i"],
+        ["autoload -U compinit; compinit -u -D", "source <(PROGRAM completion zsh); compdef _PROGRAM PROGRAM"],
+    ),
+    "fish": (
+        ["--no-config", "-i", "-C", f"function fish_prompt; echo -n '{PROMPT}'; end"],
+        ["PROGRAM completion fish | source"],
+    ),
 }
 
 
@@ -33,7 +40,12 @@ def test_a_shell_completes_commands_flags_and_files(program: str, shell: str, tm
     arguments, loading = SHELLS[shell]
     found = judges.find(shell)
     assert found is not None
-    variables = {"PATH": f"{Path(sys.executable).parent}{os.pathsep}{os.environ['PATH']}", "HOME": str(tmp_path), "PS1": PROMPT, "TERM": "xterm"}
+    variables = {
+        "PATH": f"{Path(sys.executable).parent}{os.pathsep}{os.environ['PATH']}",
+        "HOME": str(tmp_path),
+        "PS1": PROMPT,
+        "TERM": "xterm",
+    }
     with Terminal([found, *arguments], variables, tmp_path) as terminal:
         terminal.wait_for(PROMPT)
         for line in loading:
@@ -63,11 +75,62 @@ def _ask(kind: str, *words: str) -> tuple[int, list[str], str]:
 
 # Words typed; a bar between them, one at the end for a word that is not begun yet.
 QUESTIONS = (
-    *("|", "e", "end", "h", "nonsense|", "endpoint|", "en|", "endpoint|x|", "endpoint|hea|--", "snapshot|res", "snapshot|restore|"),
-    *("get|--p", "put|--", "get|-", "get|x|-", "--", "--w", "-w", "-w|", "get|-w|j", "get|-wj", "get|-w=", "get|--prefix|--", "get|foo|"),
-    *("endpoint|hashkv|--", "user|add|--", "elect|-", "--endpoints|", "get|--endpoints=", "--endpoints|x|--endp", "--endpoints|a|e"),
-    *("--endpoints|a|nonsense|", "--debug|", "--debug=t", "get|--nonsense|", "get|--nonsense=", "get|--prefix=x|", "get|-h|", "--help|"),
-    *("get|a|--|--", "--|get|", "watch|--|a|--", "completion|", "completion|b", "completion|bash|", "completion|bash|--"),
+    *(
+        "|",
+        "e",
+        "end",
+        "h",
+        "nonsense|",
+        "endpoint|",
+        "en|",
+        "endpoint|x|",
+        "endpoint|hea|--",
+        "snapshot|res",
+        "snapshot|restore|",
+    ),
+    *(
+        "get|--p",
+        "put|--",
+        "get|-",
+        "get|x|-",
+        "--",
+        "--w",
+        "-w",
+        "-w|",
+        "get|-w|j",
+        "get|-wj",
+        "get|-w=",
+        "get|--prefix|--",
+        "get|foo|",
+    ),
+    *(
+        "endpoint|hashkv|--",
+        "user|add|--",
+        "elect|-",
+        "--endpoints|",
+        "get|--endpoints=",
+        "--endpoints|x|--endp",
+        "--endpoints|a|e",
+    ),
+    *(
+        "--endpoints|a|nonsense|",
+        "--debug|",
+        "--debug=t",
+        "get|--nonsense|",
+        "get|--nonsense=",
+        "get|--prefix=x|",
+        "get|-h|",
+        "--help|",
+    ),
+    *(
+        "get|a|--|--",
+        "--|get|",
+        "watch|--|a|--",
+        "completion|",
+        "completion|b",
+        "completion|bash|",
+        "completion|bash|--",
+    ),
     *("help|", "help|comp", "help|completion|", "help|nonsense|"),
 )
 

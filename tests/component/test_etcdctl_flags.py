@@ -1,4 +1,7 @@
-"""Golden: the flags by which etcdctl reaches a server and says who it is, beside the real one. What flags do to the output: test_etcdctl_every_subcommand."""
+"""Golden: the flags by which etcdctl reaches a server and says who it is, beside the real one.
+
+What flags do to the output: test_etcdctl_every_subcommand.
+"""
 
 import re
 import shlex
@@ -24,7 +27,9 @@ BRIEF = "--command-timeout=1s --dial-timeout=1s"
 
 @dataclass(frozen=True)
 class Place:
-    """A server that speaks TLS on one port and not on the other; words in capitals on command lines mean its files and URLs."""
+    """A server that speaks TLS on one port and not on the other; words in capitals on command lines mean its files and
+    URLs.
+    """
 
     plain: str
     secure: str
@@ -48,7 +53,11 @@ def place(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Place]:
     member = Member(OURS, directory / "data", ports[0], ports[1], *flags)
     try:
         member.wait_serving()
-        yield Place(plain, secure, {"CA": authority.cert, "OTHER": other.cert, "CERT": client.cert, "KEY": client.key, "OTHERKEY": server.key})
+        yield Place(
+            plain,
+            secure,
+            {"CA": authority.cert, "OTHER": other.cert, "CERT": client.cert, "KEY": client.key, "OTHERKEY": server.key},
+        )
     finally:
         member.stop()
 
@@ -90,7 +99,8 @@ def test_a_server_is_reached_alike(place: Place, code: int, line: str) -> None:
 
 
 def test_users_say_who_they_are(place: Place) -> None:
-    patient = "--dial-timeout=30s --command-timeout=30s"  # a password costs a server time, and who it is has to be known within the first
+    # a password costs a server time, and who it is has to be known within the first
+    patient = "--dial-timeout=30s --command-timeout=30s"
 
     def both(line: str) -> Done:
         real, ours = (etcd.run(kind, place.words(f"--endpoints PLAIN {patient} {line}")) for kind in (REAL, OURS))
@@ -116,9 +126,17 @@ def test_what_was_set_is_told(place: Place) -> None:
     told = []
     for kind in (REAL, OURS):
         done = etcd.run(
-            kind, place.words("--endpoints PLAIN --debug --user a:b get none"), more={"ETCDCTL_DIAL_TIMEOUT": "3s", "ETCDCTL_NONSENSE": "1"}
+            kind,
+            place.words("--endpoints PLAIN --debug --user a:b get none"),
+            more={"ETCDCTL_DIAL_TIMEOUT": "3s", "ETCDCTL_NONSENSE": "1"},
         )
-        told.append([line[line.find("pkg/flags:") :] if "pkg/flags:" in line else line for line in done.stderr.splitlines() if "ETCDCTL_" in line])
+        told.append(
+            [
+                line[line.find("pkg/flags:") :] if "pkg/flags:" in line else line
+                for line in done.stderr.splitlines()
+                if "ETCDCTL_" in line
+            ]
+        )
     assert told[0] == told[1] != []
 
 
@@ -128,9 +146,15 @@ def test_a_mirror_has_files_of_its_own(place: Place, kind: str) -> None:
     etcd.run(REAL, place.words(f"--endpoints PLAIN put from-{kind}/a 1"))
     secured = "--dest-cacert CA --dest-cert CERT --dest-key KEY --dest-insecure-transport=false"
     line = f"--endpoints PLAIN make-mirror {secured} --prefix from-{kind}/ --dest-prefix to-{kind}/ SECURE"
-    with subprocess.Popen([*etcd.program(kind, "etcdctl"), *place.words(line)], env=etcd.environment(), stdout=subprocess.DEVNULL) as process:
+    with subprocess.Popen(
+        [*etcd.program(kind, "etcdctl"), *place.words(line)], env=etcd.environment(), stdout=subprocess.DEVNULL
+    ) as process:
         try:
-            eventually(lambda: etcd.run(REAL, place.words(f"--endpoints PLAIN get to-{kind}/a")).stdout, lambda said: said == f"to-{kind}/a\n1\n", 30)
+            eventually(
+                lambda: etcd.run(REAL, place.words(f"--endpoints PLAIN get to-{kind}/a")).stdout,
+                lambda said: said == f"to-{kind}/a\n1\n",
+                30,
+            )
         finally:
             process.terminate()
 
@@ -162,7 +186,11 @@ def test_endpoints_are_found_by_dns(place: Place, tmp_path: Path) -> None:
     there = 'mount --bind "$1" /etc/resolv.conf; shift; exec "$@"'
     wrap = [str(judges.find("unshare")), "-m", "--propagation", "private", "sh", "-ec", there, "sh", str(resolv_conf)]
     plain, secure = (int(url.rpartition(":")[2]) for url in (place.plain, place.secure))
-    ports = {"_etcd-client._tcp.etcd.example": plain, "_etcd-client-ssl._tcp.both.example": secure, "_etcd-client._tcp.both.example": plain}
+    ports = {
+        "_etcd-client._tcp.etcd.example": plain,
+        "_etcd-client-ssl._tcp.both.example": secure,
+        "_etcd-client._tcp.both.example": plain,
+    }
     ports |= {"_etcd-client-ssl-two._tcp.etcd.example": secure}
     server = dnslib.server.DNSServer(_Records(ports), address="127.0.0.1", port=53)
     server.start_thread()
@@ -171,9 +199,27 @@ def test_endpoints_are_found_by_dns(place: Place, tmp_path: Path) -> None:
             (0, "--discovery-srv etcd.example put found 1"),
             (0, "-d etcd.example get found"),
             (0, "--discovery-srv etcd.example --discovery-srv-name two --cacert CA --cert CERT --key KEY get found"),
-            (0, "--discovery-srv etcd.example --discovery-srv-name two --insecure-discovery=false --cacert CA --cert CERT --key KEY get found"),
-            (0, "--discovery-srv both.example --insecure-discovery=false --cacert CA --cert CERT --key KEY --insecure-skip-tls-verify get found"),
-            (1, f"--discovery-srv both.example --insecure-discovery=false --cacert CA --cert CERT --key KEY {BRIEF} get found"),
+            (
+                0,
+                (
+                    "--discovery-srv etcd.example --discovery-srv-name two --insecure-discovery=false --cacert CA "
+                    "--cert CERT --key KEY get found"
+                ),
+            ),
+            (
+                0,
+                (
+                    "--discovery-srv both.example --insecure-discovery=false --cacert CA --cert CERT --key KEY "
+                    "--insecure-skip-tls-verify get found"
+                ),
+            ),
+            (
+                1,
+                (
+                    "--discovery-srv both.example --insecure-discovery=false --cacert CA --cert CERT --key KEY "
+                    f"{BRIEF} get found"
+                ),
+            ),
             (1, "--discovery-srv none.example get found"),
         ):
             endings = []

@@ -1,4 +1,6 @@
-"""`migrate`: v2 keys become v3 keys, by the real etcdctl and by ours, of a directory of the real etcd and of ours; both servers serve what came of it."""
+"""`migrate`: v2 keys become v3 keys, by the real etcdctl and by ours, of a directory of the real etcd and of ours; both
+servers serve what came of it.
+"""
 
 import json
 import shutil
@@ -26,21 +28,37 @@ while at < len(text):
     node, at = json.JSONDecoder().raw_decode(text, at)
     revision += 1
     key, value = "/moved" + node["key"], node.get("value", "a directory")
-    pair = KeyValue(key=key.encode(), value=value.encode(), create_revision=revision, mod_revision=revision, version=1).SerializeToString()
+    pair = KeyValue(key=key.encode(), value=value.encode(), create_revision=revision, mod_revision=revision, \
+version=1).SerializeToString()
     sys.stdout.buffer.write(struct.pack("<q", len(pair)) + pair)
 """
 
 
 def _keys(member: Member) -> list[dict[str, object]]:
-    done = etcd.run(REAL, ["--endpoints", member.url, "--dial-timeout=30s", "--command-timeout=30s", "get", "", "--prefix", "-w", "json"])
+    done = etcd.run(
+        REAL,
+        ["--endpoints", member.url, "--dial-timeout=30s", "--command-timeout=30s", "get", "", "--prefix", "-w", "json"],
+    )
     assert done.code == 0, done
     return list(json.loads(done.stdout)["kvs"])
 
 
 def _fill(member: Member) -> None:
-    for words in (["set", "/a", "1"], ["set", "/d/b", "ü <&>"], ["set", "/d/_hidden", "x"], ["mkdir", "/e"], ["set", "/t", "3", "--ttl", "1000"], ["set", "/a", "2"], ["rm", "/d/b"], ["set", "/d/b", "4"]):  # fmt: skip
+    for words in (
+        ["set", "/a", "1"],
+        ["set", "/d/b", "ü <&>"],
+        ["set", "/d/_hidden", "x"],
+        ["mkdir", "/e"],
+        ["set", "/t", "3", "--ttl", "1000"],
+        ["set", "/a", "2"],
+        ["rm", "/d/b"],
+        ["set", "/d/b", "4"],
+    ):
         # The real one lets clients in before it has a leader.
-        assert etcd.run(REAL, ["--endpoint", member.url, "--timeout=30s", "--total-timeout=30s", *words], api="2").code == 0
+        assert (
+            etcd.run(REAL, ["--endpoint", member.url, "--timeout=30s", "--total-timeout=30s", *words], api="2").code
+            == 0
+        )
     assert etcd.run(REAL, ["--endpoints", member.url, "put", "v3", "x"]).code == 0
 
 
@@ -99,9 +117,14 @@ def test_a_member_that_runs_is_waited_for(tmp_path: Path) -> None:
     with etcd.serving(OURS, data, ports) as member:
         _fill(member)
         command = [*etcd.program(OURS, "etcdctl"), "migrate", "--data-dir", str(data)]
-        with subprocess.Popen(command, stderr=subprocess.PIPE, stdout=subprocess.DEVNULL, text=True, env=etcd.environment()) as waiting:
+        with subprocess.Popen(
+            command, stderr=subprocess.PIPE, stdout=subprocess.DEVNULL, text=True, env=etcd.environment()
+        ) as waiting:
             assert waiting.stderr is not None
-            assert waiting.stderr.readline() == f'waiting for etcd to close and release its lock on "{data}/member/snap/db"\n'
+            assert (
+                waiting.stderr.readline()
+                == f'waiting for etcd to close and release its lock on "{data}/member/snap/db"\n'
+            )
             member.stop()
             assert waiting.wait(60) == 0, waiting.stderr.read()
     with etcd.serving(OURS, data, ports) as member:

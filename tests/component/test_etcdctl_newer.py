@@ -1,6 +1,8 @@
-"""What etcdctl has learnt since 3.4. There is no real one of these releases to compare with: the words are those of upstream's source.
+"""What etcdctl has learnt since 3.4. There is no real one of these releases to compare with: the words are those of
+upstream's source.
 
-Which commands and flags there are is what the release says; that a 3.4 has none of these, test_etcdctl_every_subcommand sees by its help.
+Which commands and flags there are is what the release says; that a 3.4 has none of these, test_etcdctl_every_subcommand
+sees by its help.
 """
 
 import json
@@ -36,11 +38,18 @@ def test_keys_are_counted_and_chosen_by_revision(server: Member) -> None:
         ctl(server, "put", f"n/{key}", "1")
     fields = ctl(server, "get", "n/", "--prefix", "--count-only", "-w", "fields").stdout
     assert ('"Count" : 2' in fields, '"Key"' in fields) == (True, False)
-    assert ctl(server, "get", "n/", "--prefix", "--count-only") == Done(128, "", "Error: --count-only is only for `--write-out=fields`\n")
+    assert ctl(server, "get", "n/", "--prefix", "--count-only") == Done(
+        128, "", "Error: --count-only is only for `--write-out=fields`\n"
+    )
     assert ctl(server, "get", "n/", "--keys-only", "--count-only").code == 128
     pairs = json.loads(ctl(server, "get", "n/", "--prefix", "-w", "json").stdout)["kvs"]
     revision = {pair["key"]: pair for pair in pairs}["bi9h"]["mod_revision"]  # n/a
-    for flag, found in (("--min-mod-rev", "n/a\n"), ("--max-create-rev", "n/a\nn/b\n"), ("--max-mod-rev", "n/a\nn/b\n"), ("--min-create-rev", "")):
+    for flag, found in (
+        ("--min-mod-rev", "n/a\n"),
+        ("--max-create-rev", "n/a\nn/b\n"),
+        ("--max-mod-rev", "n/a\nn/b\n"),
+        ("--min-create-rev", ""),
+    ):
         said = ctl(server, "get", "n/", "--prefix", "--keys-only", f"{flag}={revision}").stdout
         assert said.replace("\n\n", "\n") == found, flag
 
@@ -61,7 +70,9 @@ def test_the_status_of_authentication_and_of_a_downgrade(server: Member) -> None
 
 def test_endpoints_tell_more(server: Member) -> None:
     table = ctl(server, "endpoint", "status", "-w", "table").stdout
-    heads, row = ([cell.strip() for cell in line.split("|")[1:-1]] for line in table.splitlines() if line.startswith("|"))
+    heads, row = (
+        [cell.strip() for cell in line.split("|")[1:-1]] for line in table.splitlines() if line.startswith("|")
+    )
     assert heads[3:8] == ["STORAGE VERSION", "DB SIZE", "IN USE", "PERCENTAGE NOT IN USE", "QUOTA"]
     assert heads[-2:] == ["DOWNGRADE TARGET VERSION", "DOWNGRADE ENABLED"]
     assert (row[2:4], row[7], row[8], row[-1]) == (["3.6.5", "3.6.0"], "2.1 GB", "true", "false")
@@ -91,8 +102,13 @@ def test_a_member_with_an_alarm_is_not_healthy(server: Member) -> None:
 
 def test_answers_have_a_limit_and_quiet_watches_tell_how_far_they_are(server: Member) -> None:
     ctl(server, "put", "big", "x" * 2000)
-    assert "desc = grpc: received message larger than max (" in ctl(server, "get", "big", "--max-recv-bytes=1000").stderr
-    assert "desc = trying to send message larger than max (" in ctl(server, "put", "big", "x" * 2000, "--max-request-bytes=1000").stderr
+    assert (
+        "desc = grpc: received message larger than max (" in ctl(server, "get", "big", "--max-recv-bytes=1000").stderr
+    )
+    assert (
+        "desc = trying to send message larger than max ("
+        in ctl(server, "put", "big", "x" * 2000, "--max-request-bytes=1000").stderr
+    )
     command = [*etcd.program(OURS, "etcdctl"), "--endpoints", server.url, "watch", "nothing", "--progress-notify"]
     with subprocess.Popen(command, stdout=subprocess.PIPE, text=True, env=etcd.environment(AS_36)) as process:
         assert process.stdout is not None
@@ -104,7 +120,9 @@ def test_a_mirror_may_begin_later(server: Member) -> None:
     ctl(server, "put", "from/old", "1")
     revision = json.loads(ctl(server, "put", "from/new", "1", "-w", "json").stdout)["header"]["revision"]
     words = ["make-mirror", "--prefix=from/", "--dest-prefix=to/", f"--rev={revision}", "--max-txn-ops=1", server.url]
-    with subprocess.Popen([*etcd.program(OURS, "etcdctl"), "--endpoints", server.url, *words], env=etcd.environment(AS_36)) as process:
+    with subprocess.Popen(
+        [*etcd.program(OURS, "etcdctl"), "--endpoints", server.url, *words], env=etcd.environment(AS_36)
+    ) as process:
         watch = [*etcd.program(OURS, "etcdctl"), "--endpoints", server.url, "watch", "to/", "--prefix", "--rev=1"]
         with subprocess.Popen(watch, stdout=subprocess.PIPE, text=True, env=etcd.environment(AS_36)) as seen:
             assert seen.stdout is not None
@@ -128,7 +146,9 @@ def test_a_snapshot_says_which_release_it_is_for(server: Member, tmp_path: Path)
 
 def test_a_check_that_is_interrupted_deletes_its_keys(server: Member) -> None:
     command = [*etcd.program(OURS, "etcdctl"), "--endpoints", server.url, "check", "perf", "--prefix=/interrupted/"]
-    with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True, env=etcd.environment(AS_36)) as process:
+    with subprocess.Popen(
+        command, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True, env=etcd.environment(AS_36)
+    ) as process:
         while not ctl(server, "get", "/interrupted/", "--prefix", "--limit=1").stdout:
             assert process.poll() is None
         process.send_signal(signal.SIGINT)

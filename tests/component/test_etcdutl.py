@@ -1,4 +1,7 @@
-"""etcdutl on the files of a stopped member. (`snapshot`, `hashkv`, `defrag` and `backup` have their tests in test_etcd_interchange*.py, beside the real etcdctl.)"""
+"""etcdutl on the files of a stopped member.
+
+(`snapshot`, `hashkv`, `defrag` and `backup` have their tests in test_etcd_interchange*.py, beside the real etcdctl.)
+"""
 
 from pathlib import Path
 
@@ -14,7 +17,18 @@ pytestmark = pytest.mark.slow
 
 AS_36 = {"KUBETTE_ETCD_VERSION": "3.6.5"}
 # Of 3.5 and 3.6 together; 3.5 has completion by cobra's own doing.
-SUBCOMMANDS = ("backup", "check v2store", "completion bash", "defrag", "hashkv", "help", "migrate", "snapshot restore", "snapshot status", "version")
+SUBCOMMANDS = (
+    "backup",
+    "check v2store",
+    "completion bash",
+    "defrag",
+    "hashkv",
+    "help",
+    "migrate",
+    "snapshot restore",
+    "snapshot status",
+    "version",
+)
 
 
 def utl(*words: str) -> Done:
@@ -69,7 +83,9 @@ def test_a_directory_is_made_ready_for_another_release(data: Path) -> None:
         assert (*migrate(version, *more), _mark(data)) == (code, complaint, mark), (version, more)
     assert utl("hashkv", str(data / "member/snap/db")).stdout == hashed
     # A member of 3.5 goes on from there, and leaves the mark away.
-    with etcd.serving(OURS, data, free_ports(2), "--snapshot-count=5", variables={"KUBETTE_ETCD_VERSION": "3.5.21"}) as member:
+    with etcd.serving(
+        OURS, data, free_ports(2), "--snapshot-count=5", variables={"KUBETTE_ETCD_VERSION": "3.5.21"}
+    ) as member:
         assert etcd.run(OURS, ["--endpoints", member.url, "get", "before", "--print-value-only"]).stdout == "value\n"
     assert utl("migrate", "--data-dir", str(data)).stderr.endswith('Error: required flag(s) "target-version" not set')
 
@@ -77,7 +93,10 @@ def test_a_directory_is_made_ready_for_another_release(data: Path) -> None:
 def test_a_directory_that_is_none_is_told_so(tmp_path: Path) -> None:
     """3.4 made one and panicked."""
     missing = f"stat {tmp_path}/member/snap/db: no such file or directory"
-    assert utl("defrag", "--data-dir", str(tmp_path)).stderr == f"Error: Failed to defragment etcd data[{tmp_path}] ({missing})"
+    assert (
+        utl("defrag", "--data-dir", str(tmp_path)).stderr
+        == f"Error: Failed to defragment etcd data[{tmp_path}] ({missing})"
+    )
     assert utl("migrate", "--data-dir", str(tmp_path), "--target-version", "3.6").stderr == f"Error: {missing}"
 
 
@@ -85,7 +104,12 @@ def test_a_directory_that_is_none_is_told_so(tmp_path: Path) -> None:
 def test_a_directory_of_3_4_is_too_old(tmp_path: Path) -> None:
     with etcd.serving(etcd.REAL, tmp_path / "data", free_ports(2)) as member:
         # It lets clients in before it has made its database.
-        assert etcd.run(etcd.REAL, ["--endpoints", member.url, "--dial-timeout=30s", "--command-timeout=30s", "get", "x"]).code == 0
+        assert (
+            etcd.run(
+                etcd.REAL, ["--endpoints", member.url, "--dial-timeout=30s", "--command-timeout=30s", "get", "x"]
+            ).code
+            == 0
+        )
     done = utl("migrate", "--data-dir", str(tmp_path / "data"), "--target-version", "3.6")
     assert (done.code, done.stderr) == (1, "Error: missing term information")
 

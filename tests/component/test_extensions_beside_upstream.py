@@ -1,5 +1,7 @@
-"""Webhooks and aggregated APIs: each story is played to our API server and to the real one. What clients are answered, what the other servers are
-asked and what the audit notes must be the same. Nothing but loopback is ever registered: the real server dials what it is given."""
+"""Webhooks and aggregated APIs: each story is played to our API server and to the real one. What clients are answered,
+what the other servers are asked and what the audit notes must be the same. Nothing but loopback is ever registered: the
+real server dials what it is given.
+"""
 
 import base64
 import contextlib
@@ -35,7 +37,10 @@ POD_SPEC = {"containers": [CONTAINER], "automountServiceAccountToken": False}
 _VOLATILE = ("resourceVersion", "token", "clusterIP", "clusterIPs", "nodePort")
 # What Go's structs say of an object that has no status yet.
 _ZERO_STATUSES = ({"loadBalancer": {}}, {"currentReplicas": 0, "desiredReplicas": 0})
-_RANDOM = re.compile(r"[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}|\d{4}-\d\d-\d\dT[\d:.]+Z|(?<=generated-)\w{5}|(?<=kube-api-access-)\w{5}")
+_RANDOM = re.compile(
+    r"[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}|\d{4}-\d\d-\d\dT[\d:.]+Z|(?<=generated-)\w{5}|"
+    r"(?<=kube-api-access-)\w{5}"
+)
 
 
 def named(name: str, labels: Object | None = None, **more: Any) -> Object:
@@ -59,14 +64,21 @@ class Stage:
         self.server, self.other, self.record = server, other, []
 
     def send(self, method: str, path: str, body: Any = None, **headers: str) -> tuple[int, Any, Any]:
-        connection = http.client.HTTPSConnection(self.server.url.removeprefix("https://"), context=ssl._create_unverified_context(), timeout=60)
+        connection = http.client.HTTPSConnection(
+            self.server.url.removeprefix("https://"), context=ssl._create_unverified_context(), timeout=60
+        )
         sent = {
             "Authorization": f"Bearer {self.server.token}",
             "User-Agent": "story",
             "Content-Type": MERGE if method == "PATCH" else "application/json",
         }
         with contextlib.closing(connection):
-            connection.request(method, path, body and json.dumps(body), sent | {name.replace("_", "-"): value for name, value in headers.items()})
+            connection.request(
+                method,
+                path,
+                body and json.dumps(body),
+                sent | {name.replace("_", "-"): value for name, value in headers.items()},
+            )
             answer = connection.getresponse()
             text = answer.read().decode()
         return answer.status, json.loads(text) if text.startswith("{") else text, answer.headers
@@ -85,7 +97,12 @@ class Stage:
         asked = [one for one in self.other.asked if one.body and "system:apiserver" not in str(one.body)]
         entry = {"asked": [[one.target, one.client, one.headers.get("Authorization"), one.body] for one in asked]}
         if not only_reviews:
-            entry |= {"code": code, "answer": answer, "warnings": heard.get_all("Warning"), "audit": self._audited(audit_id)}
+            entry |= {
+                "code": code,
+                "answer": answer,
+                "warnings": heard.get_all("Warning"),
+                "audit": self._audited(audit_id),
+            }
         self.record.append({f"{method} {path}": steady(entry)})
         return answer
 
@@ -94,14 +111,23 @@ class Stage:
         self.other.asked.clear()
         self.send(method, path, body)
         self.record.append(
-            [[one.target, *map(one.body["request"].get, ("operation", "kind", "resource", "subResource"))] for one in self.other.asked if one.body]
+            [
+                [one.target, *map(one.body["request"].get, ("operation", "kind", "resource", "subResource"))]
+                for one in self.other.asked
+                if one.body
+            ]
         )
 
     def _audited(self, audit_id: str) -> Object:
         log = self.server.directory / "audit.log"
-        lines = eventually(lambda: [one for one in log.read_text().splitlines(keepends=True) if audit_id in one and one.endswith("\n")])
+        lines = eventually(
+            lambda: [one for one in log.read_text().splitlines(keepends=True) if audit_id in one and one.endswith("\n")]
+        )
         return {
-            key: value for key, value in json.loads(lines[0])["annotations"].items() if "webhook" in key or "example" in key if "latency" not in key
+            key: value
+            for key, value in json.loads(lines[0])["annotations"].items()
+            if "webhook" in key or "example" in key
+            if "latency" not in key
         }
 
     def configure(self, kind: str, *webhooks: Object) -> None:
@@ -121,7 +147,9 @@ class Stage:
 
     def try_each(self, kind: str, **webhooks: Object) -> None:
         """Each on a config map of its own."""
-        self.configure(kind, *({**hook, "objectSelector": {"matchLabels": {"for": name}}} for name, hook in webhooks.items()))
+        self.configure(
+            kind, *({**hook, "objectSelector": {"matchLabels": {"for": name}}} for name, hook in webhooks.items())
+        )
         for name in webhooks:
             self.play("POST", f"{MAPS}?dryRun=All", named("one", {"for": name}))
 
@@ -143,15 +171,26 @@ def _flags(directory: Path, other: ExtensionServer) -> list[str]:
 
     caller, proxy = other.authority.issue("caller"), other.authority.issue("front-proxy")
     pair = {"client-certificate": caller.cert, "client-key": caller.key}
-    users = file("users", apiVersion="v1", kind="Config", users=[{"name": f"*.default.svc:{other.server_port}", "user": {**pair, "token": "secret"}}])
+    users = file(
+        "users",
+        apiVersion="v1",
+        kind="Config",
+        users=[{"name": f"*.default.svc:{other.server_port}", "user": {**pair, "token": "secret"}}],
+    )
     backend = {
-        "clusters": [{"name": "a", "cluster": {"server": f"{other.url}/images", "certificate-authority": other.authority.cert}}],
+        "clusters": [
+            {"name": "a", "cluster": {"server": f"{other.url}/images", "certificate-authority": other.authority.cert}}
+        ],
         "users": [{"name": "a", "user": pair}],
         "contexts": [{"name": "a", "context": {"cluster": "a", "user": "a"}}],
         "current-context": "a",
     }
     version = "apiserver.config.k8s.io/v1"
-    policy = {"kubeConfigFile": file("backend", apiVersion="v1", kind="Config", **backend), "retryBackoff": 1, "defaultAllow": True}
+    policy = {
+        "kubeConfigFile": file("backend", apiVersion="v1", kind="Config", **backend),
+        "retryBackoff": 1,
+        "defaultAllow": True,
+    }
     plugins = [
         {
             "name": "ValidatingAdmissionWebhook",
@@ -160,11 +199,18 @@ def _flags(directory: Path, other: ExtensionServer) -> list[str]:
         {"name": "ImagePolicyWebhook", "configuration": {"imagePolicy": policy}},
     ]
     audit = file(
-        "audit", apiVersion="audit.k8s.io/v1", kind="Policy", omitStages=["RequestReceived"], rules=[{"level": "Request", "users": ["admin"]}]
+        "audit",
+        apiVersion="audit.k8s.io/v1",
+        kind="Policy",
+        omitStages=["RequestReceived"],
+        rules=[{"level": "Request", "users": ["admin"]}],
     )
     return [
         "--enable-admission-plugins=ImagePolicyWebhook,NamespaceAutoProvision",
-        f"--admission-control-config-file={file('admission', apiVersion=version, kind='AdmissionConfiguration', plugins=plugins)}",
+        (
+            "--admission-control-config-file="
+            f"{file('admission', apiVersion=version, kind='AdmissionConfiguration', plugins=plugins)}"
+        ),
         f"--audit-policy-file={audit}",
         f"--proxy-client-cert-file={proxy.cert}",
         f"--proxy-client-key-file={proxy.key}",
@@ -183,8 +229,13 @@ def stages(tmp_path_factory: pytest.TempPathFactory) -> Iterator[list[Stage]]:
             stage = Stage(stack.enter_context(apiserver.running(directory / name, own, program=program)), other)
             stage.given(f"{CORE}/serviceaccounts", named("default"))
             for service in (SERVICE, "alias"):
-                stage.given(f"{CORE}/services", named(service, spec={"type": "ExternalName", "externalName": "localhost"}))
-            stage.given(f"{CORE}/services", named("empty", spec={"clusterIP": "None", "ports": [{"name": "https", "port": 443}]}))
+                stage.given(
+                    f"{CORE}/services", named(service, spec={"type": "ExternalName", "externalName": "localhost"})
+                )
+            stage.given(
+                f"{CORE}/services",
+                named("empty", spec={"clusterIP": "None", "ports": [{"name": "https", "port": 443}]}),
+            )
             made.append(stage)
         yield made
 
@@ -199,23 +250,50 @@ def every_verb(s: Stage) -> None:
     made = s.play("POST", f"{MAPS}?fieldManager=me&fieldValidation=Strict", named("a", data={"a": "1"}))
     s.play("POST", f"{MAPS}?dryRun=All", {"metadata": {"generateName": "generated-"}})
     s.play("PUT", f"{MAPS}/a", {**made, "data": {"a": "2"}})
-    s.play("PATCH", f"{MAPS}/a", {"data": {"b": "3"}}, Impersonate_User="jo", Impersonate_Group="system:masters", Impersonate_Extra_Team="x")
-    s.play("PATCH", f"{MAPS}/b?fieldManager=me", named("b", {"b": "b"}, apiVersion="v1", kind="ConfigMap"), Content_Type=APPLY)
+    s.play(
+        "PATCH",
+        f"{MAPS}/a",
+        {"data": {"b": "3"}},
+        Impersonate_User="jo",
+        Impersonate_Group="system:masters",
+        Impersonate_Extra_Team="x",
+    )
+    s.play(
+        "PATCH",
+        f"{MAPS}/b?fieldManager=me",
+        named("b", {"b": "b"}, apiVersion="v1", kind="ConfigMap"),
+        Content_Type=APPLY,
+    )
     s.play("POST", MAPS, named("Not valid"))
     s.play("DELETE", f"{MAPS}/a?propagationPolicy=Background")
     s.outline("DELETE", f"{MAPS}?labelSelector=b")  # upstream leaves out the name
     space = s.play("POST", "/api/v1/namespaces", named("space"))
     s.play("PUT", "/api/v1/namespaces/space/finalize", {**space, "spec": {}})
-    s.play("DELETE", "/api/v1/namespaces/space", {"preconditions": {"uid": space["metadata"]["uid"]}}, only_reviews=True)
+    s.play(
+        "DELETE", "/api/v1/namespaces/space", {"preconditions": {"uid": space["metadata"]["uid"]}}, only_reviews=True
+    )
 
 
 def subresources(s: Stage) -> None:
     deployments = "/apis/apps/v1/namespaces/default/deployments"
     s.given(PODS, named("p", spec=POD_SPEC))
-    s.given(deployments, named("d", spec={"selector": {"matchLabels": {"a": "b"}}, "template": named("t", {"a": "b"}, spec=POD_SPEC)}))
-    both_see(s, rule("pods/*", "bindings", "*/token", "*/proxy"), rule("deployments/*", group="apps"), rule("*", group="authentication.k8s.io"))
+    s.given(
+        deployments,
+        named("d", spec={"selector": {"matchLabels": {"a": "b"}}, "template": named("t", {"a": "b"}, spec=POD_SPEC)}),
+    )
+    both_see(
+        s,
+        rule("pods/*", "bindings", "*/token", "*/proxy"),
+        rule("deployments/*", group="apps"),
+        rule("*", group="authentication.k8s.io"),
+    )
     s.play("PATCH", f"{deployments}/d/scale", {"spec": {"replicas": 3}})
-    for stream in ("exec?command=ls&command=-l&stdout=true&container=a", "attach?stdin=true&tty=1", "portforward?ports=80,81", "proxy/a/b"):
+    for stream in (
+        "exec?command=ls&command=-l&stdout=true&container=a",
+        "attach?stdin=true&tty=1",
+        "portforward?ports=80,81",
+        "proxy/a/b",
+    ):
         s.play("POST", f"{PODS}/p/{stream}", only_reviews=True)
     s.play("POST", f"{CORE}/bindings?dryRun=All", named("p", target={"name": "n"}), only_reviews=True)
     s.play("POST", f"{PODS}/p/binding", named("p", target={"name": "n"}), only_reviews=True)
@@ -231,14 +309,36 @@ def matching(s: Stage) -> None:
     s.given("/api/v1/namespaces", named("red", {"colour": "red"}))
     s.configure(
         "Mutating",
-        hook("equivalent", patching(add("/spec/maxReplicas", 7)), rule("horizontalpodautoscalers", group="autoscaling", version="v1")),
-        hook("exact", answering(), events, rule("horizontalpodautoscalers", group="autoscaling", version="v1"), matchPolicy="Exact"),
-        hook("red", answering(), rule("configmaps", "namespaces"), namespaceSelector={"matchLabels": {"colour": "red"}}),
+        hook(
+            "equivalent",
+            patching(add("/spec/maxReplicas", 7)),
+            rule("horizontalpodautoscalers", group="autoscaling", version="v1"),
+        ),
+        hook(
+            "exact",
+            answering(),
+            events,
+            rule("horizontalpodautoscalers", group="autoscaling", version="v1"),
+            matchPolicy="Exact",
+        ),
+        hook(
+            "red", answering(), rule("configmaps", "namespaces"), namespaceSelector={"matchLabels": {"colour": "red"}}
+        ),
         hook("labelled", answering(), objectSelector={"matchExpressions": [{"key": "seen", "operator": "Exists"}]}),
-        hook("cluster", answering(), rule("configmaps", "namespaces", scope="Cluster"), admissionReviewVersions=["v2", "v1beta1"]),
+        hook(
+            "cluster",
+            answering(),
+            rule("configmaps", "namespaces", scope="Cluster"),
+            admissionReviewVersions=["v2", "v1beta1"],
+        ),
     )
     spec = {"scaleTargetRef": {"apiVersion": "apps/v1", "kind": "Deployment", "name": "d"}, "maxReplicas": 2}
-    s.play("POST", "/apis/autoscaling/v2/namespaces/default/horizontalpodautoscalers", named("h", spec=spec), only_reviews=True)
+    s.play(
+        "POST",
+        "/apis/autoscaling/v2/namespaces/default/horizontalpodautoscalers",
+        named("h", spec=spec),
+        only_reviews=True,
+    )
     s.record.append(s.send("GET", "/apis/autoscaling/v2/namespaces/default/horizontalpodautoscalers/h")[1]["spec"])
     s.play("POST", "/api/v1/namespaces/red/configmaps", named("m"))
     s.play("POST", "/api/v1/namespaces", named("also-red", {"colour": "red"}))
@@ -266,9 +366,15 @@ def answers(s: Stage) -> None:
     causes = {"causes": [{"reason": "FieldValueInvalid", "message": "no", "field": "data"}]}
     behaviours = {
         "mute": answering(allowed=False),
-        "message": answering(allowed=False, status={"code": 422, "reason": "Invalid", "message": "no", "details": causes}, warnings=["mind"]),
+        "message": answering(
+            allowed=False,
+            status={"code": 422, "reason": "Invalid", "message": "no", "details": causes},
+            warnings=["mind"],
+        ),
         "reason": answering(allowed=False, status={"code": 200, "reason": "because"}),
-        "noted": answering(warnings=["one", 'two "2"', "one", ""], auditAnnotations={"key": "value", "no key": "value"}),
+        "noted": answering(
+            warnings=["one", 'two "2"', "one", ""], auditAnnotations={"key": "value", "no key": "value"}
+        ),
         "uid": answering(uid="other"),
         "mistyped": answering(allowed="yes"),
         "absent": lambda asked: asked.body,
@@ -364,28 +470,73 @@ def provisioned_namespaces(s: Stage) -> None:
 
 def register(s: Stage, group: str, service: str, port: int, reason: str) -> None:
     way = {"service": {"namespace": "default", "name": service, "port": port}, "caBundle": s.other.ca_bundle}
-    s.given(API_SERVICES, named(f"v1.{group}", spec={"group": group, "version": "v1", "groupPriorityMinimum": 17750, "versionPriority": 9, **way}))
-    s.record.append(steady(eventually(lambda: s.send("GET", f"{API_SERVICES}/v1.{group}")[1], lambda one: reason in str(one.get("status")))))
+    s.given(
+        API_SERVICES,
+        named(
+            f"v1.{group}",
+            spec={"group": group, "version": "v1", "groupPriorityMinimum": 17750, "versionPriority": 9, **way},
+        ),
+    )
+    s.record.append(
+        steady(
+            eventually(
+                lambda: s.send("GET", f"{API_SERVICES}/v1.{group}")[1], lambda one: reason in str(one.get("status"))
+            )
+        )
+    )
 
 
 def discovered(s: Stage, group: str) -> list[Object]:
-    return [one for item in s.send("GET", "/apis", Accept=AGGREGATED)[1]["items"] if item["metadata"]["name"] == group for one in item["versions"]]
+    return [
+        one
+        for item in s.send("GET", "/apis", Accept=AGGREGATED)[1]["items"]
+        if item["metadata"]["name"] == group
+        for one in item["versions"]
+    ]
 
 
 def aggregated(s: Stage) -> None:
     def identity(asked: Asked) -> Object:
-        told = sorted((name.lower(), value) for name, value in asked.headers.items() if name.lower().startswith(("x-remote", "auth", "imperson")))
+        told = sorted(
+            (name.lower(), value)
+            for name, value in asked.headers.items()
+            if name.lower().startswith(("x-remote", "auth", "imperson"))
+        )
         return {"target": asked.target, "client": asked.client, "headers": told, "body": asked.body}
 
     root, head = "/apis/zoo.example/v1", {"info": {"title": "zoo", "version": "1"}}
-    cats = {"name": "cats", "singularName": "cat", "namespaced": True, "kind": "Cat", "verbs": ["get", "list"], "shortNames": ["c"]}
-    served = [cats, *({"name": name, "namespaced": True, "kind": "Sound", "verbs": ["get"]} for name in ("cats/purr", "dogs/bark"))]
-    paths = {f"{root}/cats": {"get": {"responses": {"200": {"description": "OK", "schema": {"$ref": "#/definitions/zoo.Cat"}}}}}}
+    cats = {
+        "name": "cats",
+        "singularName": "cat",
+        "namespaced": True,
+        "kind": "Cat",
+        "verbs": ["get", "list"],
+        "shortNames": ["c"],
+    }
+    served = [
+        cats,
+        *({"name": name, "namespaced": True, "kind": "Sound", "verbs": ["get"]} for name in ("cats/purr", "dogs/bark")),
+    ]
+    paths = {
+        f"{root}/cats": {
+            "get": {"responses": {"200": {"description": "OK", "schema": {"$ref": "#/definitions/zoo.Cat"}}}}
+        }
+    }
     s.other.paths |= {
-        root: lambda _: {"kind": "APIResourceList", "apiVersion": "v1", "groupVersion": "zoo.example/v1", "resources": served},
+        root: lambda _: {
+            "kind": "APIResourceList",
+            "apiVersion": "v1",
+            "groupVersion": "zoo.example/v1",
+            "resources": served,
+        },
         f"{root}/cats": identity,
         f"{root}/strays": lambda _: Raw(302, headers={"Location": s.other.url}),
-        "/openapi/v2": lambda _: {"swagger": "2.0", **head, "paths": paths, "definitions": {"zoo.Cat": {"type": "object"}}},
+        "/openapi/v2": lambda _: {
+            "swagger": "2.0",
+            **head,
+            "paths": paths,
+            "definitions": {"zoo.Cat": {"type": "object"}},
+        },
         "/openapi/v3": lambda _: {"paths": {root[1:]: {"serverRelativeURL": f"/openapi/v3{root}"}}},
         f"/openapi/v3{root}": lambda _: {"openapi": "3.0.0", **head, "paths": {}},
     }
@@ -394,10 +545,24 @@ def aggregated(s: Stage) -> None:
     s.record.append([one["name"] for one in s.send("GET", "/apis")[1]["groups"]][:5])
     eventually(lambda: root[1:] in s.send("GET", "/openapi/v3")[1]["paths"])
     s.record.append(eventually(lambda: s.send("GET", "/openapi/v2")[1]["definitions"].get("zoo.Cat")))
-    for path in ("/apis/zoo.example", root, f"/openapi/v3{root}", f"{root}/strays", f"{root}/birds", "/apis/zoo.example/v2/cats"):
+    for path in (
+        "/apis/zoo.example",
+        root,
+        f"/openapi/v3{root}",
+        f"{root}/strays",
+        f"{root}/birds",
+        "/apis/zoo.example/v2/cats",
+    ):
         s.play("GET", path)
     s.play("GET", f"{root}/cats?limit=1", X_Remote_User="another", X_Remote_Group="another")
-    s.play("POST", f"{root}/cats", named("tom"), Impersonate_User="jo", Impersonate_Group="system:masters", Impersonate_Extra_Team="x")
+    s.play(
+        "POST",
+        f"{root}/cats",
+        named("tom"),
+        Impersonate_User="jo",
+        Impersonate_Group="system:masters",
+        Impersonate_Extra_Team="x",
+    )
     s.play("GET", f"{root}/cats", Impersonate_User="jo")
     s.send("DELETE", f"{API_SERVICES}/v1.zoo.example")
     eventually(lambda: not discovered(s, "zoo.example") and s.send("GET", f"{root}/cats")[0] == 404)
@@ -407,7 +572,10 @@ def unavailable(s: Stage) -> None:
     register(s, "a.example", "missing", 443, "ServiceNotFound")
     register(s, "b.example", "empty", 1, "ServicePortError")
     register(s, "c.example", "empty", 443, "EndpointsNotFound")
-    s.given("/apis/discovery.k8s.io/v1/namespaces/default/endpointslices", named("e", {"kubernetes.io/service-name": "empty"}, addressType="IPv4"))
+    s.given(
+        "/apis/discovery.k8s.io/v1/namespaces/default/endpointslices",
+        named("e", {"kubernetes.io/service-name": "empty"}, addressType="IPv4"),
+    )
     register(s, "d.example", "empty", 443, "MissingEndpoints")
     register(s, "e.example", SERVICE, s.other.server_port, "FailedDiscoveryCheck")
     s.record.append(eventually(lambda: discovered(s, "a.example")))
@@ -416,7 +584,10 @@ def unavailable(s: Stage) -> None:
     s.play(
         "POST",
         API_SERVICES,
-        named("v1.local.example", spec={"group": "local.example", "version": "v1", "groupPriorityMinimum": 1, "versionPriority": 1}),
+        named(
+            "v1.local.example",
+            spec={"group": "local.example", "version": "v1", "groupPriorityMinimum": 1, "versionPriority": 1},
+        ),
     )
 
 
@@ -443,7 +614,11 @@ def test_both_servers_tell_the_same_story(stages: list[Stage], story: Callable[[
 def test_a_server_becomes_ready_though_a_webhook_for_everything_is_down(stages: list[Stage], tmp_path: Path) -> None:
     """It cannot write its own endpoint then."""
     ours = stages[-1]
-    ours.configure("Mutating", ours.other.webhook("all", answering(), rule("*/*", group="*"), clientConfig=ours.other.nobody))
-    with apiserver.running(tmp_path, ["--advertise-address=192.0.2.11"], ours.server.etcd, program=apiserver.ours_of_its_release()) as second:
+    ours.configure(
+        "Mutating", ours.other.webhook("all", answering(), rule("*/*", group="*"), clientConfig=ours.other.nobody)
+    )
+    with apiserver.running(
+        tmp_path, ["--advertise-address=192.0.2.11"], ours.server.etcd, program=apiserver.ours_of_its_release()
+    ) as second:
         assert "all.example.com" in second.log()
         assert Stage(second, ours.other).send("DELETE", f"{REGISTRATION}/mutatingwebhookconfigurations/story")[0] == 200

@@ -15,7 +15,8 @@ from harness.pods import ask
 def port(host, host_ip="", protocol="TCP"):
     return {"protocol": protocol, "host_port": host, "container_port": 7, "host_ip": host_ip}
 
-pod = pods.Pod(pods.machine(Path(sys.argv[1])), "0123456789abcdef", [port(8007), port(8007, protocol="UDP"), port(8008, "127.0.0.1")])
+pod = pods.Pod(pods.machine(Path(sys.argv[1])), "0123456789abcdef", [port(8007), port(8007, protocol="UDP"), \
+port(8008, "127.0.0.1")])
 print(*(ask(where, 8007) for where in ("192.0.2.1", "127.0.0.1")), ask("127.0.0.1", 8007, socket.SOCK_DGRAM))
 print(ask("127.0.0.1", 8008), ask("192.0.2.1", 8008))
 print(pod.ask("192.0.2.1", 8007))
@@ -26,7 +27,9 @@ print(ask("127.0.0.1", 8007))
 
 @pytest.mark.slow
 @pytest.mark.needs("unshare")
-@pytest.mark.parametrize("who", [pytest.param(pods.AS_ROOT, marks=pytest.mark.root, id="root"), pytest.param(pods.AS_USER, id="user")])
+@pytest.mark.parametrize(
+    "who", [pytest.param(pods.AS_ROOT, marks=pytest.mark.root, id="root"), pytest.param(pods.AS_USER, id="user")]
+)
 def test_a_host_port_answers_on_the_addresses_it_is_for(who: tuple[str, ...], tmp_path: Path) -> None:
     result = pods.run(who, _SCRIPT, str(tmp_path))
     node = "10.244.1.1"

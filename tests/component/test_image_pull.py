@@ -1,4 +1,6 @@
-"""The registry client against Debian's docker-registry, and the reader of archives against what skopeo writes; in a network that has only a loopback."""
+"""The registry client against Debian's docker-registry, and the reader of archives against what skopeo writes; in a
+network that has only a loopback.
+"""
 
 import contextlib
 import gzip
@@ -55,7 +57,10 @@ def app(folder: Path, authority: pki.Authority) -> Iterator[str]:
         registries.registry(folder, PRIVATE, tls, registries.with_password(folder)),
         registries.registry(folder, TOKENS, tls, tokens),
     ):
-        made, foreign = images.add("app", [BIG, SMALL]), images.add("foreign", [layer(file("says", "foreign"))], "s390x")
+        made, foreign = (
+            images.add("app", [BIG, SMALL]),
+            images.add("foreign", [layer(file("says", "foreign"))], "s390x"),
+        )
         for name, source in {
             "library/app": made,
             "me/app": made,
@@ -84,7 +89,9 @@ class Home:
     def pull(self, name: str, given: Credentials = Credentials(), offline: bool = False) -> str:
         """Where it came from."""
         image = reference.parse(name)
-        outcome = pull.pull(self.store, image, pull.repositories(image, transport.Transport(offline), [], given), "machine")
+        outcome = pull.pull(
+            self.store, image, pull.repositories(image, transport.Transport(offline), [], given), "machine"
+        )
         assert self.says(self.store.find(outcome.image_id)) == "hello"
         return outcome.source
 
@@ -96,7 +103,9 @@ class Home:
 
 @pytest.fixture
 def home(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Home:
-    for name in [name for name in os.environ if name.lower().endswith("_proxy") or name in ("DOCKER_CONFIG", "XDG_CONFIG_HOME")]:
+    for name in [
+        name for name in os.environ if name.lower().endswith("_proxy") or name in ("DOCKER_CONFIG", "XDG_CONFIG_HOME")
+    ]:
         monkeypatch.delenv(name)
     monkeypatch.setenv("HOME", str(tmp_path))
     monkeypatch.setenv("PATH", str(tmp_path), prepend=":")
@@ -114,8 +123,14 @@ def test_of_an_index_this_platform_is_taken(home: Home, app: str, form: str) -> 
 @pytest.mark.parametrize(
     ("name", "why"),
     [
-        (f"{PLAIN}/me/app:2", f'failed to resolve reference "{PLAIN}/me/app:2": {PLAIN}/me/app:2: not found (manifest unknown)'),
-        (f"{PLAIN}/foreign:index", "no match for platform in manifest: not found (the image is for linux/s390x, this machine is"),
+        (
+            f"{PLAIN}/me/app:2",
+            f'failed to resolve reference "{PLAIN}/me/app:2": {PLAIN}/me/app:2: not found (manifest unknown)',
+        ),
+        (
+            f"{PLAIN}/foreign:index",
+            "no match for platform in manifest: not found (the image is for linux/s390x, this machine is",
+        ),
         (f"{PLAIN}/foreign:alone", "the image is for linux/s390x"),
         (f"{PRIVATE}/me/app", "no basic auth credentials"),
         (f"{TOKENS}/me/app", "pull access denied, repository does not exist or may require authorization"),
@@ -129,7 +144,9 @@ def test_a_failure_names_its_cause(home: Home, name: str, why: str) -> None:
 
 
 @pytest.mark.parametrize("address", [PRIVATE, TOKENS])
-def test_the_right_password_opens_and_a_wrong_one_does_not_even_when_the_store_has_the_image(home: Home, address: str) -> None:
+def test_the_right_password_opens_and_a_wrong_one_does_not_even_when_the_store_has_the_image(
+    home: Home, address: str
+) -> None:
     assert home.pull(f"{address}/me/app", ME) == address
     assert "401 Unauthorized" in home.refused(f"{address}/me/app", Credentials("me", "wrong"))
 
@@ -162,8 +179,13 @@ def test_a_broken_login_is_named_and_does_not_keep_public_images_away(home: Home
     assert home.pull(f"{TOKENS}/library/app") == TOKENS
 
 
-def test_hosts_toml_gives_mirrors_authorities_and_client_certificates(home: Home, folder: Path, authority: pki.Authority) -> None:
-    issued, name = authority.issue("mutual", addresses=["127.0.0.1"]), ".config/containerd/certs.d/registry.test/hosts.toml"
+def test_hosts_toml_gives_mirrors_authorities_and_client_certificates(
+    home: Home, folder: Path, authority: pki.Authority
+) -> None:
+    issued, name = (
+        authority.issue("mutual", addresses=["127.0.0.1"]),
+        ".config/containerd/certs.d/registry.test/hosts.toml",
+    )
     with registries.registry(folder, tls={**registries.with_tls(issued), "clientcas": [authority.cert]}) as mirror:
         hosts = f'server = "http://127.0.0.1:9"\n[host."http://127.0.0.1:10"]\n[host."{mirror}"]\n'
         for text, why in {
@@ -179,7 +201,9 @@ def test_hosts_toml_gives_mirrors_authorities_and_client_certificates(home: Home
     assert home.pull("registry.test/me/app") == "the image store, because registry.test cannot be reached"
 
 
-def test_a_proxy_of_the_environment_is_used_but_not_offline(home: Home, authority: pki.Authority, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_proxy_of_the_environment_is_used_but_not_offline(
+    home: Home, authority: pki.Authority, monkeypatch: pytest.MonkeyPatch
+) -> None:
     def tunnel(request: Request) -> None:
         if (request.path, request.headers["Proxy-Authorization"]) != ("registry.test:443", f"Basic {registries.AUTH}"):
             return request.reply(407)
@@ -226,10 +250,14 @@ def test_the_target_of_a_redirect_is_authenticated_against_with_its_own_login_on
     assert shown == {None, transport.basic("other", "secret")}
 
 
-def test_the_systems_bundle_is_trusted_where_python_knows_none(authority: pki.Authority, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_systems_bundle_is_trusted_where_python_knows_none(
+    authority: pki.Authority, monkeypatch: pytest.MonkeyPatch
+) -> None:
     def status() -> int:
         transport._context.cache_clear()
-        with transport.Transport().send(hosts.Host(f"https://{TOKENS}/v2"), "GET", f"https://{TOKENS}/v2/", {}) as response:
+        with transport.Transport().send(
+            hosts.Host(f"https://{TOKENS}/v2"), "GET", f"https://{TOKENS}/v2/", {}
+        ) as response:
             return response.status
 
     monkeypatch.delenv("SSL_CERT_FILE", raising=False)
@@ -261,8 +289,15 @@ def test_layers_come_side_by_side_once_for_all_and_from_a_server_that_gets_no_pa
         else:
             request.reply(*request.ask(PLAIN))
 
-    with registries.serving(storage) as elsewhere, registries.serving(front) as address, futures.ThreadPoolExecutor() as pool:
-        assert list(pool.map(lambda name: home.pull(f"{address}/{name}/app", ME), ["me", "library", "me"])) == [address] * 3
+    with (
+        registries.serving(storage) as elsewhere,
+        registries.serving(front) as address,
+        futures.ThreadPoolExecutor() as pool,
+    ):
+        assert (
+            list(pool.map(lambda name: home.pull(f"{address}/{name}/app", ME), ["me", "library", "me"]))
+            == [address] * 3
+        )
     assert seen == [None, None]
 
 
@@ -290,7 +325,8 @@ def test_a_broken_download_goes_on_where_it_was_also_in_the_next_pull(home: Home
 def test_what_has_not_its_digest_is_not_kept(home: Home, damaged: str) -> None:
     def front(request: Request) -> None:
         status, body, headers = request.ask(PLAIN)
-        request.reply(status, body[:5] + b"!" + body[6:] if damaged in request.path else body, headers)  # of a layer: gzip's time stamp
+        # of a layer: gzip's time stamp
+        request.reply(status, body[:5] + b"!" + body[6:] if damaged in request.path else body, headers)
 
     with registries.serving(front) as address:
         assert "unexpected commit digest" in home.refused(f"{address}/me/app")
@@ -300,15 +336,22 @@ def test_what_has_not_its_digest_is_not_kept(home: Home, damaged: str) -> None:
 
 def test_too_many_requests_are_waited_for_within_reason(home: Home) -> None:
     script = [(429, b"", {"Retry-After": "21600"}), (503,), (429, b"", {"Retry-After": "1"})]
-    with registries.serving(lambda request: request.reply(*(script.pop(0) if script else request.ask(PLAIN)))) as address:
+    with registries.serving(
+        lambda request: request.reply(*(script.pop(0) if script else request.ask(PLAIN)))
+    ) as address:
         assert home.refused(f"{address}/me/app").endswith("429 Too Many Requests (the registry asks to wait 21600s)")
         assert home.pull(f"{address}/me/app") == f"{address}, after waiting 1s for its 429 Too Many Requests"
 
 
-@pytest.mark.parametrize("body", [b"<html>", b"[]", b'{"schemaVersion": 1}', b'{"manifests": [1]}', b'{"config": {"digest": "sha256:../../a"}}'])
+@pytest.mark.parametrize(
+    "body",
+    [b"<html>", b"[]", b'{"schemaVersion": 1}', b'{"manifests": [1]}', b'{"config": {"digest": "sha256:../../a"}}'],
+)
 def test_what_is_no_manifest_is_refused_in_words(home: Home, body: bytes) -> None:
     with registries.serving(lambda request: request.reply(200, body)) as address:
-        assert home.refused(f"{address}/app").startswith(("failed to unmarshal", "media type", "invalid checksum digest format"))
+        assert home.refused(f"{address}/app").startswith(
+            ("failed to unmarshal", "media type", "invalid checksum digest format")
+        )
 
 
 @pytest.mark.parametrize(
@@ -331,7 +374,11 @@ def test_load_reads_a_pipe_and_says_what_is_wrong(home: Home, app: str) -> None:
         mount -t tmpfs -o size=500k none .images; $0 load -t app:1 a.tar; find .images -name big"""
     environment = {**os.environ, "KUBETTE_HOME": str(home.path)}
     said = subprocess.check_output(
-        ["unshare", "--mount", "sh", "-c", script, KUBETTE], cwd=home.path, env=environment, stderr=subprocess.STDOUT, text=True
+        ["unshare", "--mount", "sh", "-c", script, KUBETTE],
+        cwd=home.path,
+        env=environment,
+        stderr=subprocess.STDOUT,
+        text=True,
     )
     assert said.splitlines() == [
         "error: cannot load a.tar: the image has no name in it; give it one with --tag NAME:TAG",

@@ -26,11 +26,13 @@ hostname testbox
 exec {python} -m kubette.init
 """
 _CAN_UNSHARE = (
-    shutil.which("unshare") and subprocess.run(["unshare", "-r", "-m", "-p", "-f", "true"], check=False, capture_output=True).returncode == 0
+    shutil.which("unshare")
+    and subprocess.run(["unshare", "-r", "-m", "-p", "-f", "true"], check=False, capture_output=True).returncode == 0
 )
 pytestmark = [pytest.mark.slow, pytest.mark.skipif(not _CAN_UNSHARE, reason="no user namespaces here")]
 
-# Forks twice and is gone, as a container launcher does; its grandchild leads a session of its own and has lost its environment.
+# Forks twice and is gone, as a container launcher does; its grandchild leads a session of its own and has lost its
+# environment.
 _LAUNCHER = r"""
 import os, sys
 pid_file, *command = sys.argv[1:]
@@ -131,7 +133,10 @@ def box(tmp_path: Path) -> Iterator[Box]:
 def test_boot_starts_what_multi_user_wants_and_status_shows_it(box: Box) -> None:
     box.unit(
         "web.service",
-        "[Unit]\nDescription=A web server\n[Service]\nExecStart=/bin/sh -c 'echo serving; exec sleep 100'\n[Install]\nWantedBy=multi-user.target\n",
+        (
+            "[Unit]\nDescription=A web server\n[Service]\nExecStart=/bin/sh -c 'echo serving; exec sleep 100'\n"
+            "[Install]\nWantedBy=multi-user.target\n"
+        ),
         True,
     )
     box.unit("web.service.d/10-more.conf", "[Service]\nEnvironment=COLOUR=red\n")
@@ -164,14 +169,17 @@ def test_stop_kills_all_of_a_unit_even_what_forked_twice(box: Box) -> None:
     assert pids, box.get("messy.service")
     box.call("StopUnit", name="messy.service")
     left = box.run("ps", "-eo", "args").stdout.splitlines()
-    assert not [line for line in left if "sleep" in line and "<defunct>" not in line]  # init may not have looked at the dead yet
+    # init may not have looked at the dead yet
+    assert not [line for line in left if "sleep" in line and "<defunct>" not in line]
     unit = box.get("messy.service")
     assert (unit["ActiveState"], unit["Result"]) == ("inactive", "success")
 
 
 def test_a_crash_is_restarted_until_the_start_limit(box: Box) -> None:
     limit = "StartLimitBurst=3\nStartLimitIntervalSec=1h"
-    box.unit("flaky.service", f"[Unit]\n{limit}\n[Service]\nExecStart=/bin/false\nRestart=on-failure\nRestartSec=10ms\n")
+    box.unit(
+        "flaky.service", f"[Unit]\n{limit}\n[Service]\nExecStart=/bin/false\nRestart=on-failure\nRestartSec=10ms\n"
+    )
     box.boot()
     box.call("StartUnit", name="flaky.service")
     assert eventually(lambda: box.get("flaky.service")["ActiveState"] == "failed")
@@ -203,11 +211,16 @@ def test_a_program_of_ours_is_forked_not_executed_and_looks_executed(box: Box) -
     box.boot()
     box.call("StartUnit", name="follow.service")
     pid = box.get("follow.service")["MainPID"]
-    command = eventually(lambda: (text := box.run("cat", f"/proc/{pid}/cmdline").stdout) and "follow" not in text and "-f" in text and text)
+    command = eventually(
+        lambda: (
+            (text := box.run("cat", f"/proc/{pid}/cmdline").stdout) and "follow" not in text and "-f" in text and text
+        )
+    )
     assert command.rstrip("\0").split("\0") == [str(program), "-f", "-n", "0", "-u", "other", "--no-pager"]
     assert "COLOUR=red" in box.run("cat", f"/proc/{pid}/environ").stdout.split("\0")
     assert box.run("cat", f"/proc/{pid}/comm").stdout == "journalctl\n"
-    # A fork has its parent's memory layout (field 26, where the code begins); an executed interpreter has one of its own.
+    # A fork has its parent's memory layout (field 26, where the code begins); an executed interpreter has one of its
+    # own.
     assert box.run("cat", "/proc/1/stat").stdout.split()[25] == box.run("cat", f"/proc/{pid}/stat").stdout.split()[25]
     box.call("StopUnit", name="follow.service")
     assert box.get("follow.service")["ExecMainStatus"] in (0, 15)
@@ -222,7 +235,14 @@ async def test_a_container_unit_lives_without_its_launcher(box: Box, tmp_path: P
     properties = {
         "Description": "container web",
         "Type": "forking",
-        "ExecStart": [sys.executable, str(launcher), str(tmp_path / "pid"), "sh", "-c", "echo ready $$; cat; echo oops >&2; exit 7"],
+        "ExecStart": [
+            sys.executable,
+            str(launcher),
+            str(tmp_path / "pid"),
+            "sh",
+            "-c",
+            "echo ready $$; cat; echo oops >&2; exit 7",
+        ],
         "PIDFile": str(tmp_path / "pid"),
         "StandardInput": "pipe",
         "StandardOutput": f"cri:/var/log/{log.name}",
@@ -257,7 +277,11 @@ async def test_a_container_unit_lives_without_its_launcher(box: Box, tmp_path: P
 
 async def test_a_terminal_of_a_unit_is_held_by_init(box: Box) -> None:
     box.boot()
-    properties = {"Type": "exec", "ExecStart": ["/bin/sh", "-c", "read line; stty size; tty -s && echo terminal $line"], "StandardInput": "pty"}
+    properties = {
+        "Type": "exec",
+        "ExecStart": ["/bin/sh", "-c", "read line; stty size; tty -s && echo terminal $line"],
+        "StandardInput": "pty",
+    }
     async with init_client.connect(box.socket) as init:
         await init.call("StartTransientUnit", name="cri-tty.scope", properties=properties)
         async with init_client.attach("cri-tty.scope", box.socket) as attachment:
@@ -270,7 +294,12 @@ async def test_a_terminal_of_a_unit_is_held_by_init(box: Box) -> None:
 
 def test_a_failed_launcher_fails_the_start_with_a_reason(box: Box) -> None:
     box.boot()
-    properties = {"Type": "forking", "ExecStart": ["/bin/false"], "PIDFile": "/run/none.pid", "StandardOutput": "journal"}
+    properties = {
+        "Type": "forking",
+        "ExecStart": ["/bin/false"],
+        "PIDFile": "/run/none.pid",
+        "StandardOutput": "journal",
+    }
     with pytest.raises(bus.BusError) as refused:
         box.call("StartTransientUnit", name="cri-1.scope", properties=properties)
     assert refused.value.name == "JobFailed"
@@ -279,9 +308,17 @@ def test_a_failed_launcher_fails_the_start_with_a_reason(box: Box) -> None:
 
 
 def test_notify_conditions_and_dependencies(box: Box) -> None:
-    say = "import os,socket,sys,time; s=socket.socket(socket.AF_UNIX,socket.SOCK_DGRAM); s.sendto(b'READY=1\\\\nSTATUS=all is well', os.environ['NOTIFY_SOCKET']); time.sleep(100)"
-    box.unit("said.service", f'[Service]\nType=notify\nExecStart={sys.executable} -c "{say}"\nExecStop=/bin/echo goodbye $MAINPID\n')
-    box.unit("needs.service", "[Unit]\nRequires=broken.service\nAfter=broken.service\n[Service]\nExecStart=/bin/sleep 100\n")
+    say = (
+        "import os,socket,sys,time; s=socket.socket(socket.AF_UNIX,socket.SOCK_DGRAM); "
+        "s.sendto(b'READY=1\\\\nSTATUS=all is well', os.environ['NOTIFY_SOCKET']); time.sleep(100)"
+    )
+    box.unit(
+        "said.service",
+        f'[Service]\nType=notify\nExecStart={sys.executable} -c "{say}"\nExecStop=/bin/echo goodbye $MAINPID\n',
+    )
+    box.unit(
+        "needs.service", "[Unit]\nRequires=broken.service\nAfter=broken.service\n[Service]\nExecStart=/bin/sleep 100\n"
+    )
     box.unit("broken.service", "[Service]\nType=oneshot\nExecStart=/bin/false\n")
     box.unit("absent.service", "[Unit]\nConditionPathExists=/nowhere\n[Service]\nExecStart=/bin/sleep 100\n")
     box.boot()
@@ -291,21 +328,32 @@ def test_notify_conditions_and_dependencies(box: Box) -> None:
     box.run("systemctl", "stop", "said")
     assert f"goodbye {unit['MainPID']}" in box.run("journalctl", "-u", "said", "-o", "cat").stdout
     refused = box.run("systemctl", "start", "needs")
-    assert (refused.returncode, refused.stderr) == (1, "A dependency job for needs.service failed. See 'journalctl -xe' for details.\n")
+    assert (refused.returncode, refused.stderr) == (
+        1,
+        "A dependency job for needs.service failed. See 'journalctl -xe' for details.\n",
+    )
     assert box.run("systemctl", "start", "absent").returncode == 0
     assert box.get("absent.service")["ActiveState"] == "inactive"
-    assert "unmet condition check (ConditionPathExists=/nowhere)" in box.run("journalctl", "-u", "absent", "-o", "cat").stdout
+    assert (
+        "unmet condition check (ConditionPathExists=/nowhere)"
+        in box.run("journalctl", "-u", "absent", "-o", "cat").stdout
+    )
 
 
 def test_enable_disable_and_mask(box: Box) -> None:
-    box.unit("web.service", "[Service]\nExecStart=/bin/sleep 100\n[Install]\nWantedBy=multi-user.target\nAlias=www.service\n")
+    box.unit(
+        "web.service", "[Service]\nExecStart=/bin/sleep 100\n[Install]\nWantedBy=multi-user.target\nAlias=www.service\n"
+    )
     box.boot()
     enabled = box.run("systemctl", "enable", "--now", "web")
     link = "/etc/systemd/system/multi-user.target.wants/web.service → /etc/systemd/system/web.service."
     assert f"Created symlink {link}" in enabled.stderr
     assert box.run("systemctl", "is-enabled", "web").stdout == "enabled\n"
     assert box.run("systemctl", "is-active", "www").stdout == "active\n"
-    assert 'Removed "/etc/systemd/system/multi-user.target.wants/web.service".' in box.run("systemctl", "disable", "--now", "web").stderr
+    assert (
+        'Removed "/etc/systemd/system/multi-user.target.wants/web.service".'
+        in box.run("systemctl", "disable", "--now", "web").stderr
+    )
     assert box.run("systemctl", "is-enabled", "web").returncode == 1
     assert box.run("service", "web", "status").returncode == 3
     assert box.run("systemctl", "mask", "other").returncode == 0
@@ -313,7 +361,11 @@ def test_enable_disable_and_mask(box: Box) -> None:
 
 
 def test_the_journal_survives_a_reboot_and_shutdown_is_bounded(box: Box) -> None:
-    box.unit("stubborn.service", "[Service]\nExecStart=/bin/sh -c 'trap \"\" TERM; echo first life; while :; do sleep 1; done'\n", True)
+    box.unit(
+        "stubborn.service",
+        "[Service]\nExecStart=/bin/sh -c 'trap \"\" TERM; echo first life; while :; do sleep 1; done'\n",
+        True,
+    )
     box.boot()
     assert eventually(lambda: "first life" in box.run("journalctl", "-u", "stubborn", "-o", "cat").stdout)
     assert box.signal(signal.SIGRTMIN + 5) == 133, "a reboot is asked for by the exit status"
@@ -343,7 +395,9 @@ def test_a_shutdown_is_put_off_cancelled_and_done(box: Box) -> None:
 
 
 def test_journalctl_follows_without_missing_a_line(box: Box) -> None:
-    box.unit("ticker.service", "[Service]\nType=oneshot\nExecStart=/bin/sh -c 'for n in 1 2 3; do echo tick $n; done'\n")
+    box.unit(
+        "ticker.service", "[Service]\nType=oneshot\nExecStart=/bin/sh -c 'for n in 1 2 3; do echo tick $n; done'\n"
+    )
     box.boot()
     environment = {**os.environ, "PYTHONPATH": str(Path(init_client.__file__).parents[2])}
     inside = ["nsenter", "-t", str(box.pid), "-U", "-m", "-p", "-u", "--preserve-credentials"]
@@ -361,7 +415,9 @@ def test_journalctl_follows_without_missing_a_line(box: Box) -> None:
 def test_systemd_itself_accepts_our_unit_files() -> None:
     units = sorted((Path(init_client.__file__).parents[3] / "systemd").glob("*.service"))
     assert units
-    result = subprocess.run(["systemd-analyze", "verify", *map(str, units)], capture_output=True, text=True, check=False)
+    result = subprocess.run(
+        ["systemd-analyze", "verify", *map(str, units)], capture_output=True, text=True, check=False
+    )
     # The programs are on machines only; every other complaint about our files counts.
     ours = [line for line in result.stderr.splitlines() if any(unit.name in line for unit in units)]
     assert [line for line in ours if "is not executable" not in line] == []
@@ -388,25 +444,32 @@ def test_units_are_edited_templates_too_and_reverted(box: Box, tmp_path: Path) -
     box.unit("job@.service", "[Unit]\nDescription=Job %i\n[Service]\nExecStart=/bin/sleep 100\n")
     box.boot()
     editor = tmp_path / "editor"
-    editor.write_text(f'#!/bin/sh\ncp "$1" {tmp_path}/seen\nsed -i \'/^### Anything/a [Unit]\\nDescription=Mine %i\' "$1"\n')
+    editor.write_text(
+        f'#!/bin/sh\ncp "$1" {tmp_path}/seen\nsed -i \'/^### Anything/a [Unit]\\nDescription=Mine %i\' "$1"\n'
+    )
     editor.chmod(0o755)
     edited = box.run("env", f"SYSTEMD_EDITOR={editor}", sys.executable, "-m", "kubette.init.systemctl", "edit", "job@")
     assert (edited.returncode, edited.stderr) == (0, "")
     assert (tmp_path / "seen").read_text() == (
-        "### Editing /etc/systemd/system/job@.service.d/override.conf\n### Anything between here and the comment below will become the new contents of the file\n"
+        "### Editing /etc/systemd/system/job@.service.d/override.conf\n"
+        "### Anything between here and the comment below will become the new contents of the file\n"
         "\n\n\n### Lines below this comment will be discarded\n\n### /etc/systemd/system/job@.service\n"
         "# [Unit]\n# Description=Job %i\n# [Service]\n# ExecStart=/bin/sleep 100\n"
     )
     assert (tmp_path / "units/job@.service.d/override.conf").read_text() == "[Unit]\nDescription=Mine %i\n"
     assert box.get("job@a.service")["Description"] == "Mine a"
     assert "Unit name job@.service is missing the instance name." in box.run("systemctl", "start", "job@").stderr
-    gone = 'Removed "/etc/systemd/system/job@.service.d/override.conf".\nRemoved "/etc/systemd/system/job@.service.d".\n'
+    gone = (
+        'Removed "/etc/systemd/system/job@.service.d/override.conf".\nRemoved "/etc/systemd/system/job@.service.d".\n'
+    )
     assert box.run("systemctl", "revert", "job@").stderr == gone
     assert box.get("job@a.service")["Description"] == "Job a"
 
 
 def test_a_runtime_directory_outlives_a_restart_but_no_stop(box: Box) -> None:
-    box.unit("web.service", "[Service]\nExecStart=/bin/sleep 100\nRuntimeDirectory=web\nRuntimeDirectoryPreserve=restart\n")
+    box.unit(
+        "web.service", "[Service]\nExecStart=/bin/sleep 100\nRuntimeDirectory=web\nRuntimeDirectoryPreserve=restart\n"
+    )
     box.boot()
     box.call("StartUnit", name="web.service")
     directory = Path(f"/proc/{box.pid}/root/run/web")
@@ -418,7 +481,13 @@ def test_a_runtime_directory_outlives_a_restart_but_no_stop(box: Box) -> None:
 
 
 def test_units_are_linked_wanted_and_listed(box: Box, tmp_path: Path) -> None:
-    box.unit("web.service", "[Service]\nExecStart=/bin/sh -c 'echo colour $COLOUR; exec sleep 100'\n[Install]\nWantedBy=multi-user.target\n")
+    box.unit(
+        "web.service",
+        (
+            "[Service]\nExecStart=/bin/sh -c 'echo colour $COLOUR; exec sleep 100'\n[Install]\n"
+            "WantedBy=multi-user.target\n"
+        ),
+    )
     (tmp_path / "far.service").write_text("[Service]\nExecStart=/bin/sleep 100\n")
     box.boot()
     assert box.run("systemctl", "link", str(tmp_path / "far.service")).stderr == (
@@ -433,18 +502,26 @@ def test_units_are_linked_wanted_and_listed(box: Box, tmp_path: Path) -> None:
     assert eventually(lambda: "colour red" in box.run("journalctl", "-u", "web*", "-o", "cat").stdout)
     assert box.run("systemctl", "show", "web", "-P", "ActiveState").stdout == "active\n"
     assert box.run("systemctl", "list-jobs").stdout == "No jobs running.\n"
-    assert box.run("systemctl", "list-dependencies", "--reverse", "web").stdout.splitlines()[:2] == ["web.service", "● └─multi-user.target"]
+    assert box.run("systemctl", "list-dependencies", "--reverse", "web").stdout.splitlines()[:2] == [
+        "web.service",
+        "● └─multi-user.target",
+    ]
 
 
 def test_a_service_sees_and_writes_what_its_sandbox_lets_it(box: Box) -> None:
     for name in ("open", "shut", "hidden"):
         (box.root / "log" / name).mkdir()
     (box.root / "log/hidden/secret").touch()
-    script = "touch /tmp/own; for d in open shut; do touch /var/log/$d/x && echo $d written; done; ls /var/log/hidden /run/aside; grep NoNewPrivs /proc/self/status; ls /tmp"
+    script = (
+        "touch /tmp/own; for d in open shut; do touch /var/log/$d/x && echo $d written; done; ls /var/log/hidden "
+        "/run/aside; grep NoNewPrivs /proc/self/status; ls /tmp"
+    )
     box.unit(
         "web.service",
-        f"[Service]\nType=oneshot\nRemainAfterExit=yes\nExecStartPre=/bin/touch /tmp/before\nExecStart=/bin/sh -c '{script}'\nPrivateTmp=yes\nProtectSystem=strict\n"
-        "ReadWritePaths=/var/log/open\nInaccessiblePaths=/var/log/hidden -/nowhere\nBindReadOnlyPaths=/var/log/hidden:/run/aside\nNoNewPrivileges=yes\n",
+        "[Service]\nType=oneshot\nRemainAfterExit=yes\nExecStartPre=/bin/touch /tmp/before\n"
+        f"ExecStart=/bin/sh -c '{script}'\nPrivateTmp=yes\nProtectSystem=strict\n"
+        "ReadWritePaths=/var/log/open\nInaccessiblePaths=/var/log/hidden -/nowhere\n"
+        "BindReadOnlyPaths=/var/log/hidden:/run/aside\nNoNewPrivileges=yes\n",
     )
     box.unit("bad.service", "[Service]\nExecStart=/bin/true\nReadOnlyPaths=/nowhere\n")
     box.boot()
@@ -457,12 +534,20 @@ def test_a_service_sees_and_writes_what_its_sandbox_lets_it(box: Box) -> None:
     box.run("systemctl", "stop", "web")
     assert not private.exists()
     box.run("systemctl", "start", "bad")
-    assert eventually(lambda: "Failed at step NAMESPACE spawning /bin/true" in box.run("journalctl", "-u", "bad", "-o", "cat").stdout)
+    assert eventually(
+        lambda: "Failed at step NAMESPACE spawning /bin/true" in box.run("journalctl", "-u", "bad", "-o", "cat").stdout
+    )
 
 
 def test_a_timer_starts_its_service_again_and_again(box: Box) -> None:
     box.unit("tick.service", "[Service]\nType=oneshot\nExecStart=/bin/echo ticked\n")
-    box.unit("tick.timer", "[Unit]\nDescription=Every moment\n[Timer]\nOnActiveSec=50ms\nOnUnitActiveSec=100ms\n[Install]\nWantedBy=timers.target\n")
+    box.unit(
+        "tick.timer",
+        (
+            "[Unit]\nDescription=Every moment\n[Timer]\nOnActiveSec=50ms\nOnUnitActiveSec=100ms\n[Install]\n"
+            "WantedBy=timers.target\n"
+        ),
+    )
     box.unit("night.timer", "[Timer]\nOnCalendar=*-*-* 03:00\nUnit=tick.service\n")
     box.unit("timers.target.wants/x", "")
     (box.root / "units/timers.target.wants/tick.timer").symlink_to("/etc/systemd/system/tick.timer")
@@ -505,7 +590,14 @@ def test_isolating_a_target_stops_what_it_does_not_want(box: Box) -> None:
 
 
 def test_clean_removes_the_directories_of_a_stopped_service_by_kind(box: Box) -> None:
-    box.unit("keeps.service", "[Service]\nExecStart=/bin/sleep 600\nRuntimeDirectory=kept\nRuntimeDirectoryPreserve=yes\nLogsDirectory=kept\n", True)
+    box.unit(
+        "keeps.service",
+        (
+            "[Service]\nExecStart=/bin/sleep 600\nRuntimeDirectory=kept\nRuntimeDirectoryPreserve=yes\n"
+            "LogsDirectory=kept\n"
+        ),
+        True,
+    )
     box.boot()
     assert "Unit is not inactive" in box.run("systemctl", "clean", "keeps").stderr
     box.run("systemctl", "stop", "keeps")

@@ -28,9 +28,13 @@ def test_the_table_of_structs_is_that_of_upstreams_program(monkeypatch: pytest.M
     from judging import struct_table
 
     committed = (ROOT / "components/kubette/apimachinery/go_structs.json").read_text()
-    assert struct_table.made_of(Path(*apiserver.real())).splitlines() == committed.splitlines(), "scripts/judge-api --write-structs"
+    assert struct_table.made_of(Path(*apiserver.real())).splitlines() == committed.splitlines(), (
+        "scripts/judge-api --write-structs"
+    )
     committed = (ROOT / "components/kubette/apimachinery/zero_values.json").read_text()
-    assert struct_table.zero_values_of(Path(*apiserver.real())).splitlines() == committed.splitlines(), "scripts/judge-api --write-structs"
+    assert struct_table.zero_values_of(Path(*apiserver.real())).splitlines() == committed.splitlines(), (
+        "scripts/judge-api --write-structs"
+    )
 
 
 @pytest.mark.needs("etcd")
@@ -39,7 +43,8 @@ def test_a_server_that_advertises_loopback_gets_ready_and_tells_which_flow_schem
 
         def kubectl(*words: str) -> str:
             return subprocess.check_output(
-                [judges.find("kubectl"), f"--kubeconfig={server.kubeconfig}", f"--cache-dir={tmp_path}", *words], text=True
+                [judges.find("kubectl"), f"--kubeconfig={server.kubeconfig}", f"--cache-dir={tmp_path}", *words],
+                text=True,
             )
 
         def reason() -> str:
@@ -47,5 +52,10 @@ def test_a_server_that_advertises_loopback_gets_ready_and_tells_which_flow_schem
 
         kubectl("delete", "prioritylevelconfiguration/global-default")
         eventually(reason, lambda found: found == "NotFound")
-        kubectl("patch", "flowschema/global-default", "-p", '{"spec": {"priorityLevelConfiguration": {"name": "catch-all"}}}')
+        kubectl(
+            "patch",
+            "flowschema/global-default",
+            "-p",
+            '{"spec": {"priorityLevelConfiguration": {"name": "catch-all"}}}',
+        )
         eventually(reason, lambda found: found == "Found")

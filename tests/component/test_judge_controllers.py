@@ -13,7 +13,12 @@ pytestmark = pytest.mark.slow
 @pytest.mark.root
 @pytest.mark.needs("etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler")
 def test_a_short_story_of_each_subject_ends_the_same() -> None:
-    done = subprocess.run([sys.executable, SCRIPT, "--stories=1", "--steps=2", "--parallel=11"], capture_output=True, text=True, check=False)
+    done = subprocess.run(
+        [sys.executable, SCRIPT, "--stories=1", "--steps=2", "--parallel=11"],
+        capture_output=True,
+        text=True,
+        check=False,
+    )
     assert done.returncode == 0, done.stdout + done.stderr
     assert done.stdout.splitlines()[-1].split() == ["all", "11", "11"]
 

@@ -60,7 +60,8 @@ from kubette.runtime.netlink import Netlink
 with Netlink() as link:
     link.set_up(1)
 flags = [f"--kubeconfig={sys.argv[1]}/kubeconfig", *sys.argv[2:]]
-with subprocess.Popen([sys.executable, "-m", "kubette.kube_proxy", *flags], stderr=subprocess.STDOUT, stdout=subprocess.PIPE, text=True) as proxy:
+with subprocess.Popen([sys.executable, "-m", "kubette.kube_proxy", *flags], stderr=subprocess.STDOUT, \
+stdout=subprocess.PIPE, text=True) as proxy:
     try:
         print(eventually(lambda: "ended" if proxy.poll() is not None else fetch("http://127.0.0.1:10249/proxyMode")))
     finally:

@@ -1,11 +1,14 @@
-"""Both back-ends in a network namespace of their own: a Service address answers, also after clients have reset their connections, is refused without endpoints, and leaves nothing behind."""
+"""Both back-ends in a network namespace of their own: a Service address answers, also after clients have reset their
+connections, is refused without endpoints, and leaves nothing behind.
+"""
 
 import subprocess
 import sys
 
 import pytest
 
-# Runs inside the namespace: one HTTP server on 127.0.0.2:8080 behind the Service address 10.96.0.5:80 and node port 30080, and an echo by UDP.
+# Runs inside the namespace: one HTTP server on 127.0.0.2:8080 behind the Service address 10.96.0.5:80 and node port
+# 30080, and an echo by UDP.
 _SCRIPT = """
 import asyncio, contextlib, socket, struct, subprocess, sys, urllib.request, urllib.error
 from kubette.component_base.metrics import Registry
@@ -20,7 +23,8 @@ spec = {"type": "NodePort", "clusterIP": "10.96.0.5", "ports": [
 service = {"metadata": {"name": "web", "namespace": "default"}, "spec": spec}
 labels = {"kubernetes.io/service-name": "web"}
 slice_ = {"metadata": {"name": "s", "namespace": "default", "labels": labels}, "addressType": "IPv4",
-          "ports": [{"name": "http", "port": 8080}, {"name": "echo", "port": 8007, "protocol": "UDP"}], "endpoints": [{"addresses": ["127.0.0.2"], "nodeName": "n1"}]}
+          "ports": [{"name": "http", "port": 8080}, {"name": "echo", "port": 8007, "protocol": "UDP"}], "endpoints": \
+[{"addresses": ["127.0.0.2"], "nodeName": "n1"}]}
 
 async def answer(reader, writer):
     if b"/begun" in await reader.readuntil(b"\\r\\n\\r\\n"):
@@ -58,12 +62,14 @@ async def reset_at_once():
     writer.transport.abort()
 
 async def main():
-    for command in ("ip link set lo up", "ip link add d0 type bridge", "ip addr add 192.0.2.1/24 dev d0", "ip link set d0 up", "ip route add default dev d0"):
+    for command in ("ip link set lo up", "ip link add d0 type bridge", "ip addr add 192.0.2.1/24 dev d0", "ip link set \
+d0 up", "ip route add default dev d0"):
         subprocess.run(command.split(), check=True)
     await asyncio.start_server(answer, "127.0.0.2", 8080)
     await asyncio.get_running_loop().create_datagram_endpoint(Echo, ("127.0.0.2", 8007))
     async with Scope() as scope:
-        made = {"iptables": lambda: Iptables("10.244.0.0/16", False, Registry()), "nftables": lambda: Nftables("10.244.0.0/16", False)}
+        made = {"iptables": lambda: Iptables("10.244.0.0/16", False, Registry()), "nftables": lambda: \
+Nftables("10.244.0.0/16", False)}
         backend = made.get(sys.argv[1], lambda: Userspace(scope))()
         await backend.prepare()
         await backend.apply(service_ports([service], [slice_], "n1"))
@@ -92,9 +98,13 @@ run_loop(main())
 
 @pytest.mark.slow
 @pytest.mark.needs("unshare", "ip")
-@pytest.mark.parametrize("mode", [pytest.param("iptables", marks=pytest.mark.needs("iptables-restore")), "nftables", "userspace"])
+@pytest.mark.parametrize(
+    "mode", [pytest.param("iptables", marks=pytest.mark.needs("iptables-restore")), "nftables", "userspace"]
+)
 def test_a_service_answers_is_refused_without_endpoints_and_is_cleaned_up(mode: str) -> None:
     command = ["unshare", "--user", "--map-root-user", "--net", sys.executable, "-c", _SCRIPT, mode]
     result = subprocess.run(command, capture_output=True, text=True, timeout=60)
-    assert result.stdout.splitlines() == ["hello", "hello", "anyone?", "hello", "refused hello", "refused", "0"], result.stderr
+    assert result.stdout.splitlines() == ["hello", "hello", "anyone?", "hello", "refused hello", "refused", "0"], (
+        result.stderr
+    )
     assert "Traceback" not in result.stderr  # of clients that reset their connection

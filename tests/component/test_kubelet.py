@@ -1,4 +1,6 @@
-"""The kubelet as a process between a real API server and a runtime of child processes; driven by the real kubectl and curl-like requests."""
+"""The kubelet as a process between a real API server and a runtime of child processes; driven by the real kubectl and
+curl-like requests.
+"""
 
 import http.server
 import json
@@ -60,9 +62,22 @@ class Node:
         self.kubelet: subprocess.Popen[bytes] | None = None
 
     def start(self, *flags: str) -> None:
-        argv = [f"--config={self.directory}/config.yaml", f"--kubeconfig={self.server.kubeconfig}", f"--root-dir={self.directory}/root"]
+        argv = [
+            f"--config={self.directory}/config.yaml",
+            f"--kubeconfig={self.server.kubeconfig}",
+            f"--root-dir={self.directory}/root",
+        ]
         with (self.directory / "kubelet.log").open("ab") as log:
-            command = [sys.executable, "-m", "kubette.kubelet", *argv, "--hostname-override=n1", f"--node-ip={NODE_IP}", "-v=3", *flags]
+            command = [
+                sys.executable,
+                "-m",
+                "kubette.kubelet",
+                *argv,
+                "--hostname-override=n1",
+                f"--node-ip={NODE_IP}",
+                "-v=3",
+                *flags,
+            ]
             self.kubelet = subprocess.Popen(command, stdout=log, stderr=log)
 
     def stop(self, how: signal.Signals = signal.SIGTERM) -> None:
@@ -88,7 +103,9 @@ class Node:
         """A request to the API server, which costs far less than a kubectl. A patch is a strategic merge patch."""
         kind = "application/strategic-merge-patch+json" if method == "PATCH" else "application/json"
         headers = {"Authorization": f"Bearer {self.server.token}", "Content-Type": kind}
-        request = urllib.request.Request(self.server.url + path, json.dumps(body).encode() if body else None, headers, method=method)
+        request = urllib.request.Request(
+            self.server.url + path, json.dumps(body).encode() if body else None, headers, method=method
+        )
         try:
             with urllib.request.urlopen(request, context=ssl._create_unverified_context(), timeout=10) as response:
                 found: dict[str, Any] = json.load(response)
@@ -98,7 +115,9 @@ class Node:
                 raise AssertionError(error.read().decode()) from None
 
     def events(self, name: str, reason: str) -> list[str]:
-        found = self.api("GET", f"/api/v1/namespaces/default/events?fieldSelector=involvedObject.name={name},reason={reason}")
+        found = self.api(
+            "GET", f"/api/v1/namespaces/default/events?fieldSelector=involvedObject.name={name},reason={reason}"
+        )
         return [event["message"] for event in found["items"]]
 
     def delete(self, name: str, grace_s: int) -> None:
@@ -119,7 +138,11 @@ class Node:
 
     def add_static(self, body: dict[str, Any]) -> Path:
         """Write the pod's manifest, and return its path."""
-        spec = {name: value for name, value in body["spec"].items() if name not in ("nodeName", "automountServiceAccountToken")}
+        spec = {
+            name: value
+            for name, value in body["spec"].items()
+            if name not in ("nodeName", "automountServiceAccountToken")
+        }
         manifest = self.manifests / f"{body['metadata']['name']}.yaml"
         manifest.write_text(json.dumps({**body, "spec": spec}))
         return manifest
@@ -136,7 +159,9 @@ class Node:
         self.cri("StopPodSandbox", api_pb2.StopPodSandboxRequest(pod_sandbox_id=ready.id))
 
     def ask(self, path: str, token: str | None = apiserver.TOKEN) -> tuple[int, str]:
-        request = urllib.request.Request(f"https://127.0.0.1:{self.port}{path}", headers={"Authorization": f"Bearer {token}"} if token else {})
+        request = urllib.request.Request(
+            f"https://127.0.0.1:{self.port}{path}", headers={"Authorization": f"Bearer {token}"} if token else {}
+        )
         try:
             with urllib.request.urlopen(request, context=ssl._create_unverified_context(), timeout=10) as answer:
                 return answer.status, answer.read().decode()
@@ -184,10 +209,20 @@ def condition(obj: dict[str, Any], kind: str) -> dict[str, Any]:
 
 
 def pod(name: str, command: str, **spec: Any) -> dict[str, Any]:
-    container = {"name": "main", "image": spec.pop("image", "busybox"), "command": ["sh", "-c", command], **spec.pop("container", {})}
+    container = {
+        "name": "main",
+        "image": spec.pop("image", "busybox"),
+        "command": ["sh", "-c", command],
+        **spec.pop("container", {}),
+    }
     # A daemon's default token is given by no controller here.
     metadata = {"name": name, "namespace": "default", "annotations": spec.pop("annotations", {})}
-    base = {"nodeName": "n1", "automountServiceAccountToken": False, "terminationGracePeriodSeconds": 2, "containers": [container]}
+    base = {
+        "nodeName": "n1",
+        "automountServiceAccountToken": False,
+        "terminationGracePeriodSeconds": 2,
+        "containers": [container],
+    }
     return {"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": {**base, **spec}}
 
 
@@ -228,13 +263,19 @@ def test_the_node_registers_and_keeps_its_lease(node: Node) -> None:
     assert found["status"]["nodeInfo"]["containerRuntimeVersion"].startswith("containerd://")
     lease = eventually(lambda: node.get("lease", "n1", "-n", "kube-node-lease"))
     assert lease["spec"]["holderIdentity"] == "n1"
-    # It goes with its node, also when there was no node yet when it was made (its cache is empty when the first lease is).
+    # It goes with its node, also when there was no node yet when it was made (its cache is empty when the first lease
+    # is).
     assert lease["metadata"]["ownerReferences"][0]["uid"] == node.get("node", "n1")["metadata"]["uid"]
 
 
 def test_a_pod_runs_with_its_configuration_and_its_log_is_read(node: Node) -> None:
     node.create(
-        {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "cm", "namespace": "default"}, "data": {"key": "value"}},
+        {
+            "apiVersion": "v1",
+            "kind": "ConfigMap",
+            "metadata": {"name": "cm", "namespace": "default"},
+            "data": {"key": "value"},
+        },
         pod(
             "configured",
             "echo $KEY at $IP; exec sleep 1000",
@@ -246,7 +287,9 @@ def test_a_pod_runs_with_its_configuration_and_its_log_is_read(node: Node) -> No
             },
         ),
     )
-    status = eventually(lambda: status_of(node, "configured") if status_of(node, "configured")["phase"] == "Running" else None)
+    status = eventually(
+        lambda: status_of(node, "configured") if status_of(node, "configured")["phase"] == "Running" else None
+    )
     eventually(lambda: node.ask("/containerLogs/default/configured/main") == (200, f"value at {status['podIP']}\n"))
 
     def reasons() -> set[str]:
@@ -283,12 +326,18 @@ def test_a_crashing_container_backs_off_and_a_missing_image_says_so(node: Node) 
 
     def looping() -> bool:
         entry = status_of(node, "crash")["containerStatuses"][0]
-        return entry["state"]["waiting"]["reason"] == "CrashLoopBackOff" and entry["lastState"]["terminated"]["exitCode"] == 3
+        return (
+            entry["state"]["waiting"]["reason"] == "CrashLoopBackOff"
+            and entry["lastState"]["terminated"]["exitCode"] == 3
+        )
 
     eventually(looping)
     waiting = eventually(lambda: status_of(node, "missing")["containerStatuses"][0]["state"]["waiting"])
     assert eventually(
-        lambda: status_of(node, "missing")["containerStatuses"][0]["state"]["waiting"]["reason"] in ("ErrImagePull", "ImagePullBackOff")
+        lambda: (
+            status_of(node, "missing")["containerStatuses"][0]["state"]["waiting"]["reason"]
+            in ("ErrImagePull", "ImagePullBackOff")
+        )
     )
     assert "message" in waiting or waiting["reason"] == "ContainerCreating"
 
@@ -297,7 +346,9 @@ def test_a_pod_that_does_not_fit_is_rejected(node: Node) -> None:
     node.create(pod("big", "true", container={"resources": {"requests": {"cpu": "1000"}}}))
     status = eventually(lambda: found if (found := status_of(node, "big")).get("reason") else None)
     assert (status["phase"], status["reason"]) == ("Failed", "OutOfcpu")
-    assert status["message"].startswith("Pod was rejected: Node didn't have enough resource: cpu, requested: 1000000, used: ")
+    assert status["message"].startswith(
+        "Pod was rejected: Node didn't have enough resource: cpu, requested: 1000000, used: "
+    )
     assert status["observedGeneration"] == 1
     node.kubectl("delete", "pod", "big", "--timeout=20s")
 
@@ -334,9 +385,16 @@ def test_a_static_pod_has_a_mirror_that_comes_back_and_goes_with_its_file(node: 
     assert mirror["metadata"]["annotations"]["kubernetes.io/config.source"] == "file"
     assert mirror["metadata"]["ownerReferences"][0]["kind"] == "Node"
     node.kubectl("delete", "pod", "static-n1", "--wait=false")
-    again = eventually(lambda: found if (found := node.get("pod", "static-n1"))["metadata"]["uid"] != mirror["metadata"]["uid"] else None)
+    again = eventually(
+        lambda: (
+            found if (found := node.get("pod", "static-n1"))["metadata"]["uid"] != mirror["metadata"]["uid"] else None
+        )
+    )
     eventually(lambda: status_of(node, "static-n1")["containerStatuses"] == mirror["status"]["containerStatuses"])
-    assert again["metadata"]["annotations"]["kubernetes.io/config.hash"] == mirror["metadata"]["annotations"]["kubernetes.io/config.hash"]
+    assert (
+        again["metadata"]["annotations"]["kubernetes.io/config.hash"]
+        == mirror["metadata"]["annotations"]["kubernetes.io/config.hash"]
+    )
     manifest.unlink()
     eventually(lambda: "static-n1" not in node.kubectl("get", "pods", "-o", "name"))
 
@@ -373,14 +431,24 @@ def test_readiness_goes_on_during_termination_and_a_second_delete_shortens_it(no
     node.wait_gone("slow")
 
 
-def test_all_hooks_begin_at_once_and_sidecars_get_their_signal_last_in_reverse_order(node: Node, tmp_path: Path) -> None:
+def test_all_hooks_begin_at_once_and_sidecars_get_their_signal_last_in_reverse_order(
+    node: Node, tmp_path: Path
+) -> None:
     story = tmp_path / "story"
 
     def told(name: str, hook: str, **fields: Any) -> dict[str, Any]:
         lifecycle = {"preStop": {"exec": {"command": ["sh", "-c", hook]}}}
-        return shell(name, f"trap 'echo {name} >>{story}; exit' TERM; touch {tmp_path}/{name}; {WAIT}", lifecycle=lifecycle, **fields)
+        return shell(
+            name,
+            f"trap 'echo {name} >>{story}; exit' TERM; touch {tmp_path}/{name}; {WAIT}",
+            lifecycle=lifecycle,
+            **fields,
+        )
 
-    sidecars = [told("first", f"touch {tmp_path}/hooked", restartPolicy="Always"), told("second", "echo secret; exit 1", restartPolicy="Always")]
+    sidecars = [
+        told("first", f"touch {tmp_path}/hooked", restartPolicy="Always"),
+        told("second", "echo secret; exit 1", restartPolicy="Always"),
+    ]
     main = told("main", f"until test -e {tmp_path}/hooked; do sleep 0.1; done")
     node.create(pod("ordered", "", containers=[main], initContainers=sidecars))
     eventually(lambda: all((tmp_path / name).exists() for name in ("first", "second", "main")))
@@ -402,7 +470,9 @@ def test_a_deletion_does_not_interrupt_the_start_of_a_container(node: Node) -> N
 
 def test_a_pod_whose_sandbox_stopped_runs_again_although_the_clock_was_set_back(node: Node) -> None:
     probe = {"exec": {"command": ["true"]}, "initialDelaySeconds": 1}
-    node.create(pod("early", "exec sleep 1000", annotations={"fake/clock-ahead": "7200"}, container={"readinessProbe": probe}))
+    node.create(
+        pod("early", "exec sleep 1000", annotations={"fake/clock-ahead": "7200"}, container={"readinessProbe": probe})
+    )
     wait_ready(node, "early")
     node.stop_sandbox("early")
     eventually(lambda: status_of(node, "early")["containerStatuses"][0]["restartCount"] == 1)
@@ -417,7 +487,11 @@ def test_a_readiness_gate_is_followed_both_ways(node: Node) -> None:
     node.create(pod("gated", "exec sleep 1000", readinessGates=[{"conditionType": "example.com/in-pool"}]))
     wait_condition(node, "gated", "Ready", reason="ReadinessGatesNotReady")
     for value in ("True", "False", "True"):
-        node.api("PATCH", f"{PODS}/gated/status", {"status": {"conditions": [{"type": "example.com/in-pool", "status": value}]}})
+        node.api(
+            "PATCH",
+            f"{PODS}/gated/status",
+            {"status": {"conditions": [{"type": "example.com/in-pool", "status": value}]}},
+        )
         wait_condition(node, "gated", "Ready", status=value)
 
 
@@ -449,7 +523,10 @@ def test_probes_and_hooks_of_a_host_network_pod_ask_the_nodes_address(node: Node
         threading.Thread(target=server.serve_forever, args=(0.05,)).start()
         port = server.server_address[1]
         # The status of a hook's response does not matter.
-        container = {"readinessProbe": {"httpGet": {"path": "/local", "port": port}}, "lifecycle": {"postStart": {"httpGet": {"port": port}}}}
+        container = {
+            "readinessProbe": {"httpGet": {"path": "/local", "port": port}},
+            "lifecycle": {"postStart": {"httpGet": {"port": port}}},
+        }
         try:
             node.create(pod("hosted", "exec sleep 1000", hostNetwork=True, container=container))
             assert wait_ready(node, "hosted")["containerStatuses"][0]["restartCount"] == 0
@@ -457,7 +534,10 @@ def test_probes_and_hooks_of_a_host_network_pod_ask_the_nodes_address(node: Node
             server.shutdown()
     warnings = eventually(lambda: node.events("hosted", "ProbeWarning"))
     assert warnings == ["Readiness probe warning: Probe terminated redirects, Response body: /away"]
-    assert 'prober_probe_duration_seconds_count{container="main",namespace="default",pod="hosted"' in node.ask("/metrics/probes")[1]
+    assert (
+        'prober_probe_duration_seconds_count{container="main",namespace="default",pod="hosted"'
+        in node.ask("/metrics/probes")[1]
+    )
     node.delete("hosted", 1)
     node.wait_gone("hosted")
     assert "hosted" not in node.ask("/metrics/probes")[1]
@@ -512,7 +592,14 @@ def test_volumes_reach_the_runtime_and_outlive_their_config_map(node: Node) -> N
 def test_a_sub_path_of_an_image_volume_is_left_to_the_runtime(node: Node) -> None:
     mount = {"name": "model", "mountPath": "/model", "subPathExpr": "$(PART)/weights"}
     container = {"volumeMounts": [mount], "env": [{"name": "PART", "value": "small"}]}
-    manifest = node.add_static(pod("part", "exec sleep 1000", container=container, volumes=[{"name": "model", "image": {"reference": "model:1"}}]))
+    manifest = node.add_static(
+        pod(
+            "part",
+            "exec sleep 1000",
+            container=container,
+            volumes=[{"name": "model", "image": {"reference": "model:1"}}],
+        )
+    )
     started = eventually(lambda: node.in_runtime(node.own_status("part-n1")["containerStatuses"][0]))
     manifest.unlink()
     assert started.mounts[0].image_sub_path == "small/weights"
@@ -552,7 +639,10 @@ def test_a_resize_reaches_the_runtime_unless_it_would_kill_the_container(node: N
     wait_ready(node, "resized")
     resize("containers", "main", "5Mi")
     status = wait_condition(node, "resized", "PodResizeInProgress", reason="Error")
-    assert "memory limit (5242880) below current usage (10485760)" in condition({"status": status}, "PodResizeInProgress")["message"]
+    assert (
+        "memory limit (5242880) below current usage (10485760)"
+        in condition({"status": status}, "PodResizeInProgress")["message"]
+    )
     (main,) = status["containerStatuses"]
     assert (main["allocatedResources"], main["resources"]) == ({"memory": "5Mi"}, memory("20Mi"))
     resize("containers", "main", "30Mi")
@@ -568,9 +658,18 @@ def test_a_resize_reaches_the_runtime_unless_it_would_kill_the_container(node: N
 def test_all_containers_restart_by_a_rule_and_show_why(node: Node, tmp_path: Path) -> None:
     rules = [{"action": "RestartAllContainers", "exitCodes": {"operator": "In", "values": [42]}}]
     command = f"test -e {tmp_path}/once && exec sleep 1000; touch {tmp_path}/once; exit 42"
-    containers = [shell("source", command, restartPolicy="Never", restartPolicyRules=rules), shell("other", "exec sleep 1000")]
-    manifest = node.add_static(pod("anew", "", containers=containers, initContainers=[shell("init", "true")], restartPolicy="Never"))
-    eventually(lambda: all(entry["ready"] and entry["restartCount"] for entry in node.own_status("anew-n1")["containerStatuses"]))
+    containers = [
+        shell("source", command, restartPolicy="Never", restartPolicyRules=rules),
+        shell("other", "exec sleep 1000"),
+    ]
+    manifest = node.add_static(
+        pod("anew", "", containers=containers, initContainers=[shell("init", "true")], restartPolicy="Never")
+    )
+    eventually(
+        lambda: all(
+            entry["ready"] and entry["restartCount"] for entry in node.own_status("anew-n1")["containerStatuses"]
+        )
+    )
     status = node.own_status("anew-n1")
     manifest.unlink()
     entries = [*status["initContainerStatuses"], *status["containerStatuses"]]
@@ -580,7 +679,12 @@ def test_all_containers_restart_by_a_rule_and_show_why(node: Node, tmp_path: Pat
 
 def test_what_the_node_cannot_give_a_pod_is_said(node: Node) -> None:
     node.create(
-        pod("resolvers", "true", dnsConfig={"nameservers": ["127.0.0.2", "127.0.0.3", "127.0.0.4"]}, restartPolicy="Never"),
+        pod(
+            "resolvers",
+            "true",
+            dnsConfig={"nameservers": ["127.0.0.2", "127.0.0.3", "127.0.0.4"]},
+            restartPolicy="Never",
+        ),
         pod("strict", "true", securityContext={"supplementalGroupsPolicy": "Strict"}),
     )
     (text,) = eventually(lambda: node.events("resolvers", "DNSConfigForming"))
@@ -600,7 +704,10 @@ def test_a_sync_probes_an_unready_container_at_once_and_its_end_is_counted(node:
     wait_ready(node, "triggered")
     (tmp_path / "end").touch()
     wait_failed(node, "triggered")
-    assert 'kubelet_terminated_containers_total{container_type="container",exit_code="39",reason="Error"} 1\n' in node.ask("/metrics")[1]
+    assert (
+        'kubelet_terminated_containers_total{container_type="container",exit_code="39",reason="Error"} 1\n'
+        in node.ask("/metrics")[1]
+    )
 
 
 def test_another_boot_id_is_told_as_a_reboot(node: Node) -> None:
@@ -611,7 +718,14 @@ def test_another_boot_id_is_told_as_a_reboot(node: Node) -> None:
 
 
 def test_metrics_have_upstreams_names_and_labels(node: Node) -> None:
-    node.create(pod("measured", "exec sleep 1000", container={"resources": {"limits": {"memory": "64Mi"}}}, annotations={"fake/disk-bytes": "5000"}))
+    node.create(
+        pod(
+            "measured",
+            "exec sleep 1000",
+            container={"resources": {"limits": {"memory": "64Mi"}}},
+            annotations={"fake/disk-bytes": "5000"},
+        )
+    )
     wait_ready(node, "measured")
     for path in ("/runningpods", "/runningpods/", "/pods/"):
         assert "measured" in [one["metadata"]["name"] for one in json.loads(node.ask(path)[1])["items"]]
@@ -640,14 +754,18 @@ def test_metrics_have_upstreams_names_and_labels(node: Node) -> None:
 
 def test_disk_pressure_evicts_the_biggest_writer_first_and_keeps_new_pods_out(node: Node) -> None:
     """This is the last test that uses the node: the threshold stays met, so every pod goes in the end."""
-    node.create(pod("writer", "exec sleep 1000", annotations={"fake/disk-bytes": str(5 << 30)}), pod("quiet", "exec sleep 1000"))
+    node.create(
+        pod("writer", "exec sleep 1000", annotations={"fake/disk-bytes": str(5 << 30)}), pod("quiet", "exec sleep 1000")
+    )
     wait_ready(node, "writer")
     wait_ready(node, "quiet")
     node.stop()
     node.start("--eviction-hard=nodefs.available<1Ei")
     status = wait_failed(node, "writer")
     assert status["reason"] == "Evicted"
-    assert status["message"].startswith("The node was low on resource: ephemeral-storage. Threshold quantity: 1Ei, available: ")
+    assert status["message"].startswith(
+        "The node was low on resource: ephemeral-storage. Threshold quantity: 1Ei, available: "
+    )
     assert "Container main was using " in status["message"]
     wait_failed(node, "quiet")
     versions = [int(node.api("GET", f"{PODS}/{name}")["metadata"]["resourceVersion"]) for name in ("writer", "quiet")]
@@ -663,6 +781,8 @@ def test_an_unknown_flag_and_a_broken_file_end_the_start(tmp_path: Path) -> None
         (["--no-such-flag"], "unknown flag: --no-such-flag"),
         ([f"--config={broken}"], "cannot unmarshal string into Go struct field KubeletConfiguration.maxPods"),
     ):
-        done = subprocess.run([sys.executable, "-m", "kubette.kubelet", *argv], capture_output=True, text=True, timeout=TIMEOUT_S)
+        done = subprocess.run(
+            [sys.executable, "-m", "kubette.kubelet", *argv], capture_output=True, text=True, timeout=TIMEOUT_S
+        )
         assert done.returncode == 1
         assert message in done.stderr

@@ -1,4 +1,7 @@
-"""Machines as the kernel makes them: a real supervisor, real namespaces, a switch, and commands on machines. PID 1 is a placeholder (init has tests of its own)."""
+"""Machines as the kernel makes them: a real supervisor, real namespaces, a switch, and commands on machines.
+
+PID 1 is a placeholder (init has tests of its own).
+"""
 
 import os
 import select
@@ -16,16 +19,25 @@ from kubette.stdx import descriptors
 
 pytestmark = pytest.mark.slow
 
-SERVER = "import socket; s = socket.create_server(('', 8080)); print('up', flush=True); c, _ = s.accept(); c.sendall(b'from node01'); c.close()"
+SERVER = (
+    "import socket; s = socket.create_server(('', 8080)); print('up', flush=True); c, _ = s.accept(); c.sendall(b'from "
+    "node01'); c.close()"
+)
 
 
 def launched(cluster_dir: layout.Layout) -> None:
-    """Start the supervisor from a process of its own, as the command line does: forked from the tests it would inherit their gRPC threads' locks."""
+    """Start the supervisor from a process of its own, as the command line does: forked from the tests it would inherit
+    their gRPC threads' locks.
+    """
     program = (
-        "import sys; sys.path.insert(0, sys.argv[2]); from pathlib import Path; from kubette.machines import launch, layout;"
-        "place = layout.Layout(Path(sys.argv[1])); launch.start(place, place.load(), None, init='harness.placeholder_init:main')"
+        "import sys; sys.path.insert(0, sys.argv[2]); from pathlib import Path; from kubette.machines "
+        "import launch, layout;"
+        "place = layout.Layout(Path(sys.argv[1])); launch.start(place, place.load(), None, "
+        "init='harness.placeholder_init:main')"
     )
-    subprocess.run([sys.executable, "-c", program, str(cluster_dir.root), str(Path(__file__).parents[1])], check=True, timeout=60)
+    subprocess.run(
+        [sys.executable, "-c", program, str(cluster_dir.root), str(Path(__file__).parents[1])], check=True, timeout=60
+    )
 
 
 @pytest.fixture(scope="module")
@@ -64,7 +76,10 @@ def switch(cluster_dir: layout.Layout, method: str, machine: str) -> dict[str, o
 def enter(cluster_dir: layout.Layout, machine: str, *command: str) -> subprocess.Popen[str]:
     program = "import sys; from kubette.machines import enter; sys.exit(enter.run(int(sys.argv[1]), sys.argv[2:]))"
     return subprocess.Popen(
-        [sys.executable, "-c", program, str(pid_of(cluster_dir, machine)), *command], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True
+        [sys.executable, "-c", program, str(pid_of(cluster_dir, machine)), *command],
+        stdout=subprocess.PIPE,
+        stderr=subprocess.STDOUT,
+        text=True,
     )
 
 
@@ -81,7 +96,10 @@ def test_a_machine_has_its_own_name_processes_files_and_network(cluster_dir: lay
     assert [line.split(None, 1)[1] for line in processes_seen.splitlines()] == ["/sbin/init", "ps -eo pid=,args="]
     assert "controlplane" in ssh(cluster_dir, "node01", "cat", "/etc/hosts")[1]
     assert "192.168.56.12" in ssh(cluster_dir, "node01", "cat", "/proc/net/fib_trie")[1]
-    assert ssh(cluster_dir, "node01", "echo $HOME $USER; touch /etc/mine /usr/not-mine 2>/dev/null; ls /etc/mine")[1] == "/root root\n/etc/mine"
+    assert (
+        ssh(cluster_dir, "node01", "echo $HOME $USER; touch /etc/mine /usr/not-mine 2>/dev/null; ls /etc/mine")[1]
+        == "/root root\n/etc/mine"
+    )
     assert ssh(cluster_dir, "controlplane", "test -e /etc/mine")[0] == 1
 
 
@@ -110,7 +128,13 @@ def test_machines_reach_each_other_by_name(cluster_dir: layout.Layout) -> None:
     server = enter(cluster_dir, "node01", "/usr/bin/env", "python3", "-c", SERVER)
     assert server.stdout is not None
     assert server.stdout.readline() == "up\n"
-    answer = ssh(cluster_dir, "controlplane", "python3", "-c", "import socket; print(socket.create_connection(('node01', 8080)).recv(99).decode())")
+    answer = ssh(
+        cluster_dir,
+        "controlplane",
+        "python3",
+        "-c",
+        "import socket; print(socket.create_connection(('node01', 8080)).recv(99).decode())",
+    )
     server.communicate(timeout=30)
     assert answer == (0, "from node01")
 
@@ -132,7 +156,9 @@ def test_a_machine_has_started_when_its_init_is_ready(cluster_dir: layout.Layout
 
 
 def test_a_killed_machine_is_off_with_all_in_it_and_its_files_survive(cluster_dir: layout.Layout) -> None:
-    ssh(cluster_dir, "node01", "echo kept > /var/lib/kept; echo gone > /tmp/gone; (setsid sleep 1000 >/dev/null 2>&1 &)")
+    ssh(
+        cluster_dir, "node01", "echo kept > /var/lib/kept; echo gone > /tmp/gone; (setsid sleep 1000 >/dev/null 2>&1 &)"
+    )
     inside = processes.of_machine(pid_of(cluster_dir, "node01"))
     assert len(inside) == 2
     assert switch(cluster_dir, "KillMachine", "node01")["reason"] == "killed"
@@ -144,7 +170,11 @@ def test_a_killed_machine_is_off_with_all_in_it_and_its_files_survive(cluster_di
 
 
 def test_the_switch_does_not_borrow_its_hardware_address_from_a_machine_that_may_go(cluster_dir: layout.Layout) -> None:
-    _, neighbours = ssh(cluster_dir, "node01", f"bash -c 'echo > /dev/tcp/{spec.LOAD_BALANCER_ADDRESS}/{spec.API_PORT}'; cat /proc/net/arp")
+    _, neighbours = ssh(
+        cluster_dir,
+        "node01",
+        f"bash -c 'echo > /dev/tcp/{spec.LOAD_BALANCER_ADDRESS}/{spec.API_PORT}'; cat /proc/net/arp",
+    )
     assert network.BRIDGE_MAC_ADDRESS in neighbours
 
 
@@ -185,7 +215,9 @@ def test_a_killed_supervisor_takes_its_machines_along_and_down_cleans_up(tmp_pat
     switch(cluster_dir, "StartMachine", "controlplane")
     with client.Control(cluster_dir) as control:
         status = control.status()
-    fds = [descriptors.pidfd_open(pid) for pid in (status["pid"], status["machines"][0]["pid"], status["gateway"]["pid"])]
+    fds = [
+        descriptors.pidfd_open(pid) for pid in (status["pid"], status["machines"][0]["pid"], status["gateway"]["pid"])
+    ]
     os.kill(status["pid"], 9)
     for fd in fds:
         assert select.select([fd], [], [], 10)[0]
@@ -195,5 +227,7 @@ def test_a_killed_supervisor_takes_its_machines_along_and_down_cleans_up(tmp_pat
     assert not cluster_dir.control_socket.exists()
     base = cgroups.hierarchy()
     # Others make and remove groups meanwhile: `walk` passes over what is gone.
-    assert base is None or not [group for group, _, _ in os.walk(base) if group.endswith(f"/kubette-lost-{status['pid']}")]
+    assert base is None or not [
+        group for group, _, _ in os.walk(base) if group.endswith(f"/kubette-lost-{status['pid']}")
+    ]
     lifecycle.purge(cluster_dir)

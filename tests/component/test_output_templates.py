@@ -55,17 +55,26 @@ GO_TEMPLATES = (
 
 def kubectl(form: str, *words: str) -> str:
     return subprocess.run(
-        [judges.find("kubectl") or "", *(words or CREATE), "-o", form], capture_output=True, text=True, timeout=30, check=True
+        [judges.find("kubectl") or "", *(words or CREATE), "-o", form],
+        capture_output=True,
+        text=True,
+        timeout=30,
+        check=True,
     ).stdout
 
 
 @pytest.mark.parametrize(
-    ("form", "templates", "render"), [("jsonpath", JSONPATH, jsonpath.render), ("go-template", GO_TEMPLATES, go_template.render)]
+    ("form", "templates", "render"),
+    [("jsonpath", JSONPATH, jsonpath.render), ("go-template", GO_TEMPLATES, go_template.render)],
 )
-def test_templates_give_what_kubectl_gives(form: str, templates: tuple[str, ...], render: Callable[[str, object], str]) -> None:
+def test_templates_give_what_kubectl_gives(
+    form: str, templates: tuple[str, ...], render: Callable[[str, object], str]
+) -> None:
     document = json.loads(kubectl("json"))
     expected = kubectl(f"{form}={BETWEEN.join(templates)}").split(BETWEEN)
-    assert dict(zip(templates, (render(each, document) for each in templates), strict=True)) == dict(zip(templates, expected, strict=True))
+    assert dict(zip(templates, (render(each, document) for each in templates), strict=True)) == dict(
+        zip(templates, expected, strict=True)
+    )
 
 
 def test_kyaml_is_kubectls(tmp_path: Path) -> None:
@@ -79,9 +88,13 @@ def test_kyaml_is_kubectls(tmp_path: Path) -> None:
         "tab": "a\tb",
         "smile": "\U0001f600é",
     }
-    owners = [{"apiVersion": "v1", "kind": "Pod", "name": name, "uid": name, "controller": name == "a"} for name in "ab"]
+    owners = [
+        {"apiVersion": "v1", "kind": "Pod", "name": name, "uid": name, "controller": name == "a"} for name in "ab"
+    ]
     metadata = {"name": "x", "finalizers": ["a/b", "c/d"], "ownerReferences": owners}
-    (tmp_path / "map").write_text(json.dumps({"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata, "data": texts}))
+    (tmp_path / "map").write_text(
+        json.dumps({"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata, "data": texts})
+    )
     in_forms = [kubectl(form, "label", "--local", "-f", str(tmp_path / "map"), "a=b") for form in ("json", "kyaml")]
     assert kyaml.dump(json.loads(in_forms[0])) == in_forms[1]
 
@@ -92,7 +105,10 @@ def test_what_is_no_jsonpath_is_refused(template: str) -> None:
         jsonpath.render(template, {"a": [1]})
 
 
-@pytest.mark.parametrize("template", ["{{.a", "{{end}}", "{{if .a}}", "{{nope}}", "{{.a.b}}", "{{$x}}", '{{index .a "b"}}', "{{(len .a}}", "{{}}"])
+@pytest.mark.parametrize(
+    "template",
+    ["{{.a", "{{end}}", "{{if .a}}", "{{nope}}", "{{.a.b}}", "{{$x}}", '{{index .a "b"}}', "{{(len .a}}", "{{}}"],
+)
 def test_what_is_no_go_template_is_refused(template: str) -> None:
     with pytest.raises(go_template.GoTemplateError):
         go_template.render(template, {"a": [1]})

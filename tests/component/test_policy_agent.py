@@ -1,4 +1,6 @@
-"""The agent of network policies beside a real API server: rules while there are policies, none without, and a word on every policy that has no effect."""
+"""The agent of network policies beside a real API server: rules while there are policies, none without, and a word on
+every policy that has no effect.
+"""
 
 import asyncio
 import queue
@@ -50,7 +52,10 @@ def server(tmp_path: Path) -> Iterator[apiserver.Server]:
 async def test_rules_live_and_end_with_policies(server: apiserver.Server) -> None:
     kernel = Kernel()
     async with Client(kubeconfig.load(str(server.kubeconfig)), "test") as client, Scope() as scope:
-        pod = {"metadata": {"name": "web", "namespace": "kube-system"}, "spec": {"nodeName": "n1", "containers": [{"name": "c", "image": "nginx"}]}}
+        pod = {
+            "metadata": {"name": "web", "namespace": "kube-system"},
+            "spec": {"nodeName": "n1", "containers": [{"name": "c", "image": "nginx"}]},
+        }
         pod["spec"]["automountServiceAccountToken"] = False  # type: ignore[index]
         await client.create(resources.SERVICEACCOUNTS, "kube-system", {"metadata": {"name": "default"}})
         await client.create(resources.PODS, "kube-system", pod)
@@ -62,7 +67,9 @@ async def test_rules_live_and_end_with_policies(server: apiserver.Server) -> Non
         await client.create(NETWORK_POLICIES, "kube-system", policy)
         assert await kernel.next(lambda rules: rules) == Rules({"10.244.1.2": ()})
         # Of a pod that starts the runtime tells the address, and waits until the rules know it.
-        await client.create(resources.PODS, "kube-system", {**pod, "metadata": {"name": "new", "namespace": "kube-system"}})
+        await client.create(
+            resources.PODS, "kube-system", {**pod, "metadata": {"name": "new", "namespace": "kube-system"}}
+        )
         await pod_announcement.announce("kube-system/new", "10.244.1.3")
         assert Rules({"10.244.1.2": (), "10.244.1.3": ()}) in list(kernel.written.queue)
         await client.delete(NETWORK_POLICIES, "kube-system", "deny")

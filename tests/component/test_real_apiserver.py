@@ -52,25 +52,35 @@ def pair(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Pair]:
     directory = tmp_path_factory.mktemp("pair")
     flags = ["--endpoint-reconciler-type=none", "--disable-admission-plugins=ServiceAccount,ResourceQuota"]
     with apiserver.running(directory / "real", flags, etcd_program=apiserver.OURS, program=apiserver.real()) as real:
-        roles = kubectl_of(real).json("get", "clusterroles,roles,clusterrolebindings,rolebindings", "--all-namespaces")["items"]
+        roles = kubectl_of(real).json("get", "clusterroles,roles,clusterrolebindings,rolebindings", "--all-namespaces")[
+            "items"
+        ]
         with apiserver.running(directory / "ours", flags, real.etcd, program=apiserver.ours_of_its_release()) as ours:
             yield Pair(real, ours, roles)
 
 
 @contextlib.contextmanager
-def asking(server: Server, path: str, accept: str, body: Object | bytes | None = None, method: str = "") -> Iterator[http.client.HTTPResponse]:
+def asking(
+    server: Server, path: str, accept: str, body: Object | bytes | None = None, method: str = ""
+) -> Iterator[http.client.HTTPResponse]:
     headers = {
         "Authorization": f"Bearer {server.token}",
         "Accept": accept,
         "Content-Type": PROTOBUF if isinstance(body, bytes) else "application/json",
     }
-    connection = http.client.HTTPSConnection(server.url.removeprefix("https://"), context=ssl._create_unverified_context(), timeout=60)
+    connection = http.client.HTTPSConnection(
+        server.url.removeprefix("https://"), context=ssl._create_unverified_context(), timeout=60
+    )
     with contextlib.closing(connection):
-        connection.request(method or ("POST" if body else "GET"), path, json.dumps(body) if isinstance(body, dict) else body, headers)
+        connection.request(
+            method or ("POST" if body else "GET"), path, json.dumps(body) if isinstance(body, dict) else body, headers
+        )
         yield connection.getresponse()
 
 
-def ask(server: Server, path: str, accept: str = "application/json", body: Object | bytes | None = None, method: str = "") -> Object:
+def ask(
+    server: Server, path: str, accept: str = "application/json", body: Object | bytes | None = None, method: str = ""
+) -> Object:
     """The answer, which must be of the first media type that is accepted."""
     with asking(server, path, accept, body, method) as answer:
         content = answer.read()
@@ -97,11 +107,24 @@ def event_of(raw: bytes) -> tuple[bytes, Object]:
 def test_what_one_stores_of_every_kind_both_show_alike(pair: Pair, writer: str) -> None:
     for smallest in SMALLEST:
         kind = KIND_OF[smallest["apiVersion"], smallest["kind"]]
-        obj = {**smallest, "metadata": {"name": f"{writer}-{kind.api_version}".replace("/", "-").replace(".", "-"), **smallest.get("metadata", {})}}
-        every = f"/{'apis' if kind.group else 'api'}/{kind.api_version}/{'namespaces/default/' if kind.namespaced else ''}{kind.resource}"
+        obj = {
+            **smallest,
+            "metadata": {
+                "name": f"{writer}-{kind.api_version}".replace("/", "-").replace(".", "-"),
+                **smallest.get("metadata", {}),
+            },
+        }
+        every = (
+            f"/{'apis' if kind.group else 'api'}/{kind.api_version}/{'namespaces/default/' if kind.namespaced else ''}"
+            f"{kind.resource}"
+        )
         one = f"{every}/{obj['metadata']['name']}"
         # A name that the kind dictates may still be taken by the other writer's object.
-        eventually(lambda: ask(getattr(pair, writer), every, PROTOBUF, protobuf_encoding.encode(obj)), lambda made: made["kind"] == kind.kind, 20)
+        eventually(
+            lambda: ask(getattr(pair, writer), every, PROTOBUF, protobuf_encoding.encode(obj)),
+            lambda made: made["kind"] == kind.kind,
+            20,
+        )
 
         def compare() -> bool:
             shown = ask(pair.real, one)
@@ -126,7 +149,9 @@ def test_what_one_stores_of_every_kind_both_show_alike(pair: Pair, writer: str) 
     ],
 )
 def test_failures_discovery_and_metadata_are_the_same_protobuf(pair: Pair, path: str, accept: str) -> None:
-    eventually(lambda: (ask(pair.ours, path, accept), ask(pair.real, path, accept)), lambda both: both[0] == both[1], 20)
+    eventually(
+        lambda: (ask(pair.ours, path, accept), ask(pair.real, path, accept)), lambda both: both[0] == both[1], 20
+    )
 
 
 @pytest.mark.parametrize(("name", "accept"), [("whole", PROTOBUF), ("metadata", METADATA)])
@@ -141,7 +166,9 @@ async def test_watches_send_the_same_frames(pair: Pair, name: str, accept: str) 
         with asking(server, path, accept) as stream:
             assert stream.headers["Content-Type"] == f"{PROTOBUF};stream=watch"
             seen.append([event_of(stream.read(int.from_bytes(stream.read(4)))) for _ in range(2)])
-        async with aiohttp.ClientSession(headers={"Authorization": f"Bearer {server.token}", "Accept": accept}) as session:
+        async with aiohttp.ClientSession(
+            headers={"Authorization": f"Bearer {server.token}", "Accept": accept}
+        ) as session:
             async with session.ws_connect(server.url + path, ssl=False, origin=server.url) as socket:
                 seen.append([event_of(await socket.receive_bytes()) for _ in range(2)])
     assert [what for what, _ in seen[0]] == [b"MODIFIED", b"DELETED"]
@@ -155,10 +182,23 @@ def test_a_watch_from_too_long_ago_is_told_so_in_protobuf(pair: Pair) -> None:
 
 
 def test_custom_resources_of_the_real_one_are_served_and_only_their_metadata_is_protobuf(pair: Pair) -> None:
-    sizes = {"type": "object", "additionalProperties": {"type": "array", "items": {"type": "number", "maximum": 2.5, "enum": [1, 2]}}}
-    schema = {"openAPIV3Schema": {"type": "object", "properties": {"sizes": sizes, "color": {"type": "string", "default": "red"}}}}
+    sizes = {
+        "type": "object",
+        "additionalProperties": {"type": "array", "items": {"type": "number", "maximum": 2.5, "enum": [1, 2]}},
+    }
+    schema = {
+        "openAPIV3Schema": {
+            "type": "object",
+            "properties": {"sizes": sizes, "color": {"type": "string", "default": "red"}},
+        }
+    }
     version = {"name": "v1", "served": True, "storage": True, "schema": schema, "subresources": {"status": {}}}
-    spec = {"group": "wire.example", "scope": "Cluster", "names": {"kind": "Widget", "plural": "widgets"}, "versions": [version]}
+    spec = {
+        "group": "wire.example",
+        "scope": "Cluster",
+        "names": {"kind": "Widget", "plural": "widgets"},
+        "versions": [version],
+    }
     definition = {
         "apiVersion": "apiextensions.k8s.io/v1",
         "kind": "CustomResourceDefinition",
@@ -188,7 +228,9 @@ def test_a_node_port_that_one_gave_away_is_taken_for_the_other(pair: Pair) -> No
 def test_the_default_roles_are_the_real_ones(pair: Pair) -> None:
     def by_name(objects: list[Object]) -> dict[tuple[str, ...], Object]:
         return {
-            (one["kind"], one["metadata"].get("namespace", ""), one["metadata"]["name"]): meaning({**one, "metadata": one["metadata"]["labels"]})
+            (one["kind"], one["metadata"].get("namespace", ""), one["metadata"]["name"]): meaning(
+                {**one, "metadata": one["metadata"]["labels"]}
+            )
             for one in objects
         }
 
@@ -205,10 +247,24 @@ def test_the_real_kubeadm_writes_its_objects(pair: Pair, tmp_path: Path) -> None
         "localAPIEndpoint": {"advertiseAddress": "192.0.2.10"},
         "nodeRegistration": {"criSocket": f"unix://{tmp_path}/cri"},
     }
-    cluster = {"kind": "ClusterConfiguration", "kubernetesVersion": apiserver.REAL_RELEASE, "certificatesDir": str(tmp_path)}
+    cluster = {
+        "kind": "ClusterConfiguration",
+        "kubernetesVersion": apiserver.REAL_RELEASE,
+        "certificatesDir": str(tmp_path),
+    }
     config.write_text(yaml.safe_dump_all({"apiVersion": "kubeadm.k8s.io/v1beta4", **one} for one in (init, cluster)))
     for phase in (["upload-config", "kubeadm"], ["bootstrap-token"], ["addon", "all"]):
-        command = [*apiserver.real("kubeadm"), "init", "phase", *phase, f"--config={config}", f"--kubeconfig={pair.ours.kubeconfig}"]
+        command = [
+            *apiserver.real("kubeadm"),
+            "init",
+            "phase",
+            *phase,
+            f"--config={config}",
+            f"--kubeconfig={pair.ours.kubeconfig}",
+        ]
         done = subprocess.run(command, capture_output=True, text=True, timeout=120)
         assert done.returncode == 0, done.stderr
-    assert kubectl_of(pair.ours).in_namespace("kube-system").jsonpath("{.spec.clusterIP}", "service/kube-dns") == "10.96.0.10"
+    assert (
+        kubectl_of(pair.ours).in_namespace("kube-system").jsonpath("{.spec.clusterIP}", "service/kube-dns")
+        == "10.96.0.10"
+    )

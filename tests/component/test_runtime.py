@@ -1,4 +1,6 @@
-"""The real runtime under the real init, in namespaces made for it: one machine, and one test for each scenario of `runtime_scenarios`."""
+"""The real runtime under the real init, in namespaces made for it: one machine, and one test for each scenario of
+`runtime_scenarios`.
+"""
 
 import json
 import subprocess
@@ -21,7 +23,8 @@ KillMode=process
 BOOT = """
 set -e
 mount --make-rprivate /
-for directory in /run /var/lib/containerd /var/lib/cni /var/lib/kubette /var/log /etc/cni /etc/systemd; do mkdir -p $directory; mount -t tmpfs none $directory; done
+for directory in /run /var/lib/containerd /var/lib/cni /var/lib/kubette /var/log /etc/cni /etc/systemd; do mkdir -p \
+$directory; mount -t tmpfs none $directory; done
 mkdir -p /etc/systemd/system/multi-user.target.wants
 mount -t proc proc /proc
 mount --bind /proc/sys/net /proc/sys/net
@@ -44,7 +47,9 @@ def outcome(tmp_path_factory: pytest.TempPathFactory) -> dict[str, str]:
     unit.write_text(UNIT.format(python=sys.executable, script=scenarios.__file__, results=results, log=log))
     boot = BOOT.format(unit=unit, init=Path(sys.executable).with_name("kubette-init"))
     flags = ["--net", "--mount", "--uts", "--ipc", "--pid", "--fork", "--kill-child"]
-    done = subprocess.run(["unshare", *flags, "sh", "-c", boot], capture_output=True, text=True, timeout=500, check=False)
+    done = subprocess.run(
+        ["unshare", *flags, "sh", "-c", boot], capture_output=True, text=True, timeout=500, check=False
+    )
     assert results.exists(), f"the machine ended early ({done.returncode}):\n{done.stdout}{done.stderr}"
     found: dict[str, str] = json.loads(results.read_text())
     assert "start" not in found, found["start"]

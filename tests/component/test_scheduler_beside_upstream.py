@@ -1,4 +1,7 @@
-"""The real kube-scheduler decides random pods under random profiles, and logs every plugin's score of every node. Ours are the same, and so are its refusals."""
+"""The real kube-scheduler decides random pods under random profiles, and logs every plugin's score of every node.
+
+Ours are the same, and so are its refusals.
+"""
 
 import asyncio
 import json
@@ -25,25 +28,38 @@ SCORE = re.compile(r'"Plugin scored node for pod".* pod="(\S+)" plugin="(\w+)" n
 
 
 async def decided(client: Client, pod: dict[str, Any]) -> dict[str, Any]:
-    async with asyncio.timeout(60), client.watch(resources.PODS, meta.namespace(pod), field_selector=f"metadata.name={meta.name(pod)}") as events:
+    async with (
+        asyncio.timeout(60),
+        client.watch(resources.PODS, meta.namespace(pod), field_selector=f"metadata.name={meta.name(pod)}") as events,
+    ):
         async for _, now in events:
             if meta.condition(now, "PodScheduled"):
                 break
     return now
 
 
-@pytest.mark.parametrize(("seed", "nodes"), [(0, 20), *(pytest.param(seed, 4 * seed, marks=pytest.mark.long) for seed in range(1, 7))])
-async def test_scores_and_refusals_are_upstreams(seed: int, nodes: int, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+@pytest.mark.parametrize(
+    ("seed", "nodes"), [(0, 20), *(pytest.param(seed, 4 * seed, marks=pytest.mark.long) for seed in range(1, 7))]
+)
+async def test_scores_and_refusals_are_upstreams(
+    seed: int, nodes: int, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setenv(version.VARIABLE, apiserver.REAL_RELEASE)
     dice, file, log = Random(seed), tmp_path / "config.json", tmp_path / "kube-scheduler.log"
     scores = set()
-    with apiserver.running(tmp_path, ["--disable-admission-plugins=ServiceAccount,TaintNodesByCondition"]) as server, log.open("w") as output:
+    with (
+        apiserver.running(tmp_path, ["--disable-admission-plugins=ServiceAccount,TaintNodesByCondition"]) as server,
+        log.open("w") as output,
+    ):
         document = {
             "apiVersion": "kubescheduler.config.k8s.io/v1",
             "kind": "KubeSchedulerConfiguration",
             "clientConnection": {"kubeconfig": str(server.kubeconfig)},
             "leaderElection": {"leaderElect": False},
-            "profiles": [{"schedulerName": "default-scheduler"}, *(random_clusters.profile(dice, f"s{number}") for number in range(5))],
+            "profiles": [
+                {"schedulerName": "default-scheduler"},
+                *(random_clusters.profile(dice, f"s{number}") for number in range(5)),
+            ],
         }
         file.write_text(json.dumps(document))
         policies = config.load(config.flag_set().parse([f"--config={file}"])).policies
@@ -52,7 +68,9 @@ async def test_scores_and_refusals_are_upstreams(seed: int, nodes: int, tmp_path
                 await client.create(resources.NODES, "", random_clusters.node(dice, f"n{number}"))
             await client.patch(resources.NAMESPACES, "", "default", {"metadata": {"labels": {"team": "a"}}})
             await client.create(
-                resources.SERVICES, "default", {"metadata": {"name": "p"}, "spec": {"selector": {"app": "p"}, "ports": [{"port": 1}]}}
+                resources.SERVICES,
+                "default",
+                {"metadata": {"name": "p"}, "spec": {"selector": {"app": "p"}, "ports": [{"port": 1}]}},
             )
             decider = Decider(factory := InformerFactory(client))
             factory.start(scope)
@@ -75,7 +93,10 @@ async def test_scores_and_refusals_are_upstreams(seed: int, nodes: int, tmp_path
                         await client.delete(resources.PODS, meta.namespace(pod), meta.name(pod))
                     if len(fitting) > 1:
                         scores |= {
-                            (meta.key(pod), plugin, one["name"], str(score)) for one in fitting for plugin, score in one["scores"].items() if score
+                            (meta.key(pod), plugin, one["name"], str(score))
+                            for one in fitting
+                            for plugin, score in one["scores"].items()
+                            if score
                         }
             finally:
                 real.kill()

@@ -28,17 +28,23 @@ MANUAL = Path(__file__).parents[2] / "docs" / "scheduler.md"
 
 @pytest.fixture(scope="module")
 def server(tmp_path_factory: pytest.TempPathFactory) -> Iterator[apiserver.Server]:
-    with apiserver.running(tmp_path_factory.mktemp("api"), ["--disable-admission-plugins=ServiceAccount,TaintNodesByCondition,Priority"]) as running:
+    with apiserver.running(
+        tmp_path_factory.mktemp("api"), ["--disable-admission-plugins=ServiceAccount,TaintNodesByCondition,Priority"]
+    ) as running:
         yield running
 
 
 @pytest.fixture(params=[100, 0], ids=["node by node", "arrays"])
-async def api(server: apiserver.Server, request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> AsyncIterator[Client]:
+async def api(
+    server: apiserver.Server, request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch
+) -> AsyncIterator[Client]:
     monkeypatch.setattr(decider, "ARRAYS_FROM_NODES", request.param)
     async with Client(kubeconfig.from_file(str(server.kubeconfig))) as client:
         for name, cpu, price in (("small", "2", "30"), ("medium", "4", "10"), ("large", "8", "90")):
             status = {"capacity": {"cpu": cpu, "pods": "9"}}
-            await client.create(resources.NODES, "", {"metadata": {"name": name, "labels": {"price": price}}, "status": status})
+            await client.create(
+                resources.NODES, "", {"metadata": {"name": name, "labels": {"price": price}}, "status": status}
+            )
         yield client
         await client.delete_collection(resources.PODS, "default", grace_period_s=0)
         await client.delete_collection(resources.NODES)
@@ -55,15 +61,24 @@ async def scheduling(api: Client, folder: Path, **fields: Any) -> AsyncIterator[
 
 
 async def create(api: Client, name: str, cpu: str = "1", **spec: Any) -> None:
-    spec = {"containers": [{"name": "c", "image": "x", "resources": {"requests": {"cpu": cpu}}}], "terminationGracePeriodSeconds": 0, **spec}
+    spec = {
+        "containers": [{"name": "c", "image": "x", "resources": {"requests": {"cpu": cpu}}}],
+        "terminationGracePeriodSeconds": 0,
+        **spec,
+    }
     await api.create(resources.PODS, "default", {"metadata": {"name": name, "labels": {"app": name}}, "spec": spec})
 
 
 async def outcome(api: Client, name: str, until_bound: bool = False) -> str:
     """Its node, or why it has none."""
-    async with asyncio.timeout(60), api.watch(resources.PODS, "default", field_selector=f"metadata.name={name}") as events:
+    async with (
+        asyncio.timeout(60),
+        api.watch(resources.PODS, "default", field_selector=f"metadata.name={name}") as events,
+    ):
         async for _, pod in events:
-            if (condition := meta.condition(pod, "PodScheduled")) and (condition["status"] == "True" or not until_bound):
+            if (condition := meta.condition(pod, "PodScheduled")) and (
+                condition["status"] == "True" or not until_bound
+            ):
                 break
     return pod["spec"].get("nodeName") or condition["message"]
 
@@ -74,7 +89,10 @@ async def placed(api: Client, name: str, cpu: str = "1", **spec: Any) -> str:
 
 
 async def test_profiles_score_differently_and_never_give_away_the_same_room(api: Client, tmp_path: Path) -> None:
-    packing = {"schedulerName": "packing", "pluginConfig": [{"name": "NodeResourcesFit", "args": {"scoringStrategy": {"type": "MostAllocated"}}}]}
+    packing = {
+        "schedulerName": "packing",
+        "pluginConfig": [{"name": "NodeResourcesFit", "args": {"scoringStrategy": {"type": "MostAllocated"}}}],
+    }
     await create(api, "one", "5")
     await create(api, "other", "5", schedulerName="packing")
     async with scheduling(api, tmp_path, profiles=[{}, packing]):
@@ -84,7 +102,11 @@ async def test_profiles_score_differently_and_never_give_away_the_same_room(api:
 
 
 async def test_a_pod_follows_the_one_that_it_waited_for(api: Client, tmp_path: Path) -> None:
-    near = {"requiredDuringSchedulingIgnoredDuringExecution": [{"topologyKey": "price", "labelSelector": {"matchLabels": {"app": "db"}}}]}
+    near = {
+        "requiredDuringSchedulingIgnoredDuringExecution": [
+            {"topologyKey": "price", "labelSelector": {"matchLabels": {"app": "db"}}}
+        ]
+    }
     async with scheduling(api, tmp_path):
         assert "didn't match pod affinity rules" in await placed(api, "web", affinity={"podAffinity": near})
         assert await placed(api, "db") == await outcome(api, "web", until_bound=True)
@@ -99,15 +121,22 @@ async def test_the_manuals_plugin_filters_and_scores_and_its_failure_is_one_pods
     (installed / "entry_points.txt").write_text("[kubette.scheduler_plugins]\nCheap = cheap:Cheap\n")
     monkeypatch.syspath_prepend(tmp_path)
     plugins = {"multiPoint": {"enabled": [{"name": "Cheap", "weight": 5}]}}
-    profiles = [{"plugins": plugins, "pluginConfig": [{"name": "Cheap", "args": {"limit": 50}}]}, {"schedulerName": "broken", "plugins": plugins}]
+    profiles = [
+        {"plugins": plugins, "pluginConfig": [{"name": "Cheap", "args": {"limit": 50}}]},
+        {"schedulerName": "broken", "plugins": plugins},
+    ]
     async with scheduling(api, tmp_path, profiles=profiles):
-        assert await placed(api, "unlucky", schedulerName="broken") == "running Filter plugin \"Cheap\": KeyError: 'limit'"
+        assert (
+            await placed(api, "unlucky", schedulerName="broken") == "running Filter plugin \"Cheap\": KeyError: 'limit'"
+        )
         assert [await placed(api, name, "1500m" if name == "a" else "1") for name in "ab"] == ["medium", "medium"]
         assert "1 node(s) cost too much, 2 Insufficient cpu." in await placed(api, "big", "6")
 
 
 @pytest.mark.parametrize("knows_nodes", [False, True])
-async def test_an_extender_filters_scores_chooses_victims_and_binds(api: Client, tmp_path: Path, knows_nodes: bool) -> None:
+async def test_an_extender_filters_scores_chooses_victims_and_binds(
+    api: Client, tmp_path: Path, knows_nodes: bool
+) -> None:
     bound = []
 
     async def extender(request: web.Request) -> web.Response:
@@ -116,7 +145,10 @@ async def test_an_extender_filters_scores_chooses_victims_and_binds(api: Client,
             case "filter" if meta.name(asked["Pod"]) == "confusing":
                 answer: Any = ["what"]
             case "filter" if knows_nodes:
-                answer = {"nodenames": [name for name in asked["NodeNames"] if name != "large"], "failedNodes": {"large": "is reserved"}}
+                answer = {
+                    "nodenames": [name for name in asked["NodeNames"] if name != "large"],
+                    "failedNodes": {"large": "is reserved"},
+                }
             case "filter":
                 answer = {
                     "Nodes": {"items": [one for one in asked["Nodes"]["items"] if meta.name(one) != "large"]},
@@ -126,7 +158,11 @@ async def test_an_extender_filters_scores_chooses_victims_and_binds(api: Client,
                 answer = [{"Host": "small", "Score": 10}]
             case "preempt":
                 victims = asked["NodeNameToMetaVictims" if knows_nodes else "NodeNameToVictims"]["small"]["Pods"]
-                answer = {"NodeNameToMetaVictims": {"small": {"Pods": [{"UID": one.get("UID") or meta.uid(one)} for one in victims]}}}
+                answer = {
+                    "NodeNameToMetaVictims": {
+                        "small": {"Pods": [{"UID": one.get("UID") or meta.uid(one)} for one in victims]}
+                    }
+                }
             case _:
                 bound.append(name := asked["PodName"])
                 binding = {"metadata": {"name": name, "uid": asked["PodUID"]}, "target": {"name": asked["Node"]}}
@@ -140,7 +176,13 @@ async def test_an_extender_filters_scores_chooses_victims_and_binds(api: Client,
         verbs = {f"{verb}Verb": verb for verb in ("filter", "prioritize", "preempt", "bind")}
         absent = {"urlPrefix": f"http://127.0.0.1:{port}/absent", "filterVerb": "filter", "httpTimeout": "1m"}
         extenders = [
-            {"urlPrefix": f"http://127.0.0.1:{port}/mine/", "weight": 1, "nodeCacheCapable": knows_nodes, "httpTimeout": "1m", **verbs},
+            {
+                "urlPrefix": f"http://127.0.0.1:{port}/mine/",
+                "weight": 1,
+                "nodeCacheCapable": knows_nodes,
+                "httpTimeout": "1m",
+                **verbs,
+            },
             absent | {"ignorable": True},
             absent | {"managedResources": [{"name": "example.com/gpu", "ignoredByScheduler": True}]},
         ]

@@ -12,7 +12,11 @@ pytestmark = [pytest.mark.slow, pytest.mark.needs("openssl", "etcd", "kubectl")]
 
 
 @pytest.mark.parametrize(
-    "program", [apiserver.ours_of_its_release, pytest.param(apiserver.real, marks=[pytest.mark.needs("kube-apiserver"), pytest.mark.more])]
+    "program",
+    [
+        apiserver.ours_of_its_release,
+        pytest.param(apiserver.real, marks=[pytest.mark.needs("kube-apiserver"), pytest.mark.more]),
+    ],
 )
 def test_a_deleted_address_comes_back(tmp_path, program):
     with apiserver.running(tmp_path, program=program()) as server:
@@ -22,8 +26,11 @@ def test_a_deleted_address_comes_back(tmp_path, program):
             return subprocess.run(argv, check=True, capture_output=True, text=True).stdout
 
         def warning():
-            kubectl("annotate", "service", "web", "--overwrite", f"look={next(looks)}")  # the real one looks when the Service changes
-            return json.loads(kubectl("get", "events", "--field-selector=involvedObject.name=web", "-o", "json"))["items"]
+            # the real one looks when the Service changes
+            kubectl("annotate", "service", "web", "--overwrite", f"look={next(looks)}")
+            return json.loads(kubectl("get", "events", "--field-selector=involvedObject.name=web", "-o", "json"))[
+                "items"
+            ]
 
         looks = iter(range(1000))
         kubectl("create", "service", "clusterip", "web", "--tcp=80", "--clusterip=10.96.0.7")

@@ -1,4 +1,7 @@
-"""The real systemd's opinion of the unit files in `systemd/`. Of those on the machines of a cluster: tests/e2e/course/test_units.py."""
+"""The real systemd's opinion of the unit files in `systemd/`.
+
+Of those on the machines of a cluster: tests/e2e/course/test_units.py.
+"""
 
 from pathlib import Path
 

@@ -34,7 +34,9 @@ async def api(running: apiserver.Server) -> AsyncIterator[rest.Client]:
 async def past(api: rest.Client) -> AsyncIterator[Past]:
     """There were a and b. Since then a was changed, b deleted, and c made."""
     for name in "ab":
-        made = await api.create(MAPS, "default", {"metadata": {"name": name, "labels": {"is": name}}, "data": {"when": "then"}})
+        made = await api.create(
+            MAPS, "default", {"metadata": {"name": name, "labels": {"is": name}}, "data": {"when": "then"}}
+        )
     await api.patch(MAPS, "default", "a", {"data": {"when": "now"}})
     await api.delete(MAPS, "default", "b")
     await api.create(MAPS, "default", {"metadata": {"name": "c"}})
@@ -50,14 +52,23 @@ async def command(past: Past, tmp_path: Path) -> AsyncIterator[list[str]]:
 
 
 async def kubectl(command: list[str], line: str) -> str:
-    done = await asyncio.to_thread(subprocess.run, [*command, *line.split()], capture_output=True, text=True, timeout=60, check=False)
+    done = await asyncio.to_thread(
+        subprocess.run, [*command, *line.split()], capture_output=True, text=True, timeout=60, check=False
+    )
     return done.stdout + done.stderr
 
 
 async def test_kubectl_prints_what_there_was(command: list[str]) -> None:
-    assert [line.split()[:2] for line in (await kubectl(command, "get cm --chunk-size=1")).splitlines()] == [["NAME", "DATA"], ["a", "1"], ["b", "1"]]
+    assert [line.split()[:2] for line in (await kubectl(command, "get cm --chunk-size=1")).splitlines()] == [
+        ["NAME", "DATA"],
+        ["a", "1"],
+        ["b", "1"],
+    ]
     assert await kubectl(command, "get cm -l is=b -o name") == "configmap/b\n"
-    assert json.loads(await kubectl(command, "get cm a -o json")).items() >= {"kind": "ConfigMap", "data": {"when": "then"}}.items()
+    assert (
+        json.loads(await kubectl(command, "get cm a -o json")).items()
+        >= {"kind": "ConfigMap", "data": {"when": "then"}}.items()
+    )
     assert "then" in await kubectl(command, "describe cm b")
     assert await kubectl(command, "get cm c") == 'Error from server (NotFound): configmaps "c" not found\n'
 
@@ -69,9 +80,13 @@ async def test_the_present_is_never_shown_as_the_past_nor_changed(command: list[
     assert "You must be logged in" in await kubectl(command, "get --raw /api/v1/configmaps --token=another")
 
 
-@pytest.mark.parametrize(("what", "events"), [("cm", "ADDED a,ADDED b,MODIFIED a,DELETED b,ADDED c"), ("cm/b", "ADDED b,DELETED b")])
+@pytest.mark.parametrize(
+    ("what", "events"), [("cm", "ADDED a,ADDED b,MODIFIED a,DELETED b,ADDED c"), ("cm/b", "ADDED b,DELETED b")]
+)
 async def test_a_watch_replays_what_came_after(command: list[str], what: str, events: str) -> None:
-    process = await asyncio.create_subprocess_exec(*command, "get", what, "--watch", "--output-watch-events", "--no-headers", stdout=subprocess.PIPE)
+    process = await asyncio.create_subprocess_exec(
+        *command, "get", what, "--watch", "--output-watch-events", "--no-headers", stdout=subprocess.PIPE
+    )
     assert process.stdout is not None
     try:
         for event in events.split(","):
@@ -95,5 +110,7 @@ async def test_revisions_that_there_are_not_are_named(api: rest.Client, past: Pa
     kept = await newest_revision(api) - 1
     async with rest.Client(kubeconfig.ClientConfig(running.etcd)) as etcd:
         await etcd.request("POST", "/v3/kv/compaction", body={"revision": kept, "physical": True})
-    with pytest.raises(RevisionError, match=f"revision {past.revision} has been compacted: the oldest that etcd still has is {kept}$"):
+    with pytest.raises(
+        RevisionError, match=f"revision {past.revision} has been compacted: the oldest that etcd still has is {kept}$"
+    ):
         await Past.at(api, past.revision)

@@ -1,4 +1,6 @@
-"""`kubette ui` on a cluster that has never run: whom it lets in, what it says of bad input, how large it is; and the page with a world that is made up."""
+"""`kubette ui` on a cluster that has never run: whom it lets in, what it says of bad input, how large it is; and the
+page with a world that is made up.
+"""
 
 import gzip
 import json
@@ -37,7 +39,9 @@ def url(stopped: Cluster) -> Iterator[str]:
 
 def status_of(url: str, **headers: str) -> int:
     try:
-        with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(urllib.request.Request(url, headers=headers), timeout=30) as answer:
+        with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(
+            urllib.request.Request(url, headers=headers), timeout=30
+        ) as answer:
             return int(answer.status)
     except urllib.error.HTTPError as error:
         return error.code
@@ -45,7 +49,13 @@ def status_of(url: str, **headers: str) -> int:
 
 def test_only_the_token_from_its_own_origin_and_host_is_let_in(url: str) -> None:
     origin, token, _ = url.rsplit("/", 2)
-    assert status_of(url) == status_of(url.rstrip("/")) == status_of(f"{url}main.js", Origin=origin) == status_of(url, Host="localhost:1") == 200
+    assert (
+        status_of(url)
+        == status_of(url.rstrip("/"))
+        == status_of(f"{url}main.js", Origin=origin)
+        == status_of(url, Host="localhost:1")
+        == 200
+    )
     for path in ("/", "/main.js", "/world", f"/{token[:-1]}/", f"/{token}0/", "/%ff%C3%A4/"):
         assert status_of(origin + path) == 403, path
     for other in ("null", "http://other.example", "http://127.0.0.1:1", f"{origin}.other.example"):
@@ -96,7 +106,9 @@ async def test_a_command_that_cannot_be_run_says_why(url: str, wish: Any, said: 
 def test_a_port_that_is_taken_or_none_is_named(stopped: Cluster) -> None:
     with socket.create_server(("127.0.0.1", 0)) as taken:
         port = taken.getsockname()[1]
-        assert f"cannot listen on 127.0.0.1:{port}: address already in use" in stopped.run("ui", f"--port={port}").stderr
+        assert (
+            f"cannot listen on 127.0.0.1:{port}: address already in use" in stopped.run("ui", f"--port={port}").stderr
+        )
     assert "--port must be between 0 and 65535" in stopped.run("ui", "--port=70000").stderr
 
 
@@ -109,11 +121,18 @@ def made_up(nodes: int, pods: int) -> dict[str, Any]:
     things = {}
     for number in range(nodes):
         ready = [{"type": "Ready", "status": str(number % 400 != 399)}]
-        node = {"metadata": {"name": f"hollow-{number:04}", "labels": {summaries.POOL_LABEL: f"pool-{number % 2}"}}, "status": {"conditions": ready}}
+        node = {
+            "metadata": {"name": f"hollow-{number:04}", "labels": {summaries.POOL_LABEL: f"pool-{number % 2}"}},
+            "status": {"conditions": ready},
+        }
         things[summaries.key("node", node)] = summaries.of("node", node)
     for number in range(pods):
         status = {"phase": "Running", "conditions": [{"type": "Ready", "status": "True"}]}
-        pod = {"metadata": {"name": f"web-{number}", "namespace": "default"}, "spec": {"nodeName": f"hollow-{number % nodes:04}"}, "status": status}
+        pod = {
+            "metadata": {"name": f"web-{number}", "namespace": "default"},
+            "spec": {"nodeName": f"hollow-{number % nodes:04}"},
+            "status": status,
+        }
         things[summaries.key("pod", pod)] = summaries.of("pod", pod)
     return things
 

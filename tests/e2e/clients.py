@@ -1,4 +1,6 @@
-"""What programs do with the libraries that they are written with; run by test_clients.py against a pod: `clients.py NAME NAMESPACE POD`."""
+"""What programs do with the libraries that they are written with; run by test_clients.py against a pod:
+`clients.py NAME NAMESPACE POD`.
+"""
 
 import asyncio
 import json
@@ -20,7 +22,13 @@ def official(namespace: str, pod: str) -> dict[str, Any]:
     def run(command: list[str], **streams: bool) -> Any:
         return stream(api.connect_get_namespaced_pod_exec, pod, namespace, command=command, **streams)
 
-    counting = run(["sh", "-c", f"head -c {MEGABYTES_3} | wc -c; exit 3"], stdin=True, stdout=True, stderr=True, _preload_content=False)
+    counting = run(
+        ["sh", "-c", f"head -c {MEGABYTES_3} | wc -c; exit 3"],
+        stdin=True,
+        stdout=True,
+        stderr=True,
+        _preload_content=False,
+    )
     counting.write_stdin("x" * MEGABYTES_3)
     counting.run_forever(timeout=60)
     forwarded = portforward(api.connect_get_namespaced_pod_portforward, pod, namespace, ports="80")
@@ -48,7 +56,11 @@ def asynchronous(namespace: str, pod: str) -> dict[str, Any]:
         await config.load_kube_config()
         async with WsApiClient() as streams:
             api = client.CoreV1Api(api_client=streams)
-            return {"both": await api.connect_get_namespaced_pod_exec(pod, namespace, command=COMMAND, stderr=True, stdout=True)}
+            return {
+                "both": await api.connect_get_namespaced_pod_exec(
+                    pod, namespace, command=COMMAND, stderr=True, stdout=True
+                )
+            }
 
     return asyncio.run(ask())
 

@@ -1,9 +1,11 @@
-"""Two clusters for most of the tests here, of a control plane and two workers: kubeadm's and the "hard way", one after the other.
+"""Two clusters for most of the tests here, of a control plane and two workers: kubeadm's and the "hard way", one after
+the other.
 
 - A test that takes `cluster` (or `kubectl`, a namespace of its own there) runs in both styles; `style` says in which.
-  `@pytest.mark.style("kubeadm")` keeps a test to the style it is about; in a file with both, the second is marked `more`, and with `any_style` `long`.
-  Each test leaves the cluster as it found it.
-- A file that needs another shape (three control planes, an old release, a cluster to break) makes it with `new_cluster` in a module fixture and removes it there.
+  `@pytest.mark.style("kubeadm")` keeps a test to the style it is about; in a file with both, the second is marked
+  `more`, and with `any_style` `long`. Each test leaves the cluster as it found it.
+- A file that needs another shape (three control planes, an old release, a cluster to break) makes it with `new_cluster`
+  in a module fixture and removes it there.
 - When a test fails its report ends with the state of the clusters.
 """
 
@@ -48,27 +50,39 @@ def pytest_configure(config: pytest.Config) -> None:
 
 def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
     chosen = [marker.args[0] for marker in metafunc.definition.iter_markers("parametrize")]
-    if "style" in metafunc.fixturenames and not any("style" in (names.split(",") if isinstance(names, str) else names) for names in chosen):
+    if "style" in metafunc.fixturenames and not any(
+        "style" in (names.split(",") if isinstance(names, str) else names) for names in chosen
+    ):
         marker = metafunc.definition.get_closest_marker("style")
         first, *others = marker.args if marker else STYLES
         marks = [pytest.mark.long] if metafunc.definition.get_closest_marker("any_style") else []
-        metafunc.parametrize("style", [first, *(pytest.param(one, marks=marks) for one in others)], indirect=True, scope="session")
+        metafunc.parametrize(
+            "style", [first, *(pytest.param(one, marks=marks) for one in others)], indirect=True, scope="session"
+        )
 
 
 @pytest.hookimpl(wrapper=True)
 def pytest_runtest_teardown(item: pytest.Item, nextitem: pytest.Item | None) -> Generator[None, None, None]:
-    """A worker that goes on to another group leaves no cluster running: a few idle ones take a quarter of two cores from all later tests."""
+    """A worker that goes on to another group leaves no cluster running: a few idle ones take a quarter of two cores
+    from all later tests.
+    """
     try:
         return (yield)
     finally:
-        is_last = nextitem is not None and nextitem.path != item.path and isolation.group(nextitem.nodeid) != isolation.group(item.nodeid)
+        is_last = (
+            nextitem is not None
+            and nextitem.path != item.path
+            and isolation.group(nextitem.nodeid) != isolation.group(item.nodeid)
+        )
         if is_last and hasattr(item.config, "workerinput"):
             for cluster in filter(lambda one: one.home.exists(), item.config.stash[RUNNING]):
                 cluster.remove()
 
 
 @pytest.hookimpl(wrapper=True)
-def pytest_runtest_makereport(item: pytest.Item, call: pytest.CallInfo[None]) -> Generator[None, pytest.TestReport, pytest.TestReport]:
+def pytest_runtest_makereport(
+    item: pytest.Item, call: pytest.CallInfo[None]
+) -> Generator[None, pytest.TestReport, pytest.TestReport]:
     report = yield
     if report.failed and HERE in item.path.parents:
         for cluster in filter(lambda one: one.kubeconfig.exists() and one.home.exists(), item.config.stash[RUNNING]):
@@ -123,7 +137,9 @@ def cluster(style: str, shared_cluster: Cluster) -> Cluster:
     if not (shared_cluster.home / shared_cluster.name).exists():
         shared_cluster.up(f"--style={style}")
         # `up` ends with Ready nodes; pods that ask for names need the cluster's DNS too.
-        shared_cluster.kubectl("rollout", "status", "deployment/coredns", "--namespace=kube-system", "--timeout=60s", timeout_s=70)
+        shared_cluster.kubectl(
+            "rollout", "status", "deployment/coredns", "--namespace=kube-system", "--timeout=60s", timeout_s=70
+        )
     return shared_cluster
 
 
@@ -134,7 +150,8 @@ def kubectl(cluster: Cluster, request: pytest.FixtureRequest) -> Iterator[Kubect
     admin = cluster.kubectl
     admin("create", "namespace", namespace)
     inside = admin.in_namespace(namespace)
-    # Pods need the service account that a controller makes in each namespace; after a test that stopped the API server another manager leads first.
+    # Pods need the service account that a controller makes in each namespace; after a test that stopped the API server
+    # another manager leads first.
     inside.wait("create", "serviceaccount/default", timeout_s=120)
     yield inside
     admin("delete", "namespace", namespace, "--wait=false")

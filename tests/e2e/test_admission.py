@@ -11,7 +11,9 @@ pytestmark = pytest.mark.style("kubeadm")  # the same API server in both styles
 
 def test_a_restricted_namespace_refuses_pods_and_warns_of_templates(kubectl: Kubectl) -> None:
     level = "pod-security.kubernetes.io/enforce"
-    assert "must be one of privileged, baseline, restricted" in kubectl.refused("label", "namespace", kubectl.namespace, f"{level}=foo")
+    assert "must be one of privileged, baseline, restricted" in kubectl.refused(
+        "label", "namespace", kubectl.namespace, f"{level}=foo"
+    )
     kubectl("label", "namespace", kubectl.namespace, f"{level}=baseline")
     said = 'violates PodSecurity "baseline:latest": host namespaces (hostNetwork=true)'
     assert said in kubectl.refused("run", "web", "--image=nginx", '--overrides={"spec": {"hostNetwork": true}}')
@@ -19,7 +21,8 @@ def test_a_restricted_namespace_refuses_pods_and_warns_of_templates(kubectl: Kub
     created = kubectl.run("create", "deployment", "web", "--image=nginx", "--replicas=0")
     assert created.stdout == "deployment.apps/web created\n"
     assert created.stderr.startswith(
-        'Warning: would violate PodSecurity "restricted:latest": allowPrivilegeEscalation != false (container "nginx" must'
+        'Warning: would violate PodSecurity "restricted:latest": allowPrivilegeEscalation != false '
+        '(container "nginx" must'
     )
 
 
@@ -29,7 +32,9 @@ def test_a_quota_shows_what_is_used_at_once(kubectl: Kubectl) -> None:
     kubectl("create", "secret", "generic", "a")
     kubectl("run", "one", "--image=nginx")
     assert kubectl.json("get", "quota", "few")["status"]["used"] == {"pods": "1", "count/secrets": "1"}
-    assert "exceeded quota: few, requested: pods=1, used: pods=1, limited: pods=1" in kubectl.refused("run", "two", "--image=nginx")
+    assert "exceeded quota: few, requested: pods=1, used: pods=1, limited: pods=1" in kubectl.refused(
+        "run", "two", "--image=nginx"
+    )
 
 
 def test_a_limit_range_bounds_claims_and_ratios(kubectl: Kubectl) -> None:
@@ -37,7 +42,14 @@ def test_a_limit_range_bounds_claims_and_ratios(kubectl: Kubectl) -> None:
         {"type": "Container", "maxLimitRequestRatio": {"cpu": "5"}},
         {"type": "PersistentVolumeClaim", "max": {"storage": "2Gi"}},
     ]
-    kubectl("create", "-f", "-", stdin=json.dumps({"apiVersion": "v1", "kind": "LimitRange", "metadata": {"name": "l"}, "spec": {"limits": limits}}))
+    kubectl(
+        "create",
+        "-f",
+        "-",
+        stdin=json.dumps(
+            {"apiVersion": "v1", "kind": "LimitRange", "metadata": {"name": "l"}, "spec": {"limits": limits}}
+        ),
+    )
     container = {"name": "c", "image": "nginx", "resources": {"limits": {"cpu": "1"}, "requests": {"cpu": "100m"}}}
     pod = {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "p"}, "spec": {"containers": [container]}}
     assert "cpu max limit to request ratio per Container is 5, but provided ratio is 10.000000" in kubectl.refused(

@@ -1,4 +1,7 @@
-"""Each kind of fault, judged by what programs on the machines meet. The control plane is left alone here: `test_ha` and `test_rootless` hurt theirs."""
+"""Each kind of fault, judged by what programs on the machines meet.
+
+The control plane is left alone here: `test_ha` and `test_rootless` hurt theirs.
+"""
 
 import json
 import os
@@ -46,7 +49,9 @@ def datagrams_received(cluster: Cluster, machine: str) -> int:
     return int(cluster.on(machine, "grep", "^Udp:", "/proc/net/snmp").splitlines()[1].split()[2])
 
 
-def test_a_partition_parts_the_machines_and_their_pods_and_nobody_else(cluster: Cluster, kubectl: Kubectl, chaos: Chaos) -> None:
+def test_a_partition_parts_the_machines_and_their_pods_and_nobody_else(
+    cluster: Cluster, kubectl: Kubectl, chaos: Chaos
+) -> None:
     far = start(kubectl, near="node01", far="node02")["far"]
 
     def from_pod(patience_s: float = 5) -> int:
@@ -87,13 +92,20 @@ def test_a_bad_link_delays_corrupts_and_resets_real_connections(cluster: Cluster
     assert curl(cluster, "node01", kubelet) == 0
 
 
-def test_healing_a_kill_takes_the_back_off_away_and_keeps_the_count(cluster: Cluster, kubectl: Kubectl, chaos: Chaos) -> None:
+def test_healing_a_kill_takes_the_back_off_away_and_keeps_the_count(
+    cluster: Cluster, kubectl: Kubectl, chaos: Chaos
+) -> None:
     start(kubectl, victim="node01")
     for _ in range(3):
         with chaos.kill("pod/victim", namespace=kubectl.namespace) as fault:
             assert fault.machine == "node01"
-    assert [line.count("Running") for line in cluster.on("node01", "crictl", "ps", "-a", "--name=victim").splitlines()[1:]] == [1]
-    eventually(lambda: kubectl.jsonpath("{.status.containerStatuses[0].restartCount}", "pod", "victim"), lambda count: count == "3")
+    assert [
+        line.count("Running") for line in cluster.on("node01", "crictl", "ps", "-a", "--name=victim").splitlines()[1:]
+    ] == [1]
+    eventually(
+        lambda: kubectl.jsonpath("{.status.containerStatuses[0].restartCount}", "pod", "victim"),
+        lambda count: count == "3",
+    )
 
 
 def state(cluster: Cluster, machine: str, program: str) -> str:
@@ -133,7 +145,10 @@ def test_limits_hold_and_are_lifted(cluster: Cluster, kubectl: Kubectl, chaos: C
     assert descriptors() == before
     assert kubectl.exec("web", "cat /proc/1/stat").split()[2] != "T"
     with chaos.limit(**where, memory="1Ki"):
-        eventually(lambda: kubectl.jsonpath("{.status.containerStatuses[0].lastState.terminated.exitCode}", "pod", "web"), lambda code: code == "137")
+        eventually(
+            lambda: kubectl.jsonpath("{.status.containerStatuses[0].lastState.terminated.exitCode}", "pod", "web"),
+            lambda code: code == "137",
+        )
 
 
 @pytest.mark.parametrize(
@@ -144,7 +159,9 @@ def test_limits_hold_and_are_lifted(cluster: Cluster, kubectl: Kubectl, chaos: C
         ("fsync-fails", "sync old", "Input/output error", "echo more >> old"),
     ],
 )
-def test_a_bad_disk_is_bad_for_a_shell(cluster: Cluster, chaos: Chaos, mode: str, refused: str, said: str, works: str) -> None:
+def test_a_bad_disk_is_bad_for_a_shell(
+    cluster: Cluster, chaos: Chaos, mode: str, refused: str, said: str, works: str
+) -> None:
     cluster.on("node02", "mkdir -p /srv/bad && echo some > /srv/bad/old")
     with chaos.disk("w2", mode, path="/srv/bad"):
         assert said in cluster.refused("node02", f"cd /srv/bad && {refused}")
@@ -172,7 +189,11 @@ def test_what_a_killed_daemon_left_is_healed_by_the_next(cluster: Cluster, chaos
     chaos.pause("kube-proxy", machine="w2")
     chaos.link("w1", "w2", delay="1ms")
     lock = str(fault_journal.daemon_lock(chaos.cluster_dir))
-    (daemon,) = [each for each in psutil.process_iter(["open_files"]) if lock in [file.path for file in each.info["open_files"] or ()]]
+    (daemon,) = [
+        each
+        for each in psutil.process_iter(["open_files"])
+        if lock in [file.path for file in each.info["open_files"] or ()]
+    ]
     os.kill(daemon.pid, signal.SIGKILL)
     fault_journal.wait_for_daemon(chaos.cluster_dir)
     assert cluster("chaos", "heal").count("healed: its daemon was killed") == 2

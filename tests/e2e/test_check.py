@@ -33,7 +33,9 @@ def pod(node: str) -> dict[str, Any]:
 
 
 @pytest.mark.style("kubeadm")
-def test_a_node_that_has_stopped_listening_has_a_twin_an_orphan_and_old_rules(cluster: Cluster, kubectl: Kubectl) -> None:
+def test_a_node_that_has_stopped_listening_has_a_twin_an_orphan_and_old_rules(
+    cluster: Cluster, kubectl: Kubectl
+) -> None:
     kubectl.apply(pod("node01"))
     kubectl.wait("condition=Ready", "pod/twin")
     chaos = Chaos(layout.Layout(cluster.home / cluster.name))
@@ -42,10 +44,15 @@ def test_a_node_that_has_stopped_listening_has_a_twin_an_orphan_and_old_rules(cl
         kubectl.apply(pod("node02"))
         kubectl("expose", "pod/twin", "--port=80")
         kubectl.wait("condition=Ready", "pod/twin")
-        eventually(lambda: kubectl.jsonpath("{.items[*].endpoints[*].conditions.ready}", "endpointslices"), lambda ready: ready == "true")
+        eventually(
+            lambda: kubectl.jsonpath("{.items[*].endpoints[*].conditions.ready}", "endpointslices"),
+            lambda ready: ready == "true",
+        )
         done = cluster.run("check", "--for=100ms", "--settle=1s", "--output=json")
     assert done.returncode == 1, done.stdout + done.stderr
-    found = {each["id"]: "\n".join(one["what"] for one in each["violations"]) for each in json.loads(done.stdout)["promises"]}
+    found = {
+        each["id"]: "\n".join(one["what"] for one in each["violations"]) for each in json.loads(done.stdout)["promises"]
+    }
     assert f"container web of pod {kubectl.namespace}/twin runs twice" in found["twins"]
     assert "/twin runs on node01, where the API has no such pod" in found["orphans"]
     assert re.search(r"node01 leads tcp \S+:80 of Service \S+/twin astray", found["rules"])
@@ -56,7 +63,10 @@ def test_a_node_that_has_stopped_listening_has_a_twin_an_orphan_and_old_rules(cl
 @pytest.mark.timeout(1200)
 @pytest.mark.parametrize(
     ("which", "rows"),
-    [("failover", ("etcd's leader killed", "API server killed", "leading manager", "machine of etcd's leader")), ("soak", ("etcd", "all"))],
+    [
+        ("failover", ("etcd's leader killed", "API server killed", "leading manager", "machine of etcd's leader")),
+        ("soak", ("etcd", "all")),
+    ],
 )
 def test_the_bench_prints_its_figures_and_finds_no_violation(which: str, rows: tuple[str, ...]) -> None:
     done = subprocess.run([sys.executable, BENCH, which, "--quick"], capture_output=True, text=True, check=False)

@@ -12,7 +12,13 @@ from harness.cluster import Cluster
 from harness.kubectl import Kubectl
 
 WANTED: dict[str, dict[str, Any]] = {
-    "official": {"both": "out\nerr\n", "errors alone": "err\n", "counted": "3000000", "exit code": 3, "page": "HTTP/1.1 200 OK"},
+    "official": {
+        "both": "out\nerr\n",
+        "errors alone": "err\n",
+        "counted": "3000000",
+        "exit code": 3,
+        "page": "HTTP/1.1 200 OK",
+    },
     "asynchronous": {"both": "out\nerr\n"},
     "kr8s": {"out": "out\n", "errors": "err\n", "logs": True},
 }
@@ -25,6 +31,8 @@ def test_exec_and_port_forward_of_the_libraries(cluster: Cluster, kubectl: Kubec
     script = str(Path(__file__).with_name("clients.py"))
     for name, wanted in WANTED.items():
         command = [sys.executable, "-W", "ignore", script, name, kubectl.namespace, "web"]
-        done = subprocess.run(command, env=cluster.environment, capture_output=True, text=True, timeout=120, check=False)
+        done = subprocess.run(
+            command, env=cluster.environment, capture_output=True, text=True, timeout=120, check=False
+        )
         assert done.returncode == 0, f"{name}\n{done.stdout}{done.stderr}"
         assert json.loads(done.stdout) == wanted, name

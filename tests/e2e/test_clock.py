@@ -1,4 +1,7 @@
-"""The cluster's clock, as one story on a cluster of its own: time cannot be given back. What is waited for here takes a day, or a year, without it."""
+"""The cluster's clock, as one story on a cluster of its own: time cannot be given back.
+
+What is waited for here takes a day, or a year, without it.
+"""
 
 import json
 import re
@@ -58,14 +61,20 @@ def test_a_day_passes_for_schedules_back_offs_tokens_and_date(own: Cluster) -> N
     kubectl.wait("condition=Complete", job)
     assert int(kubectl("logs", job)) >= began + DAY_S
     own("clock", "--speed=300")
-    eventually(lambda: int(kubectl.jsonpath("{.status.containerStatuses[0].restartCount}", "pod/crashing") or 0) >= 5)  # 150 s of back-off
+    # 150 s of back-off
+    eventually(lambda: int(kubectl.jsonpath("{.status.containerStatuses[0].restartCount}", "pod/crashing") or 0) >= 5)
     own("clock", "--speed=1")
     kubectl("delete", "cronjob/daily", "pod/crashing", "--wait=false")
 
 
 def test_five_minutes_evict_from_a_dead_node_and_end_a_lease_and_disturb_nobody_who_lives(own: Cluster) -> None:
     kubectl = own.kubectl
-    patient = {"key": "node.kubernetes.io/unreachable", "operator": "Exists", "tolerationSeconds": 3600, "effect": "NoExecute"}
+    patient = {
+        "key": "node.kubernetes.io/unreachable",
+        "operator": "Exists",
+        "tolerationSeconds": 3600,
+        "effect": "NoExecute",
+    }
     kubectl("run", "usual", "--image=nginx")
     kubectl("run", "patient", "--image=nginx", "--overrides", json.dumps({"spec": {"tolerations": [patient]}}))
     kubectl.wait("condition=Ready", "pod/usual", "pod/patient")
@@ -90,9 +99,12 @@ def test_a_year_ends_the_certificates_and_their_renewal_heals(own: Cluster) -> N
 
     stepped = own.run("clock", "+1y")
 
-    assert re.fullmatch(r"warning: \d+ certificates have ended.*\n", stepped.stderr)  # the kubelets have renewed theirs on the way
+    # the kubelets have renewed theirs on the way
+    assert re.fullmatch(r"warning: \d+ certificates have ended.*\n", stepped.stderr)
     assert "You must be logged in to the server" in own.kubectl.refused("get", "nodes")
-    assert re.search(r"^apiserver .* <invalid> ", own.on("controlplane", "kubeadm", "certs", "check-expiration"), re.MULTILINE)
+    assert re.search(
+        r"^apiserver .* <invalid> ", own.on("controlplane", "kubeadm", "certs", "check-expiration"), re.MULTILINE
+    )
     own.on("node01", "systemctl", "restart", "kubelet")
     refusal = "tls: failed to verify certificate: x509: certificate has expired or is not yet valid: current time"
     eventually(lambda: refusal in own("logs", "node01", "kubelet"))
@@ -113,4 +125,7 @@ def test_a_cluster_whose_certificates_ended_while_it_was_down_comes_up_at_its_ow
     assert offset_s(own) >= before + 11 * 365 * DAY_S
     own.kubectl("create", "deployment", "later", "--image=nginx")
     own.kubectl.wait("condition=Available", "deployment/later", timeout_s=120)
-    own.kubectl.in_namespace("kube-system").wait("condition=Ready", "pods", "--selector=k8s-app=kube-dns", timeout_s=120)  # by the new CA
+    # by the new CA
+    own.kubectl.in_namespace("kube-system").wait(
+        "condition=Ready", "pods", "--selector=k8s-app=kube-dns", timeout_s=120
+    )

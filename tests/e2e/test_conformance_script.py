@@ -19,13 +19,16 @@ if sys.argv[1:] == ["--version"]:
     print("v1.35.1")
     sys.exit()
 flags = dict(flag.partition("=")[::2] for flag in sys.argv[1:])
-version = subprocess.check_output([flags["--kubectl-path"], "--kubeconfig", flags["--kubeconfig"], "get", "--raw=/version"])
+version = subprocess.check_output([flags["--kubectl-path"], "--kubeconfig", flags["--kubeconfig"], "get", \
+"--raw=/version"])
 
 def spec(name, state, attempts=1):
-    return dict(LeafNodeType="It", LeafNodeText=name, State=state, NumAttempts=attempts, Failure=dict(Message="it broke"))
+    return dict(LeafNodeType="It", LeafNodeText=name, State=state, NumAttempts=attempts, \
+Failure=dict(Message="it broke"))
 
 if flags["--ginkgo.label-filter"] == "Serial":
-    specs = [spec("[sig-apps] fails", "failed"), spec("[sig-apps] skips itself", "skipped"), spec("[sig-apps] is left out", "skipped", 0)]
+    specs = [spec("[sig-apps] fails", "failed"), spec("[sig-apps] skips itself", "skipped"), spec("[sig-apps] is left \
+out", "skipped", 0)]
 else:
     on_release = "passed" if b"v1.35.1" in version else "failed"
     specs = [spec("[sig-apps] passes", on_release), spec({listed[0]!r}, "failed"), spec({listed[1]!r}, "passed")]
@@ -54,7 +57,9 @@ def test_it_runs_both_phases_on_the_suites_release_and_reports_each_surprise(tmp
     assert (tmp_path / "output/machines/controlplane/pods").is_dir()
 
 
-@pytest.mark.parametrize(("program", "message"), [("missing", "No such file or directory"), (sys.executable, "prints no Kubernetes release")])
+@pytest.mark.parametrize(
+    ("program", "message"), [("missing", "No such file or directory"), (sys.executable, "prints no Kubernetes release")]
+)
 def test_it_names_what_is_wrong_with_the_suite(program, message):
     done = conformance(program)
     assert (done.returncode, done.stderr.count("\n")) == (1, 1)

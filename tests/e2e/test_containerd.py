@@ -1,4 +1,6 @@
-"""`--runtime containerd`: the tests of pods, logs, exec, probes and volumes once more, on Debian's containerd and runc; then upstream's own node programs."""
+"""`--runtime containerd`: the tests of pods, logs, exec, probes and volumes once more, on Debian's containerd and runc;
+then upstream's own node programs.
+"""
 
 import json
 import os
@@ -16,7 +18,11 @@ from harness.eventually import eventually
 from harness.kubectl import Kubectl
 from harness.ports import free_port
 
-pytestmark = [pytest.mark.more, pytest.mark.root, pytest.mark.needs("ctr", "runc", "iptables-restore", "/usr/lib/cni/ptp")]
+pytestmark = [
+    pytest.mark.more,
+    pytest.mark.root,
+    pytest.mark.needs("ctr", "runc", "iptables-restore", "/usr/lib/cni/ptp"),
+]
 
 
 @pytest.fixture(scope="module")
@@ -42,9 +48,14 @@ test_probes = workloads.test_probes_restart_what_does_not_live_and_hide_what_is_
 test_volumes = volumes.test_a_pod_goes_where_its_data_is_and_finds_it_again
 
 
-def test_containers_are_containerds_and_lie_in_the_groups_that_the_kubelet_names(cluster: Cluster, kubectl: Kubectl) -> None:
+def test_containers_are_containerds_and_lie_in_the_groups_that_the_kubelet_names(
+    cluster: Cluster, kubectl: Kubectl
+) -> None:
     greedy = workloads.pod(
-        "greedy", command=["sh", "-c", "exec dd if=/dev/zero of=/dev/null bs=200M count=1"], restartPolicy="Never", nodeName="node01"
+        "greedy",
+        command=["sh", "-c", "exec dd if=/dev/zero of=/dev/null bs=200M count=1"],
+        restartPolicy="Never",
+        nodeName="node01",
     )
     greedy["spec"]["containers"][0]["resources"] = {"limits": {"memory": "32Mi"}}
     kubectl.apply(greedy)
@@ -52,20 +63,28 @@ def test_containers_are_containerds_and_lie_in_the_groups_that_the_kubelet_names
     eventually(lambda: kubectl("get", "events", "--field-selector=reason=StandInImage"), lambda text: "greedy" in text)
     seen = kubectl.json("get", "pod", "greedy")
     container = seen["status"]["containerStatuses"][0]["containerID"].removeprefix("containerd://")
-    assert f"/kubepods/burstable/pod{seen['metadata']['uid']}/{container}" in cluster.typed("node01", f"ctr -n k8s.io containers info {container}")
+    assert f"/kubepods/burstable/pod{seen['metadata']['uid']}/{container}" in cluster.typed(
+        "node01", f"ctr -n k8s.io containers info {container}"
+    )
 
 
 def test_the_kubelet_tells_what_containerds_containers_use(cluster: Cluster) -> None:
     node = "/api/v1/nodes/controlplane/proxy"
     (etcd,) = [
-        pod for pod in json.loads(cluster.kubectl("get", "--raw", f"{node}/stats/summary"))["pods"] if pod["podRef"]["name"].startswith("etcd")
+        pod
+        for pod in json.loads(cluster.kubectl("get", "--raw", f"{node}/stats/summary"))["pods"]
+        if pod["podRef"]["name"].startswith("etcd")
     ]
     assert etcd["memory"]["workingSetBytes"] > 1 << 20
-    assert 'container_fs_writes_bytes_total{container="etcd"' in cluster.kubectl("get", "--raw", f"{node}/metrics/cadvisor")
+    assert 'container_fs_writes_bytes_total{container="etcd"' in cluster.kubectl(
+        "get", "--raw", f"{node}/metrics/cadvisor"
+    )
 
 
 @pytest.mark.needs("skopeo", "docker-registry")
-def test_images_come_from_an_archive_and_from_a_registry_of_the_host(cluster: Cluster, kubectl: Kubectl, tmp_path: Path) -> None:
+def test_images_come_from_an_archive_and_from_a_registry_of_the_host(
+    cluster: Cluster, kubectl: Kubectl, tmp_path: Path
+) -> None:
     (port,) = cluster.status()["hostPorts"]
     layout = oci_images.Layout(tmp_path / "layout")
     oci_images.skopeo("copy", debian_images.app(layout, "loaded"), f"oci-archive:{tmp_path}/app.tar")
@@ -85,20 +104,26 @@ def test_a_machine_that_lost_its_power_runs_its_pods_again(cluster: Cluster, kub
     cluster("machine", "kill", "node01")
     cluster("machine", "start", "node01")
     kubectl.wait("jsonpath={.status.containerStatuses[0].restartCount}=1", "pod/web", timeout_s=120)
-    assert "Welcome" in eventually(lambda: cluster.on("controlplane", "curl", "-sSm5", kubectl.jsonpath("{.status.podIP}", "pod", "web")))
+    assert "Welcome" in eventually(
+        lambda: cluster.on("controlplane", "curl", "-sSm5", kubectl.jsonpath("{.status.podIP}", "pod", "web"))
+    )
 
 
 @pytest.mark.needs("kubelet", "kube-proxy")
 def test_upstreams_kubelet_and_kube_proxy_join_and_serve(cluster: Cluster, kubectl: Kubectl) -> None:
     """The last one: node02 stays theirs."""
-    settings = [Path("/proc/sys", name) for name in ("vm/overcommit_memory", "kernel/panic", "net/netfilter/nf_conntrack_max")]
+    settings = [
+        Path("/proc/sys", name) for name in ("vm/overcommit_memory", "kernel/panic", "net/netfilter/nf_conntrack_max")
+    ]
     before = [path.read_text() for path in settings]
     for name in ("kubelet", "kube-proxy"):
         shutil.copy(str(judges.find(name)), cluster.home / cluster.name / "machines/node02/opt")
     system = cluster.kubectl.in_namespace("kube-system")
     pod = {
         "volumes": [{"name": "upstream", "hostPath": {"path": "/opt/kube-proxy"}}],
-        "containers": [{"name": "kube-proxy", "volumeMounts": [{"name": "upstream", "mountPath": "/usr/local/bin/kube-proxy"}]}],
+        "containers": [
+            {"name": "kube-proxy", "volumeMounts": [{"name": "upstream", "mountPath": "/usr/local/bin/kube-proxy"}]}
+        ],
     }
     patch = {"spec": {"updateStrategy": {"type": "OnDelete", "rollingUpdate": None}, "template": {"spec": pod}}}
     system("patch", "daemonset/kube-proxy", "--patch", json.dumps(patch))
@@ -110,9 +135,18 @@ def test_upstreams_kubelet_and_kube_proxy_join_and_serve(cluster: Cluster, kubec
     cluster.typed("node02", f"systemctl start containerd && mount --bind /opt/kubelet /usr/bin/kubelet && {join}")
     kubectl.apply(workloads.pod("web", "nginx", nodeName="node01"))
     kubectl("expose", "pod", "web", "--port=80")
-    kubectl.apply(workloads.pod("client", command=["sh", "-c", "echo begun; exec sleep 1000"], nodeSelector={"kubernetes.io/hostname": "node02"}))
+    kubectl.apply(
+        workloads.pod(
+            "client",
+            command=["sh", "-c", "echo begun; exec sleep 1000"],
+            nodeSelector={"kubernetes.io/hostname": "node02"},
+        )
+    )
     kubectl.wait("condition=Ready", "pod/client", timeout_s=180)
-    eventually(lambda: cluster.typed("node02", "crictl logs $(crictl ps -alq --name kube-proxy)"), lambda log: "proxier.go" in log)
+    eventually(
+        lambda: cluster.typed("node02", "crictl logs $(crictl ps -alq --name kube-proxy)"),
+        lambda log: "proxier.go" in log,
+    )
     assert "Welcome" in eventually(lambda: kubectl("exec", "client", "--", "curl", "-sSm5", "web"), timeout_s=120)
     assert kubectl("logs", "client") == "begun\n"
     assert "kubelet_node_status.go" in cluster.on("node02", "journalctl", "--unit=kubelet")

@@ -1,6 +1,7 @@
 """Every command of every document is typed, in the order of the document, and prints what the document shows.
 
-In a network of its own, so that 6443 and the node ports are free, and with a home of its own. What would run these tests again, or measure for minutes, is asked for less.
+In a network of its own, so that 6443 and the node ports are free, and with a home of its own. What would run these
+tests again, or measure for minutes, is asked for less.
 """
 
 import os
@@ -25,7 +26,8 @@ LESS = (
     (re.compile(r"^scripts/test\b([^#]*).*"), r"scripts/test \1 --collect-only -q --ignore-glob='*' || test $? = 5"),
     (re.compile(r"^scripts/lint\b.*"), "scripts/lint --help || test $? = 2"),
     (re.compile(r"^scripts/bench\b.*"), "scripts/bench --help || test $? = 2"),
-    (re.compile(r"^scripts/conformance\b.*"), "scripts/conformance --help"),  # the project does not hold upstream's suite
+    # the project does not hold upstream's suite
+    (re.compile(r"^scripts/conformance\b.*"), "scripts/conformance --help"),
     (re.compile(r"^scripts/hosts\b.*"), "scripts/hosts --list"),
     (re.compile(r"^scripts/judge-controllers\b.*"), "scripts/judge-controllers --help"),
     (re.compile(r"^scripts/ui\b.*"), "scripts/ui --help"),  # one needs a registry, and both write into the checkout
@@ -42,22 +44,34 @@ LOOKS = re.compile(r"(kubectl (get|describe|auth can-i|logs|top)|kubette (trace|
 @pytest.fixture(scope="module")
 def session() -> Iterator[Session]:
     directory = Path(tempfile.mkdtemp(prefix="kubette-docs-"))
-    environment = {**os.environ, "HOME": str(directory), "KUBETTE_HOME": str(directory / "home"), "KUBECONFIG": str(directory / "kubeconfig")}
+    environment = {
+        **os.environ,
+        "HOME": str(directory),
+        "KUBETTE_HOME": str(directory / "home"),
+        "KUBECONFIG": str(directory / "kubeconfig"),
+    }
     environment["PATH"] = f"{Path(sys.executable).parent}:{environment['PATH']}"
-    environment.setdefault("XDG_CACHE_HOME", str(Path.home() / ".cache"))  # the judges are there; without a network each would be waited for
+    # the judges are there; without a network each would be waited for
+    environment.setdefault("XDG_CACHE_HOME", str(Path.home() / ".cache"))
     session = Session(environment, ("unshare", "--net"))
     session.run("ip link set lo up")
     try:
         yield session
     finally:
-        session.run("for name in $(kubette list | awk 'NR > 1 { print $1 }'); do kubette down --name $name --purge; done")
+        session.run(
+            "for name in $(kubette list | awk 'NR > 1 { print $1 }'); do kubette down --name $name --purge; done"
+        )
         session.close()
         shutil.rmtree(directory, ignore_errors=True)
 
 
 @pytest.mark.timeout(1800)  # a document brings up several clusters
 @pytest.mark.parametrize(
-    "document", [*(pytest.param(one, marks=pytest.mark.more) for one in sorted(documents()) if steps(one) and one not in LAST), *LAST]
+    "document",
+    [
+        *(pytest.param(one, marks=pytest.mark.more) for one in sorted(documents()) if steps(one) and one not in LAST),
+        *LAST,
+    ],
 )
 def test_every_command_of_the_document_works(session: Session, document: str) -> None:
     if document == LAST[0]:  # it begins with a cluster that was never there
@@ -92,7 +106,12 @@ def test_no_command_hides_in_a_block_that_is_not_typed() -> None:
 
 def test_every_command_in_a_sentence_or_a_table_is_typed_in_some_block() -> None:
     typed = [step.command for document in documents() for step in steps(document)]
-    assert not {f"{document}: {form}" for document in documents() for usage in mentioned(document) for form in untyped(usage, typed)}
+    assert not {
+        f"{document}: {form}"
+        for document in documents()
+        for usage in mentioned(document)
+        for form in untyped(usage, typed)
+    }
 
 
 def test_what_documents_name_is_there() -> None:

@@ -28,7 +28,8 @@ def of_cluster(cluster: Cluster) -> tuple[set[int], set[str]]:
     everything = processes()
     of_host = everything[os.getpid()]
     foreign = set().union(*(everything[m["pid"]] for m in cluster.status()["machines"])) - of_host
-    # Pods have namespaces of their own, but their machine's user or cgroup namespace or process tree; all that descends from PID 1 counts.
+    # Pods have namespaces of their own, but their machine's user or cgroup namespace or process tree; all that descends
+    # from PID 1 counts.
     supervisor = cluster.status()["pid"]
     parents = {pid: _parent(pid) for pid in everything}
     inside = {pid for pid, spaces in everything.items() if spaces & foreign or _descends(pid, supervisor, parents)}
@@ -54,9 +55,13 @@ def host(cluster: Cluster) -> dict[str, set[str]]:
     """What else a cluster could leave on the host."""
     groups = Path("/sys/fs/cgroup")
     return {
-        "mounts": {line.split()[4] for line in Path("/proc/self/mountinfo").read_text().splitlines() if cluster.name in line},
+        "mounts": {
+            line.split()[4] for line in Path("/proc/self/mountinfo").read_text().splitlines() if cluster.name in line
+        },
         "interfaces": {name for _, name in socket.if_nameindex()},
-        "sockets": {line.split()[-1] for line in Path("/proc/net/unix").read_text().splitlines() if str(cluster.home) in line},
+        "sockets": {
+            line.split()[-1] for line in Path("/proc/net/unix").read_text().splitlines() if str(cluster.home) in line
+        },
         # Others make and remove groups meanwhile: `walk` passes over what is gone.
         "groups": {path for path, _, _ in os.walk(groups) if f"-{cluster.name}" in Path(path).name},
     }
@@ -92,7 +97,9 @@ def test_nothing_is_left(new_cluster: Callable[..., Cluster]) -> None:
     after = processes()
     assert not inside & after.keys(), "processes that still run"
     # Of what has begun since nothing is ours, and it may have got the numbers of namespaces that are gone.
-    assert not namespaces & set().union(*(after[pid] for pid in there & after.keys())), "namespaces that are still there"
+    assert not namespaces & set().union(*(after[pid] for pid in there & after.keys())), (
+        "namespaces that are still there"
+    )
     left = host(cluster)
     assert {kind: left[kind] - before[kind] for kind in left if left[kind] - before[kind]} == {}
     assert not listens(cluster.api_port)

@@ -1,4 +1,7 @@
-"""Pods and machines reach the network, by each backend, for root and for an ordinary user. The network is made of namespaces (`harness.outside`)."""
+"""Pods and machines reach the network, by each backend, for root and for an ordinary user.
+
+The network is made of namespaces (`harness.outside`).
+"""
 
 import contextlib
 import shutil
@@ -68,13 +71,30 @@ def started(world: World, user: str, *flags: str) -> Iterator[Cluster]:
 
 def call(pid: int, kind: str, host: str, port: int, size: int = 100) -> str:
     """What comes of calling an echo from the machine with this PID 1."""
-    command = ["nsenter", f"--target={pid}", "--net", "--mount", sys.executable, "-S", "-c", CALLER, kind, host, str(port), str(size)]
+    command = [
+        "nsenter",
+        f"--target={pid}",
+        "--net",
+        "--mount",
+        sys.executable,
+        "-S",
+        "-c",
+        CALLER,
+        kind,
+        host,
+        str(port),
+        str(size),
+    ]
     return subprocess.run(command, stdout=subprocess.PIPE, text=True, check=True).stdout.strip()
 
 
 def network_of_host() -> list[str]:
     devices = [line.split()[1] for line in outside.ip("link").splitlines() if line[0].isdigit()]
-    return [*devices, outside.ip("route show table all", "rule").replace("linkdown ", ""), subprocess.getoutput("nft list ruleset")]
+    return [
+        *devices,
+        outside.ip("route show table all", "rule").replace("linkdown ", ""),
+        subprocess.getoutput("nft list ruleset"),
+    ]
 
 
 def kill_gateway(pid: int) -> None:
@@ -97,7 +117,9 @@ def backend_of(cluster: Cluster) -> str:
         pytest.param("slirp4netns", "nobody", marks=[pytest.mark.needs("slirp4netns"), pytest.mark.long]),
     ],
 )
-def test_a_machine_reaches_the_world_and_of_the_hosts_loopback_what_was_asked_for(world: World, backend: str, user: str) -> None:
+def test_a_machine_reaches_the_world_and_of_the_hosts_loopback_what_was_asked_for(
+    world: World, backend: str, user: str
+) -> None:
     before = network_of_host()
     with started(world, user, "--machines-only", f"--egress={backend}", f"--host-ports={SHARED_PORT}") as cluster:
         status = eventually(cluster.status, lambda status: status["gateway"].get("wayOut"))
@@ -128,7 +150,10 @@ def test_pasta_carries_pages_and_datagrams_and_ends_with_the_gateway(world: Worl
         machine = status["machines"][0]["pid"]
         assert cluster.on("controlplane", "curl", "-sSk", f"https://{NAME}") == f"hello, {outside.HOST}"
         assert call(machine, "udp", NAME, ECHO_PORT) == "echo"
-        assert [call(machine, "tcp", host, PRIVATE_PORT) for host in (spec.HOST_NAME, uplink.ROUTER)] == ["ECONNREFUSED", "EHOSTUNREACH"]
+        assert [call(machine, "tcp", host, PRIVATE_PORT) for host in (spec.HOST_NAME, uplink.ROUTER)] == [
+            "ECONNREFUSED",
+            "EHOSTUNREACH",
+        ]
         kill_gateway(status["gateway"]["pid"])
 
 
@@ -146,7 +171,8 @@ def test_a_pod_fetches_a_page_by_its_name_whichever_backend_is_left(world: World
             assert eventually(lambda: kubectl(*curl)) == f"hello, {outside.HOST}"
             for program in psutil.Process(cluster.status()["gateway"]["pid"]).children():
                 program.kill()
-        assert cluster.on("controlplane", "env", "RES_OPTIONS=use-vc", "getent", "ahostsv4", NAME).startswith(SERVER)  # asked by TCP
+        # asked by TCP
+        assert cluster.on("controlplane", "env", "RES_OPTIONS=use-vc", "getent", "ahostsv4", NAME).startswith(SERVER)
         assert "Network: online through relay" in cluster("status")
 
 

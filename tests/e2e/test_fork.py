@@ -1,4 +1,6 @@
-"""`kubette fork` of a cluster that is being written to. docs/fork.md has the everyday case, and is typed by another test."""
+"""`kubette fork` of a cluster that is being written to. docs/fork.md has the everyday case, and is typed by another
+test.
+"""
 
 import subprocess
 from collections.abc import Callable
@@ -14,7 +16,8 @@ pytestmark = pytest.mark.long
 COUNT = """
 export KUBECONFIG=/etc/kubernetes/admin.conf
 for n in $(seq 100000); do
-  ssh node01 -- sh -c "'echo $n >> /opt/count'" && echo $n >> /opt/count && kubectl label node node01 --overwrite count=$n > /dev/null
+  ssh node01 -- sh -c "'echo $n >> /opt/count'" && echo $n >> /opt/count && kubectl label node node01 --overwrite \
+count=$n > /dev/null
   test -e /run/enough && break
 done
 """
@@ -28,7 +31,9 @@ def counted(cluster: Cluster) -> int:
     return int(cluster.kubectl.jsonpath("{.metadata.labels.count}", "node/node01") or 0)
 
 
-def test_a_fork_is_one_instant_of_all_machines_and_then_a_cluster_of_its_own(new_cluster: Callable[..., Cluster]) -> None:
+def test_a_fork_is_one_instant_of_all_machines_and_then_a_cluster_of_its_own(
+    new_cluster: Callable[..., Cluster],
+) -> None:
     original = new_cluster("forked")
     original.up("--workers=1")
     original.kubectl("rollout", "status", "deployment/coredns", "--namespace=kube-system")

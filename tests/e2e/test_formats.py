@@ -1,7 +1,9 @@
-"""What users have stored opens whole in every later release. `formats/` has a stopped cluster for each format version, as its release wrote it.
+"""What users have stored opens whole in every later release. `formats/` has a stopped cluster for each format version,
+as its release wrote it.
 
-In them: namespace shop with a deployment, a service, a secret and a cron job; a backup with the ConfigMap colours, which was deleted afterwards. Only their
-certificates were signed again, to hold as long as their authority. HACKING.md names the commit of each version.
+In them: namespace shop with a deployment, a service, a secret and a cron job; a backup with the ConfigMap colours,
+which was deleted afterwards. Only their certificates were signed again, to hold as long as their authority. HACKING.md
+names the commit of each version.
 """
 
 import tarfile
@@ -16,7 +18,9 @@ FORMATS = sorted(Path(__file__).with_name("formats").glob("*.tar.xz"))
 
 
 @pytest.mark.parametrize("stored", FORMATS, ids=lambda path: path.name.partition(".")[0])
-def test_a_cluster_of_an_earlier_release_opens_whole(stored: Path, new_cluster: Callable[..., Cluster], tmp_path: Path) -> None:
+def test_a_cluster_of_an_earlier_release_opens_whole(
+    stored: Path, new_cluster: Callable[..., Cluster], tmp_path: Path
+) -> None:
     cluster = new_cluster("first", place=tmp_path)
     with tarfile.open(stored) as archive:
         archive.extraction_filter = lambda member, _: member  # links of a machine lead to places of that machine

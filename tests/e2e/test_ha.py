@@ -57,7 +57,11 @@ def leader(ha: Cluster, on: str = "controlplane") -> str:
         found = statuses(ha, on)
         leaders = {status["leader"] for status in found.values()}
         assert len(leaders) == 1, found
-        return [name for name in CONTROL_PLANES if ADDRESSES[name] in found and found[ADDRESSES[name]]["header"]["member_id"] in leaders]
+        return [
+            name
+            for name in CONTROL_PLANES
+            if ADDRESSES[name] in found and found[ADDRESSES[name]]["header"]["member_id"] in leaders
+        ]
 
     return eventually(named, what="a leader")[0]
 
@@ -96,7 +100,8 @@ def is_whole(ha: Cluster) -> bool:
 
 
 def test_three_members_and_three_servers_behind_one_endpoint(ha: Cluster) -> None:
-    # The kubelets of the joined control planes have just been started again, and may say once more that they are not ready.
+    # The kubelets of the joined control planes have just been started again, and may say once more that they are not
+    # ready.
     eventually(lambda: ready_nodes(ha), lambda ready: ready == sorted(MACHINES))
     listed = members(ha)
     assert sorted(listed) == CONTROL_PLANES
@@ -104,9 +109,12 @@ def test_three_members_and_three_servers_behind_one_endpoint(ha: Cluster) -> Non
     for name, member in listed.items():
         assert member["clientURLs"] == [f"https://{ADDRESSES[name]}:2379"]
         assert member["peerURLs"] == [f"https://{ADDRESSES[name]}:2380"]
-    eventually(lambda: leader(ha, "controlplane03") == leader(ha, "controlplane02"), what="one leader, wherever one asks")
+    eventually(
+        lambda: leader(ha, "controlplane03") == leader(ha, "controlplane02"), what="one leader, wherever one asks"
+    )
     eventually(lambda: server_addresses(ha), lambda found: found == [ADDRESSES[name] for name in CONTROL_PLANES])
-    # kubectl's endpoint on the host and the workers' are the same three servers; a control plane's kubelet asks the one beside it.
+    # kubectl's endpoint on the host and the workers' are the same three servers; a control plane's kubelet asks the one
+    # beside it.
     assert f"https://127.0.0.1:{ha.api_port}" in ha.kubectl("config", "view")
     for name in MACHINES:
         server = ADDRESSES[name] if name in CONTROL_PLANES else "192.168.56.10"
@@ -118,7 +126,10 @@ def test_three_members_and_three_servers_behind_one_endpoint(ha: Cluster) -> Non
     system = ha.kubectl.in_namespace("kube-system")
     wanted = sorted(f"{component}-{name}" for name in CONTROL_PLANES for component in CONTROL_PLANE)
     # A kubelet shows its static pods when they run already.
-    eventually(lambda: sorted(system.jsonpath("{.items[*].metadata.name}", "pods", "-l", "tier=control-plane").split()), lambda seen: seen == wanted)
+    eventually(
+        lambda: sorted(system.jsonpath("{.items[*].metadata.name}", "pods", "-l", "tier=control-plane").split()),
+        lambda seen: seen == wanted,
+    )
 
 
 @pytest.mark.timeout(1500)
@@ -153,16 +164,27 @@ def test_any_machine_of_three_is_killed_and_no_acknowledged_write_is_lost(ha: Cl
 
 
 def test_a_reboot_of_all_machines_brings_back_the_same_cluster(ha: Cluster) -> None:
-    everything = "nodes,namespaces,deployments,replicasets,pods,services,configmaps,secrets,serviceaccounts,clusterroles"
+    everything = (
+        "nodes,namespaces,deployments,replicasets,pods,services,configmaps,secrets,serviceaccounts,clusterroles"
+    )
 
     def objects() -> set[str]:
-        listed = ha.kubectl("get", everything, "-A", "-o", "jsonpath={range .items[*]}{.kind}/{.metadata.name}={.metadata.uid}{'\\n'}{end}")
+        listed = ha.kubectl(
+            "get",
+            everything,
+            "-A",
+            "-o",
+            "jsonpath={range .items[*]}{.kind}/{.metadata.name}={.metadata.uid}{'\\n'}{end}",
+        )
         # A control plane's mirror Pods are made anew by their kubelets only when a manifest changed.
         return set(listed.split())
 
     def restarts() -> dict[str, int]:
         pods = ha.kubectl("get", "pods", "-A", "-o", "json")
-        return {pod["metadata"]["name"]: pod["status"]["containerStatuses"][0]["restartCount"] for pod in json.loads(pods)["items"]}
+        return {
+            pod["metadata"]["name"]: pod["status"]["containerStatuses"][0]["restartCount"]
+            for pod in json.loads(pods)["items"]
+        }
 
     ha.kubectl("create", "deployment", "survivor", "--image=nginx", "--replicas=2")
     ha.kubectl("rollout", "status", "deployment/survivor", "--timeout=60s")
@@ -194,9 +216,10 @@ def test_one_of_three_paused_is_out_of_the_way_and_comes_back(ha: Cluster) -> No
         # Without the next one there would be no quorum.
         other = next(name for name in CONTROL_PLANES if name != victim)
         refused = ha.run("machine", "kill", other)
-        assert (refused.returncode, f"1 of its 3 members would run, and 2 must ({victim} is away already)" in refused.stderr) == (1, True), (
-            refused.stderr
-        )
+        assert (
+            refused.returncode,
+            f"1 of its 3 members would run, and 2 must ({victim} is away already)" in refused.stderr,
+        ) == (1, True), refused.stderr
         assert ha.status()["machines"][CONTROL_PLANES.index(other)]["state"] == "running"
         writer.goes_on()
         eventually(lambda: control_plane.is_up(ha, "kube-apiserver"), what="kubectl is answered")
@@ -217,7 +240,10 @@ def test_the_leader_is_killed_one_is_cut_off_and_its_disk_is_full_and_writes_go_
         ha("chaos", "heal")
         ha.on("controlplane", *ETCDCTL, "get", "health")
         ha("chaos", "disk", "cp1", "full")
-        eventually(lambda: ha.on("controlplane", "cat /var/log/pods/*etcd*/etcd/*").lower(), lambda log: "no space left on device" in log)
+        eventually(
+            lambda: ha.on("controlplane", "cat /var/log/pods/*etcd*/etcd/*").lower(),
+            lambda log: "no space left on device" in log,
+        )
         writer.goes_on()
         ha("chaos", "heal")
     assert writer.lost() == set()

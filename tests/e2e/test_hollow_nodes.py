@@ -33,7 +33,9 @@ def large(new_cluster: Callable[..., Cluster], tmp_path_factory: pytest.TempPath
 def train(cluster: Cluster) -> None:
     container = {"name": "c", "image": "anything", "resources": {"limits": {"example.com/gpu": "1"}}}
     spec = {"containers": [container], "tolerations": [{"key": "gpu", "operator": "Exists"}]}
-    cluster.kubectl.apply({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "trainer", "labels": {"run": "trainer"}}, "spec": spec})
+    cluster.kubectl.apply(
+        {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "trainer", "labels": {"run": "trainer"}}, "spec": spec}
+    )
     cluster.kubectl.wait("condition=Ready", "pod/trainer")
     assert cluster.kubectl("logs", "trainer", "--tail=1") == "epoch 2\n"
 
@@ -50,7 +52,9 @@ def test_a_scale_test_rolls_out_and_reports(large: Cluster, tmp_path: Path) -> N
 
 @pytest.mark.more
 def test_a_tenth_of_the_density_test_rolls_out(large: Cluster, tmp_path: Path) -> None:
-    density, smoke = (yaml.safe_load((ROOT / "manifests/scale" / name).read_text()) for name in ("density.yaml", "smoke.yaml"))
+    density, smoke = (
+        yaml.safe_load((ROOT / "manifests/scale" / name).read_text()) for name in ("density.yaml", "smoke.yaml")
+    )
     density["limits"] = smoke["limits"]  # no test judges the machine's speed
     density["objects"]["web"]["spec"]["replicas"] //= 10
     for step in density["steps"]:
@@ -75,23 +79,32 @@ def test_a_pod_finds_its_pool_has_logs_and_crashes_when_told(large: Cluster) -> 
     assert "(96 more) NodeResourcesFit Insufficient example.com/gpu" in said
     assert "this node is hollow" in large.kubectl.refused("exec", "trainer", "--", "true")
     large.kubectl("annotate", "pod/trainer", "hollow.kubette.io/exit-code=1")
-    eventually(lambda: large.kubectl("events", "--for=pod/trainer"), lambda text: "Back-off restarting failed container" in text)
+    eventually(
+        lambda: large.kubectl("events", "--for=pod/trainer"),
+        lambda text: "Back-off restarting failed container" in text,
+    )
     large.kubectl("delete", "pod/trainer")
 
 
 def test_nodes_send_heartbeats_and_fail_when_told(large: Cluster) -> None:
-    eventually(lambda: len(large.kubectl.json("get", "leases", "--namespace=kube-node-lease")["items"]), lambda count: count == 101)
+    eventually(
+        lambda: len(large.kubectl.json("get", "leases", "--namespace=kube-node-lease")["items"]),
+        lambda count: count == 101,
+    )
     large.kubectl("annotate", "node/hollow-0007", "hollow.kubette.io/state=NotReady", "hollow.kubette.io/pressure=Disk")
     wanted = {"node.kubernetes.io/not-ready", "node.kubernetes.io/disk-pressure"}
     eventually(
-        lambda: large.kubectl.json("get", "node/hollow-0007")["spec"].get("taints", ()), lambda taints: {one["key"] for one in taints} == wanted
+        lambda: large.kubectl.json("get", "node/hollow-0007")["spec"].get("taints", ()),
+        lambda taints: {one["key"] for one in taints} == wanted,
     )
     large.kubectl("annotate", "node/hollow-0007", "hollow.kubette.io/state-")
     large.kubectl.wait("condition=Ready", "node/hollow-0007")
 
 
 @pytest.mark.long
-def test_their_number_changes_at_a_start_and_a_silent_one_is_missed(new_cluster: Callable[..., Cluster], tmp_path: Path) -> None:
+def test_their_number_changes_at_a_start_and_a_silent_one_is_missed(
+    new_cluster: Callable[..., Cluster], tmp_path: Path
+) -> None:
     made = new_cluster("hollow-again")
     (file := tmp_path / "nodes.yaml").write_text(CONFIG)
     made.up("--workers=0", "--style=systemd", "--hollow-nodes=5", f"--hollow-config={file}")

@@ -1,7 +1,7 @@
 """Real programs from real registries: as root, as an ordinary user with newuidmap, and as one without.
 
-The host of these clusters is made of namespaces: a network with nothing but a loopback, where Debian's docker-registry plays Docker Hub and ghcr.io, and
-mounts that give it its own /etc/hosts and an ordinary user.
+The host of these clusters is made of namespaces: a network with nothing but a loopback, where Debian's docker-registry
+plays Docker Hub and ghcr.io, and mounts that give it its own /etc/hosts and an ordinary user.
 """
 
 import contextlib
@@ -27,15 +27,18 @@ from harness.cluster import Cluster
 from harness.eventually import eventually
 from harness.oci_images import Layout, file, layer, skopeo
 
-pytestmark = [pytest.mark.root, pytest.mark.needs("docker-registry", "skopeo", "umoci", "newuidmap", "unshare", "setpriv", "ip", "curl")]
+pytestmark = [
+    pytest.mark.root,
+    pytest.mark.needs("docker-registry", "skopeo", "umoci", "newuidmap", "unshare", "setpriv", "ip", "curl"),
+]
 
 HUB, GHCR, SILENT, LOCAL = "192.0.2.1", "192.0.2.2", "192.0.2.3", "localhost:5001"
 UNROUTED = "192.0.2.200"
 UID = 54321
 ROOT, MANY_IDS, ONE_ID = "root", "many-ids", "one-id"
 LISTING = (
-    "cd t; find . ! -type d -exec stat -c '%N %F %a %h %s %Y' {} + | sort; find . -type d -exec stat -c '%n %a' {} + | sort; "
-    "find . -type f -exec md5sum {} + | sort"
+    "cd t; find . ! -type d -exec stat -c '%N %F %a %h %s %Y' {} + | sort; find . -type d -exec stat -c '%n %a' {} + | "
+    "sort; find . -type f -exec md5sum {} + | sort"
 )
 
 
@@ -47,13 +50,25 @@ class World:
 
     def entrance(self, who: str, home: Path) -> tuple[str, ...]:
         """What to put before a command of that user."""
-        mounts = [["--bind", f"{self.folder}/{name}", f"/etc/{name}"] for name in ("hosts", "passwd", "subuid", "subgid")]
+        mounts = [
+            ["--bind", f"{self.folder}/{name}", f"/etc/{name}"] for name in ("hosts", "passwd", "subuid", "subgid")
+        ]
         # The way to the checkout and to Python may lead through root's home.
         above = {folder for path in (__file__, sys.prefix, sys.base_prefix) for folder in Path(path).resolve().parents}
-        mounts += [["-t", "overlay", "-o", f"lowerdir={self.folder}/open:{one}", "none", str(one)] for one in above if not one.stat().st_mode & 1]
+        mounts += [
+            ["-t", "overlay", "-o", f"lowerdir={self.folder}/open:{one}", "none", str(one)]
+            for one in above
+            if not one.stat().st_mode & 1
+        ]
         script = "".join(f"mount {shlex.join(words)}; " for words in mounts) + 'exec "$@"'
         user = () if who == ROOT else ("setpriv", f"--reuid={UID}", f"--regid={UID}", "--clear-groups")
-        settings = (f"HOME={home}", f"SSL_CERT_FILE={self.authority.cert}", "no_proxy=*", "DOCKER_CONFIG=", "XDG_CONFIG_HOME=")
+        settings = (
+            f"HOME={home}",
+            f"SSL_CERT_FILE={self.authority.cert}",
+            "no_proxy=*",
+            "DOCKER_CONFIG=",
+            "XDG_CONFIG_HOME=",
+        )
         if who == ONE_ID:
             settings += (f"PATH={self.folder}/no-uidmap:{os.environ['PATH']}",)
         return ("unshare", "--mount", "sh", "-ec", script, "-", *user, "env", "-C", str(home), *settings)
@@ -76,7 +91,9 @@ def world() -> Iterator[World]:
         os.chmod(made.authority.cert, 0o644)
         tls = registries.with_tls(made.authority.issue("registries", names=["registry-1.docker.io", "ghcr.io"]))
         stack.enter_context(registries.registry(folder, "127.0.0.1:5001"))
-        stack.enter_context(registries.registry(folder, f"{HUB}:443", tls, stack.enter_context(registries.with_tokens(made.authority))))
+        stack.enter_context(
+            registries.registry(folder, f"{HUB}:443", tls, stack.enter_context(registries.with_tokens(made.authority)))
+        )
         stack.enter_context(registries.registry(folder, f"{GHCR}:443", tls, registries.with_password(folder)))
         for image in ("nginx:1.27", "postgres:16", "redis:7", "layered:1", "odd:1"):
             registries.push(getattr(debian_images, image.partition(":")[0])(made.layout), f"{LOCAL}/library/{image}")
@@ -102,7 +119,13 @@ def mine(world: World, new_cluster: Callable[..., Cluster], request: pytest.Fixt
 
 def run(mine: Cluster, name: str, image: str, container: dict[str, Any] | None = None, **spec: Any) -> None:
     containers = [{"name": "main", "image": image, **(container or {})}]
-    spec = {"containers": containers, "nodeName": "controlplane", "restartPolicy": "Never", "terminationGracePeriodSeconds": 0, **spec}
+    spec = {
+        "containers": containers,
+        "nodeName": "controlplane",
+        "restartPolicy": "Never",
+        "terminationGracePeriodSeconds": 0,
+        **spec,
+    }
     mine.kubectl.apply({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": name}, "spec": spec})
 
 
@@ -112,11 +135,21 @@ def output(mine: Cluster, pod: str) -> str:
 
 
 def event(mine: Cluster, pod: str, reason: str) -> str:
-    return eventually(lambda: mine.kubectl.jsonpath("{.items[*].message}", "events", f"--field-selector=involvedObject.name={pod},reason={reason}"))
+    return eventually(
+        lambda: mine.kubectl.jsonpath(
+            "{.items[*].message}", "events", f"--field-selector=involvedObject.name={pod},reason={reason}"
+        )
+    )
 
 
 def images(mine: Cluster, *flags: str) -> str:
-    return subprocess.run([*mine.as_user, mine.program, "images", *flags], env=mine.environment, capture_output=True, text=True, check=True).stdout
+    return subprocess.run(
+        [*mine.as_user, mine.program, "images", *flags],
+        env=mine.environment,
+        capture_output=True,
+        text=True,
+        check=True,
+    ).stdout
 
 
 class ForEveryUser:
@@ -150,10 +183,16 @@ class ForEveryUser:
         with kubectl.follow("logs", "-f", "db") as lines:
             lines.until('will be owned by user "postgres"', 120)
             lines.until("ready to accept connections", 120)
-        code, shown = kubectl.on_terminal(["exec", "-it", "db", "--", "psql", "-U", "postgres", "-P", "pager=off"], "select 6 * 7007 \\g \\q\n")
+        code, shown = kubectl.on_terminal(
+            ["exec", "-it", "db", "--", "psql", "-U", "postgres", "-P", "pager=off"], "select 6 * 7007 \\g \\q\n"
+        )
         assert (code, "42042" in shown) == (0, True), shown
         look = "-c 'id -un; id -gn; stat -c %U $PGDATA/PG_VERSION'"
-        ways = ("su postgres", "gosu postgres sh", "/usr/bin/setpriv --reuid=postgres --regid=postgres --clear-groups sh")
+        ways = (
+            "su postgres",
+            "gosu postgres sh",
+            "/usr/bin/setpriv --reuid=postgres --regid=postgres --clear-groups sh",
+        )
         assert kubectl.exec("db", "; ".join(f"{way} {look}" for way in ways)).split() == ["postgres"] * 9
         kubectl("delete", "pod", "db")
 
@@ -161,27 +200,55 @@ class ForEveryUser:
         container = {
             "volumeMounts": [{"name": "data", "mountPath": "/data"}],
             "readinessProbe": {"exec": {"command": ["redis-cli", "ping"]}, "periodSeconds": 1, "timeoutSeconds": 30},
-            "securityContext": {"readOnlyRootFilesystem": True, "allowPrivilegeEscalation": False, "capabilities": {"drop": ["ALL"]}},
+            "securityContext": {
+                "readOnlyRootFilesystem": True,
+                "allowPrivilegeEscalation": False,
+                "capabilities": {"drop": ["ALL"]},
+            },
         }
-        run(mine, "cache", "redis:7", container, securityContext={"fsGroup": 2000}, volumes=[{"name": "data", "emptyDir": {}}])
+        run(
+            mine,
+            "cache",
+            "redis:7",
+            container,
+            securityContext={"fsGroup": 2000},
+            volumes=[{"name": "data", "emptyDir": {}}],
+        )
         mine.kubectl.wait("condition=Ready", "pod/cache")
         seen = mine.kubectl.exec(
-            "cache", "redis-cli save; stat -c '%U %g' dump.rdb; id -G; echo $HOME; grep CapBnd /proc/1/status; ! touch /tmp/a 2>&1"
+            "cache",
+            (
+                "redis-cli save; stat -c '%U %g' dump.rdb; id -G; echo $HOME; grep CapBnd /proc/1/status; ! "
+                "touch /tmp/a 2>&1"
+            ),
         )
         groups = ["redis 998", "998"] if mine.name == ONE_ID else ["redis 2000", "998 102 2000"]
-        assert seen.splitlines() == ["OK", *groups, "/data", f"CapBnd:\t{0:016}", "touch: /tmp/a: Read-only file system"]
+        assert seen.splitlines() == [
+            "OK",
+            *groups,
+            "/data",
+            f"CapBnd:\t{0:016}",
+            "touch: /tmp/a: Read-only file system",
+        ]
 
-    def test_twenty_layers_make_the_tree_that_umoci_makes_with_overlays_and_without(self, mine: Cluster, world: World, tmp_path: Path) -> None:
+    def test_twenty_layers_make_the_tree_that_umoci_makes_with_overlays_and_without(
+        self, mine: Cluster, world: World, tmp_path: Path
+    ) -> None:
         subprocess.run(["umoci", "unpack", f"--image={world.layout.path}:layered", tmp_path / "bundle"], check=True)
         expected = subprocess.check_output(
-            [judges.find("chroot"), tmp_path / "bundle/rootfs", "/bin/sh", "-c", LISTING], env={"PATH": "/bin"}, text=True
+            [judges.find("chroot"), tmp_path / "bundle/rootfs", "/bin/sh", "-c", LISTING],
+            env={"PATH": "/bin"},
+            text=True,
         )
         assert "step11" in expected
         run(mine, "overlaid", "layered:1", {"command": ["sh", "-c", LISTING]})
         assert output(mine, "overlaid") == expected
         # An overlay cannot be the upper half of another.
         snapshots = "/var/lib/containerd/io.containerd.snapshotter.v1.overlayfs/snapshots"
-        mine.typed("controlplane", f"cd /tmp; mkdir l u w; mount -t overlay -o lowerdir=l,upperdir=u,workdir=w none {snapshots}")
+        mine.typed(
+            "controlplane",
+            f"cd /tmp; mkdir l u w; mount -t overlay -o lowerdir=l,upperdir=u,workdir=w none {snapshots}",
+        )
         try:
             run(mine, "copied", "layered:1", {"command": ["sh", "-c", LISTING]})
             assert output(mine, "copied") == expected
@@ -191,12 +258,36 @@ class ForEveryUser:
 
     def test_odd_owners_run_with_a_word_and_capabilities_of_files_count(self, mine: Cluster) -> None:
         script = "id -u; id -g; ls /owned; /capable/grep CapEff /proc/self/status; cp /owned/far /tmp; cat /tmp/far"
-        run(mine, "odd", "odd:1", {"command": ["sh", "-ec", script], "securityContext": {"readOnlyRootFilesystem": True, "runAsNonRoot": True}})
+        run(
+            mine,
+            "odd",
+            "odd:1",
+            {
+                "command": ["sh", "-ec", script],
+                "securityContext": {"readOnlyRootFilesystem": True, "runAsNonRoot": True},
+            },
+        )
         # With no_new_privs only the container's first program can get its file capabilities.
-        hardened = {"allowPrivilegeEscalation": False, "runAsUser": 101, "capabilities": {"drop": ["ALL"], "add": ["NET_RAW"]}}
-        run(mine, "hardened", "odd:1", {"command": ["/capable/grep", "CapEff", "/proc/self/status"], "securityContext": hardened})
+        hardened = {
+            "allowPrivilegeEscalation": False,
+            "runAsUser": 101,
+            "capabilities": {"drop": ["ALL"], "add": ["NET_RAW"]},
+        }
+        run(
+            mine,
+            "hardened",
+            "odd:1",
+            {"command": ["/capable/grep", "CapEff", "/proc/self/status"], "securityContext": hardened},
+        )
         assert output(mine, "hardened").split() == ["CapEff:", f"{1 << 13:016x}"]
-        assert output(mine, "odd").split() == [*[str(debian_images.FAR_OWNER)] * 2, "far", "near", "CapEff:", f"{1 << 13:016x}", "far"]
+        assert output(mine, "odd").split() == [
+            *[str(debian_images.FAR_OWNER)] * 2,
+            "far",
+            "near",
+            "CapEff:",
+            f"{1 << 13:016x}",
+            "far",
+        ]
         told = event(mine, "odd", "Pulled")
         assert "device nodes were skipped (/owned/null)" in told
         assert ("files of owners beyond this user's ids" in told) == (mine.name != ROOT)
@@ -212,7 +303,10 @@ class ForEveryUser:
             "volumeMounts": [{**shared, "mountPropagation": "Bidirectional"}],
         }
         container: dict[str, Any] = {
-            "volumeMounts": [shared, {"name": "page", "mountPath": "/usr/share/nginx/html/index.html", "subPath": "index.html"}],
+            "volumeMounts": [
+                shared,
+                {"name": "page", "mountPath": "/usr/share/nginx/html/index.html", "subPath": "index.html"},
+            ],
             "startupProbe": {"tcpSocket": {"port": 80}, "periodSeconds": 1, "failureThreshold": 100},
             "readinessProbe": {"httpGet": {"port": 80}, "periodSeconds": 1},
             "workingDir": "/not/yet",
@@ -221,7 +315,16 @@ class ForEveryUser:
         container["volumeMounts"].append({"name": "missing", "mountPath": "/missing"})
         volumes.append({"name": "missing", "hostPath": {"path": "/lib/no-such/modules"}})
         context = {"sysctls": [{"name": "kernel.shm_rmid_forced", "value": "1"}]}
-        run(mine, "all", "nginx:1.27", container, initContainers=[mounter], volumes=volumes, shareProcessNamespace=True, securityContext=context)
+        run(
+            mine,
+            "all",
+            "nginx:1.27",
+            container,
+            initContainers=[mounter],
+            volumes=volumes,
+            shareProcessNamespace=True,
+            securityContext=context,
+        )
         mine.kubectl.wait("condition=Ready", "pod/all")
         script = "pwd; cat /shared/in/a /run/secrets/kubernetes.io/serviceaccount/namespace; echo; wget -qO- 127.0.0.1"
         assert mine.kubectl.exec("all", script).splitlines() == ["/not/yet", "mounted", "default", "from a volume"]
@@ -268,18 +371,33 @@ class Once:
         kubectl("run", "stranger", f"--image={image}")
         assert "authorization failed: no basic auth credentials" in event(mine, "stranger", "Failed")
         kubectl("delete", "pod", "stranger")
-        login = ("--docker-server=ghcr.io", f"--docker-username={registries.USER}", f"--docker-password={registries.PASSWORD}")
+        login = (
+            "--docker-server=ghcr.io",
+            f"--docker-username={registries.USER}",
+            f"--docker-password={registries.PASSWORD}",
+        )
         kubectl("create", "secret", "docker-registry", "key", *login)
-        kubectl.apply({"apiVersion": "v1", "kind": "ServiceAccount", "metadata": {"name": "keyed"}, "imagePullSecrets": [{"name": "key"}]})
+        kubectl.apply(
+            {
+                "apiVersion": "v1",
+                "kind": "ServiceAccount",
+                "metadata": {"name": "keyed"},
+                "imagePullSecrets": [{"name": "key"}],
+            }
+        )
         run(mine, "by-secret", image, always, imagePullSecrets=[{"name": "key"}])
         run(mine, "by-account", image, always, serviceAccountName="keyed")
         assert output(mine, "by-secret") == output(mine, "by-account") == "private\n"
         (mine.directory / ".docker").mkdir()
-        (mine.directory / ".docker/config.json").write_text(json.dumps({"auths": {"ghcr.io": {"auth": registries.AUTH}}}))
+        (mine.directory / ".docker/config.json").write_text(
+            json.dumps({"auths": {"ghcr.io": {"auth": registries.AUTH}}})
+        )
         run(mine, "by-login", image, always)
         assert output(mine, "by-login") == "private\n"
 
-    def test_a_registry_on_the_host_is_reached_by_its_name_there_and_a_new_push_counts(self, mine: Cluster, world: World) -> None:
+    def test_a_registry_on_the_host_is_reached_by_its_name_there_and_a_new_push_counts(
+        self, mine: Cluster, world: World
+    ) -> None:
         for version in ("first", "second"):
             registries.push(debian_images.app(world.layout, version), f"{LOCAL}/app")
             mine.kubectl("run", version, f"--image={LOCAL}/app", "--restart=Never")
@@ -290,15 +408,26 @@ class Once:
         for name in ("opt/registry", "etc/containerd/certs.d/quay.io"):
             (root / name).mkdir(parents=True)
         shutil.copytree(world.folder / "storage", root / "opt/registry/storage", copy_function=os.link)
-        settings = {"version": "0.1", "storage": {"filesystem": {"rootdirectory": "/opt/registry/storage"}}, "http": {"addr": ":5000"}}
+        settings = {
+            "version": "0.1",
+            "storage": {"filesystem": {"rootdirectory": "/opt/registry/storage"}},
+            "http": {"addr": ":5000"},
+        }
         (root / "opt/registry/config.yaml").write_text(json.dumps(settings))
         (root / "etc/containerd/certs.d/quay.io/hosts.toml").write_text('[host."http://node01:5000"]\n')
-        subprocess.run(["chown", "-R", f"--reference={root}", root / "opt/registry", root / "etc/containerd"], check=True)
-        serve = "docker-registry serve /opt/registry/config.yaml &>/dev/null & trap 'kill $!' EXIT; curl -s --retry 9 --retry-connrefused node01:5000"
+        subprocess.run(
+            ["chown", "-R", f"--reference={root}", root / "opt/registry", root / "etc/containerd"], check=True
+        )
+        serve = (
+            "docker-registry serve /opt/registry/config.yaml &>/dev/null & trap 'kill $!' EXIT; curl -s --retry 9 "
+            "--retry-connrefused node01:5000"
+        )
         mine.typed("node01", f"{serve}; crictl pull quay.io/me/app:dev")
         assert "provided by node01:5000" in mine.on("node01", "crictl", "inspecti", "quay.io/me/app:dev")
 
-    def test_two_machines_download_a_layer_once_and_the_last_to_remove_it_frees_the_disk(self, mine: Cluster, world: World) -> None:
+    def test_two_machines_download_a_layer_once_and_the_last_to_remove_it_frees_the_disk(
+        self, mine: Cluster, world: World
+    ) -> None:
         def used() -> int:
             summary = json.loads(mine.kubectl("get", "--raw=/api/v1/nodes/node01/proxy/stats/summary"))
             return summary["node"]["runtime"]["imageFs"]["usedBytes"]
@@ -345,7 +474,9 @@ class Once:
 
 
 class Offline:
-    def test_offline_no_registry_is_asked_and_the_store_comes_before_the_catalogue(self, mine: Cluster, world: World) -> None:
+    def test_offline_no_registry_is_asked_and_the_store_comes_before_the_catalogue(
+        self, mine: Cluster, world: World
+    ) -> None:
         mine.on("controlplane", "crictl", "pull", "postgres:16", "nginx:1.27", "odd:1")
         mine("down", "--purge")
         log = world.folder / f"{HUB}:443.log"
@@ -355,7 +486,9 @@ class Offline:
         for name, image in {"real": "nginx:1.27", "played": "nginx:1.26", "local": f"{LOCAL}/me/app:dev"}.items():
             run(mine, name, image)
         assert event(mine, "real", "Pulled").count("Provided by the image store, because the cluster is offline") == 1
-        assert re.search(r"Provided by the catalogue .*, because the cluster is offline", event(mine, "played", "Pulled"))
+        assert re.search(
+            r"Provided by the catalogue .*, because the cluster is offline", event(mine, "played", "Pulled")
+        )
         assert output(mine, "local") == "private\n"
         assert log.read_text() == asked
 

@@ -1,4 +1,5 @@
-"""Installed as a package, away from any checkout: into an empty environment from a wheel, then over it from a git URL; each starts a cluster, and the real kubectl drives it.
+"""Installed as a package, away from any checkout: into an empty environment from a wheel, then over it from a git URL;
+each starts a cluster, and the real kubectl drives it.
 
 The first installation has exactly the oldest dependencies that `pyproject.toml` admits (`scripts/lower-bounds`).
 """
@@ -25,16 +26,27 @@ TIMEOUT_S = 600.0
 
 @pytest.fixture(scope="module")
 def installed(new_cluster: Callable[..., Cluster]) -> Cluster:
-    """A cluster to be, in a directory that has an empty virtual environment (`venv`) and our source as a git repository (`source`)."""
+    """A cluster to be, in a directory that has an empty virtual environment (`venv`) and our source as a git repository
+    (`source`).
+    """
     cluster = new_cluster("installed")
     source = cluster.directory / "source"
     source.mkdir()
     for part in PARTS:
         if (CHECKOUT / part).is_dir():
-            shutil.copytree(CHECKOUT / part, source / part, symlinks=True, ignore=shutil.ignore_patterns("__pycache__", "*.egg-info"))
+            shutil.copytree(
+                CHECKOUT / part,
+                source / part,
+                symlinks=True,
+                ignore=shutil.ignore_patterns("__pycache__", "*.egg-info"),
+            )
         else:
             shutil.copy(CHECKOUT / part, source / part)
-    for words in (["init", "-q"], ["add", "."], ["-c", "user.name=test", "-c", "user.email=test@localhost", "commit", "-qm", "all"]):
+    for words in (
+        ["init", "-q"],
+        ["add", "."],
+        ["-c", "user.name=test", "-c", "user.email=test@localhost", "commit", "-qm", "all"],
+    ):
         subprocess.run(["git", "-C", str(source), *words], check=True)
     subprocess.run([sys.executable, "-m", "venv", str(cluster.directory / "venv")], check=True, timeout=TIMEOUT_S)
     return cluster
@@ -44,7 +56,9 @@ def pip(place: Path, *words: str) -> None:
     """With the network of the machine, which other tests do without."""
     variables = {name: value for name, value in os.environ.items() if name != "PYTHONPATH"}
     command = [*isolation.outside(), str(place / "venv/bin/python"), "-m", "pip", "--disable-pip-version-check", *words]
-    done = subprocess.run(command, capture_output=True, text=True, timeout=TIMEOUT_S, env=variables, cwd=place, check=False)
+    done = subprocess.run(
+        command, capture_output=True, text=True, timeout=TIMEOUT_S, env=variables, cwd=place, check=False
+    )
     assert done.returncode == 0, f"pip {' '.join(words)}\n{done.stdout}{done.stderr}"
 
 
@@ -52,21 +66,29 @@ def drive(cluster: Cluster) -> None:
     """A lone machine runs a pod, and its own programs stand before the host's."""
     cluster.kubectl("rollout", "status", "deployment/web", "--timeout=90s", timeout_s=100)
     # A machine that was off is said to be as Ready as before until its kubelet has reported.
-    eventually(lambda: cluster.kubectl.run("exec", "deployment/web", "--", "hostname").stdout, lambda name: name.startswith("web-"))
-    assert "etcdctl version" in cluster.kubectl("-n", "kube-system", "exec", "etcd-controlplane", "--", "etcdctl", "version")
+    eventually(
+        lambda: cluster.kubectl.run("exec", "deployment/web", "--", "hostname").stdout,
+        lambda name: name.startswith("web-"),
+    )
+    assert "etcdctl version" in cluster.kubectl(
+        "-n", "kube-system", "exec", "etcd-controlplane", "--", "etcdctl", "version"
+    )
     assert cluster.on("controlplane", "systemctl", "is-active", "kubelet", "containerd") == "active\nactive\n"
 
 
 def test_a_wheel_with_the_oldest_dependencies_starts_a_cluster(installed: Cluster) -> None:
     place = installed.directory
     pip(place, "wheel", "--quiet", "--no-deps", f"--wheel-dir={place}", str(place / "source"))
-    bounds = subprocess.run([sys.executable, CHECKOUT / "scripts/lower-bounds"], stdout=subprocess.PIPE, text=True, check=True).stdout
+    bounds = subprocess.run(
+        [sys.executable, CHECKOUT / "scripts/lower-bounds"], stdout=subprocess.PIPE, text=True, check=True
+    ).stdout
     (place / "bounds.txt").write_text(bounds)
     (wheel,) = place.glob("kubette-*.whl")
     # Compiling every module of every library takes longer than all the rest; a cluster imports a tenth of them.
     pip(place, "install", "--quiet", "--no-compile", f"--constraint={place / 'bounds.txt'}", str(wheel))
     programs = {path.name for path in (place / "venv/bin").iterdir()}
-    assert not programs & {"systemctl", "journalctl", "service", "etcd", "kubelet", "containerd"}  # they would hide the host's
+    # they would hide the host's
+    assert not programs & {"systemctl", "journalctl", "service", "etcd", "kubelet", "containerd"}
     installed.program, installed.kubectl_program = str(place / "venv/bin/kubette"), str(place / "venv/bin/kubectl")
     installed.up("--workers=0")
     installed.kubectl("create", "deployment", "web", "--image=nginx")
@@ -76,7 +98,14 @@ def test_a_wheel_with_the_oldest_dependencies_starts_a_cluster(installed: Cluste
 def test_a_git_url_takes_the_cluster_over(installed: Cluster) -> None:
     assert installed.program.startswith(str(installed.directory)), "the wheel was not installed"
     installed("down")
-    pip(installed.directory, "install", "--quiet", "--force-reinstall", "--no-deps", f"git+file://{installed.directory / 'source'}")
+    pip(
+        installed.directory,
+        "install",
+        "--quiet",
+        "--force-reinstall",
+        "--no-deps",
+        f"git+file://{installed.directory / 'source'}",
+    )
     installed.up()
     drive(installed)
     installed("down", "--purge")

@@ -1,4 +1,6 @@
-"""kubeadm's smaller commands, typed on the machines of a running cluster, and a control plane that does not run as root."""
+"""kubeadm's smaller commands, typed on the machines of a running cluster, and a control plane that does not run as
+root.
+"""
 
 import re
 from collections.abc import Callable, Iterator
@@ -19,10 +21,15 @@ def test_tokens_are_created_listed_and_deleted(cluster: Cluster, style: str) -> 
     rows = cluster.typed("controlplane", "kubeadm token list").splitlines()
     assert rows[0].split() == ["TOKEN", "TTL", "EXPIRES", "USAGES", "DESCRIPTION", "EXTRA", "GROUPS"]
     (row,) = (re.split(r" {3,}", row) for row in rows if row.startswith(token))
-    assert (row[1], row[3:]) == ("1h", ["signing", "for the night shift", "system:bootstrappers:kubeadm:default-node-token"])
+    assert (row[1], row[3:]) == (
+        "1h",
+        ["signing", "for the night shift", "system:bootstrappers:kubeadm:default-node-token"],
+    )
     documents = yaml.safe_load_all(cluster.typed("controlplane", "kubeadm token list -o yaml"))
     assert token in [document["token"] for document in documents]
-    assert f'a token with id "{token[:6]}" already exists\n' in cluster.refused("controlplane", f"kubeadm token create {token[:6]}.0123456789abcdef")
+    assert f'a token with id "{token[:6]}" already exists\n' in cluster.refused(
+        "controlplane", f"kubeadm token create {token[:6]}.0123456789abcdef"
+    )
     assert cluster.typed("controlplane", f"kubeadm token delete {token}") == f'bootstrap token "{token[:6]}" deleted\n'
     assert token not in cluster.typed("controlplane", "kubeadm token list")
 
@@ -31,7 +38,13 @@ def test_tokens_are_created_listed_and_deleted(cluster: Cluster, style: str) -> 
 def test_another_user_is_who_the_file_says(cluster: Cluster, style: str) -> None:
     cluster.typed("controlplane", "kubeadm kubeconfig user --client-name=ann --org=devs > /root/ann.conf")
     try:
-        assert cluster.typed("controlplane", "kubectl --kubeconfig=/root/ann.conf auth whoami -o jsonpath='{.status.userInfo.groups[0]}'") == "devs"
+        assert (
+            cluster.typed(
+                "controlplane",
+                "kubectl --kubeconfig=/root/ann.conf auth whoami -o jsonpath='{.status.userInfo.groups[0]}'",
+            )
+            == "devs"
+        )
         said = cluster.refused("controlplane", "kubectl --kubeconfig=/root/ann.conf get nodes")
         assert 'User "ann" cannot list resource "nodes"' in said
     finally:
@@ -56,9 +69,16 @@ def test_openssl_and_kubeadm_say_the_same_of_certificates(cluster: Cluster, styl
             cluster.typed("controlplane", "kubeadm certs renew etcd-server")
         shown = cluster.typed("controlplane", "kubeadm certs check-expiration")
         for name, (stem, authority) in named.items():
-            assert cluster.typed("controlplane", f"openssl verify -CAfile {PKI}/{authority}.crt {PKI}/{stem}.crt") == f"{PKI}/{stem}.crt: OK\n"
+            assert (
+                cluster.typed("controlplane", f"openssl verify -CAfile {PKI}/{authority}.crt {PKI}/{stem}.crt")
+                == f"{PKI}/{stem}.crt: OK\n"
+            )
             ends = cluster.typed(
-                "controlplane", f"date -u -d \"$(openssl x509 -noout -enddate -in {PKI}/{stem}.crt | cut -d= -f2)\" '+%b %d, %Y %H:%M UTC'"
+                "controlplane",
+                (
+                    f'date -u -d "$(openssl x509 -noout -enddate -in {PKI}/{stem}.crt | cut -d= -f2)" \'+%b '
+                    "%d, %Y %H:%M UTC'"
+                ),
             )
             assert re.search(rf"^{name} +{re.escape(ends.strip())} ", shown, re.MULTILINE)
     assert {name for name, (stem, _) in named.items() if serial(stem) != before[name]} == {"etcd-server"}
@@ -71,15 +91,20 @@ def test_phases_that_write_into_the_cluster_may_be_run_again(cluster: Cluster, s
     of_kubelets = system.jsonpath("{.data}", "configmap", "kubelet-config")
     for phase in ("upload-config all", "mark-control-plane", "bootstrap-token", "addon all"):
         cluster.typed("controlplane", f"kubeadm init phase {phase}")
-    # Without --config the defaults were uploaded: a node that joins later would be under DiskPressure wherever the host's disk is nearly full.
+    # Without --config the defaults were uploaded: a node that joins later would be under DiskPressure wherever the
+    # host's disk is nearly full.
     system("patch", "configmap", "kubelet-config", "--type=merge", "-p", f'{{"data": {of_kubelets}}}')
-    assert "Error" not in cluster.typed("controlplane", "kubeadm upgrade apply --dry-run --yes $(kubeadm version -o short) | head -n 12")
+    assert "Error" not in cluster.typed(
+        "controlplane", "kubeadm upgrade apply --dry-run --yes $(kubeadm version -o short) | head -n 12"
+    )
 
 
 @pytest.mark.style("kubeadm")
 def test_images_are_pulled_beforehand(cluster: Cluster, style: str) -> None:
     wanted = cluster.typed("controlplane", "kubeadm config images list").split()
-    assert cluster.typed("node01", "kubeadm config images pull").splitlines() == [f"[config/images] Pulled {image}" for image in wanted]
+    assert cluster.typed("node01", "kubeadm config images pull").splitlines() == [
+        f"[config/images] Pulled {image}" for image in wanted
+    ]
     there = {"".join(line.split()[:2]) for line in cluster.typed("node01", "crictl --timeout=60s images").splitlines()}
     assert {image.replace(":", "") for image in wanted} <= there
 
@@ -111,28 +136,42 @@ def bare(new_cluster: Callable[..., Cluster]) -> Iterator[Cluster]:
 
 
 def test_a_control_plane_that_does_not_run_as_root(bare: Cluster) -> None:
-    """Feature gate RootlessControlPlane: users of its own and secrets for the one that needs them, after a renewal and an upgrade too.
+    """Feature gate RootlessControlPlane: users of its own and secrets for the one that needs them, after a renewal and
+    an upgrade too.
 
     The endpoint of this cluster gets its name only when there is a cluster behind it.
     """
-    users = {"etcd": "kubeadm-etcd", "kube-apiserver": "kubeadm-kas", "kube-controller-manager": "kubeadm-kcm", "kube-scheduler": "kubeadm-ks"}
+    users = {
+        "etcd": "kubeadm-etcd",
+        "kube-apiserver": "kubeadm-kas",
+        "kube-controller-manager": "kubeadm-kcm",
+        "kube-scheduler": "kubeadm-ks",
+    }
 
     def run_by() -> dict[str, str]:
         rows = (line.split()[:2] for line in bare.typed("controlplane", "ps -eo user:20,args").splitlines())
         return {program: user for user, program in rows if program in users}
 
     def owners() -> list[str]:
-        files = f"{PKI}/apiserver.key {PKI}/ca.key {PKI}/sa.key /etc/kubernetes/scheduler.conf /etc/kubernetes/admin.conf"
+        files = (
+            f"{PKI}/apiserver.key {PKI}/ca.key {PKI}/sa.key /etc/kubernetes/scheduler.conf /etc/kubernetes/admin.conf"
+        )
         return bare.typed("controlplane", f"stat -c '%U %a' {files}").splitlines()
 
     wanted = ["kubeadm-kas 600", "kubeadm-kcm 600", "root 640", "kubeadm-ks 600", "root 600"]
-    flags = "--pod-network-cidr=10.244.0.0/16 --control-plane-endpoint=cluster.example:6443 --feature-gates=RootlessControlPlane=true"
+    flags = (
+        "--pod-network-cidr=10.244.0.0/16 --control-plane-endpoint=cluster.example:6443 "
+        "--feature-gates=RootlessControlPlane=true"
+    )
     bare.typed("controlplane", f"kubeadm init {flags}", 200)
     bare.typed("controlplane", "echo 192.168.56.11 cluster.example >> /etc/hosts")
     assert run_by() == users
     bare.typed("controlplane", "kubeadm certs renew apiserver && kubeadm certs renew scheduler.conf")
     assert owners() == wanted
-    apt = "sed -i s/v1.36/v1.37/ /etc/apt/sources.list.d/kubernetes.list && apt-get update && apt-get install -y kubeadm=1.37.0-1.1"
+    apt = (
+        "sed -i s/v1.36/v1.37/ /etc/apt/sources.list.d/kubernetes.list && apt-get update && apt-get install -y "
+        "kubeadm=1.37.0-1.1"
+    )
     bare.typed("controlplane", apt)
     bare.typed("controlplane", "kubeadm upgrade apply -y v1.37.0", 200)
     eventually(run_by, lambda found: found == users)

@@ -1,4 +1,5 @@
-"""Every exercise of `kubette lab`: its situation comes about and is graded as undone, its own solution satisfies its own checks, its reset takes all back.
+"""Every exercise of `kubette lab`: its situation comes about and is graded as undone, its own solution satisfies its
+own checks, its reset takes all back.
 
 A cluster of the file's own for each style. What is typed is the same in both for most exercises: those run in one.
 """
@@ -42,7 +43,9 @@ def labs(new_cluster: Callable[..., Cluster]) -> Iterator[Callable[[str], Cluste
         if style not in made:
             made[style] = new_cluster(f"labs-{style}")
             made[style].up(f"--style={style}")
-            made[style].kubectl("rollout", "status", "deployment/coredns", "--namespace=kube-system", "--timeout=60s", timeout_s=70)
+            made[style].kubectl(
+                "rollout", "status", "deployment/coredns", "--namespace=kube-system", "--timeout=60s", timeout_s=70
+            )
         return made[style]
 
     yield of
@@ -53,16 +56,24 @@ def labs(new_cluster: Callable[..., Cluster]) -> Iterator[Callable[[str], Cluste
 def picture(cluster: Cluster) -> dict[str, Any]:
     """What an exercise may change and its reset must take back."""
     nodes = cluster.kubectl.json("get", "nodes")["items"]
-    files = "find /etc/kubernetes /etc/systemd/system /etc/apt/sources.list.d /var/lib/kubelet/*.yaml -type f | grep -v '/pki/\\|/tmp/' | sort | xargs md5sum; ls /opt"
+    files = (
+        "find /etc/kubernetes /etc/systemd/system /etc/apt/sources.list.d /var/lib/kubelet/*.yaml -type f | grep -v "
+        "'/pki/\\|/tmp/' | sort | xargs md5sum; ls /opt"
+    )
     return {
-        **{f"{machine} files": cluster.typed(machine, files).splitlines() for machine in ("controlplane", "node01", "node02")},
+        **{
+            f"{machine} files": cluster.typed(machine, files).splitlines()
+            for machine in ("controlplane", "node01", "node02")
+        },
         "schedulable": {node["metadata"]["name"]: not node["spec"].get("unschedulable", False) for node in nodes},
         "taints": {node["metadata"]["name"]: sorted(map(str, node["spec"].get("taints") or ())) for node in nodes},
     }
 
 
 def is_calm(seen: dict[str, Any]) -> bool:
-    """No node has a taint that tells of its condition: a kubelet that was just started again says for a moment that it is not ready."""
+    """No node has a taint that tells of its condition: a kubelet that was just started again says for a moment that it
+    is not ready.
+    """
     return "node.kubernetes.io/" not in str(seen["taints"])
 
 
@@ -75,7 +86,9 @@ def findings(cluster: Cluster) -> list[str]:
 
 
 @pytest.mark.parametrize(("style", "name"), CASES)
-def test_the_solution_of_an_exercise_satisfies_its_checks(labs: Callable[[str], Cluster], style: str, name: str) -> None:
+def test_the_solution_of_an_exercise_satisfies_its_checks(
+    labs: Callable[[str], Cluster], style: str, name: str
+) -> None:
     lab, one = labs(style), EXERCISES[name]
     before = eventually(lambda: picture(lab), is_calm)
     try:
@@ -93,10 +106,19 @@ def test_the_solution_of_an_exercise_satisfies_its_checks(labs: Callable[[str], 
 
 @pytest.mark.style("systemd")
 def test_the_line_that_fails_is_named(labs: Callable[[str], Cluster], style: str) -> None:
-    lab, line = labs(style), 'controlplane# kubectl uncordon node01: exit code 1\n  Error from server (NotFound): nodes "node01" not found\n'
+    lab, line = (
+        labs(style),
+        (
+            "controlplane# kubectl uncordon node01: exit code 1\n"
+            '  Error from server (NotFound): nodes "node01" not found\n'
+        ),
+    )
     lab("lab", "start", "uncordon")
     lab.kubectl("delete", "node", "node01")
-    for verb, words in (("solve", 'the solution of "uncordon" ended at a line that failed'), ("reset", "did not take everything back")):
+    for verb, words in (
+        ("solve", 'the solution of "uncordon" ended at a line that failed'),
+        ("reset", "did not take everything back"),
+    ):
         failed = lab.run("lab", verb)
         assert failed.returncode == 1
         assert words in failed.stderr

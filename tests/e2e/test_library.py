@@ -90,7 +90,8 @@ def check_commands(machine: kubette.Machine) -> None:
 @pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGKILL])
 def test_a_caller_that_is_interrupted_during_create_leaves_nothing(home: Path, number: signal.Signals) -> None:
     script = "import sys, kubette; kubette.Cluster.create(workers=0, output=sys.stdout)"
-    # Machines do not get PYTHONPATH, so with it the worker has to execute itself again in a Python of the cluster's own.
+    # Machines do not get PYTHONPATH, so with it the worker has to execute itself again in a Python of the cluster's
+    # own.
     env = {**os.environ, "PYTHONPATH": str(Path(kubette.__file__).parents[1])}
     with subprocess.Popen([sys.executable, "-c", script], stdout=subprocess.PIPE, text=True, env=env) as caller:
         assert any("✓ Starting machines" in line for line in caller.stdout)

@@ -1,4 +1,6 @@
-"""Limits of containers, pods and services hold, and the kernel's counts of them are shown, on machines that have controllers."""
+"""Limits of containers, pods and services hold, and the kernel's counts of them are shown, on machines that have
+controllers.
+"""
 
 import json
 import re
@@ -19,14 +21,26 @@ GREEDY = "dd if=/dev/zero of=/dev/null bs=100M count=1"
 
 @pytest.fixture(scope="module", autouse=True)
 def controllers(cluster: Cluster) -> None:
-    if json.loads(cluster.on("node01", "crictl", "info"))["info"]["config"]["enforcedLimits"] != ["cpu", "memory", "pids"]:
-        assert not Path("/sys/fs/cgroup/memory").exists() or not Path("/sys/fs/cgroup/unified").exists(), "those of version 1 are always root's"
+    if json.loads(cluster.on("node01", "crictl", "info"))["info"]["config"]["enforcedLimits"] != [
+        "cpu",
+        "memory",
+        "pids",
+    ]:
+        assert not Path("/sys/fs/cgroup/memory").exists() or not Path("/sys/fs/cgroup/unified").exists(), (
+            "those of version 1 are always root's"
+        )
         pytest.skip("this host hands no controllers down")
 
 
 def pod(name: str, script: str, limits: dict[str, str], **spec: Any) -> dict[str, Any]:
     container = {"name": "main", "image": "debian", "command": ["sh", "-c", script], "resources": {"limits": limits}}
-    whole = {"containers": [container], "nodeName": "node01", "restartPolicy": "Never", "terminationGracePeriodSeconds": 1, **spec}
+    whole = {
+        "containers": [container],
+        "nodeName": "node01",
+        "restartPolicy": "Never",
+        "terminationGracePeriodSeconds": 1,
+        **spec,
+    }
     return {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": name}, "spec": whole}
 
 
@@ -79,7 +93,8 @@ def test_a_jvm_sizes_itself_by_the_limits_of_its_container(kubectl: Kubectl) -> 
     home = Path(str(judges.find("java"))).resolve().parents[1]
     script = f"""
         cp -rs {home} /tmp/jdk; cp --remove-destination {home}/bin/java /tmp/jdk/bin
-        cp --remove-destination {home}/lib/libjli.so /tmp/jdk/lib; rm /tmp/jdk/lib/jvm.cfg; echo '-server KNOWN' >/tmp/jdk/lib/jvm.cfg
+        cp --remove-destination {home}/lib/libjli.so /tmp/jdk/lib; rm /tmp/jdk/lib/jvm.cfg; echo '-server KNOWN' \
+>/tmp/jdk/lib/jvm.cfg
         /tmp/jdk/bin/java -Xlog:gc+init -XX:+PrintFlagsFinal -version
     """
     jvm = pod("jvm", script, {"memory": "256Mi", "cpu": "1"})
@@ -120,7 +135,9 @@ def test_execs_end_with_their_container_in_a_shared_pid_namespace(kubectl: Kubec
     shared["spec"]["containers"].append({"name": "stays", "image": "debian", "command": ["sleep", "1000"]})
     kubectl.apply(shared)
     kubectl.wait("condition=Ready", "pod/shared")
-    ended = kubectl.run("exec", "shared", "-c", "main", "--", "sh", "-c", "echo >/tmp/end; exec sleep 1000", timeout_s=30)
+    ended = kubectl.run(
+        "exec", "shared", "-c", "main", "--", "sh", "-c", "echo >/tmp/end; exec sleep 1000", timeout_s=30
+    )
     assert ended.returncode == 137
 
 
@@ -130,10 +147,18 @@ def test_throttling_and_writes_are_counted_and_a_pods_group_goes_with_it(cluster
 
     def counted() -> dict[str, float]:
         text = kubectl("get", "--raw", "/api/v1/nodes/node01/proxy/metrics/cadvisor")
-        return {name: float(value) for name, value in re.findall(r'^container_(\w+)_total{.*pod="busy"} (\S+)', text, re.MULTILINE)}
+        return {
+            name: float(value)
+            for name, value in re.findall(r'^container_(\w+)_total{.*pod="busy"} (\S+)', text, re.MULTILINE)
+        }
 
     is_on_disk = cluster.on("node01", "stat", "-f", "-c%T", "/") != "tmpfs\n"
-    seen = eventually(counted, lambda seen: seen.get("cpu_cfs_throttled_seconds") and seen.get("fs_writes_bytes", -1) >= is_on_disk * (2 << 20))
+    seen = eventually(
+        counted,
+        lambda seen: (
+            seen.get("cpu_cfs_throttled_seconds") and seen.get("fs_writes_bytes", -1) >= is_on_disk * (2 << 20)
+        ),
+    )
     assert seen["cpu_cfs_periods"] >= seen["cpu_cfs_throttled_periods"] > 0
     assert "network_receive_bytes" in seen
     groups = f"find /sys/fs/cgroup -name '*pod{kubectl.jsonpath('{.metadata.uid}', 'pod', 'busy')[:8]}*' || true"
@@ -141,16 +166,23 @@ def test_throttling_and_writes_are_counted_and_a_pods_group_goes_with_it(cluster
     kubectl("delete", "pod", "busy")
     eventually(lambda: not cluster.typed("node01", groups))
     metrics = kubectl("get", "--raw", "/api/v1/nodes/node01/proxy/metrics")
-    assert {"create", "destroy"} <= set(re.findall(r'kubelet_cgroup_manager_duration_seconds_count{operation_type="(\w+)"', metrics))
+    assert {"create", "destroy"} <= set(
+        re.findall(r'kubelet_cgroup_manager_duration_seconds_count{operation_type="(\w+)"', metrics)
+    )
 
 
 def test_set_property_limits_a_service_that_runs_and_its_next_start(cluster: Cluster) -> None:
     unit = f"[Service]\nExecStart=sh -c 'read go < /run/greedy.go; exec {GREEDY}'"
-    cluster.typed("node01", f'mkfifo /run/greedy.go; echo "{unit}" > /etc/systemd/system/greedy.service; systemctl start greedy')
+    cluster.typed(
+        "node01", f'mkfifo /run/greedy.go; echo "{unit}" > /etc/systemd/system/greedy.service; systemctl start greedy'
+    )
 
     def end() -> str:
         cluster.typed("node01", "systemctl start greedy; echo > /run/greedy.go")
-        return eventually(lambda: cluster.typed("node01", "systemctl is-active greedy || true").strip(), ("failed", "inactive").__contains__)
+        return eventually(
+            lambda: cluster.typed("node01", "systemctl is-active greedy || true").strip(),
+            ("failed", "inactive").__contains__,
+        )
 
     try:
         assert cluster.typed("node01", "systemctl set-property greedy MemoryMax=30M CPUQuota=50% TasksMax=10") == ""
@@ -159,7 +191,12 @@ def test_set_property_limits_a_service_that_runs_and_its_next_start(cluster: Clu
         assert [end(), end()] == ["failed", "failed"]
         cluster.typed("node01", "systemctl set-property --runtime greedy MemoryMax=infinity")
         assert end() == "inactive"
-        assert "Failed to parse CPUQuota=half" in cluster.refused("node01", "systemctl set-property greedy CPUQuota=half")
+        assert "Failed to parse CPUQuota=half" in cluster.refused(
+            "node01", "systemctl set-property greedy CPUQuota=half"
+        )
     finally:
-        removed = cluster.typed("node01", "systemctl stop greedy; rm /run/greedy.go /etc/systemd/system/greedy.service; systemctl revert greedy")
+        removed = cluster.typed(
+            "node01",
+            "systemctl stop greedy; rm /run/greedy.go /etc/systemd/system/greedy.service; systemctl revert greedy",
+        )
     assert 'Removed "/etc/systemd/system.control/greedy.service.d/50-MemoryMax.conf"' in removed

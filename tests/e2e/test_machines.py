@@ -1,4 +1,6 @@
-"""A machine looks like a machine: its processes, its init, its files, its sockets; and the etcd in it answers etcd's own client."""
+"""A machine looks like a machine: its processes, its init, its files, its sockets; and the etcd in it answers etcd's
+own client.
+"""
 
 import re
 from collections.abc import Callable
@@ -12,7 +14,10 @@ from harness.real_etcdctl import CERTIFICATES
 # How the command lines on the control plane begin.
 COMMANDS = {
     "kubeadm": (
-        "/usr/bin/kubelet --bootstrap-kubeconfig=/etc/kubernetes/bootstrap-kubelet.conf --kubeconfig=/etc/kubernetes/kubelet.conf",
+        (
+            "/usr/bin/kubelet --bootstrap-kubeconfig=/etc/kubernetes/bootstrap-kubelet.conf "
+            "--kubeconfig=/etc/kubernetes/kubelet.conf"
+        ),
         "etcd --advertise-client-urls=https://192.168.56.11:2379",
         "kube-apiserver --advertise-address=192.168.56.11",
         "kube-controller-manager --",
@@ -93,14 +98,19 @@ def test_hostname_files_and_exit_codes_are_the_machines_own(cluster: Cluster) ->
         assert cluster.run("ssh", "node02", "--", "test", "-e", path).returncode == 1
     assert cluster.run("ssh", "node01", "--", "sh", "-c", "exit 9").returncode == 9
     assert cluster("ssh", "node01", "--", "cat", stdin="through\n") == "through\n"
-    assert 'machine "node09" not found' in cluster.run("ssh", "node09", "--", "true").stderr.replace("no machine", "machine")
+    assert 'machine "node09" not found' in cluster.run("ssh", "node09", "--", "true").stderr.replace(
+        "no machine", "machine"
+    )
 
 
 @pytest.mark.style("kubeadm")
 def test_scp_copies_between_machines(cluster: Cluster) -> None:
     cluster.typed(
         "controlplane",
-        "mkdir -p /root/notes/deep && echo one > /root/notes/deep/file && scp -r notes node01:/srv && scp node01:/etc/hostname /tmp/name",
+        (
+            "mkdir -p /root/notes/deep && echo one > /root/notes/deep/file && scp -r notes node01:/srv && scp "
+            "node01:/etc/hostname /tmp/name"
+        ),
     )
     assert cluster.on("node01", "cat", "/srv/notes/deep/file") == "one\n"
     assert cluster.on("controlplane", "cat", "/tmp/name") == "node01\n"
@@ -113,15 +123,24 @@ def test_scp_copies_between_machines(cluster: Cluster) -> None:
 
 def test_etcd_listens_where_its_flags_say(style: str, cluster: Cluster) -> None:
     listening = cluster.on("controlplane", "ss", "-ltn")
-    for address in ("127.0.0.1:2379", "192.168.56.11:2379", "192.168.56.11:2380", *(["127.0.0.1:2381"] if style == "kubeadm" else [])):
+    for address in (
+        "127.0.0.1:2379",
+        "192.168.56.11:2379",
+        "192.168.56.11:2380",
+        *(["127.0.0.1:2381"] if style == "kubeadm" else []),
+    ):
         assert address in listening
     assert ":2379" not in cluster.on("node01", "ss", "-ltn")
 
 
-def test_the_real_etcdctl_finds_a_healthy_member_and_kubernetes_keys(etcdctl: Callable[..., str], kubectl: Kubectl) -> None:
+def test_the_real_etcdctl_finds_a_healthy_member_and_kubernetes_keys(
+    etcdctl: Callable[..., str], kubectl: Kubectl
+) -> None:
     assert "https://127.0.0.1:2379 is healthy: successfully committed proposal" in etcdctl("endpoint", "health")
     members = etcdctl("member", "list").splitlines()
-    assert [line.split(", ")[1:5] for line in members] == [["started", "controlplane", "https://192.168.56.11:2380", "https://192.168.56.11:2379"]]
+    assert [line.split(", ")[1:5] for line in members] == [
+        ["started", "controlplane", "https://192.168.56.11:2380", "https://192.168.56.11:2379"]
+    ]
     kubectl("create", "configmap", "seen-by-etcdctl", "--from-literal=a=b")
     keys = etcdctl("get", "/registry", "--prefix", "--keys-only").split()
     assert f"/registry/configmaps/{kubectl.namespace}/seen-by-etcdctl" in keys

@@ -13,7 +13,11 @@ CALLS = {"rest_client_requests_total", "rest_client_request_duration_seconds_buc
 CONTAINERS = {f"container_{one}" for one in ("cpu_usage_seconds_total", "fs_usage_bytes")} | {
     f"container_memory_{one}" for one in ("cache", "rss", "swap", "usage_bytes", "working_set_bytes")
 }
-TRAFFIC = {f"container_network_{way}_{what}_total" for way in ("receive", "transmit") for what in ("bytes", "packets", "packets_dropped")}
+TRAFFIC = {
+    f"container_network_{way}_{what}_total"
+    for way in ("receive", "transmit")
+    for what in ("bytes", "packets", "packets_dropped")
+}
 ASKED = {
     "kube-apiserver": PROCESS
     | {
@@ -24,11 +28,19 @@ ASKED = {
         "apiserver_request_total",
         "apiserver_storage_objects",
     },
-    "kube-controller-manager": PROCESS | CALLS | {"workqueue_adds_total", "workqueue_depth", "workqueue_queue_duration_seconds_bucket"},
+    "kube-controller-manager": PROCESS
+    | CALLS
+    | {"workqueue_adds_total", "workqueue_depth", "workqueue_queue_duration_seconds_bucket"},
     "kube-scheduler": PROCESS
     | CALLS
-    | {"scheduler_pending_pods", "scheduler_schedule_attempts_total", "scheduler_scheduling_attempt_duration_seconds_bucket"},
-    "kube-proxy": PROCESS | CALLS | {"kubeproxy_network_programming_duration_seconds_bucket", "kubeproxy_sync_proxy_rules_duration_seconds_bucket"},
+    | {
+        "scheduler_pending_pods",
+        "scheduler_schedule_attempts_total",
+        "scheduler_scheduling_attempt_duration_seconds_bucket",
+    },
+    "kube-proxy": PROCESS
+    | CALLS
+    | {"kubeproxy_network_programming_duration_seconds_bucket", "kubeproxy_sync_proxy_rules_duration_seconds_bucket"},
     "kubelet": PROCESS
     | CALLS
     | {
@@ -53,10 +65,18 @@ ASKED = {
 def test_every_component_has_what_dashboards_ask_for(cluster: Cluster, kubectl: Kubectl) -> None:
     node = {"spec": {"nodeName": "node01"}}
     kubectl("run", "web", "--image=nginx", "--port=80", "--expose", f"--overrides={node}".replace("'", '"'))
-    kubectl("run", "gated", "--image=nginx", '--overrides={"spec": {"schedulingGates": [{"name": "example.com/wait"}]}}')
+    kubectl(
+        "run", "gated", "--image=nginx", '--overrides={"spec": {"schedulingGates": [{"name": "example.com/wait"}]}}'
+    )
     kubectl("wait", "--for=condition=Ready", "pod/web", "--timeout=60s", timeout_s=70)
     binding = f"metrics-{kubectl.namespace}"
-    kubectl("create", "clusterrolebinding", binding, "--clusterrole=system:monitoring", f"--serviceaccount={kubectl.namespace}:default")
+    kubectl(
+        "create",
+        "clusterrolebinding",
+        binding,
+        "--clusterrole=system:monitoring",
+        f"--serviceaccount={kubectl.namespace}:default",
+    )
     try:
         curl = f"curl -sk -H 'Authorization: Bearer {kubectl('create', 'token', 'default').strip()}'"
 
@@ -71,7 +91,11 @@ def test_every_component_has_what_dashboards_ask_for(cluster: Cluster, kubectl: 
             }
 
         def missing(texts: dict[str, str]) -> dict[str, set[str]]:
-            return {name: lacking for name, text in texts.items() if (lacking := ASKED[name] - set(re.findall(r"^(\w+)", text, re.MULTILINE)))}
+            return {
+                name: lacking
+                for name, text in texts.items()
+                if (lacking := ASKED[name] - set(re.findall(r"^(\w+)", text, re.MULTILINE)))
+            }
 
         # kube-proxy writes the new service's rules a moment after its pod is Ready.
         texts = eventually(scraped, lambda found: not missing(found))
@@ -80,7 +104,11 @@ def test_every_component_has_what_dashboards_ask_for(cluster: Cluster, kubectl: 
     assert 'scheduler_pending_pods{queue="gated"} 1\n' in texts["kube-scheduler"]
     of_web = rf'{{container="web",[^}}]*namespace="{kubectl.namespace}",pod="web"}} (\d+)'
     (used,) = re.findall(f"^container_memory_usage_bytes{of_web}", texts["cadvisor"], re.MULTILINE)
-    parts = [int(one) for part in ("rss", "cache") for one in re.findall(f"^container_memory_{part}{of_web}", texts["cadvisor"], re.MULTILINE)]
+    parts = [
+        int(one)
+        for part in ("rss", "cache")
+        for one in re.findall(f"^container_memory_{part}{of_web}", texts["cadvisor"], re.MULTILINE)
+    ]
     assert sum(parts) == int(used) > 0
 
 
@@ -88,7 +116,10 @@ def test_every_component_has_what_dashboards_ask_for(cluster: Cluster, kubectl: 
 def test_the_scheduler_knows_clients_by_the_authority_that_the_cluster_publishes(cluster: Cluster) -> None:
     pair = "/etc/kubernetes/pki/apiserver-kubelet-client"
     asked = f"curl -sk --cert {pair}.crt --key {pair}.key https://127.0.0.1:10259/metrics"
-    eventually(lambda: cluster.typed("controlplane", asked), lambda said: "scheduler_pending_pods" in said or "kube-apiserver-kubelet-client" in said)
+    eventually(
+        lambda: cluster.typed("controlplane", asked),
+        lambda said: "scheduler_pending_pods" in said or "kube-apiserver-kubelet-client" in said,
+    )
 
 
 @pytest.mark.style("kubeadm")

@@ -1,4 +1,7 @@
-"""The plugin as its users meet it: pytest is run on projects of theirs, the example and the manual's among them. All share one home, and so the prepared states."""
+"""The plugin as its users meet it: pytest is run on projects of theirs, the example and the manual's among them.
+
+All share one home, and so the prepared states.
+"""
 
 import os
 import shutil
@@ -34,7 +37,8 @@ def test_fails(kubette_cluster, kubectl, chaos):
     with cluster.watch("pods", "talker") as events:
         kubectl("run", "talker", "--image=busybox", "--restart=Never", "--", "sh", "-c", "echo last $0", "words")
         events.until(lambda event: event.status.get("phase") == "Succeeded")
-    with cluster.watch("events", namespace="default") as events:  # after a boot they may wait ten seconds behind one that found no server
+    with cluster.watch("events", namespace="default") as events:  # after a boot they may wait ten seconds behind one \
+that found no server
         events.until(lambda event: event.object["reason"] == "Started" and event.name.startswith("talker"))
     chaos.pause("kube-scheduler")
     kubectl("get", "nonsense")
@@ -69,7 +73,15 @@ def start_pytest(project: Path, home: Path, *args: str) -> subprocess.Popen[str]
     environment = {name: value for name, value in os.environ.items() if not name.startswith("PYTEST_")}
     environment |= {"KUBETTE_HOME": str(home), "KUBECONFIG": str(project / "untouched")}
     command = [sys.executable, "-m", "pytest", "-q", *args]
-    return subprocess.Popen(command, cwd=project, env=environment, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, process_group=0)
+    return subprocess.Popen(
+        command,
+        cwd=project,
+        env=environment,
+        stdout=subprocess.PIPE,
+        stderr=subprocess.STDOUT,
+        text=True,
+        process_group=0,
+    )
 
 
 def run_pytest(project: Path, home: Path, *args: str) -> str:
@@ -125,7 +137,9 @@ def test_the_manuals_tests_pass_and_one_that_fails_tells_of_its_cluster(tmp_path
 
 
 @pytest.mark.needs("helm")
-def test_helm_and_subprocesses_reach_the_cluster_and_loaded_images_are_removed(tmp_path: Path, home: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_helm_and_subprocesses_reach_the_cluster_and_loaded_images_are_removed(
+    tmp_path: Path, home: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setenv("PATH", f"{Path(judges.find('helm')).parent}:{os.environ['PATH']}")
     (tmp_path / "chart/templates").mkdir(parents=True)
     (tmp_path / "chart/Chart.yaml").write_text("{apiVersion: v2, name: web, version: 1.0.0}")
@@ -145,7 +159,9 @@ def test_nothing_is_left_of_a_pytest_that_is_killed(tmp_path: Path, home: Path) 
 
 
 @pytest.mark.long
-def test_the_next_run_removes_what_a_killed_daemon_left_and_replaces_a_damaged_state(tmp_path: Path, home: Path) -> None:
+def test_the_next_run_removes_what_a_killed_daemon_left_and_replaces_a_damaged_state(
+    tmp_path: Path, home: Path
+) -> None:
     running, started = start_waiting(tmp_path, home)
     next(process for process in started if "kubette: keeper" in " ".join(process.cmdline())).kill()
     running.kill()

@@ -1,4 +1,6 @@
-"""Upstream's programs in the place of ours in a running cluster, and back again, as docs/real-components.md tells it."""
+"""Upstream's programs in the place of ours in a running cluster, and back again,
+as docs/real-components.md tells it.
+"""
 
 import contextlib
 import re
@@ -15,13 +17,19 @@ from harness.eventually import eventually
 pytestmark = [pytest.mark.more, pytest.mark.needs("kube-apiserver", "kube-controller-manager", "kube-scheduler")]
 
 LEADERS = ("kube-controller-manager", "kube-scheduler")
-REFUSALS = r"is forbidden: User|could not find the requested resource|unable to decode|proto: |Recovered from a panic|Traceback"
+REFUSALS = (
+    r"is forbidden: User|could not find the requested resource|unable to decode|proto: |Recovered from "
+    r"a panic|Traceback"
+)
 
 
 def workload(kind: str, name: str) -> dict[str, Any]:
     # Go spells `&` and `>` otherwise in JSON, and sorts keys.
     container = {"name": "a", "image": "busybox", "command": ["sh", "-c", "echo up >&2 && exec sleep 3600"]}
-    template = {"spec": {"terminationGracePeriodSeconds": 0, "containers": [container]}, "metadata": {"labels": {"app": name}}}
+    template = {
+        "spec": {"terminationGracePeriodSeconds": 0, "containers": [container]},
+        "metadata": {"labels": {"app": name}},
+    }
     return {
         "apiVersion": "apps/v1",
         "kind": kind,
@@ -45,7 +53,9 @@ def made_in(lab: Cluster, namespace: str) -> dict[str, str]:
 
 
 def refusals(lab: Cluster, *units: str) -> set[str]:
-    return {line for unit in units for line in lab("logs", "controlplane", unit).splitlines() if re.search(REFUSALS, line)}
+    return {
+        line for unit in units for line in lab("logs", "controlplane", unit).splitlines() if re.search(REFUSALS, line)
+    }
 
 
 @pytest.fixture(scope="module")

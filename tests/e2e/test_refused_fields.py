@@ -144,7 +144,11 @@ def test_a_pod_with_a_refused_field_does_not_run_and_is_told_why(kubectl: Kubect
         eventually(untold, lambda left: not left)
         assert set(kubectl.jsonpath("{.items[*].status.phase}", "pods").split()) == {"Pending", "Failed"}
     finally:
-        shared = [f"{one['kind']}/{one['metadata']['name']}" for one in objects if one["kind"] in ("PersistentVolume", "DeviceClass")]
+        shared = [
+            f"{one['kind']}/{one['metadata']['name']}"
+            for one in objects
+            if one["kind"] in ("PersistentVolume", "DeviceClass")
+        ]
         kubectl.run("delete", "--wait=false", "pods,pvc", "--all")
         kubectl.run("delete", "--ignore-not-found", *shared)
 
@@ -173,7 +177,12 @@ def test_a_protection_is_given_or_its_absence_is_told(kubectl: Kubectl, cluster:
     default = {"seccompProfile": {"type": "RuntimeDefault"}}
     contexts = {
         "plain": default,
-        "restricted": {**default, "allowPrivilegeEscalation": False, "runAsUser": 1000, "capabilities": {"drop": ["ALL"]}},
+        "restricted": {
+            **default,
+            "allowPrivilegeEscalation": False,
+            "runAsUser": 1000,
+            "capabilities": {"drop": ["ALL"]},
+        },
         "admin": {**default, "capabilities": {"add": ["SYS_ADMIN"]}},
         "privileged": {**default, "privileged": True},
         "labelled": {"seLinuxOptions": {"level": "s0"}, "appArmorProfile": {"type": "Unconfined"}},
@@ -202,5 +211,7 @@ def test_a_protection_is_given_or_its_absence_is_told(kubectl: Kubectl, cluster:
     events = eventually(lambda: told(kubectl), lambda found: "Warning SELinuxNotEnforced" in found["confined"])
     assert events["confined"].count('Warning StandInImage: Image "busybox" is not the real image') == 1
     kubectl.wait("jsonpath={.status.reason}=AppArmor", "pod/annotated")
-    assert re.search(r"^note: pod \S+/confined: container plain runs a stand-in", cluster.run("doctor").stdout, re.MULTILINE)
+    assert re.search(
+        r"^note: pod \S+/confined: container plain runs a stand-in", cluster.run("doctor").stdout, re.MULTILINE
+    )
     assert kubectl.jsonpath("{.items[0].status.nodeInfo.containerRuntimeVersion}", "nodes").endswith("+kubette")

@@ -10,7 +10,9 @@ from harness.kubectl import Kubectl
 
 def test_top_shows_nodes_and_pods_to_those_who_may_view(kubectl: Kubectl) -> None:
     kubectl("wait", "--for=condition=Available", "apiservice/v1beta1.metrics.k8s.io")
-    eventually(lambda: kubectl("top", "nodes"), lambda text: len(re.findall(r"\w+ +\d+m +\d+% +[1-9]\d*Mi +\d+%", text)) == 3)
+    eventually(
+        lambda: kubectl("top", "nodes"), lambda text: len(re.findall(r"\w+ +\d+m +\d+% +[1-9]\d*Mi +\d+%", text)) == 3
+    )
     dns = ("top", "pods", "--namespace=kube-system", "--selector=k8s-app=kube-dns", "--containers")
     eventually(lambda: kubectl(*dns), lambda text: re.search(r"coredns-\S+ +coredns +\d+m +[1-9]\d*Mi", text))
     assert "usage" in kubectl("explain", "podmetrics.containers")
@@ -21,7 +23,16 @@ def test_top_shows_nodes_and_pods_to_those_who_may_view(kubectl: Kubectl) -> Non
 
 @pytest.mark.style("kubeadm")
 def test_an_autoscaler_adds_a_pod_to_a_busy_one(kubectl: Kubectl) -> None:
-    kubectl("create", "deployment", "busy", "--image=busybox", "--", "sh", "-c", "trap exit TERM; while :; do sleep 0.05; done")
+    kubectl(
+        "create",
+        "deployment",
+        "busy",
+        "--image=busybox",
+        "--",
+        "sh",
+        "-c",
+        "trap exit TERM; while :; do sleep 0.05; done",
+    )
     eventually(lambda: kubectl("top", "pods"), lambda text: re.search(r"busy-\S+ +[1-9]\d*m", text))
     kubectl("autoscale", "deployment", "busy", "--cpu=1m", "--max=2")
     kubectl("wait", "--for=jsonpath={.spec.replicas}=2", "deployment/busy", "--timeout=100s", timeout_s=110)

@@ -1,4 +1,5 @@
-"""An ordinary user: a fresh checkout in a home of its own, one command, and the smoke test of a whole cluster; nothing is left of it.
+"""An ordinary user: a fresh checkout in a home of its own, one command, and the smoke test of a whole cluster; nothing
+is left of it.
 
 Run by root, who makes the user. Where an ordinary user runs the tests, all the others here say the same.
 """
@@ -38,7 +39,10 @@ def test_it(kubette_cluster, chaos):
 
 @pytest.fixture(scope="module")
 def home() -> Iterator[Path]:
-    """The home of a user made for this file. Whoever holds the lock has the name: what there is of such a user before is left of a run that was killed."""
+    """The home of a user made for this file.
+
+    Whoever holds the lock has the name: what there is of such a user before is left of a run that was killed.
+    """
     with open("/run/lock/kubette-e2e-user", "w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
         remove_user()
@@ -69,7 +73,16 @@ def mine(home: Path, new_cluster: Callable[..., Cluster]) -> Cluster:
     # As an administrator may have installed them, with a generous umask.
     for change in (["chown", "-R", "root:"], ["chmod", "-R", "g+w"]):
         subprocess.run([*change, checkout / "components/kubette/systemd"], check=True)
-    environment = ["env", "-C", str(home), "-u", "VIRTUAL_ENV", f"HOME={home}", f"USER={USER}", "KUBETTE_PIP_ARGS=--no-compile"]
+    environment = [
+        "env",
+        "-C",
+        str(home),
+        "-u",
+        "VIRTUAL_ENV",
+        f"HOME={home}",
+        f"USER={USER}",
+        "KUBETTE_PIP_ARGS=--no-compile",
+    ]
     cluster = new_cluster(
         "rootless",
         place=home,
@@ -78,18 +91,34 @@ def mine(home: Path, new_cluster: Callable[..., Cluster]) -> Cluster:
         kubectl_program=str(checkout / ".venv/bin/kubectl"),
         api_port=free_port(),
     )
-    # Where the tests run side by side only the machine's own network reaches packages; elsewhere `up` installs, as for a new user.
+    # Where the tests run side by side only the machine's own network reaches packages; elsewhere `up` installs, as for
+    # a new user.
     if isolation.outside():
-        subprocess.run([*isolation.outside(), *cluster.as_user, str(checkout / "scripts/install")], check=True, timeout=INSTALL_TIMEOUT_S)
-    command = [*cluster.as_user, str(checkout / "scripts/up"), f"--name={cluster.name}", f"--api-port={cluster.api_port}"]
-    done = subprocess.run(command, env=cluster.environment, capture_output=True, text=True, timeout=INSTALL_TIMEOUT_S, check=False)
+        subprocess.run(
+            [*isolation.outside(), *cluster.as_user, str(checkout / "scripts/install")],
+            check=True,
+            timeout=INSTALL_TIMEOUT_S,
+        )
+    command = [
+        *cluster.as_user,
+        str(checkout / "scripts/up"),
+        f"--name={cluster.name}",
+        f"--api-port={cluster.api_port}",
+    ]
+    done = subprocess.run(
+        command, env=cluster.environment, capture_output=True, text=True, timeout=INSTALL_TIMEOUT_S, check=False
+    )
     assert done.returncode == 0, f"scripts/up: exit code {done.returncode}\n{done.stdout}{done.stderr}"
     return cluster
 
 
 def processes() -> list[str]:
     """The user's processes; in a namespace's own view they may be anybody, for the host they are the user's."""
-    living = (p.info for p in psutil.process_iter(["username", "status", "cmdline"]) if p.info["status"] != psutil.STATUS_ZOMBIE)
+    living = (
+        p.info
+        for p in psutil.process_iter(["username", "status", "cmdline"])
+        if p.info["status"] != psutil.STATUS_ZOMBIE
+    )
     return [" ".join(info["cmdline"] or []) for info in living if info["username"] == USER]
 
 
@@ -123,7 +152,9 @@ def test_the_units_are_roots_alone_whoever_installed_kubette(mine: Cluster) -> N
 def test_deployment_service_logs_exec_and_node_port(mine: Cluster) -> None:
     kubectl = mine.kubectl
     # A node that has become Ready loses the taint that kept pods away a moment later.
-    eventually(lambda: kubectl.jsonpath("{.items[*].spec.taints[*].key}", "nodes"), lambda keys: "not-ready" not in keys)
+    eventually(
+        lambda: kubectl.jsonpath("{.items[*].spec.taints[*].key}", "nodes"), lambda keys: "not-ready" not in keys
+    )
     kubectl("create", "deployment", "web", "--image=nginx", "--replicas=3")
     kubectl("expose", "deployment", "web", "--port=80")
     kubectl("expose", "deployment", "web", "--name=outside", "--port=80", "--type=NodePort")
@@ -132,9 +163,14 @@ def test_deployment_service_logs_exec_and_node_port(mine: Cluster) -> None:
     assert {pod["spec"]["nodeName"] for pod in pods} == {"node01", "node02"}
     address = kubectl.jsonpath("{.spec.clusterIP}", "service", "web")
     for machine in ("controlplane", "node01", "node02"):
-        eventually(lambda machine=machine: page(mine, machine, f"http://{address}"), lambda text: "Welcome to nginx!" in text)  # type: ignore[misc]
+        eventually(
+            lambda machine=machine: page(mine, machine, f"http://{address}"), lambda text: "Welcome to nginx!" in text
+        )  # type: ignore[misc]
     first = pods[0]["metadata"]["name"]
-    eventually(lambda: kubectl.exec(first, "curl -s -m 5 http://web.default.svc.cluster.local"), lambda text: "Welcome to nginx!" in text)
+    eventually(
+        lambda: kubectl.exec(first, "curl -s -m 5 http://web.default.svc.cluster.local"),
+        lambda text: "Welcome to nginx!" in text,
+    )
     port = kubectl.jsonpath("{.spec.ports[0].nodePort}", "service", "outside")
 
     def from_host() -> bytes:
@@ -142,7 +178,10 @@ def test_deployment_service_logs_exec_and_node_port(mine: Cluster) -> None:
             return bytes(answer.read())
 
     eventually(from_host, lambda body: b"Welcome to nginx!" in body)
-    eventually(lambda: "".join(kubectl("logs", pod["metadata"]["name"]) for pod in pods), lambda logs: '"GET / HTTP/1.1" 200' in logs)
+    eventually(
+        lambda: "".join(kubectl("logs", pod["metadata"]["name"]) for pod in pods),
+        lambda logs: '"GET / HTTP/1.1" 200' in logs,
+    )
     assert kubectl.exec(first, "hostname") == f"{first}\n"
     code, shown = kubectl.on_terminal(["exec", "-it", first, "--", "sh"], "tty\nexit 4\n")
     assert code == 4
@@ -162,11 +201,15 @@ def test_network_policies_are_enforced_without_rights(mine: Cluster) -> None:
     first, second = kubectl.json("get", "pods", "-l", "app=web")["items"][:2]
 
     def ask() -> int:
-        return kubectl.run("exec", first["metadata"]["name"], "--", "curl", "-s", "-m", "2", f"http://{second['status']['podIP']}").returncode
+        return kubectl.run(
+            "exec", first["metadata"]["name"], "--", "curl", "-s", "-m", "2", f"http://{second['status']['podIP']}"
+        ).returncode
 
     eventually(ask, lambda code: code == 0)
     spec = {"podSelector": {"matchLabels": {"app": "web"}}, "policyTypes": ["Ingress"]}
-    kubectl.apply({"apiVersion": "networking.k8s.io/v1", "kind": "NetworkPolicy", "metadata": {"name": "deny"}, "spec": spec})
+    kubectl.apply(
+        {"apiVersion": "networking.k8s.io/v1", "kind": "NetworkPolicy", "metadata": {"name": "deny"}, "spec": spec}
+    )
     eventually(ask, lambda code: code == 28)
     kubectl("delete", "networkpolicy", "deny")
     eventually(ask, lambda code: code == 0)
@@ -176,7 +219,11 @@ def test_a_pod_runs_as_another_user(mine: Cluster) -> None:
     """With newuidmap and without it."""
     kubectl = mine.kubectl
     container = {"name": "main", "image": "busybox", "command": ["sh", "-c", "id -u; sleep 1000"]}
-    spec = {"securityContext": {"runAsUser": 1000, "fsGroup": 2000}, "restartPolicy": "Never", "containers": [container]}
+    spec = {
+        "securityContext": {"runAsUser": 1000, "fsGroup": 2000},
+        "restartPolicy": "Never",
+        "containers": [container],
+    }
     kubectl.apply({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "other"}, "spec": spec})
     kubectl.wait("condition=Ready", "pod/other")
     eventually(lambda: kubectl("logs", "other"), lambda logs: logs == "1000\n")
@@ -185,10 +232,16 @@ def test_a_pod_runs_as_another_user(mine: Cluster) -> None:
 
 def test_a_machine_is_killed_and_started(mine: Cluster) -> None:
     mine("machine", "kill", "node01")
-    assert {m["name"]: m["state"] for m in mine.status()["machines"]} == {"controlplane": "running", "node01": "off", "node02": "running"}
+    assert {m["name"]: m["state"] for m in mine.status()["machines"]} == {
+        "controlplane": "running",
+        "node01": "off",
+        "node02": "running",
+    }
     mine("machine", "start", "node01")
     kubectl = mine.kubectl
-    eventually(lambda: mine.on("node01", "crictl", "ps"), lambda text: "nginx" in text, 60, what="the pods of node01 are back")
+    eventually(
+        lambda: mine.on("node01", "crictl", "ps"), lambda text: "nginx" in text, 60, what="the pods of node01 are back"
+    )
     kubectl.wait("condition=Ready", "node/node01")
     kubectl("rollout", "status", "deployment/web", "--timeout=60s", timeout_s=70)
 
@@ -204,7 +257,9 @@ def test_a_normal_start_has_nothing_that_makes_faults(mine: Cluster) -> None:
     assert not (mine.home / mine.name / "chaos").exists()
     assert not [line for line in processes() if line.startswith(("kubette: chaos", "kubette: disk"))]
     assert "tracer" not in mine.on("controlplane", "ls", "/run/kubette")
-    assert all("TracerPid:\t0\n" in Path(f"/proc/{machine['pid']}/status").read_text() for machine in mine.status()["machines"])
+    assert all(
+        "TracerPid:\t0\n" in Path(f"/proc/{machine['pid']}/status").read_text() for machine in mine.status()["machines"]
+    )
 
 
 def test_faults_need_no_rights(mine: Cluster) -> None:
@@ -222,7 +277,9 @@ def test_faults_need_no_rights(mine: Cluster) -> None:
 
 def test_all_machines_are_rebooted(mine: Cluster) -> None:
     def objects() -> dict[str, str]:
-        listed = mine.kubectl("get", "nodes,deployments,replicasets,pods,services,configmaps,secrets", "-A", "-o", "json")
+        listed = mine.kubectl(
+            "get", "nodes,deployments,replicasets,pods,services,configmaps,secrets", "-A", "-o", "json"
+        )
         return {f"{o['kind']}/{o['metadata']['name']}": o["metadata"]["uid"] for o in json.loads(listed)["items"]}
 
     before = objects()
@@ -251,10 +308,20 @@ def test_the_past_a_copy_and_the_clock_need_no_rights(mine: Cluster) -> None:
 
 def test_the_plugin_of_pytest_needs_no_rights(mine: Cluster, home: Path) -> None:
     python = str(Path(mine.program).with_name("python"))
-    subprocess.run([*isolation.outside(), *mine.as_user, python, "-m", "pip", "install", "--quiet", "pytest"], check=True, timeout=INSTALL_TIMEOUT_S)
+    subprocess.run(
+        [*isolation.outside(), *mine.as_user, python, "-m", "pip", "install", "--quiet", "pytest"],
+        check=True,
+        timeout=INSTALL_TIMEOUT_S,
+    )
     (home / "test_mine.py").write_text(USERS_TEST)
     environment = {name: value for name, value in os.environ.items() if not name.startswith("PYTEST_")}
-    done = subprocess.run([*mine.as_user, python, "-m", "pytest", "-q", "test_mine.py"], env=environment, capture_output=True, text=True, check=False)
+    done = subprocess.run(
+        [*mine.as_user, python, "-m", "pytest", "-q", "test_mine.py"],
+        env=environment,
+        capture_output=True,
+        text=True,
+        check=False,
+    )
     assert "1 passed" in done.stdout, done.stdout + done.stderr
 
 

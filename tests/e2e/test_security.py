@@ -14,7 +14,10 @@ from harness.kubectl import Kubectl
 KUBELET_KUBECONFIG = {"kubeadm": "/etc/kubernetes/kubelet.conf", "systemd": "/var/lib/kubelet/kubeconfig"}
 ETCD_AUTHORITY = {"kubeadm": "/etc/kubernetes/pki/etcd/ca.crt", "systemd": "/etc/etcd/ca.crt"}
 # What the API server shows to kubelets, .crt and .key.
-KUBELET_CLIENT = {"kubeadm": "/etc/kubernetes/pki/apiserver-kubelet-client", "systemd": "/var/lib/kubernetes/kube-api-server"}
+KUBELET_CLIENT = {
+    "kubeadm": "/etc/kubernetes/pki/apiserver-kubelet-client",
+    "systemd": "/var/lib/kubernetes/kube-api-server",
+}
 
 
 def answer(cluster: Cluster, path: str, token: str = "") -> tuple[int, str]:
@@ -37,7 +40,8 @@ def test_an_anonymous_user_sees_the_health_and_the_version_and_nothing_else(clus
     code, body = answer(cluster, "/api/v1/pods")
     assert code == 403
     assert (
-        json.loads(body)["message"] == 'pods is forbidden: User "system:anonymous" cannot list resource "pods" in API group "" at the cluster scope'
+        json.loads(body)["message"]
+        == 'pods is forbidden: User "system:anonymous" cannot list resource "pods" in API group "" at the cluster scope'
     )
     code, body = answer(cluster, "/api/v1/nodes", token="not-a-token")
     assert (code, json.loads(body)["reason"]) == (401, "Unauthorized")
@@ -49,7 +53,9 @@ def test_rbac_denies_in_upstreams_words_and_a_binding_allows(cluster: Cluster, k
     as_reader = (f"--as={user}",)
     text = f'User "{user}" cannot list resource "pods" in API group "" in the namespace "{kubectl.namespace}"'
     assert f"Error from server (Forbidden): pods is forbidden: {text}" in kubectl.refused("get", "pods", *as_reader)
-    assert 'cannot create resource "deployments" in API group "apps"' in kubectl.refused("create", "deployment", "x", "--image=nginx", *as_reader)
+    assert 'cannot create resource "deployments" in API group "apps"' in kubectl.refused(
+        "create", "deployment", "x", "--image=nginx", *as_reader
+    )
     assert kubectl.run("auth", "can-i", "list", "pods", *as_reader).stdout == "no\n"
     kubectl("create", "role", "reads", "--verb=get,list,watch", "--resource=pods")
     kubectl("create", "rolebinding", "reads", "--role=reads", f"--serviceaccount={kubectl.namespace}:reader")
@@ -66,9 +72,17 @@ def test_nobody_binds_a_role_that_is_more_than_his_own(kubectl: Kubectl) -> None
     kubectl("create", "role", "binds", "--verb=create", "--resource=rolebindings.rbac.authorization.k8s.io")
     kubectl("create", "rolebinding", "binds", "--role=binds", f"--serviceaccount={kubectl.namespace}:climber")
     user = f"system:serviceaccount:{kubectl.namespace}:climber"
-    eventually(lambda: kubectl.run("auth", "can-i", "create", "rolebindings", f"--as={user}").stdout, lambda said: said == "yes\n")
+    eventually(
+        lambda: kubectl.run("auth", "can-i", "create", "rolebindings", f"--as={user}").stdout,
+        lambda said: said == "yes\n",
+    )
     denied = kubectl.refused(
-        "create", "rolebinding", "more", "--clusterrole=cluster-admin", f"--serviceaccount={kubectl.namespace}:climber", f"--as={user}"
+        "create",
+        "rolebinding",
+        "more",
+        "--clusterrole=cluster-admin",
+        f"--serviceaccount={kubectl.namespace}:climber",
+        f"--as={user}",
     )
     assert "is attempting to grant RBAC permissions not currently held" in denied
 
@@ -77,11 +91,16 @@ def test_a_pod_speaks_to_the_api_server_as_its_service_account(kubectl: Kubectl)
     kubectl("run", "inside", "--image=busybox", "--", "sleep", "1000")
     kubectl.wait("condition=Ready", "pod/inside")
     folder = "/var/run/secrets/kubernetes.io/serviceaccount"
-    ask = f'curl -s --cacert {folder}/ca.crt -H "Authorization: Bearer $(cat {folder}/token)" https://kubernetes.default.svc'
+    ask = (
+        f'curl -s --cacert {folder}/ca.crt -H "Authorization: Bearer $(cat {folder}/token)" '
+        "https://kubernetes.default.svc"
+    )
     # The pod may be there before its node knows the way to the cluster's DNS.
     eventually(lambda: kubectl.exec("inside", f"{ask}/livez"), lambda said: said == "ok")
     status = json.loads(kubectl.exec("inside", f"{ask}/api/v1/secrets"))
-    assert f'User "system:serviceaccount:{kubectl.namespace}:default" cannot list resource "secrets"' in status["message"]
+    assert (
+        f'User "system:serviceaccount:{kubectl.namespace}:default" cannot list resource "secrets"' in status["message"]
+    )
 
 
 def test_a_node_changes_itself_and_no_other(style: str, cluster: Cluster) -> None:
@@ -92,7 +111,8 @@ def test_a_node_changes_itself_and_no_other(style: str, cluster: Cluster) -> Non
 
 def test_etcd_refuses_a_client_without_certificate(style: str, cluster: Cluster, judge: Callable[[str], str]) -> None:
     trusting = (
-        f"ETCDCTL_API=3 {judge('etcdctl')} --endpoints=https://127.0.0.1:2379 --cacert={ETCD_AUTHORITY[style]} --command-timeout=3s --dial-timeout=3s"
+        f"ETCDCTL_API=3 {judge('etcdctl')} --endpoints=https://127.0.0.1:2379 --cacert={ETCD_AUTHORITY[style]} "
+        "--command-timeout=3s --dial-timeout=3s"
     )
     of_another_authority = f"--cert={KUBELET_CLIENT[style]}.crt --key={KUBELET_CLIENT[style]}.key"
     for shown in ("", of_another_authority):

@@ -32,7 +32,11 @@ print(client.recv(2048).decode())
 
 
 def pod(name: str, node: str, image: str, command: list[str], **labels: str) -> dict[str, Any]:
-    spec = {"nodeName": node, "containers": [{"name": "main", "image": image, "command": command}], "terminationGracePeriodSeconds": 1}
+    spec = {
+        "nodeName": node,
+        "containers": [{"name": "main", "image": image, "command": command}],
+        "terminationGracePeriodSeconds": 1,
+    }
     return {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": name, "labels": labels}, "spec": spec}
 
 
@@ -45,7 +49,13 @@ def web(cluster: Cluster) -> Iterator[Kubectl]:
     kubectl.wait("create", "serviceaccount/default")
     for node in ("node01", "node02"):
         kubectl.apply(
-            pod(f"web-{node}", node, "nginx", ["sh", "-c", "hostname > /usr/share/nginx/html/index.html; exec nginx -g 'daemon off;'"], app="web"),
+            pod(
+                f"web-{node}",
+                node,
+                "nginx",
+                ["sh", "-c", "hostname > /usr/share/nginx/html/index.html; exec nginx -g 'daemon off;'"],
+                app="web",
+            ),
             pod(f"client-{node}", node, "python", ["sleep", "100000"]),
         )
     kubectl.wait("condition=Ready", "pods", "--all")
@@ -70,13 +80,27 @@ def both(ask: Callable[[], str]) -> None:
 @pytest.mark.parametrize("machine", MACHINES)
 def test_the_cluster_ip_answers_on_each_machine(web: Kubectl, cluster: Cluster, machine: str) -> None:
     address = web.jsonpath("{.spec.clusterIP}", "service", "web")
-    both(lambda: cluster.run("ssh", machine, "--", "sh", "-c", f"for i in 1 2 3 4 5 6; do curl -s -m 2 http://{address}; done").stdout)
+    both(
+        lambda: (
+            cluster.run(
+                "ssh", machine, "--", "sh", "-c", f"for i in 1 2 3 4 5 6; do curl -s -m 2 http://{address}; done"
+            ).stdout
+        )
+    )
 
 
 @pytest.mark.parametrize("client", ["client-node01", "web-node02"])
-def test_the_cluster_ip_answers_inside_a_pod_also_on_the_backends_node_and_in_the_backend_itself(web: Kubectl, client: str) -> None:
+def test_the_cluster_ip_answers_inside_a_pod_also_on_the_backends_node_and_in_the_backend_itself(
+    web: Kubectl, client: str
+) -> None:
     address = web.jsonpath("{.spec.clusterIP}", "service", "web")
-    both(lambda: web.run("exec", client, "--", "sh", "-c", f"for i in 1 2 3 4 5 6; do curl -s -m 2 http://{address}; done").stdout)
+    both(
+        lambda: (
+            web.run(
+                "exec", client, "--", "sh", "-c", f"for i in 1 2 3 4 5 6; do curl -s -m 2 http://{address}; done"
+            ).stdout
+        )
+    )
 
 
 def test_pods_reach_pods_without_translation(web: Kubectl) -> None:
@@ -90,11 +114,23 @@ def test_pods_reach_pods_without_translation(web: Kubectl) -> None:
 @pytest.mark.parametrize("machine", MACHINES)
 def test_the_node_port_answers_on_the_address_of_each_machine(web: Kubectl, cluster: Cluster, machine: str) -> None:
     address = {"controlplane": "192.168.56.11", "node01": "192.168.56.12", "node02": "192.168.56.13"}[machine]
-    both(lambda: cluster.run("ssh", "node01", "--", "sh", "-c", f"for i in 1 2 3 4 5 6; do curl -s -m 2 http://{address}:30080; done").stdout)
+    both(
+        lambda: (
+            cluster.run(
+                "ssh", "node01", "--", "sh", "-c", f"for i in 1 2 3 4 5 6; do curl -s -m 2 http://{address}:30080; done"
+            ).stdout
+        )
+    )
 
 
 def test_the_node_port_answers_on_the_loopback_of_a_machine(web: Kubectl, cluster: Cluster) -> None:
-    both(lambda: cluster.run("ssh", "node01", "--", "sh", "-c", "for i in 1 2 3 4 5 6; do curl -s -m 2 http://127.0.0.1:30080; done").stdout)
+    both(
+        lambda: (
+            cluster.run(
+                "ssh", "node01", "--", "sh", "-c", "for i in 1 2 3 4 5 6; do curl -s -m 2 http://127.0.0.1:30080; done"
+            ).stdout
+        )
+    )
 
 
 def test_a_host_port_leads_to_its_pod(web: Kubectl, cluster: Cluster) -> None:
@@ -103,7 +139,10 @@ def test_a_host_port_leads_to_its_pod(web: Kubectl, cluster: Cluster) -> None:
     web.apply(server)
     web.wait("condition=Ready", "pod/hostport")
     for address in ("127.0.0.1", "192.168.56.12"):
-        eventually(lambda address=address: cluster.typed("node01", f"curl -s -m 5 http://{address}:18099"), lambda page: "nginx" in page)  # type: ignore[misc]
+        eventually(
+            lambda address=address: cluster.typed("node01", f"curl -s -m 5 http://{address}:18099"),
+            lambda page: "nginx" in page,
+        )  # type: ignore[misc]
     web("delete", "pod", "hostport", "--wait=false")
 
 
@@ -116,9 +155,12 @@ def test_a_network_policy_decides_who_reaches_a_service(web: Kubectl) -> None:
         "podSelector": {"matchLabels": {"app": "web"}},
         "ingress": [{"from": [{"podSelector": {"matchLabels": {"access": "true"}}}], "ports": [{"port": 80}]}],
     }
-    web.apply({"apiVersion": "networking.k8s.io/v1", "kind": "NetworkPolicy", "metadata": {"name": "access"}, "spec": spec})
+    web.apply(
+        {"apiVersion": "networking.k8s.io/v1", "kind": "NetworkPolicy", "metadata": {"name": "access"}, "spec": spec}
+    )
     try:
-        eventually(lambda: ask("client-node02"), lambda code: code in (28, 56))  # no answer, or none from behind a relay
+        # no answer, or none from behind a relay
+        eventually(lambda: ask("client-node02"), lambda code: code in (28, 56))
         assert [ask("client-node01") for _ in range(4)] == [0] * 4
     finally:
         web("delete", "networkpolicy", "access")
@@ -139,11 +181,21 @@ def test_a_machine_sends_to_its_own_pod_where_the_service_prefers_that(web: Kube
     web("patch", "service", "near", "-p", '{"spec": {"trafficDistribution": "PreferSameNode"}}')
     address = web.jsonpath("{.spec.clusterIP}", "service", "near")
     asked = f"for i in $(seq 20); do curl -s -m 5 http://{address}; done"
-    for machine, wanted in (("node01", {"web-node01"}), ("node02", {"web-node02"}), ("controlplane", {"web-node01", "web-node02"})):
-        eventually(lambda machine=machine: set(cluster.typed(machine, asked).split()), lambda seen, wanted=wanted: seen == wanted)  # type: ignore[misc]
+    for machine, wanted in (
+        ("node01", {"web-node01"}),
+        ("node02", {"web-node02"}),
+        ("controlplane", {"web-node01", "web-node02"}),
+    ):
+        eventually(
+            lambda machine=machine: set(cluster.typed(machine, asked).split()),
+            lambda seen, wanted=wanted: seen == wanted,
+        )  # type: ignore[misc]
 
 
-@pytest.mark.parametrize("name", ["web", "web.services", "web.services.svc", "web.services.svc.cluster.local", "web.services.svc.cluster.local."])
+@pytest.mark.parametrize(
+    "name",
+    ["web", "web.services", "web.services.svc", "web.services.svc.cluster.local", "web.services.svc.cluster.local."],
+)
 def test_names_are_found_through_the_search_path(web: Kubectl, name: str) -> None:
     address = web.jsonpath("{.spec.clusterIP}", "service", "web")
     found = eventually(lambda: web.run("exec", "client-node01", "--", "getent", "ahostsv4", name).stdout)
@@ -152,7 +204,9 @@ def test_names_are_found_through_the_search_path(web: Kubectl, name: str) -> Non
 
 def test_other_names_of_dns(web: Kubectl) -> None:
     def resolve(name: str) -> list[str]:
-        script = f"import socket; print(*sorted({{a[4][0] for a in socket.getaddrinfo({name!r}, None, socket.AF_INET)}}))"
+        script = (
+            f"import socket; print(*sorted({{a[4][0] for a in socket.getaddrinfo({name!r}, None, socket.AF_INET)}}))"
+        )
         return web.run("exec", "client-node02", "--", "python3", "-c", script).stdout.split()
 
     for name, address in (("kubernetes.default", "10.96.0.1"), ("kube-dns.kube-system", "10.96.0.10")):
@@ -184,14 +238,22 @@ def test_a_udp_service(web: Kubectl) -> None:
     address = web.jsonpath("{.spec.clusterIP}", "service", "echo")
 
     def answers() -> list[str]:
-        return [web.run("exec", client, "--", "python3", "-c", ASK_UDP, address).stdout for client in ("client-node01", "client-node02")]
+        return [
+            web.run("exec", client, "--", "python3", "-c", ASK_UDP, address).stdout
+            for client in ("client-node01", "client-node02")
+        ]
 
     eventually(answers, lambda seen: seen == ["echo hello\n"] * 2)
 
 
 def test_endpoints_follow_readiness(web: Kubectl) -> None:
     shy = pod("shy", "node01", "nginx", ["sh", "-c", "exec nginx -g 'daemon off;'"], app="shy")
-    probe = {"exec": {"command": ["cat", "/tmp/ready"]}, "periodSeconds": 1, "failureThreshold": 1, "timeoutSeconds": 20}
+    probe = {
+        "exec": {"command": ["cat", "/tmp/ready"]},
+        "periodSeconds": 1,
+        "failureThreshold": 1,
+        "timeoutSeconds": 20,
+    }
     shy["spec"]["containers"][0]["readinessProbe"] = probe
     web.apply(shy)
     web("expose", "pod", "shy", "--port=80")
@@ -206,20 +268,32 @@ def test_endpoints_follow_readiness(web: Kubectl) -> None:
     web.exec("shy", "touch /tmp/ready")
     web.wait("condition=Ready", "pod/shy")
     eventually(ready, lambda seen: seen == [True])
-    eventually(lambda: web.run("exec", "client-node01", "--", "curl", "-s", "-m", "5", "http://shy").returncode, lambda code: code == 0)
+    eventually(
+        lambda: web.run("exec", "client-node01", "--", "curl", "-s", "-m", "5", "http://shy").returncode,
+        lambda code: code == 0,
+    )
     web.exec("shy", "rm /tmp/ready")
     eventually(ready, lambda seen: seen == [False])
 
 
 def test_session_affinity_keeps_a_client_at_its_backend(web: Kubectl) -> None:
-    web("expose", "pod", "web-node01", "--name=sticky", "--port=80", "--selector=app=web", "--session-affinity=ClientIP")
+    web(
+        "expose", "pod", "web-node01", "--name=sticky", "--port=80", "--selector=app=web", "--session-affinity=ClientIP"
+    )
     address = web.jsonpath("{.spec.clusterIP}", "service", "sticky")
-    eventually(lambda: web.run("exec", "client-node01", "--", "curl", "-s", "-m", "5", f"http://{address}").returncode, lambda code: code == 0)
-    answers = web.exec("client-node01", f"for i in 1 2 3 4 5 6 7 8 9 10; do curl -s -m 20 http://{address}; done", timeout_s=210).split()
+    eventually(
+        lambda: web.run("exec", "client-node01", "--", "curl", "-s", "-m", "5", f"http://{address}").returncode,
+        lambda code: code == 0,
+    )
+    answers = web.exec(
+        "client-node01", f"for i in 1 2 3 4 5 6 7 8 9 10; do curl -s -m 20 http://{address}; done", timeout_s=210
+    ).split()
     assert len(answers) == 10
     assert len(set(answers)) == 1
 
 
 @pytest.mark.any_style
 def test_kube_proxy_keeps_half_closed_connections_tracked_for_an_hour(cluster):
-    eventually(lambda: cluster.on("node01", "cat", "/proc/sys/net/netfilter/nf_conntrack_tcp_timeout_close_wait") == "3600\n")
+    eventually(
+        lambda: cluster.on("node01", "cat", "/proc/sys/net/netfilter/nf_conntrack_tcp_timeout_close_wait") == "3600\n"
+    )

@@ -1,4 +1,6 @@
-"""Streams between a client and a container: exec and attach when their input ends or the client goes away, and the pod proxy."""
+"""Streams between a client and a container: exec and attach when their input ends or the client goes away, and the pod
+proxy.
+"""
 
 import os
 import subprocess
@@ -66,7 +68,10 @@ http.server.HTTPServer(("", 80), Handler).serve_forever()
 
 def test_the_pod_proxy_passes_any_method_on(kubectl: Kubectl) -> None:
     echo = pod("echo", command=["python3", "-c", ECHO_METHOD], terminationGracePeriodSeconds=0)
-    echo["spec"]["containers"][0] |= {"image": "python", "readinessProbe": {"tcpSocket": {"port": 80}, "periodSeconds": 1}}
+    echo["spec"]["containers"][0] |= {
+        "image": "python",
+        "readinessProbe": {"tcpSocket": {"port": 80}, "periodSeconds": 1},
+    }
     kubectl.apply(echo)
     kubectl.wait("condition=Ready", "pod/echo")
     with kubectl.follow("proxy", "--port=0") as lines:

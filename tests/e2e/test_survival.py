@@ -31,7 +31,10 @@ PARTS_MIN = {"kubeadm": 3 + 4 + 3 + 2, "systemd": 3 + 2}
 
 def pod_of(style: str, program: str) -> str:
     """How the name of the pod begins that is started again with the program; empty for a unit."""
-    in_pods = {"kubeadm": {**{name: f"{name}-controlplane" for name in CONTROL_PLANE}, "kube-proxy": "kube-proxy-"}, "systemd": {}}
+    in_pods = {
+        "kubeadm": {**{name: f"{name}-controlplane" for name in CONTROL_PLANE}, "kube-proxy": "kube-proxy-"},
+        "systemd": {},
+    }
     return {"coredns": "coredns-", **in_pods[style]}.get(program, "")
 
 
@@ -70,7 +73,10 @@ def pid(cluster: Cluster, machine: str, program: str) -> int:
 
 
 def is_whole(style: str, kubectl: Kubectl) -> bool:
-    """Every node and every pod of the system is Ready. A server that waits for its etcd does not answer: that is a no, too."""
+    """Every node and every pod of the system is Ready.
+
+    A server that waits for its etcd does not answer: that is a no, too.
+    """
     done = kubectl.run("get", "nodes,pods", "-n", "kube-system", "-o", "json", "--request-timeout=15s")
     if done.returncode != 0:
         return False
@@ -79,11 +85,17 @@ def is_whole(style: str, kubectl: Kubectl) -> bool:
     return len(items) >= PARTS_MIN[style] and all(c.get("Ready") == "True" for c in conditions)
 
 
-@pytest.mark.parametrize(("machine", "program"), PROCESSES, ids=[f"{program}-{machine}".strip("-") for machine, program in PROCESSES])
-def test_a_killed_process_comes_back_and_nothing_else_restarts(style: str, cluster: Cluster, pods: Kubectl, machine: str, program: str) -> None:
+@pytest.mark.parametrize(
+    ("machine", "program"), PROCESSES, ids=[f"{program}-{machine}".strip("-") for machine, program in PROCESSES]
+)
+def test_a_killed_process_comes_back_and_nothing_else_restarts(
+    style: str, cluster: Cluster, pods: Kubectl, machine: str, program: str
+) -> None:
     eventually(lambda: is_whole(style, pods), timeout_s=60)
     if not machine:
-        machine = pods.in_namespace("kube-system").jsonpath("{.items[0].spec.nodeName}", "pods", "-l", "k8s-app=kube-dns")
+        machine = pods.in_namespace("kube-system").jsonpath(
+            "{.items[0].spec.nodeName}", "pods", "-l", "k8s-app=kube-dns"
+        )
     before = restarts(pods)
     # A leader that lost its lease in the test before is no pod in one style, and may be waiting for its restart.
     old = eventually(lambda: pid(cluster, machine, program), what=f"a {program} on {machine}")
@@ -101,7 +113,9 @@ def test_a_killed_process_comes_back_and_nothing_else_restarts(style: str, clust
     pod = pod_of(style, program)
     if pod:
         # The kubelet tells of each pod by itself: that of another may be counted first.
-        changed = eventually(more, lambda names: any(name.startswith(pod) for name in names), what=f"the restart of {pod} counted")
+        changed = eventually(
+            more, lambda names: any(name.startswith(pod) for name in names), what=f"the restart of {pod} counted"
+        )
         if program in ("etcd", "kube-apiserver"):  # a leader that cannot renew its lease in time ends, as upstream's
             changed = {name for name in changed if not name.startswith(LEADERS)}
         assert len(changed) == 1
@@ -120,7 +134,11 @@ def test_a_reboot_of_all_machines_brings_the_same_cluster_back(style: str, clust
 
     def starts() -> list[int]:
         """How often each container of ours was started again."""
-        return [status["restartCount"] for pod in pods.json("get", "pods")["items"] for status in pod["status"]["containerStatuses"]]
+        return [
+            status["restartCount"]
+            for pod in pods.json("get", "pods")["items"]
+            for status in pod["status"]["containerStatuses"]
+        ]
 
     pods("create", "configmap", "before", "--from-literal=a=b")
     eventually(lambda: is_whole(style, pods), timeout_s=60)
@@ -132,7 +150,10 @@ def test_a_reboot_of_all_machines_brings_the_same_cluster_back(style: str, clust
     assert "kubeadm init" not in said
     # Until its kubelet has looked, a pod is said to be as Ready as it was before the reboot.
     eventually(
-        starts, lambda now: all(count > old for count, old in zip(now, started, strict=True)), timeout_s=90, what="containers that were started again"
+        starts,
+        lambda now: all(count > old for count, old in zip(now, started, strict=True)),
+        timeout_s=90,
+        what="containers that were started again",
     )
     eventually(lambda: is_whole(style, pods), timeout_s=90)
     pods.wait("condition=Ready", "pods", "--all", timeout_s=60)
@@ -143,7 +164,10 @@ def test_a_reboot_of_all_machines_brings_the_same_cluster_back(style: str, clust
     assert {name for name in now if name in before and now[name] != before[name]} == set()
     assert pods.jsonpath("{.data.a}", "configmap", "before") == "b"
     address = pods.jsonpath("{.spec.clusterIP}", "service", "web")
-    eventually(lambda: cluster.run("ssh", "node01", "--", "curl", "-s", "-m", "2", f"http://{address}").stdout, lambda page: "nginx" in page)
+    eventually(
+        lambda: cluster.run("ssh", "node01", "--", "curl", "-s", "-m", "2", f"http://{address}").stdout,
+        lambda page: "nginx" in page,
+    )
     # The host's kernel has not rebooted, but the machine has a new boot ID.
     boot_id = cluster.on("node01", "cat", "/run/kubette-boot-id").strip()
     reboots = ("get", "events", "--namespace=default", "--field-selector=reason=Rebooted")

@@ -1,6 +1,7 @@
 """`kubette ui` in Chromium, on a cluster with three control planes: each thing once, as a user would do it.
 
-With KUBETTE_PICTURES=FOLDER the views that are judged for readability are saved there, to be looked at. KUBETTE_UI_SOAK_S is how long the long test lasts.
+With KUBETTE_PICTURES=FOLDER the views that are judged for readability are saved there, to be looked at.
+KUBETTE_UI_SOAK_S is how long the long test lasts.
 """
 
 import itertools
@@ -23,7 +24,10 @@ pytestmark = pytest.mark.needs("chromium")
 
 LANES = ["kubectl", "API server", "etcd", "watch", "controller", "scheduler", "kubelet", "runtime", "proxy"]
 MARKUP = "<img src=x onerror=document.title=1>"
-REMEMBER_SOCKETS = "window.sockets = []; window.WebSocket = class extends WebSocket { constructor(url) { super(url); if (url.endsWith('/world')) sockets[0] = this; } }"
+REMEMBER_SOCKETS = (
+    "window.sockets = []; window.WebSocket = class extends WebSocket { constructor(url) { super(url); if "
+    "(url.endsWith('/world')) sockets[0] = this; } }"
+)
 
 
 @pytest.fixture(scope="module")
@@ -81,7 +85,11 @@ def judge_looks(page: Page, name: str) -> None:
         assert os.environ.get("CI") != "true", "axe-core is not installed: scripts/test does that, with npm"
         return
     folder = os.environ.get("KUBETTE_PICTURES")
-    views = [(pages.NARROW, "dark"), *([(pages.NARROW, "light"), (pages.WIDE, "dark")] if folder else []), (pages.WIDE, "light")]
+    views = [
+        (pages.NARROW, "dark"),
+        *([(pages.NARROW, "light"), (pages.WIDE, "dark")] if folder else []),
+        (pages.WIDE, "light"),
+    ]
     for size, scheme in views:
         page.set_viewport_size(size)
         page.emulate_media(color_scheme=scheme)
@@ -106,7 +114,9 @@ def test_a_request_is_drawn_from_kubectl_to_the_proxy(page: Page, ha: Cluster) -
     admitted = steps.filter(has_text="Admitted")
     admitted.get_by_role("button").first.click()
     record = json.loads(admitted.get_by_role("group", name="Log line").inner_text())
-    assert any(record["auditID"] in log.read_text() for log in ha.home.glob("*/machines/*/var/log/kubernetes/audit/audit.log"))
+    assert any(
+        record["auditID"] in log.read_text() for log in ha.home.glob("*/machines/*/var/log/kubernetes/audit/audit.log")
+    )
     expect(admitted.get_by_role("group", name="Source")).to_contain_text("async def admit(")
     button(admitted, "Edit YAML").click()
     expect(page.get_by_role("textbox", name="YAML")).to_contain_text("kind: Deployment")
@@ -168,8 +178,12 @@ def test_a_workload_is_edited_scaled_entered_and_read(page: Page, ha: Cluster) -
     judge_looks(page, "terminal")
 
 
-@pytest.mark.parametrize(("name", "tool", "word"), [("^coredns-.* Running", "Logs", "logs"), ("^node01$", "Shell", "ssh")])
-def test_a_command_that_only_shows_ends_with_its_page(page: Page, served: pages.Served, name: str, tool: str, word: str) -> None:
+@pytest.mark.parametrize(
+    ("name", "tool", "word"), [("^coredns-.* Running", "Logs", "logs"), ("^node01$", "Shell", "ssh")]
+)
+def test_a_command_that_only_shows_ends_with_its_page(
+    page: Page, served: pages.Served, name: str, tool: str, word: str
+) -> None:
     def commands() -> list[psutil.Process]:
         return [
             child
@@ -187,7 +201,16 @@ def test_a_command_that_only_shows_ends_with_its_page(page: Page, served: pages.
 
 def test_a_pending_pod_and_failing_ones_tell_why(page: Page, ha: Cluster) -> None:
     for name in ("crash-a", "crash-b"):
-        ha.kubectl("run", name, "--image=busybox", "--restart=Never", "--", "sh", "-c", "echo cannot reach the database; exit 1")
+        ha.kubectl(
+            "run",
+            name,
+            "--image=busybox",
+            "--restart=Never",
+            "--",
+            "sh",
+            "-c",
+            "echo cannot reach the database; exit 1",
+        )
     ha.kubectl("run", "greedy", "--image=nginx", '--overrides={"spec":{"resources":{"requests":{"cpu":"999"}}}}')
     chip(page, "Pods without a node", "greedy").click()
     why = region(page, "Why")
@@ -264,7 +287,9 @@ def test_faults_are_made_by_click_and_seen_as_they_hit(page: Page, ha: Cluster) 
     do(page, "Pause", f"kubette chaos --name={ha.name} pause etcd {leader}")
     expect(chip(page, leader, "etcd")).to_contain_text("paused")
     expect(etcd.get_by_role("row").filter(has_text="silent").get_by_role("rowheader")).to_have_text([leader])
-    expect(etcd.get_by_role("row").filter(has_text=re.compile(r"(?<!no )leader")).get_by_role("cell").nth(1)).not_to_have_text(term)
+    expect(
+        etcd.get_by_role("row").filter(has_text=re.compile(r"(?<!no )leader")).get_by_role("cell").nth(1)
+    ).not_to_have_text(term)
     expect(page.get_by_role("button", name=re.compile(r"election: \w+ leads etcd in term"))).not_to_have_count(0)
     do(page, "Heal", "heal")
 
@@ -291,25 +316,44 @@ def test_faults_are_made_by_click_and_seen_as_they_hit(page: Page, ha: Cluster) 
 
 @pytest.mark.long
 @pytest.mark.timeout(0)
-def test_a_page_that_is_left_open_through_faults_reconnects_and_leaks_nothing(page: Page, ha: Cluster, served: pages.Served) -> None:
+def test_a_page_that_is_left_open_through_faults_reconnects_and_leaks_nothing(
+    page: Page, ha: Cluster, served: pages.Served
+) -> None:
     inspector, server = page.context.new_cdp_session(page), psutil.Process(served.process.pid)
     inspector.send("Performance.enable")
-    faults = (("kill", "etcd", "--leader"), ("partition", "cp2"), ("kill", "node01"), ("pause", "kube-apiserver", "cp1"), ("kill", "cp3"))
+    faults = (
+        ("kill", "etcd", "--leader"),
+        ("partition", "cp2"),
+        ("kill", "node01"),
+        ("pause", "kube-apiserver", "cp1"),
+        ("kill", "cp3"),
+    )
 
     def suffer(round: int, fault: tuple[str, ...]) -> None:
         ha("chaos", *fault)
         page.evaluate("sockets[0].close()")
         ha("chaos", "heal", timeout_s=600)
-        eventually(lambda: ha.kubectl.run("create", "deployment", f"round-{round}", "--image=nginx", "--replicas=0").stdout, timeout_s=120)
+        eventually(
+            lambda: ha.kubectl.run("create", "deployment", f"round-{round}", "--image=nginx", "--replicas=0").stdout,
+            timeout_s=120,
+        )
         expect(chip(page, "Workloads and services", f"round-{round}")).to_be_visible()
-        eventually(lambda: ha.kubectl.run("delete", "deployment", f"round-{round}", "--ignore-not-found").returncode == 0, timeout_s=120)
+        eventually(
+            lambda: ha.kubectl.run("delete", "deployment", f"round-{round}", "--ignore-not-found").returncode == 0,
+            timeout_s=120,
+        )
         expect(region(page, "etcd and the network")).to_contain_text("quorum: 3 of 3")
 
     def used() -> dict[str, float]:
         inspector.send("HeapProfiler.collectGarbage")
         found = {metric["name"]: metric["value"] for metric in inspector.send("Performance.getMetrics")["metrics"]}
         of_the_page = {name: found[name] for name in ("JSHeapUsedSize", "Nodes", "JSEventListeners")}
-        return {**of_the_page, "memory": server.memory_info().rss, "descriptors": server.num_fds(), "children": len(server.children())}
+        return {
+            **of_the_page,
+            "memory": server.memory_info().rss,
+            "descriptors": server.num_fds(),
+            "children": len(server.children()),
+        }
 
     rounds = enumerate(itertools.cycle(faults))
     for each in itertools.islice(rounds, len(faults)):
@@ -320,5 +364,12 @@ def test_a_page_that_is_left_open_through_faults_reconnects_and_leaks_nothing(pa
     after = used()
     print(f"before {before}\nafter {after}")
     # Room for what has a limit of its own: the marks, the past, idle connections.
-    room = {"JSHeapUsedSize": 3e6, "Nodes": 600, "JSEventListeners": 150, "memory": 30e6, "descriptors": 15, "children": 0}
+    room = {
+        "JSHeapUsedSize": 3e6,
+        "Nodes": 600,
+        "JSEventListeners": 150,
+        "memory": 30e6,
+        "descriptors": 15,
+        "children": 0,
+    }
     assert {name: (before[name], after[name]) for name in room if after[name] > before[name] + room[name]} == {}

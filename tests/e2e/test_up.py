@@ -29,8 +29,18 @@ def refused(cluster: Cluster, *flags: str) -> str:
 
 
 PHASES = {
-    "kubeadm": ("Starting machines: controlplane, node01, node02", "kubeadm init on controlplane", "Joining: node01, node02", "Ready"),
-    "systemd": ("Writing certificates, kubeconfigs and units", "Starting machines: controlplane, node01, node02", "Applying RBAC", "Ready"),
+    "kubeadm": (
+        "Starting machines: controlplane, node01, node02",
+        "kubeadm init on controlplane",
+        "Joining: node01, node02",
+        "Ready",
+    ),
+    "systemd": (
+        "Writing certificates, kubeconfigs and units",
+        "Starting machines: controlplane, node01, node02",
+        "Applying RBAC",
+        "Ready",
+    ),
 }
 
 
@@ -88,7 +98,10 @@ def _until(stream: IO[str], text: str) -> None:
 
 def test_ctrl_c_cleans_up(another: Cluster) -> None:
     process = subprocess.Popen(
-        another.command("up", f"--api-port={free_port()}", "--workers=0"), stderr=subprocess.PIPE, text=True, env=another.environment
+        another.command("up", f"--api-port={free_port()}", "--workers=0"),
+        stderr=subprocess.PIPE,
+        text=True,
+        env=another.environment,
     )
     assert process.stderr is not None
     with process.stderr:
@@ -109,7 +122,10 @@ def _processes(cluster: Cluster) -> str:
 
 
 def test_a_failing_phase_shows_its_last_lines(another: Cluster) -> None:
-    """A manifest that is there already: kubeadm's preflight checks refuse it. With --retain the logs stay, and nothing that runs."""
+    """A manifest that is there already: kubeadm's preflight checks refuse it.
+
+    With --retain the logs stay, and nothing that runs.
+    """
     manifests = another.home / another.name / "machines/controlplane/etc/kubernetes/manifests"
     manifests.mkdir(parents=True)
     (manifests / "etcd.yaml").write_text("mine")
@@ -125,9 +141,13 @@ def test_a_failing_phase_shows_its_last_lines(another: Cluster) -> None:
 
 
 def test_a_machine_that_dies_is_named_as_what_failed_first(another: Cluster) -> None:
-    another.run("status")  # the first command that a test types is a slow one, and `up` must not be over before the kill
+    # the first command that a test types is a slow one, and `up` must not be over before the kill
+    another.run("status")
     process = subprocess.Popen(
-        another.command("up", f"--api-port={free_port()}", "--workers=0"), stderr=subprocess.PIPE, text=True, env=another.environment
+        another.command("up", f"--api-port={free_port()}", "--workers=0"),
+        stderr=subprocess.PIPE,
+        text=True,
+        env=another.environment,
     )
     assert process.stderr is not None
     with process.stderr:

@@ -29,7 +29,11 @@ def local_volume(name: str, node: str, storage_class: str) -> Object:
 
 
 def claim(name: str, storage_class: str) -> Object:
-    spec = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}, "storageClassName": storage_class}
+    spec = {
+        "accessModes": ["ReadWriteOnce"],
+        "resources": {"requests": {"storage": "1Gi"}},
+        "storageClassName": storage_class,
+    }
     return {"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": {"name": name}, "spec": spec}
 
 
@@ -51,15 +55,25 @@ def storage_class(kubectl: Kubectl) -> Any:
     kubectl("delete", "persistentvolumes", "-l", f"test={name}", "--wait=false")
 
 
-def test_a_pod_goes_where_its_data_is_and_finds_it_again(cluster: Cluster, kubectl: Kubectl, storage_class: str) -> None:
+def test_a_pod_goes_where_its_data_is_and_finds_it_again(
+    cluster: Cluster, kubectl: Kubectl, storage_class: str
+) -> None:
     cluster.on("node02", "mkdir", "-p", "/srv/data")
     volume = local_volume(storage_class, "node02", storage_class)
     volume["metadata"]["labels"] = {"test": storage_class}
     kubectl.apply(volume, claim("data", storage_class))
     eventually(lambda: "waiting for first consumer to be created before binding" in kubectl("describe", "pvc", "data"))
     mounts = [{"name": "data", "mountPath": "/data"}]
-    container = {"name": "main", "image": "busybox", "command": ["sh", "-c", "date +%s%N >> /data/starts; sleep 1000"], "volumeMounts": mounts}
-    template = {"spec": {"terminationGracePeriodSeconds": 0, "containers": [container]}, "metadata": {"labels": {"app": "db"}}}
+    container = {
+        "name": "main",
+        "image": "busybox",
+        "command": ["sh", "-c", "date +%s%N >> /data/starts; sleep 1000"],
+        "volumeMounts": mounts,
+    }
+    template = {
+        "spec": {"terminationGracePeriodSeconds": 0, "containers": [container]},
+        "metadata": {"labels": {"app": "db"}},
+    }
     template["spec"]["volumes"] = [{"name": "data", "persistentVolumeClaim": {"claimName": "data"}}]
     kubectl.apply(
         {
@@ -75,20 +89,33 @@ def test_a_pod_goes_where_its_data_is_and_finds_it_again(cluster: Cluster, kubec
     first = kubectl.jsonpath("{.items[0].metadata.name}", "pods")
     kubectl("delete", "pod", first)
     kubectl("rollout", "status", "deployment/db", "--timeout=60s")
-    eventually(lambda: kubectl("exec", "deployment/db", "--", "wc", "-l", "/data/starts"), lambda said: said.split()[0] == "2")
+    eventually(
+        lambda: kubectl("exec", "deployment/db", "--", "wc", "-l", "/data/starts"), lambda said: said.split()[0] == "2"
+    )
     assert kubectl.jsonpath("{.items[0].spec.nodeName}", "pods") == "node02"
 
 
 def test_a_pod_without_its_volume_says_what_it_waits_for(kubectl: Kubectl, storage_class: str) -> None:
     container = {"name": "main", "image": "busybox", "command": ["sleep", "1000"]}
-    pod = {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "db"}, "spec": {"containers": [container], "terminationGracePeriodSeconds": 0}}
+    pod = {
+        "apiVersion": "v1",
+        "kind": "Pod",
+        "metadata": {"name": "db"},
+        "spec": {"containers": [container], "terminationGracePeriodSeconds": 0},
+    }
     pod["spec"]["volumes"] = [{"name": "data", "persistentVolumeClaim": {"claimName": "data"}}]
     kubectl.apply(pod)
-    eventually(lambda: kubectl("describe", "pod", "db"), lambda said: '0/3 nodes are available: persistentvolumeclaim "data" not found.' in said)
+    eventually(
+        lambda: kubectl("describe", "pod", "db"),
+        lambda said: '0/3 nodes are available: persistentvolumeclaim "data" not found.' in said,
+    )
     kubectl.apply(claim("data", storage_class))
     eventually(
         lambda: kubectl("describe", "pod", "db"),
-        lambda said: "1 node(s) had untolerated taint" in said and "2 node(s) didn't find available persistent volumes to bind" in said,
+        lambda said: (
+            "1 node(s) had untolerated taint" in said
+            and "2 node(s) didn't find available persistent volumes to bind" in said
+        ),
     )
     volume = local_volume(storage_class, "node01", storage_class)
     volume["metadata"]["labels"] = {"test": storage_class}
@@ -103,8 +130,14 @@ def test_a_stateful_set_has_storage_of_its_own(cluster: Cluster, kubectl: Kubect
     """With the default class, from the first claim to the last file."""
     container = {"name": "main", "image": "busybox", "command": ["sh", "-c", "date +%s%N >> /data/starts; sleep 1000"]}
     container["volumeMounts"] = [{"name": "data", "mountPath": "/data"}]
-    template = {"metadata": {"labels": {"app": "db"}}, "spec": {"terminationGracePeriodSeconds": 0, "containers": [container]}}
-    storage = {"metadata": {"name": "data"}, "spec": {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}}
+    template = {
+        "metadata": {"labels": {"app": "db"}},
+        "spec": {"terminationGracePeriodSeconds": 0, "containers": [container]},
+    }
+    storage = {
+        "metadata": {"name": "data"},
+        "spec": {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}},
+    }
     spec = {
         "serviceName": "db",
         "replicas": 2,
@@ -118,7 +151,10 @@ def test_a_stateful_set_has_storage_of_its_own(cluster: Cluster, kubectl: Kubect
     assert kubectl("get", "pvc", "data-db-0", "--no-headers").split()[1::2][:3] == ["Bound", "1Gi", "standard"]
     eventually(
         lambda: kubectl("describe", "pvc", "data-db-0"),
-        lambda said: "waiting for first consumer to be created before binding" in said and "Successfully provisioned volume pvc-" in said,
+        lambda said: (
+            "waiting for first consumer to be created before binding" in said
+            and "Successfully provisioned volume pvc-" in said
+        ),
     )
 
     node = kubectl.jsonpath("{.spec.nodeName}", "pod", "db-0")
@@ -179,7 +215,9 @@ def disks(cluster: Cluster) -> Iterator[list[str]]:
 
 
 @pytest.mark.root
-def test_a_disk_is_formatted_once_or_passed_on_as_a_device(cluster: Cluster, kubectl: Kubectl, storage_class: str, disks: list[str]) -> None:
+def test_a_disk_is_formatted_once_or_passed_on_as_a_device(
+    cluster: Cluster, kubectl: Kubectl, storage_class: str, disks: list[str]
+) -> None:
     kubectl("patch", "storageclass", storage_class, "--patch", '{"allowVolumeExpansion": true}')
     for name, mode, device in (("files", "Filesystem", disks[0]), ("raw", "Block", disks[1])):
         volume = local_volume(f"disk-{name}", "node01", storage_class)
@@ -190,7 +228,10 @@ def test_a_disk_is_formatted_once_or_passed_on_as_a_device(cluster: Cluster, kub
         kubectl.apply(volume, wanted)
 
     def start(name: str, *, read_only: bool) -> None:
-        volumes = [{"name": one, "persistentVolumeClaim": {"claimName": one, "readOnly": read_only}} for one in ("files", "raw")]
+        volumes = [
+            {"name": one, "persistentVolumeClaim": {"claimName": one, "readOnly": read_only}}
+            for one in ("files", "raw")
+        ]
         mounts = [{"name": "files", "mountPath": "/files"}]
         devices = [{"name": "raw", "devicePath": "/mnt/raw"}]
         kubectl.apply(pod_on_node01(name, volumes, volumeMounts=mounts, volumeDevices=devices))
@@ -210,5 +251,7 @@ def test_a_disk_is_formatted_once_or_passed_on_as_a_device(cluster: Cluster, kub
     start("reader", read_only=True)
     assert kubectl.exec("reader", "cat /files/note; head -c 6 /mnt/raw").split() == ["kept", "bytes"]
     if json.loads(cluster.on("node01", "crictl", "info"))["info"]["config"]["enforcedLimits"]:
-        assert "Operation not permitted" in kubectl.run("exec", "reader", "--", "sh", "-c", "echo more > /mnt/raw").stderr
+        assert (
+            "Operation not permitted" in kubectl.run("exec", "reader", "--", "sh", "-c", "echo more > /mnt/raw").stderr
+        )
     kubectl("delete", "pod", "reader")

@@ -18,12 +18,20 @@ pytestmark = pytest.mark.any_style
 
 def pod(name: str, image: str = "busybox", command: list[str] | None = None, **spec: Any) -> dict[str, Any]:
     container = {"name": "main", "image": image, **({"command": command} if command else {})}
-    return {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": name, "labels": {"app": name}}, "spec": {"containers": [container], **spec}}
+    return {
+        "apiVersion": "v1",
+        "kind": "Pod",
+        "metadata": {"name": name, "labels": {"app": name}},
+        "spec": {"containers": [container], **spec},
+    }
 
 
 def deployed(kubectl: Kubectl, replicas: int = 3) -> list[dict[str, Any]]:
     """The deployment `web`, rolled out; its pods."""
-    assert kubectl("create", "deployment", "web", "--image=nginx", f"--replicas={replicas}") == "deployment.apps/web created\n"
+    assert (
+        kubectl("create", "deployment", "web", "--image=nginx", f"--replicas={replicas}")
+        == "deployment.apps/web created\n"
+    )
     kubectl("rollout", "status", "deployment/web", "--timeout=60s")
     return list(kubectl.json("get", "pods", "-l", "app=web")["items"])
 
@@ -33,10 +41,25 @@ def test_a_deployment_runs_on_both_workers_each_pod_with_its_own_address(kubectl
     assert {p["spec"]["nodeName"] for p in pods} == {"node01", "node02"}
     addresses = {p["status"]["podIP"] for p in pods}
     assert len(addresses) == 3
-    networks = [ipaddress.ip_network(cidr) for cidr in kubectl.jsonpath("{.items[*].spec.podCIDR}", "nodes", "node01", "node02").split()]
+    networks = [
+        ipaddress.ip_network(cidr)
+        for cidr in kubectl.jsonpath("{.items[*].spec.podCIDR}", "nodes", "node01", "node02").split()
+    ]
     assert all(any(ipaddress.ip_address(address) in network for network in networks) for address in addresses)
     wide = kubectl("get", "pods", "-o", "wide").splitlines()
-    assert wide[0].split() == ["NAME", "READY", "STATUS", "RESTARTS", "AGE", "IP", "NODE", "NOMINATED", "NODE", "READINESS", "GATES"]
+    assert wide[0].split() == [
+        "NAME",
+        "READY",
+        "STATUS",
+        "RESTARTS",
+        "AGE",
+        "IP",
+        "NODE",
+        "NOMINATED",
+        "NODE",
+        "READINESS",
+        "GATES",
+    ]
     assert all(line.split()[1:4] == ["1/1", "Running", "0"] for line in wide[1:])
     for one in pods:
         conditions = {c["type"]: c for c in one["status"]["conditions"]}
@@ -62,22 +85,35 @@ def test_scale_rollout_undo_and_delete(kubectl: Kubectl) -> None:
 
 
 def test_apply_creates_configures_and_leaves_alone(kubectl: Kubectl) -> None:
-    config = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "colours"}, "data": {"sky": "blue", "grass": "green"}}
+    config = {
+        "apiVersion": "v1",
+        "kind": "ConfigMap",
+        "metadata": {"name": "colours"},
+        "data": {"sky": "blue", "grass": "green"},
+    }
     assert kubectl.apply(config) == "configmap/colours created\n"
     assert kubectl.apply(config) == "configmap/colours unchanged\n"
     assert kubectl.apply({**config, "data": {"sky": "grey"}}) == "configmap/colours configured\n"
     assert kubectl.json("get", "configmap", "colours")["data"] == {"sky": "grey"}
-    assert kubectl("apply", "--server-side", "--force-conflicts", "-f", "-", stdin=json.dumps(config)) == "configmap/colours serverside-applied\n"
+    assert (
+        kubectl("apply", "--server-side", "--force-conflicts", "-f", "-", stdin=json.dumps(config))
+        == "configmap/colours serverside-applied\n"
+    )
     assert kubectl.json("get", "configmap", "colours")["data"] == {"sky": "blue", "grass": "green"}
     assert "unknown field" in kubectl.refused("apply", "-f", "-", stdin=json.dumps({**config, "dta": {}}))
-    assert "-  sky: blue" in kubectl.run("diff", "-f", "-", stdin=json.dumps({**config, "data": {"sky": "red", "grass": "green"}})).stdout
+    assert (
+        "-  sky: blue"
+        in kubectl.run("diff", "-f", "-", stdin=json.dumps({**config, "data": {"sky": "red", "grass": "green"}})).stdout
+    )
 
 
 def test_apply_of_a_list_is_validated_by_the_servers_schemas(kubectl: Kubectl) -> None:
     """kubectl validates a List itself, by /openapi/v2 as protocol buffers."""
     config = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "listed"}, "data": {"a": "b"}}
     items = [config, pod("listed", command=["sleep", "1000"])]
-    assert kubectl("apply", "-f", "-", stdin=json.dumps({"apiVersion": "v1", "kind": "List", "items": items})).splitlines() == [
+    assert kubectl(
+        "apply", "-f", "-", stdin=json.dumps({"apiVersion": "v1", "kind": "List", "items": items})
+    ).splitlines() == [
         "configmap/listed created",
         "pod/listed created",
     ]
@@ -95,8 +131,16 @@ def test_every_form_of_output(kubectl: Kubectl) -> None:
     assert "managedFields" not in as_yaml
     assert kubectl.jsonpath("{.status.podIP}", "pod", "one") == as_json["status"]["podIP"]
     assert kubectl("get", "pods", "-o", "name") == "pod/one\n"
-    assert kubectl("get", "pod", "one", "-o", "custom-columns=N:.metadata.name,P:.status.phase").split() == ["N", "P", "one", "Running"]
-    assert kubectl("get", "pods", "-l", "app=one", "--field-selector=status.phase=Running", "--no-headers").split()[0] == "one"
+    assert kubectl("get", "pod", "one", "-o", "custom-columns=N:.metadata.name,P:.status.phase").split() == [
+        "N",
+        "P",
+        "one",
+        "Running",
+    ]
+    assert (
+        kubectl("get", "pods", "-l", "app=one", "--field-selector=status.phase=Running", "--no-headers").split()[0]
+        == "one"
+    )
     assert kubectl("get", "pods", "--show-labels").splitlines()[1].endswith("app=one")
     assert "NotFound" in kubectl.refused("get", "pod", "two")
     with_raw = json.loads(kubectl("get", "--raw", f"/api/v1/namespaces/{kubectl.namespace}/pods"))
@@ -108,7 +152,9 @@ def test_get_watch_shows_each_change(kubectl: Kubectl) -> None:
     with kubectl.follow("get", "pods", "-w") as lines:
         lines.until("listed")  # from here on it watches
         # A kubelet that is busy tells the newest state alone. This one lasts until there is what the pod waits for.
-        kubectl.apply(pod("watched", command=["sleep", "1000"], volumes=[{"name": "late", "configMap": {"name": "late"}}]))
+        kubectl.apply(
+            pod("watched", command=["sleep", "1000"], volumes=[{"name": "late", "configMap": {"name": "late"}}])
+        )
         for state in ("Pending", "ContainerCreating"):
             assert lines.until(state).split()[0] == "watched"
         kubectl("create", "configmap", "late")
@@ -120,16 +166,35 @@ def test_get_watch_shows_each_change(kubectl: Kubectl) -> None:
 def test_describe_tells_the_story_of_a_pod(kubectl: Kubectl) -> None:
     kubectl.apply(pod("told", command=["sleep", "1000"]))
     kubectl.wait("condition=Ready", "pod/told")
-    story = ("Successfully assigned", 'Pulled image "busybox"', "Container created", "Container started", "QoS Class:", "BestEffort")
+    story = (
+        "Successfully assigned",
+        'Pulled image "busybox"',
+        "Container created",
+        "Container started",
+        "QoS Class:",
+        "BestEffort",
+    )
     # Scheduler and kubelet write their events beside their work.
-    eventually(lambda: kubectl("describe", "pod", "told").lower(), lambda text: all(words.lower() in text for words in story))
+    eventually(
+        lambda: kubectl("describe", "pod", "told").lower(), lambda text: all(words.lower() in text for words in story)
+    )
     described = kubectl("describe", "node", "node01")
-    for words in ("Ready", "KubeletReady", "PodCIDR:", "10.244.", "Kubelet Version:", "v1.37.1", "Non-terminated Pods:"):
+    for words in (
+        "Ready",
+        "KubeletReady",
+        "PodCIDR:",
+        "10.244.",
+        "Kubelet Version:",
+        "v1.37.1",
+        "Non-terminated Pods:",
+    ):
         assert words in described
 
 
 def test_logs_and_logs_follow(kubectl: Kubectl) -> None:
-    kubectl.apply(pod("counter", command=["sh", "-c", "i=0; while [ $i -lt 600 ]; do i=$((i+1)); echo line $i; sleep 0.1; done"]))
+    kubectl.apply(
+        pod("counter", command=["sh", "-c", "i=0; while [ $i -lt 600 ]; do i=$((i+1)); echo line $i; sleep 0.1; done"])
+    )
     kubectl.wait("condition=Ready", "pod/counter")
     with kubectl.follow("logs", "-f", "counter") as lines:
         assert lines.until("line 1") == "line 1"
@@ -223,7 +288,12 @@ def test_configuration_reaches_the_container(kubectl: Kubectl) -> None:
     kubectl.apply(reader)
     kubectl.wait("condition=Ready", "pod/reader")
     node = kubectl.jsonpath("{.spec.nodeName}", "pod", "reader")
-    assert kubectl.exec("reader", "echo $COLOUR $NODE; cat /keys/key; echo; cat /shared/file").split() == ["red", node, "s3cret", "made"]
+    assert kubectl.exec("reader", "echo $COLOUR $NODE; cat /keys/key; echo; cat /shared/file").split() == [
+        "red",
+        node,
+        "s3cret",
+        "made",
+    ]
     token = kubectl.exec("reader", "cat /var/run/secrets/kubernetes.io/serviceaccount/namespace")
     assert token == kubectl.namespace
 
@@ -246,8 +316,14 @@ def test_what_is_wrong_with_a_pod_is_said(kubectl: Kubectl) -> None:
 
     eventually(lambda: reason("no-image"), lambda seen: seen in ("ErrImagePull", "ImagePullBackOff"))
     eventually(lambda: events("no-image"), lambda text: "Failed to pull image" in text)
-    eventually(lambda: reason("no-program"), lambda seen: seen in ("RunContainerError", "CreateContainerError", "CrashLoopBackOff"))
-    eventually(lambda: events("no-program"), lambda text: "Failed" in text and "Error: " in text and "no such file or directory" in text)
+    eventually(
+        lambda: reason("no-program"),
+        lambda seen: seen in ("RunContainerError", "CreateContainerError", "CrashLoopBackOff"),
+    )
+    eventually(
+        lambda: events("no-program"),
+        lambda text: "Failed" in text and "Error: " in text and "no such file or directory" in text,
+    )
     eventually(lambda: reason("no-config"), lambda seen: seen == "CreateContainerConfigError")
     eventually(lambda: events("no-config"), lambda text: 'Error: configmap "absent" not found' in text)
     unschedulable = eventually(lambda: events("too-big"), lambda text: "FailedScheduling" in text)
@@ -257,7 +333,12 @@ def test_what_is_wrong_with_a_pod_is_said(kubectl: Kubectl) -> None:
 
 def test_probes_restart_what_does_not_live_and_hide_what_is_not_ready(kubectl: Kubectl) -> None:
     sick = pod("sick", command=["sleep", "1000"])
-    probe = {"exec": {"command": ["sh", "-c", "! test -e /tmp/dead"]}, "periodSeconds": 1, "failureThreshold": 1, "timeoutSeconds": 20}
+    probe = {
+        "exec": {"command": ["sh", "-c", "! test -e /tmp/dead"]},
+        "periodSeconds": 1,
+        "failureThreshold": 1,
+        "timeoutSeconds": 20,
+    }
     sick["spec"]["containers"][0]["livenessProbe"] = probe
     sick["spec"]["terminationGracePeriodSeconds"] = 1
     kubectl.apply(sick)
@@ -281,7 +362,11 @@ def test_a_job_completes_and_a_daemon_set_is_everywhere(kubectl: Kubectl) -> Non
             "selector": {"matchLabels": {"app": "everywhere"}},
             "template": {
                 "metadata": template["metadata"],
-                "spec": {**template["spec"], "tolerations": [{"operator": "Exists"}], "terminationGracePeriodSeconds": 1},
+                "spec": {
+                    **template["spec"],
+                    "tolerations": [{"operator": "Exists"}],
+                    "terminationGracePeriodSeconds": 1,
+                },
             },
         },
     }

@@ -15,7 +15,9 @@ import yaml
 
 def authority(kubeconfig: Path) -> str:
     """The certificate that its cluster's server is known by, PEM."""
-    return base64.b64decode(yaml.safe_load(kubeconfig.read_text())["clusters"][0]["cluster"]["certificate-authority-data"]).decode()
+    return base64.b64decode(
+        yaml.safe_load(kubeconfig.read_text())["clusters"][0]["cluster"]["certificate-authority-data"]
+    ).decode()
 
 
 def endpoint(kubeconfig: Path) -> tuple[str, ssl.SSLContext]:
@@ -40,11 +42,15 @@ class Api:
     def __enter__(self) -> "Api":
         return self
 
-    def __exit__(self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None) -> None:
+    def __exit__(
+        self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
+    ) -> None:
         self._connection.close()
 
     def __call__(self, method: str, path: str, body: Any = None) -> Any:
-        self._connection.request(method, path, json.dumps(body) if body is not None else None, {"Content-Type": "application/json"})
+        self._connection.request(
+            method, path, json.dumps(body) if body is not None else None, {"Content-Type": "application/json"}
+        )
         answer = self._connection.getresponse()
         said = json.load(answer)
         assert answer.status < 300, f"{method} {path}: {answer.status} {said}"

@@ -1,4 +1,5 @@
-"""The whole API server in the process of the test, over an etcd in memory: its own handler, without sockets. A request takes about a millisecond.
+"""The whole API server in the process of the test, over an etcd in memory: its own handler, without sockets. A request
+takes about a millisecond.
 
 async with api_in_process.serving(tmp_path) as api:
     answer = await api("POST", "/api/v1/namespaces/default/configmaps", {...})
@@ -47,7 +48,9 @@ class _Payload:
 
 
 class _Request(dict[str, Any]):
-    """As much of an aiohttp request as handlers of whole answers look at; the library's own mock takes longer to make than the server to answer."""
+    """As much of an aiohttp request as handlers of whole answers look at; the library's own mock takes longer to make
+    than the server to answer.
+    """
 
     transport = remote = None
 
@@ -65,7 +68,14 @@ class Api:
         self.app = built
 
     async def __call__(
-        self, method: str, path: str, body: Any = None, *, content_type: str = "application/json", query: dict[str, str] | None = None, **headers: str
+        self,
+        method: str,
+        path: str,
+        body: Any = None,
+        *,
+        content_type: str = "application/json",
+        query: dict[str, str] | None = None,
+        **headers: str,
     ) -> Answer:
         raw = body if isinstance(body, bytes) else json.dumps(body).encode() if body is not None else b""
         sent = {"Authorization": f"Bearer {TOKEN}", **({"Content-Type": content_type} if raw else {})}
@@ -82,11 +92,20 @@ class Api:
 
 @contextlib.asynccontextmanager
 async def serving(directory: Path, flags: Sequence[str] = ()) -> AsyncIterator[Api]:
-    """A server of the newest release, without its post-start hooks: the cluster is empty but for the namespace `default` and its service account."""
+    """A server of the newest release, without its post-start hooks: the cluster is empty but for the namespace
+    `default` and its service account.
+    """
     tokens = directory / "tokens.csv"
     tokens.write_text(f'{TOKEN},admin,admin,"system:masters"\n')
-    own = ["--etcd-servers=http://127.0.0.1:1", "--advertise-address=192.0.2.10", f"--token-auth-file={tokens}", "--authorization-mode=RBAC"]
-    options = config.flag_set().parse([*own, "--service-cluster-ip-range=10.96.0.0/16", "--allow-privileged=true", *flags])
+    own = [
+        "--etcd-servers=http://127.0.0.1:1",
+        "--advertise-address=192.0.2.10",
+        f"--token-auth-file={tokens}",
+        "--authorization-mode=RBAC",
+    ]
+    options = config.flag_set().parse(
+        [*own, "--service-cluster-ip-range=10.96.0.0/16", "--allow-privileged=true", *flags]
+    )
     etcd = MemoryEtcd()
     before, app.Client = app.Client, lambda *_, **__: etcd  # type: ignore[assignment, misc]
     try:
@@ -97,7 +116,10 @@ async def serving(directory: Path, flags: Sequence[str] = ()) -> AsyncIterator[A
     following = [asyncio.create_task(part.run()) for part in (built.feed, built.custom_resources) if part is not None]
     api = Api(built)
     try:
-        for path, kind in (("/api/v1/namespaces", "Namespace"), ("/api/v1/namespaces/default/serviceaccounts", "ServiceAccount")):
+        for path, kind in (
+            ("/api/v1/namespaces", "Namespace"),
+            ("/api/v1/namespaces/default/serviceaccounts", "ServiceAccount"),
+        ):
             made = await api("POST", path, {"apiVersion": "v1", "kind": kind, "metadata": {"name": "default"}})
             assert made.status == 201, made.body
         yield api

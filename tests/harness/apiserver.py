@@ -4,8 +4,8 @@
         server.kubeconfig        # a file; the user is in system:masters
         server.url, server.token
 
-By hand: `python -m harness.apiserver DIR [--etcd etcd] [flags of kube-apiserver…]` in `tests/` runs until it is interrupted and prints the kubeconfig.
-The etcd is the `etcd` on PATH (`--etcd PROGRAM` another; `kubette` ours).
+By hand: `python -m harness.apiserver DIR [--etcd etcd] [flags of kube-apiserver…]` in `tests/` runs until it is
+interrupted and prints the kubeconfig. The etcd is the `etcd` on PATH (`--etcd PROGRAM` another; `kubette` ours).
 """
 
 import contextlib
@@ -52,7 +52,13 @@ def real(name: str = "kube-apiserver") -> list[str]:
 
 def ours_of_its_release(name: str = "kube-apiserver") -> list[str]:
     """Our program as the release that `real` is of."""
-    return ["env", f"KUBETTE_KUBERNETES_VERSION={REAL_RELEASE}", sys.executable, "-m", f"kubette.{name.replace('-', '_')}"]
+    return [
+        "env",
+        f"KUBETTE_KUBERNETES_VERSION={REAL_RELEASE}",
+        sys.executable,
+        "-m",
+        f"kubette.{name.replace('-', '_')}",
+    ]
 
 
 def _start(directory: Path, name: str, argv: Sequence[str]) -> subprocess.Popen[bytes]:
@@ -88,9 +94,16 @@ def running_etcd(directory: Path, program: Sequence[str] = ()) -> Iterator[str]:
 
 @contextlib.contextmanager
 def running(
-    directory: Path, flags: Sequence[str] = (), etcd: str = "", etcd_program: Sequence[str] = (), program: Sequence[str] = ()
+    directory: Path,
+    flags: Sequence[str] = (),
+    etcd: str = "",
+    etcd_program: Sequence[str] = (),
+    program: Sequence[str] = (),
 ) -> Iterator[Server]:
-    """An API server, with an etcd of its own unless `etcd` names one. Ours, unless `program` names another (`real()`)."""
+    """An API server, with an etcd of its own unless `etcd` names one.
+
+    Ours, unless `program` names another (`real()`).
+    """
     directory.mkdir(parents=True, exist_ok=True)
     with contextlib.ExitStack() as stack:
         url = etcd or stack.enter_context(running_etcd(directory, etcd_program))
@@ -123,7 +136,9 @@ def start(directory: Path, etcd: str, flags: Sequence[str] = (), program: Sequen
     }
     given = {flag.lstrip("-").partition("=")[0] for flag in flags}
     argv = [f"--{name}={value}" for name, value in own.items() if name not in given]
-    process = _start(directory, "kube-apiserver", [*(program or [sys.executable, "-m", "kubette.kube_apiserver"]), *argv, *flags])
+    process = _start(
+        directory, "kube-apiserver", [*(program or [sys.executable, "-m", "kubette.kube_apiserver"]), *argv, *flags]
+    )
     url = f"https://127.0.0.1:{next((f.partition('=')[2] for f in flags if f.startswith('--secure-port=')), port)}"
     kubeconfig = directory / "kubeconfig"
     kubeconfig.write_text(
@@ -131,7 +146,12 @@ def start(directory: Path, etcd: str, flags: Sequence[str] = (), program: Sequen
             {
                 "apiVersion": "v1",
                 "kind": "Config",
-                "clusters": [{"name": "test", "cluster": {"server": url, "certificate-authority": str(directory / "certs" / "apiserver.crt")}}],
+                "clusters": [
+                    {
+                        "name": "test",
+                        "cluster": {"server": url, "certificate-authority": str(directory / "certs" / "apiserver.crt")},
+                    }
+                ],
                 "users": [{"name": "admin", "user": {"token": TOKEN}}],
                 "contexts": [{"name": "test", "context": {"cluster": "test", "user": "admin"}}],
                 "current-context": "test",

@@ -1,4 +1,6 @@
-"""A cluster of its own for tests: own KUBETTE_HOME, own kubeconfig, own name and port, driven through the commands a user types."""
+"""A cluster of its own for tests: own KUBETTE_HOME, own kubeconfig, own name and port, driven through the commands a
+user types.
+"""
 
 import json
 import os
@@ -47,25 +49,42 @@ class Cluster:
 
     @property
     def kubectl(self) -> Kubectl:
-        return Kubectl(self.kubectl_program or judges.find("kubectl") or "kubectl", self.kubeconfig, environment=self.environment)
+        return Kubectl(
+            self.kubectl_program or judges.find("kubectl") or "kubectl", self.kubeconfig, environment=self.environment
+        )
 
     def command(self, verb: str, *args: str) -> list[str]:
-        assert "--offline=false" not in args or isolation.is_sealed(), "a cluster with egress belongs inside isolation.sealed()"
+        assert "--offline=false" not in args or isolation.is_sealed(), (
+            "a cluster with egress belongs inside isolation.sealed()"
+        )
         return [*self.as_user, self.program, verb, f"--name={self.name}", *args]
 
-    def run(self, verb: str, *args: str, stdin: str = "", timeout_s: float = COMMAND_TIMEOUT_S) -> subprocess.CompletedProcess[str]:
+    def run(
+        self, verb: str, *args: str, stdin: str = "", timeout_s: float = COMMAND_TIMEOUT_S
+    ) -> subprocess.CompletedProcess[str]:
         """Any command of kubette, whatever its outcome."""
         command = self.command(verb, *args)
-        if command[0] == KUBETTE and verb != "up":  # what `up` starts outlives it, and would carry all that the tests have imported
+        # what `up` starts outlives it, and would carry all that the tests have imported
+        if command[0] == KUBETTE and verb != "up":
             code, out, err = warm_programs.run(
-                warm_programs.KUBETTE, command[1:], stdin=stdin.encode(), environment=self.environment, timeout_s=timeout_s
+                warm_programs.KUBETTE,
+                command[1:],
+                stdin=stdin.encode(),
+                environment=self.environment,
+                timeout_s=timeout_s,
             )
-            return subprocess.CompletedProcess(command, code, out.decode(errors="replace"), err.decode(errors="replace"))
-        return subprocess.run(command, input=stdin, capture_output=True, text=True, timeout=timeout_s, env=self.environment, check=False)
+            return subprocess.CompletedProcess(
+                command, code, out.decode(errors="replace"), err.decode(errors="replace")
+            )
+        return subprocess.run(
+            command, input=stdin, capture_output=True, text=True, timeout=timeout_s, env=self.environment, check=False
+        )
 
     def __call__(self, verb: str, *args: str, stdin: str = "", timeout_s: float = COMMAND_TIMEOUT_S) -> str:
         done = self.run(verb, *args, stdin=stdin, timeout_s=timeout_s)
-        assert done.returncode == 0, f"kubette {verb} {' '.join(args)}: exit code {done.returncode}\n{done.stdout}{done.stderr}"
+        assert done.returncode == 0, (
+            f"kubette {verb} {' '.join(args)}: exit code {done.returncode}\n{done.stdout}{done.stderr}"
+        )
         return done.stdout
 
     def up(self, *flags: str) -> str:
@@ -109,14 +128,22 @@ class Cluster:
         parts = []
         if not self.kubeconfig.exists():
             parts.append(self.up_output or "(not up)")
-        for args in (("get", "nodes", "-o", "wide"), ("get", "pods", "-A", "-o", "wide"), ("get", "events", "-A", "--sort-by=.lastTimestamp")):
+        for args in (
+            ("get", "nodes", "-o", "wide"),
+            ("get", "pods", "-A", "-o", "wide"),
+            ("get", "events", "-A", "--sort-by=.lastTimestamp"),
+        ):
             try:
                 done = self.kubectl.run(*args, timeout_s=10)
                 lines = (done.stdout + done.stderr).splitlines()
             except subprocess.TimeoutExpired:
                 lines = ["(no answer)"]
             parts.append("\n".join([f"$ kubectl {' '.join(args)}", *lines[:1], *lines[1:][-40:]]))
-        of_the_control_plane = (log for name in CONTROL_PLANE for log in self.home.glob(f"*/machines/*/var/log/pods/kube-system_{name}-*/*/*.log"))
+        of_the_control_plane = (
+            log
+            for name in CONTROL_PLANE
+            for log in self.home.glob(f"*/machines/*/var/log/pods/kube-system_{name}-*/*/*.log")
+        )
         for log in [*sorted(self.home.glob("*/logs/*.log")), *sorted(of_the_control_plane)]:
             tail = log.read_text(errors="replace").splitlines()[-15:]
             parts.append("\n".join([f"== {log.relative_to(self.home)}", *tail]))

@@ -1,4 +1,5 @@
-"""The processes of a control plane as its administrator handles them, in either style: a manifest that is moved away and edited, or a unit.
+"""The processes of a control plane as its administrator handles them, in either style: a manifest that is moved away
+and edited, or a unit.
 
 `stopped` and `edited` give back what they took: at the end the component runs as before.
 """
@@ -45,7 +46,9 @@ def is_up(cluster: Cluster, component: str, machine: str = "controlplane") -> bo
             return cluster.kubectl.run("get", "namespace", "default", timeout_s=10).returncode == 0
         except subprocess.TimeoutExpired:  # the server waits for its etcd
             return False
-    return cluster.run("ssh", machine, "--", "curl", "-sfk", "-m", "2", f"https://127.0.0.1:{port}/healthz").stdout == "ok"
+    return (
+        cluster.run("ssh", machine, "--", "curl", "-sfk", "-m", "2", f"https://127.0.0.1:{port}/healthz").stdout == "ok"
+    )
 
 
 def stop(cluster: Cluster, style: str, component: str, machine: str = "controlplane") -> None:
@@ -55,7 +58,9 @@ def stop(cluster: Cluster, style: str, component: str, machine: str = "controlpl
 
 
 def start(cluster: Cluster, style: str, component: str, machine: str = "controlplane") -> None:
-    cluster.typed(machine, f"mv {AWAY}/{component}.yaml {MANIFESTS}/" if style == "kubeadm" else f"systemctl start {component}")
+    cluster.typed(
+        machine, f"mv {AWAY}/{component}.yaml {MANIFESTS}/" if style == "kubeadm" else f"systemctl start {component}"
+    )
     eventually(lambda: is_up(cluster, component, machine), timeout_s=60, what=f"{component} is back")
 
 
@@ -74,12 +79,20 @@ def change(cluster: Cluster, style: str, component: str, line: str, machine: str
     cluster.typed(machine, line)
     if style == "systemd":
         cluster.typed(machine, f"systemctl daemon-reload && systemctl restart {component}")
-    eventually(lambda: process(cluster, component, machine).split()[1:2], lambda now: now and now != before, 40, f"{component} was started again")
+    eventually(
+        lambda: process(cluster, component, machine).split()[1:2],
+        lambda now: now and now != before,
+        40,
+        f"{component} was started again",
+    )
     eventually(lambda: is_up(cluster, component, machine), timeout_s=60, what=f"{component} is back")
 
 
 def with_flags(style: str, *flags: str) -> str:
-    """The `sed` script that gives a manager or scheduler more flags, or other values. It elects no leader then: the next one works at once."""
+    """The `sed` script that gives a manager or scheduler more flags, or other values.
+
+    It elects no leader then: the next one works at once.
+    """
     alone = "s/--leader-elect=true/--leader-elect=false/"
     if style == "kubeadm":
         return f"{alone}; /--leader-elect=/a \\" + "\\n".join(f"    - {flag}" for flag in flags)
@@ -103,6 +116,8 @@ def changed(cluster: Cluster, style: str, component: str, line: str, machine: st
         change(cluster, style, component, f"cp {kept} {file_of(style, component)} && rm {kept}", machine)
 
 
-def edited(cluster: Cluster, style: str, component: str, script: str, machine: str = "controlplane") -> AbstractContextManager[None]:
+def edited(
+    cluster: Cluster, style: str, component: str, script: str, machine: str = "controlplane"
+) -> AbstractContextManager[None]:
     """`sed` on its file, for as long as the block lasts."""
     return changed(cluster, style, component, f"sed -i '{script}' {file_of(style, component)}", machine)

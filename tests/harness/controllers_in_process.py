@@ -56,7 +56,9 @@ class Cluster:
         self.metrics = metrics.Registry()
         options = config.flag_set().parse(flags)
         features = FeatureGates(version.git_version())
-        self._controllers = self._scope.start(app.run_controllers(options, controllers.selected(names), self.client, self.metrics, features))
+        self._controllers = self._scope.start(
+            app.run_controllers(options, controllers.selected(names), self.client, self.metrics, features)
+        )
 
     def start_scheduler(self) -> None:
         settings = scheduler_config.load(scheduler_config.flag_set().parse([]))
@@ -100,7 +102,11 @@ class Cluster:
 
     async def report(self, pod: Object, phase: str = "Running", is_ready: bool = True) -> None:
         """Write a pod's status as its kubelet would."""
-        ready = {"type": "Ready", "status": str(is_ready and phase == "Running"), "lastTransitionTime": timestamps.format_time(time.time())}
+        ready = {
+            "type": "Ready",
+            "status": str(is_ready and phase == "Running"),
+            "lastTransitionTime": timestamps.format_time(time.time()),
+        }
         ip = pod["status"].get("podIP") or f"10.244.0.{next(self._hosts)}"
         status = {"phase": phase, "conditions": [ready], "podIP": ip, "podIPs": [{"ip": ip}]}
         await self.patch(resources.PODS, meta.name(pod), {"status": status}, "status")

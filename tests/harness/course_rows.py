@@ -1,8 +1,9 @@
 """The rows of a course on operating Kubernetes by hand: every command and picture of it, by section.
 
-A test of `tests/e2e/course/` names its rows first (`test_e02_…`, `test_r01_r02_…`) and types them as there, on the machine where the course types them:
-`cluster.typed("node01", "systemctl status kubelet")`; kubectl is the real one, on the host. Rows with real minutes in them run with shortened flags, and in
-full with `scripts/test --long`: `is_long` says which, and `@pytest.mark.long` marks a test for --long only.
+A test of `tests/e2e/course/` names its rows first (`test_e02_…`, `test_r01_r02_…`) and types them as there, on the
+machine where the course types them: `cluster.typed("node01", "systemctl status kubelet")`; kubectl is the real one, on
+the host. Rows with real minutes in them run with shortened flags, and in full with `scripts/test --long`: `is_long`
+says which, and `@pytest.mark.long` marks a test for --long only.
 """
 
 import re

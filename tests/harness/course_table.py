@@ -30,10 +30,15 @@ class Table:
             return
         terminalreporter.section("the course, row by row")
         for (row, style), seen in sorted(self._outcomes.items(), key=lambda item: (ROWS.index(item[0][0]), item[0][1])):
-            terminalreporter.write_line(f"{row}  {style:8} {outcome(seen):22} {sum(seconds for _, seconds in seen):6.1f} s")
+            terminalreporter.write_line(
+                f"{row}  {style:8} {outcome(seen):22} {sum(seconds for _, seconds in seen):6.1f} s"
+            )
         ran = {row for row, _ in self._outcomes}
         passed = ran - {row for (row, _), seen in self._outcomes.items() if not outcome(seen).startswith("passed")}
-        terminalreporter.write_line(f"{len(passed)} of {len(ROWS)} rows passed; not run: {' '.join(row for row in ROWS if row not in ran) or 'none'}")
+        terminalreporter.write_line(
+            f"{len(passed)} of {len(ROWS)} rows passed; not run: "
+            f"{' '.join(row for row in ROWS if row not in ran) or 'none'}"
+        )
 
 
 def outcome(seen: list[tuple[str, float]]) -> str:

@@ -42,7 +42,12 @@ def definition(group: str, *versions: Object, **more: Any) -> Object:
         **more,
     }
     name = f"{spec['names']['plural']}.{group}"
-    return {"apiVersion": "apiextensions.k8s.io/v1", "kind": "CustomResourceDefinition", "metadata": {"name": name}, "spec": spec}
+    return {
+        "apiVersion": "apiextensions.k8s.io/v1",
+        "kind": "CustomResourceDefinition",
+        "metadata": {"name": name},
+        "spec": spec,
+    }
 
 
 def widget(api_version: str, name: str = "a", **more: Any) -> Object:
@@ -55,7 +60,10 @@ def widgets(api_version: str) -> str:
 
 @dataclass
 class Converter:
-    """What v1 calls `spec.size` is `spec.count` in v2. `conversion` is for a definition; `spoil` is given each response before it leaves."""
+    """What v1 calls `spec.size` is `spec.count` in v2.
+
+    `conversion` is for a definition; `spoil` is given each response before it leaves.
+    """
 
     conversion: Object = field(default_factory=dict)
     reviews: list[Object] = field(default_factory=list)
@@ -66,7 +74,11 @@ class Converter:
         wanted = review["request"]["desiredAPIVersion"]
         renamed = {"size": "count"} if wanted.endswith("v2") else {"count": "size"}
         objects = [
-            {**obj, "apiVersion": wanted, "spec": {renamed.get(name, name): value for name, value in (obj.get("spec") or {}).items()}}
+            {
+                **obj,
+                "apiVersion": wanted,
+                "spec": {renamed.get(name, name): value for name, value in (obj.get("spec") or {}).items()},
+            }
             for obj in review["request"]["objects"]
         ]
         response = {"uid": review["request"]["uid"], "result": {"status": "Success"}, "convertedObjects": objects}
@@ -83,7 +95,9 @@ def converting(directory: Path) -> Iterator[Converter]:
         disable_nagle_algorithm = True
 
         def do_POST(self) -> None:
-            body = json.dumps(converter.answer(json.loads(self.rfile.read(int(self.headers["Content-Length"]))))).encode()
+            body = json.dumps(
+                converter.answer(json.loads(self.rfile.read(int(self.headers["Content-Length"]))))
+            ).encode()
             self.send_response_only(200)
             self.send_header("Content-Type", "application/json")
             self.send_header("Content-Length", str(len(body)))
@@ -96,8 +110,14 @@ def converting(directory: Path) -> Iterator[Converter]:
     context.load_cert_chain(issued.cert, issued.key)
     with http.server.ThreadingHTTPServer(("127.0.0.1", 0), Handler) as server:
         server.socket = context.wrap_socket(server.socket, server_side=True)
-        way = {"url": f"https://127.0.0.1:{server.server_port}/convert", "caBundle": base64.b64encode(Path(authority.cert).read_bytes()).decode()}
-        converter.conversion = {"strategy": "Webhook", "webhook": {"clientConfig": way, "conversionReviewVersions": ["v1"]}}
+        way = {
+            "url": f"https://127.0.0.1:{server.server_port}/convert",
+            "caBundle": base64.b64encode(Path(authority.cert).read_bytes()).decode(),
+        }
+        converter.conversion = {
+            "strategy": "Webhook",
+            "webhook": {"clientConfig": way, "conversionReviewVersions": ["v1"]},
+        }
         threading.Thread(target=server.serve_forever, args=(0.02,), daemon=True).start()
         try:
             yield converter

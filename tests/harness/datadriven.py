@@ -1,4 +1,5 @@
-"""Stories with golden text: a file of commands, each with the output it must have. `pytest --rewrite` writes down what it has instead.
+"""Stories with golden text: a file of commands, each with the output it must have. `pytest --rewrite` writes down what
+it has instead.
 
     # A comment.
     command argument key=value key=(value,value)
@@ -53,7 +54,9 @@ def parse(line: str) -> Command:
 
 
 def run(path: Path, handle: Callable[[Command], str], *, rewrite: bool) -> None:
-    """Tell the story to `handle`; raises StoryError where its answer differs from the file's, or puts its answers into the file."""
+    """Tell the story to `handle`; raises StoryError where its answer differs from the file's, or puts its answers into
+    the file.
+    """
     told: list[str] = []
     lines = path.read_text().splitlines()
     at = 0

@@ -1,6 +1,7 @@
 """Images of Debian's programs, laid out and started as their namesakes on Docker Hub are.
 
-scripts/test unpacks the packages into `PROGRAMS` and does not install them: the catalogue would take an installed nginx for its own.
+scripts/test unpacks the packages into `PROGRAMS` and does not install them: the catalogue would take an installed nginx
+for its own.
 """
 
 import functools
@@ -61,7 +62,9 @@ def _name(path: Path) -> str:
 
 def _with_libraries(*programs: Path) -> list[Entry]:
     search = ":".join(str(folder) for pattern in ("lib/*-gnu", "usr/lib/*-gnu") for folder in PROGRAMS.glob(pattern))
-    listed = subprocess.run(["ldd", *programs], env={**os.environ, "LD_LIBRARY_PATH": search}, capture_output=True, text=True, check=False)
+    listed = subprocess.run(
+        ["ldd", *programs], env={**os.environ, "LD_LIBRARY_PATH": search}, capture_output=True, text=True, check=False
+    )
     paths = {*programs, *map(Path, re.findall(r"(/\S+) \(0x", listed.stdout))}
     return [file(_name(path), path.read_bytes(), 0o755) for path in sorted(paths)]
 
@@ -78,7 +81,12 @@ def base() -> bytes:
         file("bin/busybox", busybox_program().read_bytes(), 0o755),
         *(hardlink(f"bin/{name}", "bin/busybox") for name in applets if name != "busybox"),
         *(file("etc/passwd", _PASSWD), file("etc/group", _GROUP)),
-        *(directory("tmp", 0o1777), directory("run"), symlink("var/run", "/run"), symlink("dev/initctl", "/run/initctl")),
+        *(
+            directory("tmp", 0o1777),
+            directory("run"),
+            symlink("var/run", "/run"),
+            symlink("dev/initctl", "/run/initctl"),
+        ),
     )
 
 
@@ -88,12 +96,22 @@ def busybox(layout: Layout) -> str:
 
 def app(layout: Layout, says: str) -> str:
     """Like a distroless image: one program, no shell, no /etc, not root."""
-    return layout.add("app", [layer(file("echo", busybox_program().read_bytes(), 0o755))], Entrypoint=["/echo"], Cmd=[says], User="65532:65532")
+    return layout.add(
+        "app",
+        [layer(file("echo", busybox_program().read_bytes(), 0o755))],
+        Entrypoint=["/echo"],
+        Cmd=[says],
+        User="65532:65532",
+    )
 
 
 def nginx(layout: Layout) -> str:
     settings = layer(
-        *(file("etc/nginx/nginx.conf", _NGINX), file("usr/share/nginx/html/index.html", "from the image\n"), directory("var/lib/nginx")),
+        *(
+            file("etc/nginx/nginx.conf", _NGINX),
+            file("usr/share/nginx/html/index.html", "from the image\n"),
+            directory("var/lib/nginx"),
+        ),
         *(symlink("var/log/nginx/access.log", "/dev/stdout"), symlink("var/log/nginx/error.log", "/dev/stderr")),
     )
     program = layer(*_with_libraries(_find("usr/sbin/nginx")))
@@ -104,7 +122,12 @@ def redis(layout: Layout) -> str:
     programs = _with_libraries(_find("usr/bin/redis-check-rdb"), _find("usr/bin/redis-cli"))
     own = layer(*programs, symlink("usr/bin/redis-server", "redis-check-rdb"), directory("data", owner=998))
     return layout.add(
-        "redis", [base(), own], Cmd=["redis-server", "--logfile", "/dev/stdout"], User="redis", WorkingDir="/data", Volumes={"/data": {}}
+        "redis",
+        [base(), own],
+        Cmd=["redis-server", "--logfile", "/dev/stdout"],
+        User="redis",
+        WorkingDir="/data",
+        Volumes={"/data": {}},
     )
 
 
@@ -112,16 +135,32 @@ def postgres(layout: Layout) -> str:
     server = _find("usr/lib/postgresql/*/bin/postgres")
     home, data = server.parents[1], "/var/lib/postgresql/data"
     parts = ("bin/initdb", "bin/psql", "lib/plpgsql.so", "lib/dict_snowball.so")
-    programs = _with_libraries(server, _find("usr/sbin/gosu"), _find("usr/bin/setpriv"), *(_find(_name(home / part)) for part in parts))
+    programs = _with_libraries(
+        server, _find("usr/sbin/gosu"), _find("usr/bin/setpriv"), *(_find(_name(home / part)) for part in parts)
+    )
     shared = _find(f"usr/share/postgresql/{home.name}/postgres.bki").parent
     own = layer(
-        *(file(_name(path), path.read_bytes()) for path in sorted(shared.rglob("*")) if path.is_file() and "man" not in path.parts),
-        *(directory("usr/share/zoneinfo"), directory("run/postgresql", 0o3777, owner=999), directory(data, 0o1777, owner=999)),
+        *(
+            file(_name(path), path.read_bytes())
+            for path in sorted(shared.rglob("*"))
+            if path.is_file() and "man" not in path.parts
+        ),
+        *(
+            directory("usr/share/zoneinfo"),
+            directory("run/postgresql", 0o3777, owner=999),
+            directory(data, 0o1777, owner=999),
+        ),
         file("usr/bin/locale", "#!/bin/sh\necho C\n", 0o755),
         file("docker-entrypoint.sh", _POSTGRES, 0o755),
     )
-    settings = {"Env": [f"PATH=/{_name(home)}/bin:/usr/sbin:/usr/bin:/bin", f"PGDATA={data}"], "Volumes": {data: {}}, "StopSignal": "SIGINT"}
-    return layout.add("postgres", [base(), layer(*programs), own], Entrypoint=["/docker-entrypoint.sh"], Cmd=["postgres"], **settings)
+    settings = {
+        "Env": [f"PATH=/{_name(home)}/bin:/usr/sbin:/usr/bin:/bin", f"PGDATA={data}"],
+        "Volumes": {data: {}},
+        "StopSignal": "SIGINT",
+    }
+    return layout.add(
+        "postgres", [base(), layer(*programs), own], Entrypoint=["/docker-entrypoint.sh"], Cmd=["postgres"], **settings
+    )
 
 
 def layered(layout: Layout) -> str:
@@ -129,12 +168,38 @@ def layered(layout: Layout) -> str:
     again = layer(file("t/twice", "again"))
     layers = [
         base(),
-        layer(*(file(f"t/{name}", "old") for name in ("gone/a", "emptied/a", "emptied/deep/a", "becomes-file/a", "becomes-folder", "reborn/a"))),
+        layer(
+            *(
+                file(f"t/{name}", "old")
+                for name in ("gone/a", "emptied/a", "emptied/deep/a", "becomes-file/a", "becomes-folder", "reborn/a")
+            )
+        ),
         again,
-        layer(file("t/.wh.gone"), file("t/emptied/-early", "new"), file("t/emptied/.wh..wh..opq"), file("t/.wh.twice"), file("t/.wh.reborn")),
-        layer(file("t/becomes-file", "new"), directory("t/becomes-folder"), file("t/reborn/b", "new"), directory("t/sticky", 0o1777)),
-        layer(directory("t/closed", 0o555), file("t/closed/a", "a", 0o400), hardlink("t/b", "t/closed/a"), symlink("t/nowhere", "/no/such")),
-        layer(file("t/sticky/a"), file(f"t/{'long' * 50}/{'ü' * 60}", "long"), entry("t/pipe", tarfile.FIFOTYPE), file("t/setuid", "x", 0o6755)),
+        layer(
+            file("t/.wh.gone"),
+            file("t/emptied/-early", "new"),
+            file("t/emptied/.wh..wh..opq"),
+            file("t/.wh.twice"),
+            file("t/.wh.reborn"),
+        ),
+        layer(
+            file("t/becomes-file", "new"),
+            directory("t/becomes-folder"),
+            file("t/reborn/b", "new"),
+            directory("t/sticky", 0o1777),
+        ),
+        layer(
+            directory("t/closed", 0o555),
+            file("t/closed/a", "a", 0o400),
+            hardlink("t/b", "t/closed/a"),
+            symlink("t/nowhere", "/no/such"),
+        ),
+        layer(
+            file("t/sticky/a"),
+            file(f"t/{'long' * 50}/{'ü' * 60}", "long"),
+            entry("t/pipe", tarfile.FIFOTYPE),
+            file("t/setuid", "x", 0o6755),
+        ),
         *(layer(file(f"t/step{number}", str(number)), file(f"t/.wh.step{number - 2}")) for number in range(12)),
         again,
     ]
@@ -147,4 +212,11 @@ def odd(layout: Layout) -> str:
         *(file("owned/near", "near", 0o600, owner=4242), file("owned/far", "far", 0o600, owner=FAR_OWNER)),
         entry("owned/null", tarfile.CHRTYPE, devmajor=1, devminor=3),
     )
-    return layout.add("odd", [base(), own], Cmd=["sleep", "3600"], User=f"{FAR_OWNER}:{FAR_OWNER}", StopSignal="SIGRTMIN+3", Volumes={"/tmp/": {}})
+    return layout.add(
+        "odd",
+        [base(), own],
+        Cmd=["sleep", "3600"],
+        User=f"{FAR_OWNER}:{FAR_OWNER}",
+        StopSignal="SIGRTMIN+3",
+        Volumes={"/tmp/": {}},
+    )

@@ -1,9 +1,11 @@
 """The documents of the checkout as sessions: what a reader would type in each, and what the document says it prints.
 
-Commands are the lines that begin with `$ ` in blocks marked `console` (`> ` continues one); what follows up to the next one is output. A number stands for any number, … for any text,
-and every line that is shown must be printed from its first word on, in this order; more may be.
+Commands are the lines that begin with `$ ` in blocks marked `console` (`> ` continues one); what follows up to the next
+one is output. A number stands for any number, … for any text, and every line that is shown must be printed from its
+first word on, in this order; more may be.
 
-A command that stands in a sentence or a table, as `scripts/lint [--fix]`, is one of these sessions' too: `untyped` finds what none of them types.
+A command that stands in a sentence or a table, as `scripts/lint [--fix]`, is one of these sessions' too: `untyped`
+finds what none of them types.
 """
 
 import itertools
@@ -18,7 +20,8 @@ ROOT = Path(__file__).parents[2]
 _BLOCK = re.compile(r"^```(\w*)\n(.*?)^```$", re.MULTILINE | re.DOTALL)
 _INLINE = re.compile(r"`([^`\n]+)`")
 _TYPED_BY_USERS = re.compile(
-    r"(\.venv/bin/python )?scripts/\w+(?![.-])\b|(kubette|kubectl|kubeadm|etcdctl|etcdutl|systemctl|journalctl|crictl|apt|ssh|ps) "
+    r"(\.venv/bin/python )?scripts/\w+(?![.-])\b|(kubette|kubectl|kubeadm|etcdctl|etcdutl|systemctl|journalctl|crictl|"
+    r"apt|ssh|ps) "
 )
 END = "=== end of command"
 
@@ -32,7 +35,11 @@ class Step:
 def documents() -> list[str]:
     """Every document, by its path in the checkout."""
     listed = subprocess.run(
-        ["git", "ls-files", "--cached", "--others", "--exclude-standard", "*.md"], cwd=ROOT, capture_output=True, text=True, check=True
+        ["git", "ls-files", "--cached", "--others", "--exclude-standard", "*.md"],
+        cwd=ROOT,
+        capture_output=True,
+        text=True,
+        check=True,
     )
     return sorted(listed.stdout.split())
 
@@ -65,7 +72,9 @@ def mentioned(document: str) -> list[str]:
 
 
 def forms(usage: str) -> Iterator[list[str]]:
-    """What a usage line stands for: `up [--a|--b] NAME` → `up --a …`, `up --b …`; a word in capitals is any word and need not be said."""
+    """What a usage line stands for: `up [--a|--b] NAME` → `up --a …`, `up --b …`; a word in capitals is any word and
+    need not be said.
+    """
     words = [
         word.strip("[]").split("|")
         for word in usage.replace("\\|", "|").split()
@@ -81,7 +90,12 @@ def untyped(usage: str, typed: Iterable[str]) -> list[str]:
     if any("$(" in command and "--print-join-command" in command for command in typed):
         lines.append(["kubeadm", "join"])  # what that prints is typed
     commands = usage.split(" | ")  # a pipe; without spaces it is a choice
-    return [" ".join(form) for command in commands for form in forms(command) if not any(_is_form(form, line) for line in lines)]
+    return [
+        " ".join(form)
+        for command in commands
+        for form in forms(command)
+        if not any(_is_form(form, line) for line in lines)
+    ]
 
 
 def _words(line: str) -> list[str]:
@@ -93,13 +107,18 @@ def _words(line: str) -> list[str]:
 
 def _is_form(form: list[str], line: list[str]) -> bool:
     rest = iter(line)
-    return line[:1] == form[:1] and all(any(word == one or (one.endswith("/") and word.startswith(one)) for word in rest) for one in form)
+    return line[:1] == form[:1] and all(
+        any(word == one or (one.endswith("/") and word.startswith(one)) for word in rest) for one in form
+    )
 
 
 def _pattern(line: str) -> re.Pattern[str]:
-    stands_for = ((r"\d+[smhd](?!\w)", r"(\d+[smhd])+"), (r"\d+", r"\d+"), (r"\s+", r"\s+"), ("…", ".*"))  # 9s is an age as 2m5s is
+    # 9s is an age as 2m5s is
+    stands_for = ((r"\d+[smhd](?!\w)", r"(\d+[smhd])+"), (r"\d+", r"\d+"), (r"\s+", r"\s+"), ("…", ".*"))
     parts = re.split(f"({'|'.join(form for form, _ in stands_for)})", line.strip())
-    shown = "".join(next((pattern for form, pattern in stands_for if re.fullmatch(form, part)), re.escape(part)) for part in parts)
+    shown = "".join(
+        next((pattern for form, pattern in stands_for if re.fullmatch(form, part)), re.escape(part)) for part in parts
+    )
     return re.compile(rf"\s*{shown}(?!\w)")
 
 

@@ -1,4 +1,7 @@
-"""Single calls of etcd's API, asked once: what fails has failed. (The API server's client tries again, which faults must not be hidden by.)"""
+"""Single calls of etcd's API, asked once: what fails has failed.
+
+(The API server's client tries again, which faults must not be hidden by.)
+"""
 
 import asyncio
 from collections.abc import Awaitable, Callable, Sequence
@@ -58,7 +61,12 @@ class Calls:
         return await self.range(key, timeout_s=timeout_s, serializable=serializable)
 
     async def range(
-        self, key: bytes, range_end: bytes = b"", revision: int = 0, serializable: bool = False, timeout_s: float = TIMEOUT_S
+        self,
+        key: bytes,
+        range_end: bytes = b"",
+        revision: int = 0,
+        serializable: bool = False,
+        timeout_s: float = TIMEOUT_S,
     ) -> pb.RangeResponse:
         request = pb.RangeRequest(key=key, range_end=range_end, revision=revision, serializable=serializable)
         return await self.call("KV/Range", request, pb.RangeResponse, timeout_s)  # type: ignore[no-any-return]
@@ -68,7 +76,11 @@ class Calls:
         return await self.call("KV/DeleteRange", request, pb.DeleteRangeResponse, timeout_s)  # type: ignore[no-any-return]
 
     async def txn(
-        self, compare: Sequence[pb.Compare], success: Sequence[pb.RequestOp], failure: Sequence[pb.RequestOp] = (), timeout_s: float = TIMEOUT_S
+        self,
+        compare: Sequence[pb.Compare],
+        success: Sequence[pb.RequestOp],
+        failure: Sequence[pb.RequestOp] = (),
+        timeout_s: float = TIMEOUT_S,
     ) -> pb.TxnResponse:
         request = pb.TxnRequest(compare=compare, success=success, failure=failure)
         return await self.call("KV/Txn", request, pb.TxnResponse, timeout_s)  # type: ignore[no-any-return]
@@ -99,11 +111,15 @@ class Calls:
 
     async def snapshot(self) -> bytes:
         """What `etcdctl snapshot save` writes into its file."""
-        stream = self._channel.unary_stream("/etcdserverpb.Maintenance/Snapshot")(pb.SnapshotRequest().SerializeToString())
+        stream = self._channel.unary_stream("/etcdserverpb.Maintenance/Snapshot")(
+            pb.SnapshotRequest().SerializeToString()
+        )
         return b"".join([pb.SnapshotResponse.FromString(part).blob async for part in stream])
 
     async def add_member(self, peer_url: str, is_learner: bool = False) -> int:
-        answer = await self.call("Cluster/MemberAdd", pb.MemberAddRequest(peerURLs=[peer_url], isLearner=is_learner), pb.MemberAddResponse)
+        answer = await self.call(
+            "Cluster/MemberAdd", pb.MemberAddRequest(peerURLs=[peer_url], isLearner=is_learner), pb.MemberAddResponse
+        )
         return answer.member.ID  # type: ignore[no-any-return]
 
     async def add_learner(self, peer_url: str) -> int:
@@ -129,7 +145,10 @@ class Calls:
 
 
 async def insist(call: Callable[..., Awaitable[Any]], *args: Any) -> Any:
-    """The call's answer, from whichever leader: a busy machine may lose its own at any time. For what may be done twice."""
+    """The call's answer, from whichever leader: a busy machine may lose its own at any time.
+
+    For what may be done twice.
+    """
     async with asyncio.timeout(INSIST_S):
         while True:
             try:

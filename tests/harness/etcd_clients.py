@@ -1,4 +1,6 @@
-"""Clients that work while a cluster is hurt and keep a record: of calls, for the linearizability checker; of watches, for the watch checks; of money moved."""
+"""Clients that work while a cluster is hurt and keep a record: of calls, for the linearizability checker; of watches,
+for the watch checks; of money moved.
+"""
 
 import asyncio
 import contextlib
@@ -21,7 +23,9 @@ NEVER_SENT = ("failed to connect to all addresses", "etcdserver: too many reques
 
 
 class Clients:
-    """So many, spread over these members, each at one; they read, write, delete, compare and swap until the block is left."""
+    """So many, spread over these members, each at one; they read, write, delete, compare and swap until the block is
+    left.
+    """
 
     def __init__(self, urls: Sequence[str], count: int, seed: int = 1, patience_s: float = OPERATION_TIMEOUT_S) -> None:
         self.history: list[Operation] = []
@@ -85,7 +89,9 @@ class Clients:
                 await self._operate(calls, url, client, key, kind, argument, seen)
                 await asyncio.sleep(PAUSE_S)
 
-    async def _operate(self, calls: Calls, url: str, client: int, key: bytes, kind: str, argument: Any, seen: dict[bytes, bytes | None]) -> None:
+    async def _operate(
+        self, calls: Calls, url: str, client: int, key: bytes, kind: str, argument: Any, seen: dict[bytes, bytes | None]
+    ) -> None:
         clock = asyncio.get_running_loop().time
         called = clock()
         try:
@@ -138,7 +144,9 @@ async def _ask(calls: Calls, key: bytes, kind: str, argument: Any, timeout_s: fl
 
 
 class Bank:
-    """Accounts, a key each, and clients that move money between two of them in one transaction, until the block is left."""
+    """Accounts, a key each, and clients that move money between two of them in one transaction, until the block is
+    left.
+    """
 
     ACCOUNTS, EACH = 50, 100
 
@@ -150,11 +158,14 @@ class Bank:
         self._tasks: list[asyncio.Task[None]] = []
         self._changed = asyncio.Condition()
         self._reads: list[tuple[float, float, int, dict[bytes, bytes]]] = []  # called, answered, revision, all accounts
-        self._writes: list[tuple[float, float, int, dict[bytes, bytes]]] = []  # the same of acknowledged transfers: what they put
+        # the same of acknowledged transfers: what they put
+        self._writes: list[tuple[float, float, int, dict[bytes, bytes]]] = []
 
     async def __aenter__(self) -> "Bank":
         async with Calls(self._urls[0]) as calls:
-            await insist(calls.txn, [], [_put(b"account%02d" % number, b"%d" % self.EACH) for number in range(self.ACCOUNTS)])
+            await insist(
+                calls.txn, [], [_put(b"account%02d" % number, b"%d" % self.EACH) for number in range(self.ACCOUNTS)]
+            )
         self._tasks = [asyncio.create_task(self._work(client)) for client in range(self._count)]
         return self
 
@@ -179,15 +190,28 @@ class Bank:
                     called = clock()
                     answer = await calls.range(b"account", b"accounu", timeout_s=OPERATION_TIMEOUT_S)
                     known = {pair.key: pair for pair in answer.kvs}
-                    self._reads.append((called, clock(), answer.header.revision, {key: pair.value for key, pair in known.items()}))
+                    self._reads.append(
+                        (called, clock(), answer.header.revision, {key: pair.value for key, pair in known.items()})
+                    )
                     source, target = rng.sample(sorted(known), 2)
                     amount = min(rng.randint(1, 20), int(known[source].value))
-                    changed = {source: b"%d" % (int(known[source].value) - amount), target: b"%d" % (int(known[target].value) + amount)}
+                    changed = {
+                        source: b"%d" % (int(known[source].value) - amount),
+                        target: b"%d" % (int(known[target].value) + amount),
+                    }
                     unchanged = [
-                        pb.Compare(key=key, target=pb.Compare.MOD, result=pb.Compare.EQUAL, mod_revision=known[key].mod_revision) for key in changed
+                        pb.Compare(
+                            key=key,
+                            target=pb.Compare.MOD,
+                            result=pb.Compare.EQUAL,
+                            mod_revision=known[key].mod_revision,
+                        )
+                        for key in changed
                     ]
                     called = clock()
-                    done = await calls.txn(unchanged, [_put(*each) for each in changed.items()], timeout_s=OPERATION_TIMEOUT_S)
+                    done = await calls.txn(
+                        unchanged, [_put(*each) for each in changed.items()], timeout_s=OPERATION_TIMEOUT_S
+                    )
                 except CallError:
                     await asyncio.sleep(FAILURE_PAUSE_S)
                     continue
@@ -199,11 +223,20 @@ class Bank:
                 await asyncio.sleep(PAUSE_S)
 
     def check(self, history: "watch_checks.History") -> None:
-        """Against what happened at each revision: no money came or went, every answer is the state at its revision, and revisions follow time."""
+        """Against what happened at each revision: no money came or went, every answer is the state at its revision, and
+        revisions follow time.
+        """
         states: dict[int, dict[bytes, bytes]] = {}
         now: dict[bytes, bytes] = {}
         for revision in sorted(history):
-            now = {**now, **{event.key: event.value for event in history[revision] if event.key.startswith(b"account") and event.value is not None}}
+            now = {
+                **now,
+                **{
+                    event.key: event.value
+                    for event in history[revision]
+                    if event.key.startswith(b"account") and event.value is not None
+                },
+            }
             states[revision] = now
         for _, _, revision, seen in self._reads:
             assert sum(map(int, seen.values())) == self.ACCOUNTS * self.EACH, f"at revision {revision}: {seen}"
@@ -230,7 +263,9 @@ def _put(key: bytes, value: bytes) -> pb.RequestOp:
 class Watcher:
     """Follows a range until the block is left; when its member goes it continues at another one, where it was."""
 
-    def __init__(self, urls: Sequence[str], key: bytes, range_end: bytes, start: int = 1, seed: int = 1, fragment: bool = False) -> None:
+    def __init__(
+        self, urls: Sequence[str], key: bytes, range_end: bytes, start: int = 1, seed: int = 1, fragment: bool = False
+    ) -> None:
         self.record = watch_checks.Record(key, range_end, with_previous=True)
         self.refused_below: int | None = None  # the compact revision that a cancellation told
         self._urls = urls
@@ -255,7 +290,11 @@ class Watcher:
         """The newest revision, by an event or a bookmark."""
         responses = [response for segment in self.record.segments for response in segment.responses]
         return max(
-            [0, *(event.revision for response in responses for event in response.events), *(each.revision for each in responses if not each.events)]
+            [
+                0,
+                *(event.revision for response in responses for event in response.events),
+                *(each.revision for each in responses if not each.events),
+            ]
         )
 
     async def wait_for(self, reached: Callable[["Watcher"], object]) -> None:
@@ -301,7 +340,9 @@ class Watcher:
                     assert response.compact_revision, response.cancel_reason
                     self.refused_below = response.compact_revision
                 elif not response.created:
-                    segment.responses.append(watch_checks.Response(tuple(_event(each) for each in response.events), response.header.revision))
+                    segment.responses.append(
+                        watch_checks.Response(tuple(_event(each) for each in response.events), response.header.revision)
+                    )
                 async with self._changed:
                     self._changed.notify_all()
                 if response.canceled:
@@ -313,7 +354,9 @@ class Watcher:
 def _event(event: Any) -> watch_checks.Event:
     pair = event.kv
     previous = event.prev_kv.value if event.HasField("prev_kv") else None
-    return watch_checks.Event(pair.mod_revision, pair.key, None if event.type else pair.value, pair.create_revision, previous)
+    return watch_checks.Event(
+        pair.mod_revision, pair.key, None if event.type else pair.value, pair.create_revision, previous
+    )
 
 
 async def history_by_reads(url: str, last: int) -> dict[int, list[watch_checks.Event]]:

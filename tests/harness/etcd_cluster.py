@@ -1,4 +1,6 @@
-"""A cluster of etcd processes that can be hurt: killed, paused, cut off, made to fail at a named step; and what must hold after it."""
+"""A cluster of etcd processes that can be hurt: killed, paused, cut off, made to fail at a named step; and what must
+hold after it.
+"""
 
 import asyncio
 import os
@@ -25,7 +27,10 @@ LOOK_S = 0.02
 
 
 class Cluster:
-    """Members by index, all behind fault proxies. An async context manager: they serve when it is entered, and none outlives it."""
+    """Members by index, all behind fault proxies.
+
+    An async context manager: they serve when it is entered, and none outlives it.
+    """
 
     def __init__(
         self,
@@ -95,7 +100,10 @@ class Cluster:
     def start(self, index: int, *more: str, faults: Sequence[str] = (), wrap: Sequence[str] = ()) -> Member:
         self._armed(index).unlink(missing_ok=True)
         flags = (
-            *(f"--initial-advertise-peer-urls={self.network.urls[index]}", f"--initial-cluster={self.initial_cluster(range(self._count))}"),
+            *(
+                f"--initial-advertise-peer-urls={self.network.urls[index]}",
+                f"--initial-cluster={self.initial_cluster(range(self._count))}",
+            ),
             *self.flags,
             *more,
         )
@@ -105,7 +113,9 @@ class Cluster:
         variables = {**etcd.harness_path(), "ARM": str(self._armed(index))} if faults else {}
         if self._mixed:
             variables["KUBETTE_ETCD_VERSION"] = ""  # ours has to find out by itself in whose company it is
-        self.members[index] = Member(kind, self.data(index), client, peer, *flags, name=f"m{index}", command=command, variables=variables)
+        self.members[index] = Member(
+            kind, self.data(index), client, peer, *flags, name=f"m{index}", command=command, variables=variables
+        )
         return self.members[index]
 
     async def replace(self, index: int, kind: str) -> None:
@@ -116,7 +126,8 @@ class Cluster:
             self.kill(index)
             shutil.rmtree(self.data(index))
             self.kinds[index] = kind
-            # It may have led: a change that is proposed to it now, or to a leader that has committed nothing yet, is lost.
+            # It may have led: a change that is proposed to it now, or to a leader that has committed nothing yet, is
+            # lost.
             await self.wait_leader()
             await self.wait_serving()
             await self._until_done(lambda: calls.add_member(self.network.urls[index]), "Peer URLs already exists")
@@ -124,7 +135,9 @@ class Cluster:
         await self.wait_serving([index])
 
     async def _until_done(self, change: Callable[[], Awaitable[object]], done: str) -> None:
-        """A change of the members is refused while one of them has only just come, and lost with a leader; `done` is what the next attempt is told if not."""
+        """A change of the members is refused while one of them has only just come, and lost with a leader; `done` is
+        what the next attempt is told if not.
+        """
         async with asyncio.timeout(WAIT_S):
             while True:
                 try:
@@ -171,7 +184,9 @@ class Cluster:
         """What a member says of itself; None when it cannot."""
         async with Calls(self.url(index)) as calls:
             try:
-                answer: pb.StatusResponse = await calls.call("Maintenance/Status", pb.StatusRequest(), pb.StatusResponse, timeout_s=1.0)
+                answer: pb.StatusResponse = await calls.call(
+                    "Maintenance/Status", pb.StatusRequest(), pb.StatusResponse, timeout_s=1.0
+                )
             except CallError:
                 return None
         self.ids[index] = answer.header.member_id
@@ -198,7 +213,9 @@ class Cluster:
         async with asyncio.timeout(WAIT_S):
             while True:
                 asked = [index for index in (self.alive() if among is None else among) if index not in but]
-                said = [each for each in await asyncio.gather(*(self.status(index) for index in asked)) if each is not None]
+                said = [
+                    each for each in await asyncio.gather(*(self.status(index) for index in asked)) if each is not None
+                ]
                 for index in asked:
                     votes = sum(each.leader == self.ids.get(index) for each in said)
                     if votes == len(asked):
@@ -207,10 +224,17 @@ class Cluster:
 
     async def term(self) -> int:
         """The highest term that anybody alive has heard of."""
-        return max(each.raftTerm for each in await asyncio.gather(*(self.status(index) for index in self.alive())) if each is not None)
+        return max(
+            each.raftTerm
+            for each in await asyncio.gather(*(self.status(index) for index in self.alive()))
+            if each is not None
+        )
 
     async def wait_equal(self) -> int:
-        """Until the living are at one revision; then all have the same keys, or the test fails. Returns the revision."""
+        """Until the living are at one revision; then all have the same keys, or the test fails.
+
+        Returns the revision.
+        """
         await self.wait_serving()
         async with asyncio.timeout(WAIT_S):
             while True:

@@ -17,7 +17,10 @@ from harness import judges
 from harness.ports import free_ports
 
 _MASKS = (
-    (r'"(cluster_id|member_id|raft_term|leader|raftTerm|raftIndex|raftAppliedIndex|dbSize|dbSizeInUse)": ?"?\d+"?', r'"\1":N'),
+    (
+        r'"(cluster_id|member_id|raft_term|leader|raftTerm|raftIndex|raftAppliedIndex|dbSize|dbSizeInUse)": ?"?\d+"?',
+        r'"\1":N',
+    ),
     (r'"expiration":"[^"]*"', '"expiration":T'),
     (r"127\.0\.0\.1:\d+", "HOST"),
     (r"\b[0-9a-f]{14,16}\b", "ID"),
@@ -39,10 +42,14 @@ class Member:
     def __init__(self, url: str) -> None:
         self.url = url
 
-    def http(self, method: str, path: str, body: str = "", form: bool = False, headers: dict[str, str] | None = None) -> Answer:
+    def http(
+        self, method: str, path: str, body: str = "", form: bool = False, headers: dict[str, str] | None = None
+    ) -> Answer:
         kind = "application/x-www-form-urlencoded" if form else "application/json"
         data = body.encode() if method in ("POST", "PUT") else None
-        request = urllib.request.Request(self.url + path, data, {"Content-Type": kind, **(headers or {})}, method=method)
+        request = urllib.request.Request(
+            self.url + path, data, {"Content-Type": kind, **(headers or {})}, method=method
+        )
         try:
             with urllib.request.urlopen(request, timeout=20) as response:
                 return Answer(response.status, response.read().decode(), dict(response.headers))
@@ -60,7 +67,14 @@ class Member:
         program = judges.find("etcdctl")
         assert program is not None
         environment = {"PATH": os.environ["PATH"], "ETCDCTL_API": str(api)}
-        done = subprocess.run([program, "--endpoints", self.url, *words], input=stdin, capture_output=True, text=True, env=environment, timeout=60)
+        done = subprocess.run(
+            [program, "--endpoints", self.url, *words],
+            input=stdin,
+            capture_output=True,
+            text=True,
+            env=environment,
+            timeout=60,
+        )
         return done.returncode, done.stdout + done.stderr
 
 
@@ -90,7 +104,9 @@ def member(directory: Path, command: list[str], *more: str, tls: bool = False) -
         "initial-cluster": f"solo={peer}",
     }
     with directory.with_suffix(".log").open("ab") as log:
-        process = subprocess.Popen([*command, *(f"--{name}={value}" for name, value in flags.items()), *more], stdout=log, stderr=log)
+        process = subprocess.Popen(
+            [*command, *(f"--{name}={value}" for name, value in flags.items()), *more], stdout=log, stderr=log
+        )
     try:
         running = Member(client)
         for _ in range(1200):

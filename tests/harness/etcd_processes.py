@@ -56,10 +56,23 @@ def run(
 ) -> Done:
     """Run a client to its end."""
     if kind == OURS and name in _CLIENTS:
-        code, stdout, stderr = warm_programs.run(_CLIENTS[name], words, stdin=stdin, environment=environment(more, api), cwd=cwd)
+        code, stdout, stderr = warm_programs.run(
+            _CLIENTS[name], words, stdin=stdin, environment=environment(more, api), cwd=cwd
+        )
         return Done(code, stdout.decode("utf-8", "backslashreplace"), stderr.decode("utf-8", "backslashreplace"))
-    done = subprocess.run([*program(kind, name), *words], input=stdin, capture_output=True, env=environment(more, api), timeout=60, cwd=cwd)
-    return Done(done.returncode, done.stdout.decode("utf-8", "backslashreplace"), done.stderr.decode("utf-8", "backslashreplace"))
+    done = subprocess.run(
+        [*program(kind, name), *words],
+        input=stdin,
+        capture_output=True,
+        env=environment(more, api),
+        timeout=60,
+        cwd=cwd,
+    )
+    return Done(
+        done.returncode,
+        done.stdout.decode("utf-8", "backslashreplace"),
+        done.stderr.decode("utf-8", "backslashreplace"),
+    )
 
 
 class Member:
@@ -116,7 +129,10 @@ class Member:
         self._process.wait()
 
     def wait_listening(self) -> None:
-        """Until clients can connect: they are kept waiting while there is no leader. A process that ends instead shows its log."""
+        """Until clients can connect: they are kept waiting while there is no leader.
+
+        A process that ends instead shows its log.
+        """
         self._reach(b"")
 
     def wait_serving(self) -> None:
@@ -128,7 +144,9 @@ class Member:
         while time.monotonic() < deadline:
             assert self.is_running(), self.log[-3000:]
             try:
-                with socket.create_connection(("127.0.0.1", int(self.url.rpartition(":")[2])), timeout=START_S) as client:
+                with socket.create_connection(
+                    ("127.0.0.1", int(self.url.rpartition(":")[2])), timeout=START_S
+                ) as client:
                     if request:
                         client.sendall(request)
                         with contextlib.suppress(ConnectionResetError):

@@ -1,6 +1,7 @@
 """Waiting for the world to reach a state, with the last thing seen in the failure.
 
-`kubectl wait` and `kubectl get -w` are better where they can say it; this is for the rest (an answer over the network, a file, a process).
+`kubectl wait` and `kubectl get -w` are better where they can say it; this is for the rest (an answer over the network,
+a file, a process).
 """
 
 import os
@@ -11,11 +12,17 @@ from typing import TypeVar
 
 T = TypeVar("T")
 INTERVAL_S = 0.1
-SHARE = 0.05  # of the time that was waited already: what takes long is looked at less often, since a look that starts processes slows down what it waits for
-REST = 2.0  # times the processor time of a look: a kubectl takes a tenth of a second, and who waits must not take a core from those who work
+# of the time that was waited already: what takes long is looked at less often, since a look that starts processes slows
+# down what it waits for
+SHARE = 0.05
+# times the processor time of a look: a kubectl takes a tenth of a second, and who waits must not take a core from those
+# who work
+REST = 2.0
 
 
-def eventually(look: Callable[[], T], is_reached: Callable[[T], object] = bool, timeout_s: float = 60.0, what: str = "") -> T:
+def eventually(
+    look: Callable[[], T], is_reached: Callable[[T], object] = bool, timeout_s: float = 60.0, what: str = ""
+) -> T:
     """Looks until what is seen satisfies `is_reached`, and returns it.
 
     What `look` raises as AssertionError or OSError counts as not yet, and so does a program that took too long.

@@ -1,4 +1,6 @@
-"""A server on loopback that plays webhooks and aggregated APIs: each path answers as a test says, and what was asked is kept."""
+"""A server on loopback that plays webhooks and aggregated APIs: each path answers as a test says, and what was asked is
+kept.
+"""
 
 import base64
 import contextlib
@@ -61,7 +63,13 @@ def add(path: str, value: Any) -> Object:
 
 
 def rule(*resources: str, group: str = "", version: str = "*", operation: str = "*", **more: Any) -> Object:
-    return {"apiGroups": [group], "apiVersions": [version], "operations": [operation], "resources": list(resources), **more}
+    return {
+        "apiGroups": [group],
+        "apiVersions": [version],
+        "operations": [operation],
+        "resources": list(resources),
+        **more,
+    }
 
 
 class _Handler(BaseHTTPRequestHandler):
@@ -75,7 +83,9 @@ class _Handler(BaseHTTPRequestHandler):
         asked = Asked(self.path, self.headers, json.loads(raw) if raw else None, subject.get("commonName", ""))
         self.server.asked.append(asked)
         said = self.server.paths.get(self.path.partition("?")[0], lambda _: Raw(404))(asked)
-        said = said if isinstance(said, Raw) else Raw(200, json.dumps(said).encode(), {"Content-Type": "application/json"})
+        said = (
+            said if isinstance(said, Raw) else Raw(200, json.dumps(said).encode(), {"Content-Type": "application/json"})
+        )
         self.send_response(said.code)
         for name, value in {**said.headers, "Content-Length": str(len(said.body))}.items():
             self.send_header(name, value)

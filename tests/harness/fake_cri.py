@@ -1,10 +1,13 @@
-"""A small container runtime for tests of the kubelet: CRI over a unix socket, containers are plain child processes of this one.
+"""A small container runtime for tests of the kubelet: CRI over a unix socket, containers are plain child processes of
+this one.
 
-No namespaces, no images: any image exists unless its name contains "missing"; a container runs its command (`image` without one sleeps).
-A sandbox's address is of 127.0.0.0/8, so that probes reach a server the test starts. Run it as a program: `python fake_cri.py SOCKET`.
+No namespaces, no images: any image exists unless its name contains "missing"; a container runs its command (`image`
+without one sleeps). A sandbox's address is of 127.0.0.0/8, so that probes reach a server the test starts. Run it as a
+program: `python fake_cri.py SOCKET`.
 
-A pod's annotations make it misbehave: `fake/start-takes` (seconds), `fake/clock-ahead` (seconds, for its first sandbox) and `fake/disk-bytes`.
-Every container uses 10Mi of memory, and shows its type of seccomp profile in the annotation `fake/seccomp`.
+A pod's annotations make it misbehave: `fake/start-takes` (seconds), `fake/clock-ahead` (seconds, for its first sandbox)
+and `fake/disk-bytes`. Every container uses 10Mi of memory, and shows its type of seccomp profile in the annotation
+`fake/seccomp`.
 """
 
 import asyncio
@@ -40,20 +43,26 @@ class FakeRuntime:
 
     def _emit(self, container: Any, kind: int) -> None:
         sandbox = self.sandboxes.get(container["sandbox"])
-        event = api_pb2.ContainerEventResponse(container_id=container["status"].id, container_event_type=kind, created_at=time.time_ns())
+        event = api_pb2.ContainerEventResponse(
+            container_id=container["status"].id, container_event_type=kind, created_at=time.time_ns()
+        )
         if sandbox:
             event.pod_sandbox_status.CopyFrom(sandbox["status"])
         for queue in self.listeners:
             queue.put_nowait(event)
 
     async def Version(self, request, context):
-        return api_pb2.VersionResponse(version="0.1.0", runtime_name="containerd", runtime_version="2.0.0-fake", runtime_api_version="v1")
+        return api_pb2.VersionResponse(
+            version="0.1.0", runtime_name="containerd", runtime_version="2.0.0-fake", runtime_api_version="v1"
+        )
 
     async def Status(self, request, context):
         ready = bool(self.pod_cidr)
         answer = api_pb2.StatusResponse()
         answer.status.conditions.add(type="RuntimeReady", status=True)
-        why = ("", "") if ready else ("NetworkPluginNotReady", "Network plugin returns error: cni plugin not initialized")
+        why = (
+            ("", "") if ready else ("NetworkPluginNotReady", "Network plugin returns error: cni plugin not initialized")
+        )
         answer.status.conditions.add(type="NetworkReady", status=ready, reason=why[0], message=why[1])
         if request.verbose:
             answer.info["config"] = '{"enforcedLimits": ["cpu"]}'
@@ -69,7 +78,9 @@ class FakeRuntime:
     async def RunPodSandbox(self, request, context):
         number = next(self._ids)
         config = request.config
-        status = api_pb2.PodSandboxStatus(id=f"{number:064x}", metadata=config.metadata, state=api_pb2.SANDBOX_READY, created_at=_now(config))
+        status = api_pb2.PodSandboxStatus(
+            id=f"{number:064x}", metadata=config.metadata, state=api_pb2.SANDBOX_READY, created_at=_now(config)
+        )
         status.labels.update(config.labels)
         status.annotations.update(config.annotations)
         status.linux.namespaces.options.CopyFrom(config.linux.security_context.namespace_options)
@@ -85,7 +96,9 @@ class FakeRuntime:
                     await self._stop(container, 0)
             if sandbox["status"].state == api_pb2.SANDBOX_READY:
                 sandbox["status"].state = api_pb2.SANDBOX_NOTREADY
-                self._emit({"sandbox": request.pod_sandbox_id, "status": sandbox["status"]}, api_pb2.CONTAINER_STOPPED_EVENT)
+                self._emit(
+                    {"sandbox": request.pod_sandbox_id, "status": sandbox["status"]}, api_pb2.CONTAINER_STOPPED_EVENT
+                )
         return api_pb2.StopPodSandboxResponse()
 
     async def RemovePodSandbox(self, request, context):
@@ -106,7 +119,13 @@ class FakeRuntime:
             status = sandbox["status"]
             if all(status.labels.get(k) == v for k, v in request.filter.label_selector.items()):
                 items.append(
-                    api_pb2.PodSandbox(id=status.id, metadata=status.metadata, state=status.state, created_at=status.created_at, labels=status.labels)
+                    api_pb2.PodSandbox(
+                        id=status.id,
+                        metadata=status.metadata,
+                        state=status.state,
+                        created_at=status.created_at,
+                        labels=status.labels,
+                    )
                 )
         return api_pb2.ListPodSandboxResponse(items=items)
 
@@ -126,7 +145,12 @@ class FakeRuntime:
         status.labels.update(config.labels)
         status.annotations["fake/seccomp"] = str(config.linux.security_context.seccomp.profile_type)
         status.annotations.update(config.annotations)
-        container = self.containers[status.id] = {"status": status, "config": config, "sandbox": request.pod_sandbox_id, "exited": asyncio.Event()}
+        container = self.containers[status.id] = {
+            "status": status,
+            "config": config,
+            "sandbox": request.pod_sandbox_id,
+            "exited": asyncio.Event(),
+        }
         self._emit(container, api_pb2.CONTAINER_CREATED_EVENT)
         return api_pb2.CreateContainerResponse(container_id=status.id)
 
@@ -143,12 +167,18 @@ class FakeRuntime:
             raise
         try:
             process = await asyncio.create_subprocess_exec(
-                *command, stdout=asyncio.subprocess.PIPE, stderr=asyncio.subprocess.STDOUT, env=environment, start_new_session=True
+                *command,
+                stdout=asyncio.subprocess.PIPE,
+                stderr=asyncio.subprocess.STDOUT,
+                env=environment,
+                start_new_session=True,
             )
         except OSError as error:
             status.state, status.exit_code, status.reason = api_pb2.CONTAINER_EXITED, 128, "StartError"
             status.finished_at = time.time_ns()
-            await context.abort(grpc.StatusCode.UNKNOWN, f'failed to create containerd task: exec: "{command[0]}": {error.strerror}')
+            await context.abort(
+                grpc.StatusCode.UNKNOWN, f'failed to create containerd task: exec: "{command[0]}": {error.strerror}'
+            )
         self.processes[status.id] = process
         status.state, status.started_at = api_pb2.CONTAINER_RUNNING, _now(sandbox)
         self._emit(container, api_pb2.CONTAINER_STARTED_EVENT)
@@ -166,7 +196,10 @@ class FakeRuntime:
         code = await process.wait()
         status.exit_code = 128 - code if code < 0 else code
         status.reason = "Completed" if code == 0 else "Error"
-        status.finished_at, status.state = _now(self.sandboxes[container["sandbox"]]["config"]), api_pb2.CONTAINER_EXITED
+        status.finished_at, status.state = (
+            _now(self.sandboxes[container["sandbox"]]["config"]),
+            api_pb2.CONTAINER_EXITED,
+        )
         container["exited"].set()
         self._emit(container, api_pb2.CONTAINER_STOPPED_EVENT)
 
@@ -228,7 +261,9 @@ class FakeRuntime:
         return api_pb2.ReopenContainerLogResponse()
 
     async def ExecSync(self, request, context):
-        process = await asyncio.create_subprocess_exec(*request.cmd, stdout=asyncio.subprocess.PIPE, stderr=asyncio.subprocess.PIPE)
+        process = await asyncio.create_subprocess_exec(
+            *request.cmd, stdout=asyncio.subprocess.PIPE, stderr=asyncio.subprocess.PIPE
+        )
         out, err = await process.communicate()
         return api_pb2.ExecSyncResponse(stdout=out, stderr=err, exit_code=process.returncode)
 
@@ -237,9 +272,13 @@ class FakeRuntime:
         for container in self.containers.values():
             status = container["status"]
             if status.state == api_pb2.CONTAINER_RUNNING:
-                stats = response.stats.add(attributes=api_pb2.ContainerAttributes(id=status.id, metadata=status.metadata, labels=status.labels))
+                stats = response.stats.add(
+                    attributes=api_pb2.ContainerAttributes(id=status.id, metadata=status.metadata, labels=status.labels)
+                )
                 stats.memory.usage_bytes.value = stats.memory.working_set_bytes.value = 10 << 20
-                stats.writable_layer.used_bytes.value = int(self.sandboxes[container["sandbox"]]["config"].annotations.get("fake/disk-bytes", 0))
+                stats.writable_layer.used_bytes.value = int(
+                    self.sandboxes[container["sandbox"]]["config"].annotations.get("fake/disk-bytes", 0)
+                )
         return response
 
     async def UpdateContainerResources(self, request, context):
@@ -266,7 +305,11 @@ class FakeRuntime:
 
     async def ImageStatus(self, request, context):
         name = request.image.image.removeprefix("sha256:")
-        return api_pb2.ImageStatusResponse(image=self._image(name)) if name in self.images else api_pb2.ImageStatusResponse()
+        return (
+            api_pb2.ImageStatusResponse(image=self._image(name))
+            if name in self.images
+            else api_pb2.ImageStatusResponse()
+        )
 
     async def PullImage(self, request, context):
         name = request.image.image
@@ -297,7 +340,9 @@ async def start(socket: str) -> tuple[Any, FakeRuntime]:
             implementation = getattr(runtime, method.name, None)
             if implementation is None:
                 continue
-            make = grpc.unary_stream_rpc_method_handler if method.server_streaming else grpc.unary_unary_rpc_method_handler
+            make = (
+                grpc.unary_stream_rpc_method_handler if method.server_streaming else grpc.unary_unary_rpc_method_handler
+            )
             handlers[method.name] = make(implementation, method.request.FromString, method.response.SerializeToString)
         server.add_generic_rpc_handlers((grpc.method_handlers_generic_handler(service, handlers),))
     server.add_insecure_port(f"unix://{socket}")

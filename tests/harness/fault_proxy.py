@@ -1,7 +1,9 @@
-"""The network between members, with faults: one TCP proxy before each member's peer port, which knows by the request's headers who is calling.
+"""The network between members, with faults: one TCP proxy before each member's peer port, which knows by the request's
+headers who is calling.
 
-A link is what one member says to another, in whichever connection (the answer to a request is as much of it as a request). Each can be cut, which holds its bytes
-back until it heals as lost packets do, be slow, be reset in the middle of a message, or lose its connections.
+A link is what one member says to another, in whichever connection (the answer to a request is as much of it as a
+request). Each can be cut, which holds its bytes back until it heals as lost packets do, be slow, be reset in the middle
+of a message, or lose its connections.
 """
 
 import asyncio

@@ -1,13 +1,15 @@
-"""Our etcd with faults: `python -m harness.faulty_etcd FAULT… -- etcd's flags`. Nothing in etcd itself knows of it: a production start cannot be armed.
+"""Our etcd with faults: `python -m harness.faulty_etcd FAULT… -- etcd's flags`. Nothing in etcd itself knows of it: a
+production start cannot be armed.
 
     kill:WHERE:N           die (SIGKILL) at the Nth time WHERE is reached
     error:CALL:ERRNO       the first call of os.CALL fails with ERRNO; a later one works (which is what disks do)
     segment:BYTES          the log's segments are that small, so that they are cut and released often
     clock:FILE             the time of day is off by the number of seconds that FILE says
-    power:DIRECTORY:SEED   death is a power cut (see power_cut): what was not synced is lost, or some of it is; DIRECTORY is for the tool's own files
+    power:DIRECTORY:SEED   death is a power cut (see power_cut): what was not synced is lost, or some of it is;
+                           DIRECTORY is for the tool's own files
 
-WHERE is `before NAME` or `after NAME`, of POINTS below, or `os.CALL`: each call that changes the disk. With `ARM=FILE` in the environment a fault waits until that
-file exists.
+WHERE is `before NAME` or `after NAME`, of POINTS below, or `os.CALL`: each call that changes the disk. With `ARM=FILE`
+in the environment a fault waits until that file exists.
 """
 
 import asyncio

@@ -7,7 +7,13 @@ from harness.etcd_processes import OURS, REAL
 
 PREFIXES = {REAL: "qz1", OURS: "qz2"}  # three bytes: a whole group of base64
 _MASKS = (
-    (re.compile(r'("(?:revision|create_revision|mod_revision|raftIndex|raftAppliedIndex|raft_term|raftTerm|dbSize|dbSizeInUse|hash)"):\d+'), r"\1:N"),
+    (
+        re.compile(
+            r'("(?:revision|create_revision|mod_revision|raftIndex|raftAppliedIndex|raft_term|raftTerm|dbSize|'
+            r'dbSizeInUse|hash)"):\d+'
+        ),
+        r"\1:N",
+    ),
     (re.compile(r'("(?:\w*Revision|RaftIndex|RaftAppliedIndex|RaftTerm|DBSize|Hash)" :) \d+'), r"\1 N"),
     # One id in sixteen is a digit shorter; etcdctl pads some of them with blanks.
     (re.compile(r"\b[0-9a-f]{16}\b|(?:(?<= ) +|\b)[0-9a-f]{12,15}\b"), "ID"),

@@ -1,4 +1,5 @@
-"""An API server with the guards of a kubeadm cluster, on loopback, and a client that says what a library would refuse to say.
+"""An API server with the guards of a kubeadm cluster, on loopback, and a client that says what a library would refuse
+to say.
 
 The same tests run on ours and, with --long, on upstream's: what they expect is what that one answers.
 """
@@ -54,12 +55,15 @@ class Guarded:
     ) -> Answer:
         """One request on a connection of its own; the path goes as it is written."""
         data = body if isinstance(body, bytes) or body is None else json.dumps(body).encode()
-        with contextlib.closing(http.client.HTTPSConnection("127.0.0.1", self.port, context=_context(certificate), timeout=TIMEOUT_S)) as connection:
+        with contextlib.closing(
+            http.client.HTTPSConnection("127.0.0.1", self.port, context=_context(certificate), timeout=TIMEOUT_S)
+        ) as connection:
             connection.putrequest(method, path)
             described = [("Content-Type", content_type), ("Content-Length", str(len(data)))] if data is not None else []
             for name, value in (*([("Authorization", f"Bearer {token}")] if token else []), *described, *headers):
                 connection.putheader(name, value.encode())
-            with contextlib.suppress(ConnectionError, ssl.SSLEOFError):  # it may have answered before it has read everything
+            # it may have answered before it has read everything
+            with contextlib.suppress(ConnectionError, ssl.SSLEOFError):
                 connection.endheaders(data)
             response = connection.getresponse()
             text = response.read().decode(errors="replace")
@@ -92,9 +96,17 @@ class Guarded:
         kind, place = ("Role", f"{RBAC}/namespaces/{namespace}/") if namespace else ("ClusterRole", f"{RBAC}/cluster")
         whole = [{"apiGroups": [""], **rule} for rule in rules]
         self.create(f"{place}roles", {"metadata": {"name": user}, "rules": whole})
-        binding = {"metadata": {"name": user}, "roleRef": {"kind": kind, "name": user}, "subjects": [{"kind": "User", "name": user}]}
+        binding = {
+            "metadata": {"name": user},
+            "roleRef": {"kind": kind, "name": user},
+            "subjects": [{"kind": "User", "name": user}],
+        }
         self.create(f"{place}rolebindings", binding)
-        review = ("POST", "/apis/authorization.k8s.io/v1/selfsubjectrulesreviews", {"spec": {"namespace": namespace or "default"}})
+        review = (
+            "POST",
+            "/apis/authorization.k8s.io/v1/selfsubjectrulesreviews",
+            {"spec": {"namespace": namespace or "default"}},
+        )
         eventually(lambda: whole[0] in self(*review, headers=acting_as(user)).body["status"]["resourceRules"])
         return acting_as(user)
 
@@ -105,7 +117,10 @@ class Guarded:
         if ciphers:
             context.maximum_version = ssl.TLSVersion.TLSv1_2
             context.set_ciphers(ciphers)
-        with socket.create_connection(("127.0.0.1", self.port), TIMEOUT_S) as plain, context.wrap_socket(plain) as secured:
+        with (
+            socket.create_connection(("127.0.0.1", self.port), TIMEOUT_S) as plain,
+            context.wrap_socket(plain) as secured,
+        ):
             yield secured
 
     def said(self, sent: bytes) -> bytes:
@@ -129,7 +144,9 @@ class Guarded:
         log = self.server.log()
         added, self._log_length = log[self._log_length :], len(log)
         assert "Traceback" not in added, added[-2000:]
-        eventually(self.audit_log, lambda log: all(one in log for one in refusals), what="each refusal is in the audit log")
+        eventually(
+            self.audit_log, lambda log: all(one in log for one in refusals), what="each refusal is in the audit log"
+        )
 
 
 def _context(certificate: pki.Issued | None) -> ssl.SSLContext:
@@ -144,11 +161,25 @@ def _context(certificate: pki.Issued | None) -> ssl.SSLContext:
 def running(directory: Path, whose: str) -> Iterator[Guarded]:
     """One of SERVERS."""
     clients, proxies = pki.Authority(directory, "kubernetes"), pki.Authority(directory, "front-proxy")
-    (directory / "policy.yaml").write_text("apiVersion: audit.k8s.io/v1\nkind: Policy\nomitStages: [RequestReceived]\nrules: [{level: Metadata}]\n")
+    (directory / "policy.yaml").write_text(
+        "apiVersion: audit.k8s.io/v1\nkind: Policy\nomitStages: [RequestReceived]\nrules: [{level: Metadata}]\n"
+    )
     flags = [
-        *(f"--client-ca-file={clients.cert}", f"--requestheader-client-ca-file={proxies.cert}", "--requestheader-allowed-names=front-proxy-client"),
-        *("--requestheader-username-headers=X-Remote-User", "--requestheader-group-headers=X-Remote-Group", "--enable-bootstrap-token-auth"),
-        *(f"--audit-policy-file={directory / 'policy.yaml'}", f"--audit-log-path={directory / 'audit.log'}", "--endpoint-reconciler-type=none"),
+        *(
+            f"--client-ca-file={clients.cert}",
+            f"--requestheader-client-ca-file={proxies.cert}",
+            "--requestheader-allowed-names=front-proxy-client",
+        ),
+        *(
+            "--requestheader-username-headers=X-Remote-User",
+            "--requestheader-group-headers=X-Remote-Group",
+            "--enable-bootstrap-token-auth",
+        ),
+        *(
+            f"--audit-policy-file={directory / 'policy.yaml'}",
+            f"--audit-log-path={directory / 'audit.log'}",
+            "--endpoint-reconciler-type=none",
+        ),
         *(
             "--enable-admission-plugins=NodeRestriction",
             "--profiling=false",

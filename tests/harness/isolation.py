@@ -1,4 +1,6 @@
-"""Tests side by side: which belong together on one worker, and a network of its own for each worker, so that the fixed ports of clusters do not meet."""
+"""Tests side by side: which belong together on one worker, and a network of its own for each worker, so that the fixed
+ports of clusters do not meet.
+"""
 
 import contextlib
 import ctypes
@@ -25,7 +27,8 @@ def _brings_its_own(path: str) -> bool:
 
 
 def group(nodeid: str) -> str:
-    """The tests of a group run on one worker, one after the other: those of a file, or all that use the same session-wide cluster.
+    """The tests of a group run on one worker, one after the other: those of a file, or all that use the same
+    session-wide cluster.
 
     Simulations go apart: they share nothing, and take long.
     """
@@ -45,7 +48,10 @@ class Scheduler(LoadScopeScheduling):
 
 
 def own_network() -> None:
-    """From here on this thread, and what it starts, has a loopback of its own. Without the right to that nothing changes."""
+    """From here on this thread, and what it starts, has a loopback of its own.
+
+    Without the right to that nothing changes.
+    """
     if ctypes.CDLL(None, use_errno=True).unshare(CLONE_NEWNET) == 0:
         from pyroute2 import IPRoute
 
@@ -55,7 +61,10 @@ def own_network() -> None:
 
 @contextlib.contextmanager
 def sealed() -> Iterator[None]:
-    """For the block this thread, and what it starts, is in a new network that has only a loopback. Without the right to that the test is skipped."""
+    """For the block this thread, and what it starts, is in a new network that has only a loopback.
+
+    Without the right to that the test is skipped.
+    """
     with open(NETWORK) as before:
         own_network()
         if os.path.samestat(os.fstat(before.fileno()), os.stat(NETWORK)):

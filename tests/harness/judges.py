@@ -1,7 +1,8 @@
-"""The programs that no one here wrote and that decide whether ours are right: the machine's etcd, etcdctl, iptables, curl, ...
+"""The programs that no one here wrote and that decide whether ours are right: the machine's etcd, etcdctl, iptables,
+curl, ...
 
-The virtual environment holds programs of the same names that are ours, so they are looked for everywhere but there. kubectl alone is taken from it: that
-one is upstream's, as a wheel.
+The virtual environment holds programs of the same names that are ours, so they are looked for everywhere but there.
+kubectl alone is taken from it: that one is upstream's, as a wheel.
 """
 
 import os
@@ -13,7 +14,8 @@ from typing import NoReturn
 import pytest
 
 _OURS = Path(sys.executable).parent
-UPSTREAM = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache", "kubette/judges/bin")  # Kubernetes 1.34 and Helm, by scripts/test
+# Kubernetes 1.34 and Helm, by scripts/test
+UPSTREAM = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache", "kubette/judges/bin")
 PACKAGES = {
     "etcd": "etcd-server",
     "etcdctl": "etcd-client",
@@ -54,5 +56,7 @@ def skip_outside_ci(reason: str) -> NoReturn:
 
 def missing(*names: str) -> str:
     """Why a test that needs these programs cannot run; the empty string when it can."""
-    absent = [f"{name} (Debian: {PACKAGES[name]})" if name in PACKAGES else name for name in names if find(name) is None]
+    absent = [
+        f"{name} (Debian: {PACKAGES[name]})" if name in PACKAGES else name for name in names if find(name) is None
+    ]
     return f"not on this machine: {', '.join(absent)}" if absent else ""

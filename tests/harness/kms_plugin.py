@@ -1,4 +1,6 @@
-"""A KMS v2 plugin for tests: encrypts with the key that `key_id` names, by exclusive or, and counts what it is asked."""
+"""A KMS v2 plugin for tests: encrypts with the key that `key_id` names, by exclusive or,
+and counts what it is asked.
+"""
 
 from collections import Counter
 from collections.abc import Iterator
@@ -31,7 +33,9 @@ class KmsPlugin:
     def encrypt(self, request: pb.EncryptRequest, context: Any) -> pb.EncryptResponse:
         self.asked["Encrypt"] += 1
         return pb.EncryptResponse(
-            ciphertext=self._crypt(request.plaintext, self.key_id), key_id=self.key_id, annotations={"version.example.com": b"1"}
+            ciphertext=self._crypt(request.plaintext, self.key_id),
+            key_id=self.key_id,
+            annotations={"version.example.com": b"1"},
         )
 
     def decrypt(self, request: pb.DecryptRequest, context: Any) -> pb.DecryptResponse:
@@ -43,7 +47,9 @@ class KmsPlugin:
 def serving(plugin: KmsPlugin, socket: Path) -> Iterator[str]:
     """The plugin at a socket; its endpoint."""
     methods = {
-        name: grpc.unary_unary_rpc_method_handler(answer, request_deserializer=request.FromString, response_serializer=response.SerializeToString)
+        name: grpc.unary_unary_rpc_method_handler(
+            answer, request_deserializer=request.FromString, response_serializer=response.SerializeToString
+        )
         for name, answer, request, response in (
             ("Status", plugin.status, pb.StatusRequest, pb.StatusResponse),
             ("Encrypt", plugin.encrypt, pb.EncryptRequest, pb.EncryptResponse),

@@ -25,7 +25,9 @@ TIMEOUT_S = 60.0
 class Kubectl:
     """One kubectl program with one kubeconfig and one namespace."""
 
-    def __init__(self, program: str, kubeconfig: Path, namespace: str = "default", environment: Mapping[str, str] | None = None) -> None:
+    def __init__(
+        self, program: str, kubeconfig: Path, namespace: str = "default", environment: Mapping[str, str] | None = None
+    ) -> None:
         self.program, self.kubeconfig, self.namespace = program, kubeconfig, namespace
         # Collecting garbage is a fifth of the short life of a kubectl, and the tests start thousands.
         self._environment = {**(environment or os.environ), "GOGC": "1000", "KUBECONFIG": str(kubeconfig)}
@@ -41,11 +43,21 @@ class Kubectl:
 
     def run(self, *args: str, stdin: str = "", timeout_s: float = TIMEOUT_S) -> subprocess.CompletedProcess[str]:
         """Whatever the outcome."""
-        return subprocess.run(self.command(*args), input=stdin, capture_output=True, text=True, timeout=timeout_s, env=self._environment, check=False)
+        return subprocess.run(
+            self.command(*args),
+            input=stdin,
+            capture_output=True,
+            text=True,
+            timeout=timeout_s,
+            env=self._environment,
+            check=False,
+        )
 
     def __call__(self, *args: str, stdin: str = "", timeout_s: float = TIMEOUT_S) -> str:
         done = self.run(*args, stdin=stdin, timeout_s=timeout_s)
-        assert done.returncode == 0, f"kubectl {' '.join(args)}: exit code {done.returncode}\n{done.stdout}{done.stderr}"
+        assert done.returncode == 0, (
+            f"kubectl {' '.join(args)}: exit code {done.returncode}\n{done.stdout}{done.stderr}"
+        )
         return done.stdout
 
     def refused(self, *args: str, stdin: str = "") -> str:
@@ -65,7 +77,10 @@ class Kubectl:
     def wait(self, condition: str, *what: str, timeout_s: float = 60.0) -> None:
         """`kubectl wait --for=CONDITION`; a failure shows the pods."""
         done = self.run("wait", f"--for={condition}", f"--timeout={timeout_s:.0f}s", *what, timeout_s=timeout_s + 10)
-        assert done.returncode == 0, f"kubectl wait --for={condition} {' '.join(what)}: {done.stderr}\n{self.run('get', 'pods', '-o', 'wide').stdout}"
+        assert done.returncode == 0, (
+            f"kubectl wait --for={condition} {' '.join(what)}: {done.stderr}\n"
+            f"{self.run('get', 'pods', '-o', 'wide').stdout}"
+        )
 
     def exec(self, pod: str, script: str, timeout_s: float = TIMEOUT_S) -> str:
         return self("exec", pod, "--", "sh", "-c", script, timeout_s=timeout_s)
@@ -74,7 +89,12 @@ class Kubectl:
     def follow(self, *args: str) -> "Iterator[Lines]":
         """A kubectl that goes on; killed at the end."""
         process = subprocess.Popen(
-            self.command(*args), stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, env=self._environment
+            self.command(*args),
+            stdin=subprocess.DEVNULL,
+            stdout=subprocess.PIPE,
+            stderr=subprocess.STDOUT,
+            text=True,
+            env=self._environment,
         )
         try:
             yield Lines(process)

@@ -1,6 +1,7 @@
 """Nodes whose machine has no power: the timings by which that is noticed, and what is seen of it.
 
-Shortened: a node is given up after GRACE_S, and pods say themselves how long they tolerate that. With --long: upstream's 5 s, 40 s and 300 s.
+Shortened: a node is given up after GRACE_S, and pods say themselves how long they tolerate that. With --long:
+upstream's 5 s, 40 s and 300 s.
 """
 
 from datetime import datetime
@@ -25,14 +26,22 @@ def timings(style: str, is_long: bool) -> str:
     if style == "kubeadm":
         lines = "".join(f"\\n    - {flag}={value}s" for flag, value in flags.items())
         return f"s/- --leader-elect=true/- --leader-elect=false{lines}/"
-    flags["--pod-eviction-timeout"] = 300 if is_long else TOLERATION_S  # the old way to say it for all pods that say nothing themselves
-    return "; ".join(["s/--leader-elect=true/--leader-elect=false/", *(f"s/{flag}=[0-9a-z]*/{flag}={value}s/" for flag, value in flags.items())])
+    # the old way to say it for all pods that say nothing themselves
+    flags["--pod-eviction-timeout"] = 300 if is_long else TOLERATION_S
+    return "; ".join(
+        [
+            "s/--leader-elect=true/--leader-elect=false/",
+            *(f"s/{flag}=[0-9a-z]*/{flag}={value}s/" for flag, value in flags.items()),
+        ]
+    )
 
 
 def template(name: str, tolerated_s: int | None) -> dict[str, Any]:
     spec: dict[str, Any] = {"containers": [{"name": "nginx", "image": "nginx"}]}
     if tolerated_s is not None:
-        spec["tolerations"] = [{"key": UNREACHABLE, "operator": "Exists", "effect": "NoExecute", "tolerationSeconds": tolerated_s}]
+        spec["tolerations"] = [
+            {"key": UNREACHABLE, "operator": "Exists", "effect": "NoExecute", "tolerationSeconds": tolerated_s}
+        ]
     return {"metadata": {"labels": {"app": name}}, "spec": spec}
 
 

@@ -1,4 +1,7 @@
-"""What the API server asks of etcd, answered from a dict: for tests of the server in one process. It reads the present only and grants leases that never end."""
+"""What the API server asks of etcd, answered from a dict: for tests of the server in one process.
+
+It reads the present only and grants leases that never end.
+"""
 
 import asyncio
 from collections.abc import Awaitable, Callable
@@ -28,7 +31,11 @@ class MemoryEtcd:
         if not range_end:
             found = [self._pairs[key]] if key in self._pairs else []
         else:
-            found = [self._pairs[one] for one in sorted(self._pairs) if one >= key and (range_end == b"\0" or one < range_end)]
+            found = [
+                self._pairs[one]
+                for one in sorted(self._pairs)
+                if one >= key and (range_end == b"\0" or one < range_end)
+            ]
         shown = found[:limit] if limit else found
         return pb.RangeResponse(header=self._header(), kvs=shown, count=len(found), more=len(shown) < len(found))
 
@@ -71,7 +78,9 @@ class MemoryEtcd:
         for watcher in self._watchers:
             watcher.responses.put_nowait(self._responses[-1])
 
-    def watch(self, *_: Any, start_revision: int, on_created: Callable[[Response], Awaitable[None]], **__: Any) -> "_Watcher":
+    def watch(
+        self, *_: Any, start_revision: int, on_created: Callable[[Response], Awaitable[None]], **__: Any
+    ) -> "_Watcher":
         watcher = _Watcher(on_created, pb.WatchResponse(header=self._header(), created=True))
         for response in self._responses:
             if response.header.revision >= start_revision:

@@ -20,14 +20,33 @@ Entry = tuple[tarfile.TarInfo, bytes]
 
 def entry(name: str, kind: bytes, mode: int = 0o644, content: bytes = b"", owner: int = 0, **fields: Any) -> Entry:
     header = tarfile.TarInfo(name)
-    for field, value in {"type": kind, "mode": mode, "size": len(content), "uid": owner, "gid": owner, "mtime": MTIME, **fields}.items():
+    for field, value in {
+        "type": kind,
+        "mode": mode,
+        "size": len(content),
+        "uid": owner,
+        "gid": owner,
+        "mtime": MTIME,
+        **fields,
+    }.items():
         setattr(header, field, value)
     return header, content
 
 
-def file(name: str, content: str | bytes = b"", mode: int = 0o644, attributes: dict[str, bytes] | None = None, **fields: Any) -> Entry:
-    records = {f"SCHILY.xattr.{key}": value.decode(errors="surrogateescape") for key, value in (attributes or {}).items()}
-    return entry(name, tarfile.REGTYPE, mode, content.encode() if isinstance(content, str) else content, pax_headers=records, **fields)
+def file(
+    name: str, content: str | bytes = b"", mode: int = 0o644, attributes: dict[str, bytes] | None = None, **fields: Any
+) -> Entry:
+    records = {
+        f"SCHILY.xattr.{key}": value.decode(errors="surrogateescape") for key, value in (attributes or {}).items()
+    }
+    return entry(
+        name,
+        tarfile.REGTYPE,
+        mode,
+        content.encode() if isinstance(content, str) else content,
+        pax_headers=records,
+        **fields,
+    )
 
 
 def directory(name: str, mode: int = 0o755, **fields: Any) -> Entry:
@@ -77,14 +96,20 @@ class Layout:
     def _tag(self, tag: str, kind: str, document: dict[str, Any], **more: Any) -> str:
         content = json.dumps({"schemaVersion": 2, "mediaType": f"{_OCI}.{kind}", **document}).encode()
         self._tagged[tag] = {**self._blob(kind, content), **more}
-        listed = [{**one, "annotations": {"org.opencontainers.image.ref.name": name}} for name, one in self._tagged.items()]
+        listed = [
+            {**one, "annotations": {"org.opencontainers.image.ref.name": name}} for name, one in self._tagged.items()
+        ]
         (self.path / "index.json").write_text(json.dumps({"schemaVersion": 2, "manifests": listed}))
         return f"oci:{self.path}:{tag}"
 
     def add(self, tag: str, layers: Sequence[bytes], architecture: str = ARCHITECTURE, **config: Any) -> str:
         """Returns skopeo's name of it."""
         platform = {"os": "linux", "architecture": architecture}
-        described = {**platform, "config": config, "rootfs": {"type": "layers", "diff_ids": [digest(one) for one in layers]}}
+        described = {
+            **platform,
+            "config": config,
+            "rootfs": {"type": "layers", "diff_ids": [digest(one) for one in layers]},
+        }
         blobs = [self._blob("layer.v1.tar+gzip", gzip.compress(one, self._level, mtime=0)) for one in layers]
         manifest = {"config": self._blob("config.v1+json", json.dumps(described).encode()), "layers": blobs}
         return self._tag(tag, "manifest.v1+json", manifest, platform=platform)

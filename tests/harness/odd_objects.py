@@ -1,4 +1,6 @@
-"""Objects with something odd in one place, made from the schemas: what bad templates, old clients and slips of the pen send."""
+"""Objects with something odd in one place, made from the schemas: what bad templates, old clients and slips of the pen
+send.
+"""
 
 import random
 from typing import Any
@@ -15,7 +17,23 @@ _ANYTHING: tuple[Any, ...] = (
     *([], [None], [[]], [{}], ["x", "x"], [1], {}, {"x": None}, {"": ""}, {"x": {}}, {"x": [None]}, {"a b": "c"}),
 )
 _BY_TYPE: dict[str, tuple[Any, ...]] = {
-    "string": ("", "x", "Web_1", "a.b/c", "1", "::1", "10.0.0.0/8", "*", "25%", "-1", "x" * 300, "é", "2026-01-01T00:00:00Z", "http://x", "\n"),
+    "string": (
+        "",
+        "x",
+        "Web_1",
+        "a.b/c",
+        "1",
+        "::1",
+        "10.0.0.0/8",
+        "*",
+        "25%",
+        "-1",
+        "x" * 300,
+        "é",
+        "2026-01-01T00:00:00Z",
+        "http://x",
+        "\n",
+    ),
     "integer": (0, 1, -1, 65536, 2**31 - 1, -(2**31)),
     "number": (0, 1.5, -1),
     "boolean": (True, False),
@@ -30,7 +48,11 @@ def least(schema: Schema, depth: int = 0) -> Any:
     """The smallest value that has every required field."""
     match schema.type:
         case "object":
-            return {name: least(schema.properties[name], depth + 1) for name in sorted(schema.required)} if depth < _DEPTH_MAX else {}
+            return (
+                {name: least(schema.properties[name], depth + 1) for name in sorted(schema.required)}
+                if depth < _DEPTH_MAX
+                else {}
+            )
         case "array":
             return []
         case "map" | "any-object":
@@ -65,7 +87,10 @@ def odd_value(rng: random.Random, schema: Schema) -> Any:
 
 
 def odd(rng: random.Random, obj: dict[str, Any], schema: Schema) -> tuple[dict[str, Any], Path]:
-    """`obj` with one odd value somewhere, and where. What is missing on the way there is made as small as the schema allows."""
+    """`obj` with one odd value somewhere, and where.
+
+    What is missing on the way there is made as small as the schema allows.
+    """
     changed = copy(obj)
     at: Any = changed
     path: list[str | int] = []

@@ -1,4 +1,7 @@
-"""This computer, rearranged as other distributions arrange theirs, in a mount namespace. `scripts/hosts` boots real ones."""
+"""This computer, rearranged as other distributions arrange theirs, in a mount namespace.
+
+`scripts/hosts` boots real ones.
+"""
 
 import contextlib
 import subprocess

@@ -1,6 +1,7 @@
 """A host with a world around it, all made of namespaces: whatever a cluster sends there reaches nobody else.
 
-The world has SERVER (as NAME): a web server, and an echo by TCP and UDP. The host has an echo of its own and dnsmasq, both on its loopback.
+The world has SERVER (as NAME): a web server, and an echo by TCP and UDP. The host has an echo of its own and dnsmasq,
+both on its loopback.
 """
 
 import contextlib
@@ -26,7 +27,8 @@ ECHO_PORT, PRIVATE_PORT, SHARED_PORT = 7, 5001, 5002
 
 @dataclass
 class World:
-    on_host: tuple[str, ...]  # before a command: it sees the host's /etc/resolv.conf, and a /dev/net/tun for everybody, as desktops have
+    # before a command: it sees the host's /etc/resolv.conf, and a /dev/net/tun for everybody, as desktops have
+    on_host: tuple[str, ...]
     certificate: Path
     queries: Path  # dnsmasq's log
 
@@ -63,7 +65,13 @@ def _echo(stack: contextlib.ExitStack, address: str, port: int) -> None:
 
 def ip(*lines: str) -> str:
     assert isolation.is_sealed()
-    return subprocess.run([str(judges.find("ip")), "-4", "-batch", "-"], input="\n".join(lines), stdout=subprocess.PIPE, text=True, check=True).stdout
+    return subprocess.run(
+        [str(judges.find("ip")), "-4", "-batch", "-"],
+        input="\n".join(lines),
+        stdout=subprocess.PIPE,
+        text=True,
+        check=True,
+    ).stdout
 
 
 def _web_server(certificate: Path) -> socketserver.BaseServer:
@@ -81,7 +89,10 @@ def world(folder: Path) -> Iterator[World]:
     """For the block this thread is on the host."""
     resolv_conf = folder / "resolv.conf"
     resolv_conf.write_text(f"nameserver 127.0.0.99\nnameserver {RESOLVER}\n")  # the first is dead
-    mounts = f'mount --bind {resolv_conf} /etc/resolv.conf && mount -t tmpfs none /dev/net && mknod -m 666 /dev/net/tun c 10 200 && exec "$@"'
+    mounts = (
+        f"mount --bind {resolv_conf} /etc/resolv.conf && mount -t tmpfs none /dev/net && mknod -m 666 /dev/net/tun c "
+        '10 200 && exec "$@"'
+    )
     made = World(("unshare", "--mount", "sh", "-c", mounts, "-"), folder / "server.crt", folder / "queries")
     with isolation.sealed(), open(isolation.NETWORK) as host, contextlib.ExitStack() as stack:
         with isolation.sealed():  # its servers keep it
@@ -95,10 +106,14 @@ def world(folder: Path) -> Iterator[World]:
         for port in (PRIVATE_PORT, SHARED_PORT):
             _echo(stack, "127.0.0.1", port)
         flags = (
-            f"--no-daemon --conf-file=/dev/null --no-resolv --no-hosts --bind-interfaces --listen-address={RESOLVER} --log-queries --log-facility=-"
+            f"--no-daemon --conf-file=/dev/null --no-resolv --no-hosts --bind-interfaces --listen-address={RESOLVER} "
+            "--log-queries --log-facility=-"
         )
         with made.queries.open("w") as log:
-            dnsmasq = subprocess.Popen([str(judges.find("dnsmasq")), *flags.split(), f"--host-record={NAME},{SERVER}", "--local=/#/"], stderr=log)
+            dnsmasq = subprocess.Popen(
+                [str(judges.find("dnsmasq")), *flags.split(), f"--host-record={NAME},{SERVER}", "--local=/#/"],
+                stderr=log,
+            )
         stack.callback(stack.enter_context(dnsmasq).kill)
         eventually(made.queries.read_text, lambda text: "started" in text)
         yield made

@@ -1,7 +1,8 @@
-"""Packets through the kernel's filter: a router between two sides that own the pods' addresses, each a network namespace.
+"""Packets through the kernel's filter: a router between two sides that own the pods' addresses, each a network
+namespace.
 
-Run as a program in a new network namespace (`python -m harness.packets SEED…`) it writes random rules, sends a packet for every pair, port and protocol, and prints what
-the filter decided otherwise than the rules say.
+Run as a program in a new network namespace (`python -m harness.packets SEED…`) it writes random rules, sends a packet
+for every pair, port and protocol, and prints what the filter decided otherwise than the rules say.
 """
 
 import itertools
@@ -46,7 +47,9 @@ class Side:
             link.add_address(eth0, addresses[0], 32)
             link.add_route(gateway, 32, eth0)
             link.add_route("0.0.0.0", 0, eth0, gateway)
-        self.sender = {(address, name): self._raw(number, address) for address in addresses for name, number in PROTOCOLS.items()}
+        self.sender = {
+            (address, name): self._raw(number, address) for address in addresses for name, number in PROTOCOLS.items()
+        }
         self._receivers = [self._raw(number) for number in PROTOCOLS.values()]
         syscalls.setns(home, syscalls.CLONE_NEWNET)
         with Netlink() as link:
@@ -85,10 +88,17 @@ def random_rules(rng: random.Random) -> Rules:
         found = []
         for _ in range(rng.randint(0, 3)):
             first = rng.choice(PORTS)
-            ports = rng.choice([("", 0, 65535), ("TCP", first, rng.randint(first, 91)), ("UDP", first, first), ("UDP", 0, 65535)])
+            ports = rng.choice(
+                [("", 0, 65535), ("TCP", first, rng.randint(first, 91)), ("UDP", first, first), ("UDP", 0, 65535)]
+            )
             start = _number(rng.choice(LEFT + RIGHT))
             found.append(
-                Allowance(*ports, rng.choice([ANYONE, ((start, start),), ((start - 2, start - 2), (start, start + 3), (1 << 31, 0xFFFFFFFF))]))
+                Allowance(
+                    *ports,
+                    rng.choice(
+                        [ANYONE, ((start, start),), ((start - 2, start - 2), (start, start + 3), (1 << 31, 0xFFFFFFFF))]
+                    ),
+                )
             )
         return tuple(found)
 
@@ -104,13 +114,17 @@ def allowed(allowances: Allowances | None, peer: str, port: int, protocol: str) 
     """How the rules are meant."""
     number = _number(peer)
     return allowances is None or any(
-        each.protocol in ("", protocol) and each.first_port <= port <= each.last_port and any(a <= number <= b for a, b in each.peers)
+        each.protocol in ("", protocol)
+        and each.first_port <= port <= each.last_port
+        and any(a <= number <= b for a, b in each.peers)
         for each in allowances
     )
 
 
 def passes(rules: Rules, source: str, destination: str, port: int, protocol: str) -> bool:
-    return allowed(rules.egress.get(source), destination, port, protocol) and allowed(rules.ingress.get(destination), source, port, protocol)
+    return allowed(rules.egress.get(source), destination, port, protocol) and allowed(
+        rules.ingress.get(destination), source, port, protocol
+    )
 
 
 def main(seeds: list[str]) -> None:

@@ -14,7 +14,10 @@ from playwright.sync_api import Browser, Page, expect, sync_playwright
 from harness import judges
 from harness.cluster import Cluster
 
-AXE = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache", "kubette/page-judges/node_modules/axe-core/axe.min.js")  # by scripts/test
+# by scripts/test
+AXE = Path(
+    os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache", "kubette/page-judges/node_modules/axe-core/axe.min.js"
+)
 WIDE, NARROW = {"width": 1280, "height": 800}, {"width": 390, "height": 844}
 PATIENCE_MS = 90_000
 # Chromium talks to nobody but the page: no name resolves.
@@ -36,7 +39,9 @@ class Served:
 def served(cluster: Cluster) -> Iterator[Served]:
     """`kubette ui`, which must end well at Ctrl-C, and without a complaint."""
     command = cluster.command("ui", "--open=false")
-    with subprocess.Popen(command, env=cluster.environment, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True) as process:
+    with subprocess.Popen(
+        command, env=cluster.environment, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True
+    ) as process:
         try:
             assert process.stdout is not None
             url = next((line.strip() for line in process.stdout if line.startswith("http://")), "")
@@ -62,11 +67,18 @@ def chromium() -> Iterator[Browser]:
 @contextlib.contextmanager
 def opened(browser: Browser, url: str, script: str = "", **options: Any) -> Iterator[Page]:
     """A page on which no script may fail, and which asks nobody else for anything."""
-    with browser.new_context(**{"viewport": WIDE, "permissions": ["clipboard-read", "clipboard-write"], **options}) as context:
+    with browser.new_context(
+        **{"viewport": WIDE, "permissions": ["clipboard-read", "clipboard-write"], **options}
+    ) as context:
         page, faults = context.new_page(), list[str]()
         page.set_default_timeout(PATIENCE_MS)
         page.on("pageerror", lambda error: faults.append(str(error.stack or error)))
-        page.on("request", lambda request: None if request.url.startswith((url, "data:")) else faults.append(f"asked for {request.url}"))
+        page.on(
+            "request",
+            lambda request: (
+                None if request.url.startswith((url, "data:")) else faults.append(f"asked for {request.url}")
+            ),
+        )
         page.add_init_script(script)
         page.goto(url)
         try:
@@ -91,4 +103,6 @@ def barriers(page: Page) -> list[str]:
 def overflowing(page: Page) -> list[str]:
     """The parts that would have to be scrolled sideways."""
     parts = "[...document.querySelectorAll('.app, .top, .stage, .panel, .timeline')]"
-    return list(page.evaluate(f"{parts}.filter(part => part.scrollWidth > part.clientWidth + 1).map(part => part.className)"))
+    return list(
+        page.evaluate(f"{parts}.filter(part => part.scrollWidth > part.clientWidth + 1).map(part => part.className)")
+    )

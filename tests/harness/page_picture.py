@@ -1,4 +1,6 @@
-"""The picture of the page that the README shows, taken of a cluster that is made for it: a request has run through, and a control plane is cut off."""
+"""The picture of the page that the README shows, taken of a cluster that is made for it: a request has run through, and
+a control plane is cut off.
+"""
 
 import tempfile
 from pathlib import Path
@@ -14,7 +16,11 @@ def take(target: Path) -> None:
         cluster = Cluster("kubette", Path(folder))
         try:
             cluster.up("--control-planes=3", "--offline")
-            with pages.served(cluster) as served, pages.chromium() as browser, pages.opened(browser, served.url) as page:
+            with (
+                pages.served(cluster) as served,
+                pages.chromium() as browser,
+                pages.opened(browser, served.url) as page,
+            ):
                 cluster.kubectl("create", "deployment", "shop", "--image=nginx", "--replicas=4")
                 cluster.kubectl("rollout", "status", "deployment/shop", timeout_s=120)
                 page.get_by_role("button", name="Request").click()

@@ -33,7 +33,9 @@ def _name(common_name: str, organization: str = "") -> x509.Name:
 
 
 def _pem(key: ec.EllipticCurvePrivateKey) -> bytes:
-    return key.private_bytes(serialization.Encoding.PEM, serialization.PrivateFormat.TraditionalOpenSSL, serialization.NoEncryption())
+    return key.private_bytes(
+        serialization.Encoding.PEM, serialization.PrivateFormat.TraditionalOpenSSL, serialization.NoEncryption()
+    )
 
 
 class Authority:
@@ -44,8 +46,12 @@ class Authority:
         self._key = ec.generate_private_key(ec.SECP256R1())
         self._name = _name(name)
         self._label = name
-        builder = self._builder(self._name, self._key).add_extension(x509.BasicConstraints(ca=True, path_length=None), critical=True)
-        self.cert = self._write(f"{name}.crt", builder.sign(self._key, hashes.SHA256()).public_bytes(serialization.Encoding.PEM))
+        builder = self._builder(self._name, self._key).add_extension(
+            x509.BasicConstraints(ca=True, path_length=None), critical=True
+        )
+        self.cert = self._write(
+            f"{name}.crt", builder.sign(self._key, hashes.SHA256()).public_bytes(serialization.Encoding.PEM)
+        )
         self.key = self._write(f"{name}-ca.key", _pem(self._key))
 
     def _builder(
@@ -70,7 +76,9 @@ class Authority:
         years: tuple[int, int] = (_BEGIN.year, _END.year),
         usage: x509.ObjectIdentifier | None = None,
     ) -> Issued:
-        """A certificate for servers and clients, unless it is for one `usage`; good from the beginning of one year to that of another."""
+        """A certificate for servers and clients, unless it is for one `usage`; good from the beginning of one year to
+        that of another.
+        """
         key = ec.generate_private_key(ec.SECP256R1())
         builder = self._builder(_name(common_name, organization), key, years)
         if usage is not None:
@@ -88,8 +96,12 @@ class Authority:
         """A revocation list with these; its path."""
         builder = x509.CertificateRevocationListBuilder().issuer_name(self._name).last_update(_BEGIN).next_update(_END)
         for each in issued:
-            builder = builder.add_revoked_certificate(x509.RevokedCertificateBuilder().serial_number(each.serial).revocation_date(_BEGIN).build())
-        return self._write(f"{self._label}.crl", builder.sign(self._key, hashes.SHA256()).public_bytes(serialization.Encoding.PEM))
+            builder = builder.add_revoked_certificate(
+                x509.RevokedCertificateBuilder().serial_number(each.serial).revocation_date(_BEGIN).build()
+            )
+        return self._write(
+            f"{self._label}.crl", builder.sign(self._key, hashes.SHA256()).public_bytes(serialization.Encoding.PEM)
+        )
 
     def client_context(self, issued: Issued | None = None) -> ssl.SSLContext:
         """A client that trusts this CA, and shows a certificate if it has one."""
@@ -100,11 +112,15 @@ class Authority:
 
 
 def expire(certificate: Path, authority: Path) -> None:
-    """Signed by the same CA (whose key lies beside it), of the same subject, key and extensions, and over since yesterday."""
+    """Signed by the same CA (whose key lies beside it), of the same subject, key and extensions, and over since
+    yesterday.
+    """
     old, issuer = (x509.load_pem_x509_certificate(path.read_bytes()) for path in (certificate, authority))
     key = serialization.load_pem_private_key(authority.with_suffix(".key").read_bytes(), None)
     now = datetime.datetime.now(datetime.UTC)
-    builder = x509.CertificateBuilder().subject_name(old.subject).issuer_name(issuer.subject).public_key(old.public_key())
+    builder = (
+        x509.CertificateBuilder().subject_name(old.subject).issuer_name(issuer.subject).public_key(old.public_key())
+    )
     builder = builder.serial_number(x509.random_serial_number()).not_valid_before(now - datetime.timedelta(days=366))
     builder = builder.not_valid_after(now - datetime.timedelta(days=1))
     for extension in old.extensions:

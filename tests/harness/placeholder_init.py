@@ -1,4 +1,6 @@
-"""The smallest PID 1 that keeps the contract of `kubette.machines.power`, for tests of machines without init: it reaps, and goes down when asked."""
+"""The smallest PID 1 that keeps the contract of `kubette.machines.power`, for tests of machines without init: it reaps,
+and goes down when asked.
+"""
 
 import os
 import signal

@@ -1,4 +1,7 @@
-"""One machine's network with pods in it, for programs that run in namespaces of their own (`unshare --mount --net`). A pod is a network and a server, nothing more."""
+"""One machine's network with pods in it, for programs that run in namespaces of their own (`unshare --mount --net`).
+
+A pod is a network and a server, nothing more.
+"""
 
 import socket
 import subprocess

@@ -1,7 +1,8 @@
 """Ports that stay free until the test's server binds them.
 
-The kernel gives the ports that `bind` to 0 finds to outgoing connections too: between a probe and the server's start, another test's client may sit
-on one. So they are taken from below that range (`net.ipv4.ip_local_port_range`), each worker of a test run from a stretch of its own, in turn.
+The kernel gives the ports that `bind` to 0 finds to outgoing connections too: between a probe and the server's start,
+another test's client may sit on one. So they are taken from below that range (`net.ipv4.ip_local_port_range`), each
+worker of a test run from a stretch of its own, in turn.
 """
 
 import itertools

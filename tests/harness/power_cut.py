@@ -1,7 +1,9 @@
-"""A disk that loses what was not synced: put in the place of etcd's own, it remembers how to undo every change that is not durable yet, and undoes it when the power goes.
+"""A disk that loses what was not synced: put in the place of etcd's own, it remembers how to undo every change that is
+not durable yet, and undoes it when the power goes.
 
-As with real disks some of it may have reached the platter: of each file a prefix of the changed sectors (the last may be torn off in the middle of a record), of
-the names that were made, changed and removed those that came first. Content of a file is durable after `sync` or `sync_data`, a name after `sync_directory`.
+As with real disks some of it may have reached the platter: of each file a prefix of the changed sectors (the last may
+be torn off in the middle of a record), of the names that were made, changed and removed those that came first. Content
+of a file is durable after `sync` or `sync_data`, a name after `sync_directory`.
 """
 
 import contextlib
@@ -33,7 +35,8 @@ class _Journal:
     def __init__(self, directory: Path, seed: str) -> None:
         self.lock = threading.RLock()
         self.files: dict[tuple[int, int], _File] = {}  # by device and inode
-        self.names: list[tuple[Path, Callable[[], None]]] = []  # the directory that has to be synced, and what undoes the change
+        # the directory that has to be synced, and what undoes the change
+        self.names: list[tuple[Path, Callable[[], None]]] = []
         self._directory = directory
         self._numbers = itertools.count()
         self._rng = None if seed == "all" else random.Random(seed)

@@ -1,4 +1,5 @@
-"""Someone who uses a service fifty times a second, from a machine of the cluster, and counts every answer that was not one.
+"""Someone who uses a service fifty times a second, from a machine of the cluster, and counts every answer that was not
+one.
 
 with Prober(cluster, "node01", "10.96.12.7", 80) as prober: ... upgrade things ...
 assert prober.failures == [], and prober.sent says how often it asked
@@ -14,8 +15,8 @@ from harness.cluster import Cluster
 RATE_PER_S = 50
 ANSWER_TIMEOUT_S = 10.0  # a busy machine answers late; an endpoint that is gone never does
 
-# Runs on the machine, with the interpreter that machines have; ends when its standard input does. A new connection for every question:
-# one that is kept open would not notice rules that changed.
+# Runs on the machine, with the interpreter that machines have; ends when its standard input does. A new connection for
+# every question: one that is kept open would not notice rules that changed.
 _PROGRAM = """
 import asyncio, json, sys, time
 host, port, pause, limit = sys.argv[1], int(sys.argv[2]), float(sys.argv[3]), float(sys.argv[4])
@@ -66,12 +67,16 @@ class Prober:
 
     def __enter__(self) -> "Prober":
         pipe = subprocess.PIPE
-        self._process = subprocess.Popen(self._command, stdin=pipe, stdout=pipe, stderr=pipe, text=True, env=self._environment)
+        self._process = subprocess.Popen(
+            self._command, stdin=pipe, stdout=pipe, stderr=pipe, text=True, env=self._environment
+        )
         assert self._process.stdout is not None
         assert self._process.stdout.readline() == "begun\n", self._process.communicate()[1]
         return self
 
-    def __exit__(self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None) -> None:
+    def __exit__(
+        self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
+    ) -> None:
         output, complaint = self._process.communicate(timeout=30)
         assert self._process.returncode == 0, complaint
         counted = json.loads(output)

@@ -1,4 +1,6 @@
-"""One member of a Raft group to try: it is fed with messages, and what it would send, persist and apply is carried out at once."""
+"""One member of a Raft group to try: it is fed with messages, and what it would send, persist and apply is carried out
+at once.
+"""
 
 import random
 
@@ -10,7 +12,14 @@ from kubette.raft.node import Node, Ready
 T = MessageType
 
 
-def member(voters: int = 3, entries: tuple[tuple[int, int], ...] = (), term: int = 0, vote: int = 0, commit: int = 0, **options: bool) -> Node:
+def member(
+    voters: int = 3,
+    entries: tuple[tuple[int, int], ...] = (),
+    term: int = 0,
+    vote: int = 0,
+    commit: int = 0,
+    **options: bool,
+) -> Node:
     """Member 1 of 1..voters; entries are (term, index)."""
     state = ConfState(tuple(range(1, voters + 1)))
     log = RaftLog(Snapshot(0, 0, state), [Entry(each_term, index, b"x") for each_term, index in entries])

@@ -1,14 +1,17 @@
-"""What the commands of a story about Raft do: members on a stage, their disks, and every message between them, delivered by command only.
+"""What the commands of a story about Raft do: members on a stage, their disks, and every message between them,
+delivered by command only.
 
-    members 3 learners=(4) pre-vote        from 1 on; max-messages=, max-bytes=, max-message-size=, max-uncommitted= bound what their names say
+    members 3 learners=(4) pre-vote        from 1 on; max-messages=, max-bytes=, max-message-size=, max-uncommitted=
+                                           bound what their names say
     newcomer 5 · holds 2 terms=(1,1,2) commit=1      what its disk holds from the start: entries of these terms
-    campaign 1 · tick 1 times=3 · propose 1 a b · read 1 r · transfer 1 to=2 · change 1 v4 l5 r1 joint=explicit · leave 1
+    campaign 1 · tick 1 times=3 · propose 1 a b · read 1 r · transfer 1 to=2 ·
+    change 1 v4 l5 r1 joint=explicit · leave 1
     receive 2 from=1 · drop 2 type=APP · duplicate 2 · ready 1 · synced 1 · run 1 2
     crash 1 · restart 1 · compact 1 to=5 · unreachable 1 2 · snapshot-sent 1 2 failed
     status · config 1 · progress 1 · log 1 · network · quiet · loud
 
-`ready` is the half of a Ready that needs no disk, `synced` the other. `run` receives and carries out, for the members named (or all), until nothing
-moves. A change is written as what becomes of members: v voter, l learner, r removed.
+`ready` is the half of a Ready that needs no disk, `synced` the other. `run` receives and carries out, for the members
+named (or all), until nothing moves. A change is written as what becomes of members: v voter, l learner, r removed.
 """
 
 import random
@@ -104,7 +107,10 @@ class Stage:
     # Who there is
 
     def _do_members(self, command: Command) -> None:
-        self._options = {"pre_vote": "pre-vote" in command.arguments, "check_quorum": "check-quorum" in command.arguments}
+        self._options = {
+            "pre_vote": "pre-vote" in command.arguments,
+            "check_quorum": "check-quorum" in command.arguments,
+        }
         for word, name in _BOUNDS.items():
             if word in command.options:
                 self._options[name] = int(command.option(word, ""))
@@ -154,7 +160,9 @@ class Stage:
             self._node(command).tick()
 
     def _do_propose(self, command: Command) -> None:
-        self._node(command).propose([word.encode() * int(command.option("times", "1")) for word in command.arguments[1:]])
+        self._node(command).propose(
+            [word.encode() * int(command.option("times", "1")) for word in command.arguments[1:]]
+        )
 
     def _do_change(self, command: Command) -> None:
         text = " ".join((*command.arguments[1:], command.option("joint", "auto")))
@@ -224,7 +232,9 @@ class Stage:
             self._synced(self.actors[int(word)])
 
     def _do_run(self, command: Command) -> None:
-        actors = [self.actors[int(word)] for word in command.arguments] or [each for each in self.actors.values() if each.node is not None]
+        actors = [self.actors[int(word)] for word in command.arguments] or [
+            each for each in self.actors.values() if each.node is not None
+        ]
         for _ in range(200):
             moved = False
             for actor in actors:
@@ -259,7 +269,11 @@ class Stage:
             actor.hard_state = ready.hard_state
             self._say("  writes term {} vote {:x} commit {}".format(*ready.hard_state))
         if ready.snapshot is not None:
-            actor.snapshot, actor.offset, actor.entries = ready.snapshot, (ready.snapshot.index, ready.snapshot.term), []
+            actor.snapshot, actor.offset, actor.entries = (
+                ready.snapshot,
+                (ready.snapshot.index, ready.snapshot.term),
+                [],
+            )
             actor.conf_state = ready.snapshot.conf_state
             self._say(f"  installs snapshot {describe.snapshot(ready.snapshot)}")
         for entry in ready.entries:
@@ -311,7 +325,10 @@ class Stage:
             if not each.recent_active and node != raft.id:
                 parts.append("inactive")
             if len(each.inflights):
-                parts.append(f"{len(each.inflights)} in flight, {each.inflights.bytes} bytes" + (", full" if each.inflights.full() else ""))
+                parts.append(
+                    f"{len(each.inflights)} in flight, {each.inflights.bytes} bytes"
+                    + (", full" if each.inflights.full() else "")
+                )
             self._say(" ".join(parts))
 
     def _do_log(self, command: Command) -> None:

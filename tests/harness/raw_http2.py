@@ -28,7 +28,9 @@ class RawClient:
 
     def call(self, path: bytes, stream: int) -> None:
         """Begin one."""
-        block = hpack.encode([(b":method", b"POST"), (b":scheme", b"http"), (b":path", path), (b"content-type", b"application/grpc")])
+        block = hpack.encode(
+            [(b":method", b"POST"), (b":scheme", b"http"), (b":path", path), (b"content-type", b"application/grpc")]
+        )
         self.send(http2.HEADERS, http2.END_HEADERS, stream, block)
 
     def send(self, kind: int, flags: int, stream: int, payload: bytes) -> None:

@@ -1,4 +1,6 @@
-"""The real etcdctl on a machine: in its /usr/local/bin, before ours, as when somebody has downloaded and unpacked a release."""
+"""The real etcdctl on a machine: in its /usr/local/bin, before ours, as when somebody has downloaded and unpacked a
+release.
+"""
 
 import shutil
 
@@ -6,7 +8,10 @@ from harness import judges
 from harness.cluster import Cluster
 
 CERTIFICATES = {
-    "kubeadm": "--cacert=/etc/kubernetes/pki/etcd/ca.crt --cert=/etc/kubernetes/pki/etcd/server.crt --key=/etc/kubernetes/pki/etcd/server.key",
+    "kubeadm": (
+        "--cacert=/etc/kubernetes/pki/etcd/ca.crt --cert=/etc/kubernetes/pki/etcd/server.crt "
+        "--key=/etc/kubernetes/pki/etcd/server.key"
+    ),
     "systemd": "--cacert=/etc/etcd/ca.crt --cert=/etc/etcd/etcd-server.crt --key=/etc/etcd/etcd-server.key",
 }
 

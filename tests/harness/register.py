@@ -1,4 +1,5 @@
-"""Clients of one ConfigMap as a register, which several write and read without pause; afterwards: is there one order that explains every answer?
+"""Clients of one ConfigMap as a register, which several write and read without pause; afterwards: is there one order
+that explains every answer?
 
 with Register(kubeconfig) as register: ... kill things ...
 assert register.verdict() is None
@@ -40,7 +41,9 @@ class Register:
             thread.start()
         return self
 
-    def __exit__(self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None) -> None:
+    def __exit__(
+        self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
+    ) -> None:
         self._end.set()
         for thread in self._threads:
             thread.join()
@@ -48,7 +51,9 @@ class Register:
     def verdict(self) -> str | None:
         """An unanswered write that nobody has read explains nothing: it is as if it had never been."""
         read = {operation.result for operation in self.history if operation.kind == "get"}
-        return linearizability.check([one for one in self.history if one.ret is not None or one.argument in read], initial="0")
+        return linearizability.check(
+            [one for one in self.history if one.ret is not None or one.argument in read], initial="0"
+        )
 
     def _create(self) -> int:
         with contextlib.closing(self._connect()) as connection:
@@ -69,7 +74,9 @@ class Register:
                 break
             number, called = next(self._numbers), time.monotonic()
             try:
-                connection.request(method, PATH, self._body(number) if method == "PUT" else None, {"Content-Type": "application/json"})
+                connection.request(
+                    method, PATH, self._body(number) if method == "PUT" else None, {"Content-Type": "application/json"}
+                )
                 answer = connection.getresponse()
                 status, body = answer.status, answer.read()
             except (OSError, http.client.HTTPException):
@@ -77,7 +84,22 @@ class Register:
                 connection.close()
                 connection = self._connect()
             if method == "GET" and status == 200:
-                self.history.append(Operation(client, "register", "get", None, json.loads(body)["data"]["value"], called, time.monotonic()))
-            elif method == "PUT" and not 400 <= status < 500:  # what the server refuses did not happen; of everything else nobody knows
-                self.history.append(Operation(client, "register", "put", str(number), None, called, time.monotonic() if status == 200 else None))
+                self.history.append(
+                    Operation(
+                        client, "register", "get", None, json.loads(body)["data"]["value"], called, time.monotonic()
+                    )
+                )
+            elif method == "PUT" and not 400 <= status < 500:
+                # what the server refuses did not happen; of everything else nobody knows
+                self.history.append(
+                    Operation(
+                        client,
+                        "register",
+                        "put",
+                        str(number),
+                        None,
+                        called,
+                        time.monotonic() if status == 200 else None,
+                    )
+                )
         connection.close()

@@ -1,4 +1,6 @@
-"""Debian's docker-registry: plain, with TLS, with a password, or with tokens as Docker Hub has them; and a front for it that misbehaves on request."""
+"""Debian's docker-registry: plain, with TLS, with a password, or with tokens as Docker Hub has them; and a front for it
+that misbehaves on request.
+"""
 
 import base64
 import contextlib
@@ -28,14 +30,27 @@ AUTH = base64.b64encode(f"{USER}:{PASSWORD}".encode()).decode()
 
 
 @contextlib.contextmanager
-def registry(folder: Path, address: str = "", tls: dict[str, Any] | None = None, auth: dict[str, Any] | None = None) -> Iterator[str]:
-    """Yields its address. All registries of one directory have the same images; `folder/ADDRESS.log` lists the requests."""
+def registry(
+    folder: Path, address: str = "", tls: dict[str, Any] | None = None, auth: dict[str, Any] | None = None
+) -> Iterator[str]:
+    """Yields its address.
+
+    All registries of one directory have the same images; `folder/ADDRESS.log` lists the requests.
+    """
     address = address or f"127.0.0.1:{free_port()}"
     storage = {"filesystem": {"rootdirectory": str(folder / "storage")}}
-    settings = {"version": "0.1", "log": {"level": "error"}, "storage": storage, "http": {"addr": address, "tls": tls or {}}}
+    settings = {
+        "version": "0.1",
+        "log": {"level": "error"},
+        "storage": storage,
+        "http": {"addr": address, "tls": tls or {}},
+    }
     (folder / f"{address}.yaml").write_text(json.dumps({**settings, **({"auth": auth} if auth else {})}))
     log, (host, port) = folder / f"{address}.log", address.split(":")
-    with log.open("w") as out, subprocess.Popen(["docker-registry", "serve", folder / f"{address}.yaml"], stdout=out, stderr=out) as process:
+    with (
+        log.open("w") as out,
+        subprocess.Popen(["docker-registry", "serve", folder / f"{address}.yaml"], stdout=out, stderr=out) as process,
+    ):
 
         def is_decided() -> bool:
             with socket.socket() as probe:
@@ -113,10 +128,21 @@ def with_tokens(authority: pki.Authority) -> Iterator[dict[str, Any]]:
         if shown not in (None, f"Basic {AUTH}", REFRESH_TOKEN):
             return request.reply(401)
         kind, name, actions = form["scope"].split(":")
-        access = [{"type": kind, "name": name, "actions": actions.split(",")}] if shown or name.startswith("library/") else []
+        access = (
+            [{"type": kind, "name": name, "actions": actions.split(",")}]
+            if shown or name.startswith("library/")
+            else []
+        )
         claims = {"iss": "test", "aud": form["service"], "exp": int(time.time()) + 600, "access": access}
         token = jwt.encode(claims, Path(signer.key).read_text(), "ES256", {"x5c": chain})
         request.reply(200, json.dumps({"access_token" if posted else "token": token}).encode())
 
     with serving(answer) as address:
-        yield {"token": {"realm": f"http://{address}/token", "service": "registry", "issuer": "test", "rootcertbundle": authority.cert}}
+        yield {
+            "token": {
+                "realm": f"http://{address}/token",
+                "service": "registry",
+                "issuer": "test",
+                "rootcertbundle": authority.cert,
+            }
+        }

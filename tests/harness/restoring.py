@@ -1,4 +1,6 @@
-"""`kubette backup` and `kubette restore` driven through a whole story, on a cluster of any shape: nothing lost unsaid, interrupted, finished."""
+"""`kubette backup` and `kubette restore` driven through a whole story, on a cluster of any shape: nothing lost unsaid,
+interrupted, finished.
+"""
 
 import json
 import re
@@ -20,7 +22,11 @@ def backed_up(cluster: Cluster, file: Path) -> None:
     """A verified snapshot, which the real etcdctl reads alike."""
     said = cluster("backup", str(file))
     shown = re.fullmatch(
-        rf"{re.escape(str(file))}: revision (\d+), (\d+) keys, hash ([0-9a-f]+), \d+ bytes; verified \(hash of the keys [0-9a-f]+\)\n", said
+        (
+            rf"{re.escape(str(file))}: revision (\d+), (\d+) keys, hash ([0-9a-f]+), \d+ bytes; verified \(hash of the "
+            r"keys [0-9a-f]+\)\n"
+        ),
+        said,
     )
     assert shown, said
     assert file.stat().st_mode & 0o777 == 0o600
@@ -59,9 +65,17 @@ def story(cluster: Cluster, folder: Path) -> None:
     # Killed half way, with etcd stopped everywhere, and finished by typing it again.
     journal = cluster.home / cluster.name / "restore.json"
     process = subprocess.Popen(
-        cluster.command("restore", str(file), "--yes"), stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True, env=cluster.environment
+        cluster.command("restore", str(file), "--yes"),
+        stdout=subprocess.DEVNULL,
+        stderr=subprocess.PIPE,
+        text=True,
+        env=cluster.environment,
     )
-    eventually(lambda: json.loads(journal.read_text())["done"], lambda done: "stop-etcd" in done or process.poll() is not None, 120)
+    eventually(
+        lambda: json.loads(journal.read_text())["done"],
+        lambda done: "stop-etcd" in done or process.poll() is not None,
+        120,
+    )
     assert process.poll() is None, process.communicate()[1]
     process.kill()
     process.communicate()
@@ -80,6 +94,8 @@ def story(cluster: Cluster, folder: Path) -> None:
     kubectl("delete", "pod", "bare", "--now")
     # Everybody lists again and goes on: a new deployment gets its replica set from a controller.
     kubectl("create", "deployment", "after", "--image=nginx", "--replicas=1")
-    eventually(lambda: kubectl("get", "replicasets", "-l", "app=after", "-o", "name"), timeout_s=60, what="controllers go on")
+    eventually(
+        lambda: kubectl("get", "replicasets", "-l", "app=after", "-o", "name"), timeout_s=60, what="controllers go on"
+    )
     kubectl("delete", "deployment", "after")
     kubectl("delete", "configmap", "treasure", "changed")

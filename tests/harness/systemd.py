@@ -1,4 +1,6 @@
-"""What the real systemd says of unit files: `systemd-analyze verify`, in a root directory of its own where the programs they start exist."""
+"""What the real systemd says of unit files: `systemd-analyze verify`, in a root directory of its own where the programs
+they start exist.
+"""
 
 import shutil
 import subprocess
@@ -6,7 +8,15 @@ from pathlib import Path
 
 from harness import judges
 
-PROGRAMS = ("etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler", "kubelet", "kube-proxy", "containerd")
+PROGRAMS = (
+    "etcd",
+    "kube-apiserver",
+    "kube-controller-manager",
+    "kube-scheduler",
+    "kubelet",
+    "kube-proxy",
+    "containerd",
+)
 VENDOR, INSTALLED = "usr/lib/systemd/system", "etc/systemd/system"
 
 
@@ -33,6 +43,12 @@ def install(root: Path, units: list[Path]) -> list[Path]:
 
 def verify(root: Path, units: list[Path]) -> str:
     """What systemd-analyze has to say of units below `root`; nothing when all is well."""
-    command = [judges.find("systemd-analyze") or "systemd-analyze", "verify", "--man=no", f"--root={root}", *map(str, units)]
+    command = [
+        judges.find("systemd-analyze") or "systemd-analyze",
+        "verify",
+        "--man=no",
+        f"--root={root}",
+        *map(str, units),
+    ]
     done = subprocess.run(command, capture_output=True, text=True, timeout=60, check=False)
     return done.stdout + done.stderr + ("" if done.returncode == 0 else f"exit code {done.returncode}")

@@ -34,7 +34,9 @@ class Terminal:
     def __enter__(self) -> "Terminal":
         return self
 
-    def __exit__(self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None) -> None:
+    def __exit__(
+        self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
+    ) -> None:
         with contextlib.suppress(ProcessLookupError):
             os.killpg(self._process.pid, signal.SIGKILL)
         self._process.wait()
@@ -61,7 +63,9 @@ class Terminal:
         self._seen = at + len(text)
 
 
-def on_terminal(command: Sequence[str], environment: Mapping[str, str], typed: str, timeout_s: float = WAIT_S) -> tuple[int, str]:
+def on_terminal(
+    command: Sequence[str], environment: Mapping[str, str], typed: str, timeout_s: float = WAIT_S
+) -> tuple[int, str]:
     """A program with all keys typed at once, to its end: the exit code and all that was shown."""
     pid, terminal = pty.fork()
     if pid == 0:

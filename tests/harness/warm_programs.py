@@ -1,7 +1,9 @@
-"""Our command line programs, started by fork from a process that has imported them: the tests type thousands of commands, and a cold start is most of each.
+"""Our command line programs, started by fork from a process that has imported them: the tests type thousands of
+commands, and a cold start is most of each.
 
-Each command still has a process, standard streams, an environment and a directory of its own. `python -m harness.warm_programs FD` is the process that forks,
-one for each process that runs tests; every command is a connection to its socket, which hands over the streams and is answered with the exit code.
+Each command still has a process, standard streams, an environment and a directory of its own.
+`python -m harness.warm_programs FD` is the process that forks, one for each process that runs tests; every command is a
+connection to its socket, which hands over the streams and is answered with the exit code.
 """
 
 import atexit
@@ -25,7 +27,14 @@ from kubette.stdx import descriptors
 
 REQUEST_BYTES_MAX = 1 << 20
 KUBETTE = "kubette.cli.__main__"
-_PACKAGES = ("kubette.cli", "kubette.library", "kubette.cluster", "kubette.tools", "kubette.etcdctl", "kubette.machines")
+_PACKAGES = (
+    "kubette.cli",
+    "kubette.library",
+    "kubette.cluster",
+    "kubette.tools",
+    "kubette.etcdctl",
+    "kubette.machines",
+)
 _MODULES = (
     KUBETTE,
     "kubette.etcdctl.__main__",
@@ -48,7 +57,9 @@ class _Server:
             listener.listen(64)
             tests = str(Path(__file__).resolve().parents[1])
             command = [sys.executable, "-m", "harness.warm_programs", str(listener.fileno())]
-            self._process = subprocess.Popen(command, pass_fds=[listener.fileno()], stdin=subprocess.PIPE, env={**os.environ, "PYTHONPATH": tests})
+            self._process = subprocess.Popen(
+                command, pass_fds=[listener.fileno()], stdin=subprocess.PIPE, env={**os.environ, "PYTHONPATH": tests}
+            )
         atexit.register(self._stop)
 
     def _stop(self) -> None:
@@ -61,16 +72,30 @@ _servers: list[_Server] = []
 
 
 def run(
-    module: str, words: Sequence[str], *, stdin: bytes, environment: Mapping[str, str], cwd: Path | None = None, timeout_s: float | None = None
+    module: str,
+    words: Sequence[str],
+    *,
+    stdin: bytes,
+    environment: Mapping[str, str],
+    cwd: Path | None = None,
+    timeout_s: float | None = None,
 ) -> tuple[int, bytes, bytes]:
     """Exit code, standard output and error of `python -m module words…`. Raises subprocess.TimeoutExpired."""
     if not _servers:
         _servers.append(_Server())
     with contextlib.ExitStack() as stack:
-        streams = [stack.enter_context(os.fdopen(descriptors.memory_file(name), "w+b", buffering=0)) for name in ("stdin", "stdout", "stderr")]
+        streams = [
+            stack.enter_context(os.fdopen(descriptors.memory_file(name), "w+b", buffering=0))
+            for name in ("stdin", "stdout", "stderr")
+        ]
         streams[0].write(stdin)
         streams[0].seek(0)
-        request = {"module": module, "words": list(words), "environment": dict(environment), "cwd": str(cwd or Path.cwd())}
+        request = {
+            "module": module,
+            "words": list(words),
+            "environment": dict(environment),
+            "cwd": str(cwd or Path.cwd()),
+        }
         connection = stack.enter_context(socket.socket(socket.AF_UNIX, socket.SOCK_STREAM))
         connection.connect(_servers[0].address)
         connection.settimeout(timeout_s)
@@ -94,7 +119,9 @@ def _serve(listener: socket.socket) -> None:
     gc.freeze()
     running: dict[int, tuple[int, socket.socket]] = {}  # by pidfd
     while True:
-        readable, _, _ = select.select([sys.stdin, listener, *running, *(connection for _, connection in running.values())], [], [])
+        readable, _, _ = select.select(
+            [sys.stdin, listener, *running, *(connection for _, connection in running.values())], [], []
+        )
         if sys.stdin in readable:  # who started this process is gone, however it ended
             return
         for ended in readable:

@@ -3,7 +3,8 @@
 with Writer(kubeconfig) as writer: ... kill things ...
 assert writer.lost() == set()
 
-Every write is a ConfigMap of a new name. What was answered 201 is acknowledged and must be there for ever; what failed or was not answered may be there or not.
+Every write is a ConfigMap of a new name. What was answered 201 is acknowledged and must be there for ever; what failed
+or was not answered may be there or not.
 """
 
 import contextlib
@@ -38,14 +39,21 @@ class Writer:
         self.goes_on()
         return self
 
-    def __exit__(self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None) -> None:
+    def __exit__(
+        self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
+    ) -> None:
         self._end.set()
         self._thread.join()
 
     def goes_on(self, timeout_s: float = 60.0) -> None:
         """Waits for a further acknowledged write."""
         before = len(self.acknowledged)
-        eventually(lambda: len(self.acknowledged), lambda now: now > before, timeout_s, what=f"a write, after {self.failures[-1:]}")
+        eventually(
+            lambda: len(self.acknowledged),
+            lambda now: now > before,
+            timeout_s,
+            what=f"a write, after {self.failures[-1:]}",
+        )
 
     def lost(self) -> set[str]:
         """Acknowledged writes that are not there."""
@@ -63,9 +71,13 @@ class Writer:
         while not self._end.wait(PAUSE_S):
             number += 1
             name = f"{self.name}-{number}"
-            body = json.dumps({"metadata": {"name": name, "labels": {"writer": self.name}}, "data": {"number": str(number)}})
+            body = json.dumps(
+                {"metadata": {"name": name, "labels": {"writer": self.name}}, "data": {"number": str(number)}}
+            )
             try:
-                connection.request("POST", "/api/v1/namespaces/default/configmaps", body, {"Content-Type": "application/json"})
+                connection.request(
+                    "POST", "/api/v1/namespaces/default/configmaps", body, {"Content-Type": "application/json"}
+                )
                 answer = connection.getresponse()
                 text = answer.read()
                 if answer.status == 201:

@@ -1,4 +1,6 @@
-"""Clients of a simulated etcd: they read, write, watch and lease while it is hurt; every answer is compared with the model, and recorded."""
+"""Clients of a simulated etcd: they read, write, watch and lease while it is hurt; every answer is compared with the
+model, and recorded.
+"""
 
 import asyncio
 import random
@@ -23,7 +25,10 @@ OPERATIONS_PER_KEY = 60  # then the next keys: what is unknown about one does no
 ACCOUNTS = [b"account%d" % each for each in range(3)]
 PREFIX_END = {b"k": b"l", b"account": b"accounu", b"lease": b"leasf"}
 # Answers of the log itself: the operation did not happen, and will not.
-REFUSALS = {spec[1] for spec in (errors.COMPACTED, errors.FUTURE_REV, errors.NO_SPACE, errors.LEASE_NOT_FOUND, errors.KEY_NOT_FOUND)}
+REFUSALS = {
+    spec[1]
+    for spec in (errors.COMPACTED, errors.FUTURE_REV, errors.NO_SPACE, errors.LEASE_NOT_FOUND, errors.KEY_NOT_FOUND)
+}
 
 
 class Refused(Exception):
@@ -80,7 +85,9 @@ class Client:
         there.when_broken = back.when_broken = lambda: self.later(_finish, done, None)
         machine.pipes[back] = None
         body, full = request.SerializeToString(), f"/etcdserverpb.{path}".encode()
-        there.send(lambda: machine.call(full, body, lambda answer: back.send(lambda: self.arrive(_finish, done, answer))))
+        there.send(
+            lambda: machine.call(full, body, lambda answer: back.send(lambda: self.arrive(_finish, done, answer)))
+        )
         try:
             async with asyncio.timeout(self.timeout_s):
                 answer = await done
@@ -120,7 +127,9 @@ class ClientStream:
         self._queue: deque[bytes | None] = deque()
         self._waiter: asyncio.Future[None] | None = None
         rng = client.rng
-        self._server = ServerStream(machine, self._back, lambda message: client.later(self._take, message), lambda: slowness_s * rng.random())
+        self._server = ServerStream(
+            machine, self._back, lambda message: client.later(self._take, message), lambda: slowness_s * rng.random()
+        )
         self._there.send(lambda: machine.open_stream(path, self._server))
 
     def _take(self, message: bytes | None) -> None:
@@ -150,7 +159,9 @@ class ClientStream:
 
 
 class KvClient(Client):
-    """Reads and writes: single keys that the linearizability checker looks at, and money that moves between accounts."""
+    """Reads and writes: single keys that the linearizability checker looks at,
+    and money that moves between accounts.
+    """
 
     async def run(self) -> None:
         kinds = (self.put, self.get, self.cas, self.delete, self.list, self.transfer, self.read_past, self.compact)
@@ -176,7 +187,10 @@ class KvClient(Client):
     def done(self, revision: int, floor: int, changed: bool) -> None:
         """Answers must be at least as new as what was answered before the call, whoever has lost power since."""
         if revision < floor + changed:
-            raise Violation(f"linearizability: {self.name} got an answer at revision {revision}, {floor} was acknowledged before it asked")
+            raise Violation(
+                f"linearizability: {self.name} got an answer at revision {revision}, {floor} was "
+                "acknowledged before it asked"
+            )
         self.lab.floor = max(self.lab.floor, revision)
 
     async def _recorded(self, key: bytes, kind: str, argument: Any, call: Any) -> None:
@@ -267,7 +281,9 @@ class KvClient(Client):
         """All keys, from the newest state or from what this member has."""
         self.lab.count += 1
         prefix = self.rng.choice((b"k", b"account"))
-        await self._range(pb.RangeRequest(key=prefix, range_end=PREFIX_END[prefix], serializable=self.rng.random() < 0.4))
+        await self._range(
+            pb.RangeRequest(key=prefix, range_end=PREFIX_END[prefix], serializable=self.rng.random() < 0.4)
+        )
 
     async def transfer(self) -> None:
         """Some money from one account to another, if nobody has touched them meanwhile; the sum stays."""
@@ -281,7 +297,9 @@ class KvClient(Client):
                 raise Violation(f"atomic transactions: the accounts hold {[each.value for each in accounts]}")
             one, other = self.rng.sample(list(accounts), 2)
             amount = self.rng.randrange(1, 20)
-            compare = [pb.Compare(key=each.key, target=pb.Compare.MOD, mod_revision=each.mod_revision) for each in (one, other)]
+            compare = [
+                pb.Compare(key=each.key, target=pb.Compare.MOD, mod_revision=each.mod_revision) for each in (one, other)
+            ]
             puts = [(one.key, int(one.value) - amount), (other.key, int(other.value) + amount)]
         success = [pb.RequestOp(request_put=pb.PutRequest(key=key, value=b"%d" % value)) for key, value in puts]
         failure = [pb.RequestOp(request_range=pb.RangeRequest(key=b"account", range_end=PREFIX_END[b"account"]))]
@@ -295,9 +313,12 @@ class KvClient(Client):
         try:
             await self._range(pb.RangeRequest(key=b"k", range_end=PREFIX_END[b"k"], revision=at))
         except RpcError as error:
-            if error.message == errors.FUTURE_REV[1] or (error.message == errors.COMPACTED[1] and self.lab.model.compacted <= at):
+            if error.message == errors.FUTURE_REV[1] or (
+                error.message == errors.COMPACTED[1] and self.lab.model.compacted <= at
+            ):
                 raise Violation(
-                    f"compaction: a read at revision {at} is refused ({error.message}), compacted is {self.lab.model.compacted}"
+                    f"compaction: a read at revision {at} is refused ({error.message}), compacted is "
+                    f"{self.lab.model.compacted}"
                 ) from error
 
     async def compact(self) -> None:
@@ -307,8 +328,13 @@ class KvClient(Client):
         try:
             await self.call("KV/Compact", pb.CompactionRequest(revision=at), pb.CompactionResponse)
         except RpcError as error:
-            if error.message == errors.FUTURE_REV[1] or (error.message == errors.COMPACTED[1] and self.lab.model.compacted < at):
-                raise Violation(f"compaction: a compaction at {at} is refused ({error.message}), compacted is {self.lab.model.compacted}") from error
+            if error.message == errors.FUTURE_REV[1] or (
+                error.message == errors.COMPACTED[1] and self.lab.model.compacted < at
+            ):
+                raise Violation(
+                    f"compaction: a compaction at {at} is refused ({error.message}), compacted is "
+                    f"{self.lab.model.compacted}"
+                ) from error
             raise
 
 
@@ -347,7 +373,11 @@ class WatchClient(Client):
         record.segments.append(segment)
         lab.note(f"{self.name} watches {self.key!r} from {self.next_revision} at {self.machine.name}")
         create = pb.WatchCreateRequest(
-            key=self.key, range_end=self.range_end, start_revision=self.next_revision, prev_kv=True, progress_notify=self.rng.random() < 0.5
+            key=self.key,
+            range_end=self.range_end,
+            start_revision=self.next_revision,
+            prev_kv=True,
+            progress_notify=self.rng.random() < 0.5,
         )
         stream.send(pb.WatchRequest(create_request=create))
         try:
@@ -369,7 +399,10 @@ class WatchClient(Client):
         at = answer.compact_revision
         self.lab.note(f"{self.name} cancelled, compacted {at}")
         if not self.next_revision < at <= self.lab.model.compacted:
-            raise Violation(f"watch resumption: a watch from {self.next_revision} is cancelled, compacted at {at}; it is {self.lab.model.compacted}")
+            raise Violation(
+                f"watch resumption: a watch from {self.next_revision} is cancelled, compacted at {at}; it is "
+                f"{self.lab.model.compacted}"
+            )
         self._begin(at)
 
     def _take(self, segment: Segment, answer: pb.WatchResponse) -> None:
@@ -384,7 +417,9 @@ class WatchClient(Client):
             for each in answer.events
         )
         segment.responses.append(Response(events, answer.header.revision))
-        self.lab.note(f"{self.name} is told {[(event.revision, event.key) for event in events]} at {answer.header.revision}")
+        self.lab.note(
+            f"{self.name} is told {[(event.revision, event.key) for event in events]} at {answer.header.revision}"
+        )
         last = events[-1].revision if events else answer.header.revision
         self.next_revision = max(self.next_revision, last + 1)
 
@@ -402,12 +437,16 @@ class LeaseClient(Client):
     async def _one(self) -> None:
         lab, model = self.lab, self.lab.model
         asked = lab.scheduler.now
-        granted = await self.call("Lease/LeaseGrant", pb.LeaseGrantRequest(TTL=self.rng.randrange(1, 5)), pb.LeaseGrantResponse)
+        granted = await self.call(
+            "Lease/LeaseGrant", pb.LeaseGrantRequest(TTL=self.rng.randrange(1, 5)), pb.LeaseGrantResponse
+        )
         lease_id = granted.ID
         model.renewed(lease_id, asked + granted.TTL)
         lab.note(f"{self.name} has lease {lease_id:x} for {granted.TTL} s")
         for number in range(self.rng.randrange(1, 4)):
-            request = pb.PutRequest(key=b"lease%d" % self.rng.randrange(6), value=b"%x.%d" % (lease_id, number), lease=lease_id)
+            request = pb.PutRequest(
+                key=b"lease%d" % self.rng.randrange(6), value=b"%x.%d" % (lease_id, number), lease=lease_id
+            )
             try:
                 model.check_put(request, await self.call("KV/Put", request, pb.PutResponse))
             except RpcError as error:
@@ -486,17 +525,27 @@ class Operator(Client):
         while not self.lab.quiet:
             await self.pause(1.5)
             try:
-                members = (await self.call("Cluster/MemberList", pb.MemberListRequest(linearizable=True), pb.MemberListResponse)).members
+                members = (
+                    await self.call(
+                        "Cluster/MemberList", pb.MemberListRequest(linearizable=True), pb.MemberListResponse
+                    )
+                ).members
                 learners = [member for member in members if member.isLearner]
                 voters = [member for member in members if not member.isLearner]
                 if learners and self.rng.random() < 0.6:
-                    await self._change("Cluster/MemberPromote", pb.MemberPromoteRequest(ID=learners[0].ID), pb.MemberPromoteResponse)
+                    await self._change(
+                        "Cluster/MemberPromote", pb.MemberPromoteRequest(ID=learners[0].ID), pb.MemberPromoteResponse
+                    )
                 elif len(voters) > 1 and self.rng.random() < 0.5:
                     gone = self.rng.choice([*voters, *learners])
-                    await self._change("Cluster/MemberRemove", pb.MemberRemoveRequest(ID=gone.ID), pb.MemberRemoveResponse)
+                    await self._change(
+                        "Cluster/MemberRemove", pb.MemberRemoveRequest(ID=gone.ID), pb.MemberRemoveResponse
+                    )
                 elif len(members) < 6:
                     self.lab.count += 1
-                    request = pb.MemberAddRequest(peerURLs=[peer_url(f"m{100 + self.lab.count}")], isLearner=self.rng.random() < 0.6)
+                    request = pb.MemberAddRequest(
+                        peerURLs=[peer_url(f"m{100 + self.lab.count}")], isLearner=self.rng.random() < 0.6
+                    )
                     await self._change("Cluster/MemberAdd", request, pb.MemberAddResponse)
             except (Refused, Unknown):
                 await self.failed()

@@ -1,7 +1,8 @@
-"""A whole etcd in one thread: machines, network, clients and faults, every choice from one seed, everything checked after every step.
+"""A whole etcd in one thread: machines, network, clients and faults, every choice from one seed, everything checked
+after every step.
 
-Fault classes are switched per seed (swarm testing), so that rare mixes occur. After the faults comes a quiet phase: the cluster must make
-progress, every member must end with the same keys, and every watch must have been told everything.
+Fault classes are switched per seed (swarm testing), so that rare mixes occur. After the faults comes a quiet phase: the
+cluster must make progress, every member must end with the same keys, and every watch must have been told everything.
 """
 
 import contextlib
@@ -87,8 +88,12 @@ class EtcdCluster:
         self.faults = Faults.draw(rng)
         size = rng.choice((1, 2, 3, 3, 3, 3, 5))
         names = [f"m{each}" for each in range(1, size + 1)]
-        base = self._base = base_config(names, heartbeat_s=HEARTBEAT_S, election_ticks=ELECTION_TICKS, progress_notify_s=rng.choice((0.3, 2.0)))
-        self._limits = Limits(snapshot_count=rng.choice((8, 40, 1000)), catch_up_entries=rng.choice((0, 5, 40)), max_snapshots=2)
+        base = self._base = base_config(
+            names, heartbeat_s=HEARTBEAT_S, election_ticks=ELECTION_TICKS, progress_notify_s=rng.choice((0.3, 2.0))
+        )
+        self._limits = Limits(
+            snapshot_count=rng.choice((8, 40, 1000)), catch_up_entries=rng.choice((0, 5, 40)), max_snapshots=2
+        )
         self.machines = [self._new_machine(name) for name in names]
         self._by_id: dict[int, Machine] = {}
         self.invariants = Invariants()
@@ -97,7 +102,8 @@ class EtcdCluster:
         self._led: dict[str, tuple[int, int]] = {}  # by machine: term and last index, while it leads
         self._moved: dict[str, float] = {}  # by machine: when it was told to hand over last
         self._leads_since: dict[tuple[str, int, tuple[int, ...]], float] = {}  # by machine, term and voters
-        self._contact: dict[str, tuple[int, object, float]] = {}  # by machine: term and configuration in which it may lead, until when
+        # by machine: term and configuration in which it may lead, until when
+        self._contact: dict[str, tuple[int, object, float]] = {}
         self._checked: dict[str, int] = {}  # by machine: the index up to which its store was compared
         self.history: list[Operation] = []
         self.under_way: dict[Operation, None] = {}
@@ -142,14 +148,18 @@ class EtcdCluster:
         self._by_id[machine.member_id] = machine
         node, state = machine.server.node, machine.server.state
         self.note(f"start {machine.name}: {describe.status(node)} at {state.applied_index}")
-        # The database may be ahead of the snapshot that the log knows: then Raft's configuration is as old as its log, and follows.
+        # The database may be ahead of the snapshot that the log knows: then Raft's configuration is as old as its log,
+        # and follows.
         self._check_config(machine, min(node.raft.log.applied, state.applied_index))
         if before is not None:
             found, known = (node.raft.term, node.raft.vote), before.state[:2]
             if found < known or (found[0] == known[0] and known[1] and found[1] != known[1]):
                 raise Violation(f"never back: {machine.name} starts with (term, vote) {found}, {known} was on the disk")
             if before.is_settled and node.raft.log.last_index < before.last:
-                raise Violation(f"never back: {machine.name} starts with a log up to {node.raft.log.last_index}, {before.last} was on the disk")
+                raise Violation(
+                    f"never back: {machine.name} starts with a log up to {node.raft.log.last_index}, "
+                    f"{before.last} was on the disk"
+                )
         self.invariants.started(machine.member_id, node.raft.term, node.raft.log.committed, node.raft.log.applied)
         if state.applied_index:
             self.model.check_store(machine.name, state.applied_index, state.store)
@@ -169,9 +179,17 @@ class EtcdCluster:
         if kind in (MessageType.VOTE, MessageType.VOTE_RESP) and not message.reject:
             if state.term < message.term or (state.term == message.term and not state.vote):
                 raise Violation(f"disk before promise: {describe.message(message)} is sent, {state} is on the disk")
-        elif kind is MessageType.APP_RESP and not message.reject and (message.term, message.index) > (state.term, machine.wal.last):
-            # Of this term: an answer to a leader whose time is over promises nothing, the next one may have replaced those entries.
-            raise Violation(f"disk before promise: {describe.message(message)} is sent, the log on the disk ends at {machine.wal.last}")
+        elif (
+            kind is MessageType.APP_RESP
+            and not message.reject
+            and (message.term, message.index) > (state.term, machine.wal.last)
+        ):
+            # Of this term: an answer to a leader whose time is over promises nothing, the next one may have replaced
+            # those entries.
+            raise Violation(
+                f"disk before promise: {describe.message(message)} is sent, the log on the disk ends at "
+                f"{machine.wal.last}"
+            )
 
     def applied(self, machine: Machine, entries: Sequence[Entry]) -> None:
         server = machine.server
@@ -217,13 +235,23 @@ class EtcdCluster:
         """Who hears a leader ignores candidates. To be called when the message has been taken."""
         raft = machine.server.node.raft
         self._heard.setdefault(machine.name, {})[message.from_] = self.scheduler.now
-        asks = message.type in (MessageType.PRE_VOTE, MessageType.VOTE) and message.context != CAMPAIGN_TRANSFER and message.term > raft.term
+        asks = (
+            message.type in (MessageType.PRE_VOTE, MessageType.VOTE)
+            and message.context != CAMPAIGN_TRANSFER
+            and message.term > raft.term
+        )
         hears = raft.lead and raft.election_elapsed < raft.options.election_ticks
 
         def taken() -> None:
-            granted = [each for each in raft.out.messages_after_persist if each.to == message.from_ and not each.reject and each.term == message.term]
+            granted = [
+                each
+                for each in raft.out.messages_after_persist
+                if each.to == message.from_ and not each.reject and each.term == message.term
+            ]
             if any(each.type in (MessageType.PRE_VOTE_RESP, MessageType.VOTE_RESP) for each in granted):
-                raise Violation(f"no disturbing: {machine.name} hears a leader, and answers {describe.message(message)} with a vote")
+                raise Violation(
+                    f"no disturbing: {machine.name} hears a leader, and answers {describe.message(message)} with a vote"
+                )
 
         return taken if asks and hears else _nothing
 
@@ -263,17 +291,22 @@ class EtcdCluster:
             changes = [entry for entry in entries if entry.type is not EntryType.NORMAL]
             if len(changes) > 1 and changes[-1].term == raft.term:
                 raise Violation(
-                    f"membership: leader {machine.name} makes a change of the configuration at {changes[-1].index}, one at {changes[0].index} waits"
+                    f"membership: leader {machine.name} makes a change of the configuration at {changes[-1].index}, "
+                    f"one at {changes[0].index} waits"
                 )
         self._check_contact(machine)
         # It counts itself only for what its own disk has.
         if raft.id in raft.tracker.progress and raft.tracker.progress[raft.id].match > machine.wal.last:
             raise Violation(
-                f"disk before promise: leader {machine.name} counts its log up to {raft.tracker.progress[raft.id].match}, the disk has {machine.wal.last}"
+                f"disk before promise: leader {machine.name} counts its log up to "
+                f"{raft.tracker.progress[raft.id].match}, the disk has {machine.wal.last}"
             )
 
     def _check_contact(self, machine: Machine) -> None:
-        """Who hears no majority for two election timeouts leads no longer. A pause is no time to it; a transfer has one timeout more."""
+        """Who hears no majority for two election timeouts leads no longer.
+
+        A pause is no time to it; a transfer has one timeout more.
+        """
         raft, now = machine.server.node.raft, self.scheduler.now
         config = raft.tracker.config
         term, checked, until = self._contact.get(machine.name, (0, None, 0.0))
@@ -283,13 +316,23 @@ class EtcdCluster:
         seen = self._leads_since.setdefault((machine.name, raft.term, config.voters), now)
         heard = self._heard.get(machine.name, {})
         contacts = sorted((now if node == raft.id else heard.get(node, 0.0) for node in config.voters), reverse=True)
-        last = max(contacts[len(contacts) // 2], seen, machine.loop.paused_until, machine.loop.asleep_until, self._moved.get(machine.name, 0.0))
+        last = max(
+            contacts[len(contacts) // 2],
+            seen,
+            machine.loop.paused_until,
+            machine.loop.asleep_until,
+            self._moved.get(machine.name, 0.0),
+        )
         if now >= last + STEP_DOWN_S and not config.joint:
-            raise Violation(f"step-down: {machine.name} leads, and has heard no majority of {config.voters} since {last:.3f}")
+            raise Violation(
+                f"step-down: {machine.name} leads, and has heard no majority of {config.voters} since {last:.3f}"
+            )
         self._contact[machine.name] = raft.term, config, last + STEP_DOWN_S
 
     def _died(self, machine: Machine, failures: Sequence[BaseException]) -> None:
-        violation = next((each for each in failures if not isinstance(each, PowerCut | OSError | WalError | Removed)), None)
+        violation = next(
+            (each for each in failures if not isinstance(each, PowerCut | OSError | WalError | Removed)), None
+        )
         if violation is not None:
             raise violation
         self.note(f"{machine.name} died: {[repr(each) for each in failures]}")
@@ -332,7 +375,17 @@ class EtcdCluster:
         self.scheduler.after(self.rng.random() * 1.2, self._hurt)
         kinds = [
             name
-            for name in ("kill", "power", "power_all", "in_a_call", "in_a_snapshot", "fsync", "full", "pause", "slow_disk")
+            for name in (
+                "kill",
+                "power",
+                "power_all",
+                "in_a_call",
+                "in_a_snapshot",
+                "fsync",
+                "full",
+                "pause",
+                "slow_disk",
+            )
             if getattr(self.faults, name)
         ]
         kinds += [name for name in ("partition", "one_way", "wall_jump", "move_leader") if getattr(self.faults, name)]
@@ -434,7 +487,9 @@ class EtcdCluster:
                 self._run()
         except Exception as error:
             tail = "\n".join(self.trace[-TAIL:])
-            raise Violation(f"seed {self.seed}: {error!r}\nreplay: scripts/simulate {self.seed}\n{self.faults}\n{tail}") from error
+            raise Violation(
+                f"seed {self.seed}: {error!r}\nreplay: scripts/simulate {self.seed}\n{self.faults}\n{tail}"
+            ) from error
 
     def _run(self) -> None:
         rng, faults = self.rng, self.faults
@@ -482,12 +537,17 @@ class EtcdCluster:
 
         def is_level() -> bool:
             members = self._members()
-            return all(machine.alive for machine in members) and len({machine.server.applied_index for machine in members}) == 1
+            return (
+                all(machine.alive for machine in members)
+                and len({machine.server.applied_index for machine in members}) == 1
+            )
 
         self._within(PROGRESS_S, is_level, "liveness: members differ in what they applied")
         self._compare_members()
         watchers = [client for client in self.clients if isinstance(client, WatchClient)]
-        self._within(PROGRESS_S, lambda: all(map(self._is_told, watchers)), "watch completeness: a watch was not told everything")
+        self._within(
+            PROGRESS_S, lambda: all(map(self._is_told, watchers)), "watch completeness: a watch was not told everything"
+        )
         for client in watchers:
             client.finished = True
             self._check_watch(client)
@@ -499,7 +559,10 @@ class EtcdCluster:
             raise Violation(f"linearizability: {wrong}")
 
     def _wait_leases(self) -> None:
-        """Leases that nobody renews any more end, and their keys with them. Each new leader gives them their whole time: an operator may still remove the old one."""
+        """Leases that nobody renews any more end, and their keys with them.
+
+        Each new leader gives them their whole time: an operator may still remove the old one.
+        """
 
         def situation() -> tuple[int, list[int]]:
             return max(machine.server.term for machine in self.alive()), sorted(self.model.leases)
@@ -509,11 +572,15 @@ class EtcdCluster:
                 return
             before = situation()
             longest = max(lease.ttl for lease in self.model.leases.values())
-            self._within(longest + 2 * 1.0 + 3.0, lambda before=before: situation() != before, "timely expiry: leases do not end")
+            self._within(
+                longest + 2 * 1.0 + 3.0, lambda before=before: situation() != before, "timely expiry: leases do not end"
+            )
         raise Violation(f"timely expiry: leases do not end, for all the elections: {situation()}")
 
     def _members(self) -> list[Machine]:
-        """The machines that are left once those of removed members are switched off: a learner may never hear that it is none any more."""
+        """The machines that are left once those of removed members are switched off: a learner may never hear that it
+        is none any more.
+        """
         newest = max(self.alive(), key=lambda machine: machine.server.applied_index, default=None)
         if newest is not None:
             members = newest.server.state.membership.members
@@ -534,7 +601,9 @@ class EtcdCluster:
         deadline, attempt = self.scheduler.now + seconds, 0
         while not any(isinstance(answer, bytes) for answer in answers):
             if self.scheduler.now > deadline:
-                raise Violation(f"liveness: no write is acknowledged within {seconds:g} s after the last fault: {answers}")
+                raise Violation(
+                    f"liveness: no write is acknowledged within {seconds:g} s after the last fault: {answers}"
+                )
             attempt += 1
             for machine in self.alive():
                 body = pb.PutRequest(key=key, value=b"%d" % attempt).SerializeToString()
@@ -550,7 +619,13 @@ class EtcdCluster:
             state = machine.server.state
             self.model.check_store(machine.name, state.applied_index, state.store)
             members, v2 = state.membership.sorted(), hashlib.sha256(state.v2.save()).hexdigest()
-            hashes[machine.name] = (state.store.hash_kv(), v2, sorted(state.lessor.leases), members, sorted(state.alarms))
+            hashes[machine.name] = (
+                state.store.hash_kv(),
+                v2,
+                sorted(state.lessor.leases),
+                members,
+                sorted(state.alarms),
+            )
         if len(set(map(repr, hashes.values()))) != 1:
             raise Violation(f"equal members: members differ: {hashes}")
 
@@ -589,7 +664,9 @@ def _in_one_line(message: Message) -> str:
 
 @contextlib.contextmanager
 def patched() -> Iterator[None]:
-    """Small limits, so that a short schedule meets them; no log lines, and few collections: little of what a schedule makes goes in circles."""
+    """Small limits, so that a short schedule meets them; no log lines, and few collections: little of what a schedule
+    makes goes in circles.
+    """
     logs.set_sink(_Nowhere())
     collecting = gc.get_threshold()
     gc.set_threshold(GARBAGE)

@@ -1,6 +1,8 @@
-"""A machine with one member on it: the disk outlives the process; the process is etcd's own classes, on a virtual loop, clock, disk and network.
+"""A machine with one member on it: the disk outlives the process; the process is etcd's own classes, on a virtual loop,
+clock, disk and network.
 
-The I/O is replaced: the listeners by direct calls of the services' methods, the peer transport by datagrams of encoded messages.
+The I/O is replaced: the listeners by direct calls of the services' methods, the peer transport by datagrams of encoded
+messages.
 """
 
 import asyncio
@@ -131,7 +133,9 @@ class Machine:
         self.disk = VirtualDisk(random.Random(rng.random()))
         self.clock = Clock(world.scheduler)
         self.limits = limits
-        self.config = replace(base, name=name, data_dir=f"/{name}", wal_dir=f"/{name}/member/wal", advertise_peer_urls=(peer_url(name),))
+        self.config = replace(
+            base, name=name, data_dir=f"/{name}", wal_dir=f"/{name}/member/wal", advertise_peer_urls=(peer_url(name),)
+        )
         self.disk_latency_s = 0.001
         self.loop: ProcessLoop | None = None
         self.server: Server
@@ -217,7 +221,9 @@ class Machine:
         raft.begin(options.election_ticks)
 
     async def _set_cluster_version(self) -> None:
-        """As the monitor does where all members run the same version, without asking them: schedules stay short, and seeds what they were."""
+        """As the monitor does where all members run the same version, without asking them: schedules stay short, and
+        seeds what they were.
+        """
         while not self.server.state.membership.version:
             if self.server.is_leader:
                 with contextlib.suppress(RpcError):
@@ -226,13 +232,20 @@ class Machine:
             await asyncio.sleep(self.config.election_s)
 
     async def _redial(self) -> None:
-        """A removed member opens its streams to the others again and again, until one refuses them for good: the transport's 410."""
+        """A removed member opens its streams to the others again and again, until one refuses them for good: the
+        transport's 410.
+        """
         await self.server.departure.removed.wait()
         world = self.world
         while not self.server.departure.dismissed.is_set():
             for member in self.server.state.membership.voters():
                 other = world.machine_of(member.id)
-                if other is None or not other.alive or world.network.is_cut(self.name, other.name) or world.network.is_cut(other.name, self.name):
+                if (
+                    other is None
+                    or not other.alive
+                    or world.network.is_cut(self.name, other.name)
+                    or world.network.is_cut(other.name, self.name)
+                ):
                     continue
                 if self.member_id in other.server.state.membership.removed:
                     self.server.departure.refused_by(other.member_id)
@@ -307,13 +320,17 @@ class Machine:
                 dropped.append(message)
             else:
                 data = raft_codec.message_bytes(message)
-                # A forwarded proposal that arrived twice would be made twice: that it does not is what a stream promises.
+                # A forwarded proposal that arrived twice would be made twice: that it does not is what a stream
+                # promises.
                 once = message.type is MessageType.PROP
                 network.datagram(self.name, other.name, lambda other=other, data=data: other.take(data), once)  # type: ignore[misc]
         return dropped
 
     def take(self, data: bytes) -> None:
-        """A message arrives. A process that wakes from a pause reads its sockets in any order: clients' before this one, for instance."""
+        """A message arrives.
+
+        A process that wakes from a pause reads its sockets in any order: clients' before this one, for instance.
+        """
         if self.loop is not None:
             scheduler, message = self.world.scheduler, raft_codec.message_from(data)
             if self.loop.paused_until > scheduler.now:
@@ -349,7 +366,10 @@ class Machine:
         pipe = self.world.network.connect(self.name, other.name)
         pipe.when_broken = lambda: self._later(_finish, done, False)
         self.pipes[pipe] = None
-        pipe.send(lambda: other.receive_snapshot(data, file.getvalue(), pipe, done, self), SNAPSHOT_S + self.rng.random() * 4 * SNAPSHOT_S)
+        pipe.send(
+            lambda: other.receive_snapshot(data, file.getvalue(), pipe, done, self),
+            SNAPSHOT_S + self.rng.random() * 4 * SNAPSHOT_S,
+        )
         arrived = await done
         self.pipes.pop(pipe, None)
         del self._snapshots_to[message.to]
@@ -361,7 +381,9 @@ class Machine:
         if self.loop is not None:
             self.world.scheduler.at(self.world.scheduler.now, self.loop, call, *args)
 
-    def receive_snapshot(self, data: bytes, database: bytes, pipe: Pipe, done: "asyncio.Future[bool]", sender: "Machine") -> None:
+    def receive_snapshot(
+        self, data: bytes, database: bytes, pipe: Pipe, done: "asyncio.Future[bool]", sender: "Machine"
+    ) -> None:
         if self.loop is None:
             pipe.break_off()
             return
@@ -397,7 +419,11 @@ class Machine:
             raise ConnectionError("no leader")
         done = self.loop.create_future()
         there, back = network.connect(self.name, leader.name), network.connect(leader.name, self.name)
-        there.send(lambda: leader.question(path, body, lambda status, answer: back.send(lambda: self._later(_finish, done, (status, answer)))))
+        there.send(
+            lambda: leader.question(
+                path, body, lambda status, answer: back.send(lambda: self._later(_finish, done, (status, answer)))
+            )
+        )
         async with asyncio.timeout(5.0):
             status, answer = await done
         return peer_errors.heard(status, answer)
@@ -467,7 +493,9 @@ def _finish(future: "asyncio.Future[Any]", result: Any) -> None:
 class ServerStream:
     """The server's end of a stream (a serving.grpc.MessageStream). What is sent waits until the client has read it."""
 
-    def __init__(self, machine: Machine, back: Pipe, deliver: Callable[[bytes], object], slowness_s: Callable[[], float]) -> None:
+    def __init__(
+        self, machine: Machine, back: Pipe, deliver: Callable[[bytes], object], slowness_s: Callable[[], float]
+    ) -> None:
         self.machine = machine
         self.back = back
         self.pending = 0
@@ -552,5 +580,7 @@ def peer_url(name: str) -> str:
 def base_config(names: Sequence[str], **changes: Any) -> config.Config:
     """What all members have in common."""
     initial = ",".join(f"{name}={peer_url(name)}" for name in names)
-    options = flag_table.flag_set().parse([f"--initial-cluster={initial}", f"--initial-cluster-token={TOKEN}", "--max-wals=1", "--max-snapshots=2"])
+    options = flag_table.flag_set().parse(
+        [f"--initial-cluster={initial}", f"--initial-cluster-token={TOKEN}", "--max-wals=1", "--max-snapshots=2"]
+    )
     return replace(config.check(options), **changes)

@@ -1,4 +1,5 @@
-"""What etcd's state must be, from the committed entries alone: a second, naive implementation that keeps every revision.
+"""What etcd's state must be, from the committed entries alone: a second, naive implementation that keeps every
+revision.
 
 It takes each entry when the first member applies it; members and answers are then compared with it.
 """
@@ -28,7 +29,9 @@ class Pair(NamedTuple):
 
     @classmethod
     def of(cls, message: KeyValue) -> "Pair":
-        return cls(message.key, message.value, message.create_revision, message.mod_revision, message.version, message.lease)
+        return cls(
+            message.key, message.value, message.create_revision, message.mod_revision, message.version, message.lease
+        )
 
 
 @dataclass(slots=True)
@@ -59,7 +62,9 @@ class View:
 
     def put(self, key: bytes, value: bytes, lease: int) -> None:
         before, main = self.get(key), self.at + 1
-        pair = Pair(key, value, before.create_revision if before else main, main, before.version + 1 if before else 1, lease)
+        pair = Pair(
+            key, value, before.create_revision if before else main, main, before.version + 1 if before else 1, lease
+        )
         self.changes[key] = pair
         self.events.append(Event(main, key, value, pair.create_revision, before.value if before else None))
 
@@ -198,7 +203,10 @@ class Model:
             self._expired_early(lease_id, now)
 
     def _expired_early(self, lease_id: int, now: float) -> None:
-        raise Violation(f"no early expiry: lease {lease_id:x} ended at {now:.3f}, it holds until {self.safe_until.get(lease_id, 0.0):.3f}")
+        raise Violation(
+            f"no early expiry: lease {lease_id:x} ended at {now:.3f}, it holds until "
+            f"{self.safe_until.get(lease_id, 0.0):.3f}"
+        )
 
     def _commit(self, view: View) -> None:
         if not view.events:
@@ -237,7 +245,8 @@ class Model:
     def check_position(self, who: str, index: int, store: Any) -> None:
         if (store.current, store.compacted) != self.positions[index]:
             raise Violation(
-                f"one revision a change: {who} at entry {index} is at revision {store.current}, compacted {store.compacted}; not {self.positions[index]}"
+                f"one revision a change: {who} at entry {index} is at revision {store.current}, compacted "
+                f"{store.compacted}; not {self.positions[index]}"
             )
 
     def check_changed(self, who: str, before: int, index: int, store: Any) -> None:
@@ -256,7 +265,10 @@ class Model:
         expected = view.range(request.key, request.range_end)
         found = [Pair.of(each) for each in answer.kvs]
         if found != expected or answer.count != len(expected):
-            raise Violation(f"linearizability: a read of {request.key!r} at revision {view.at} is answered {_difference(found, expected)}")
+            raise Violation(
+                f"linearizability: a read of {request.key!r} at revision {view.at} is answered "
+                f"{_difference(found, expected)}"
+            )
 
     def check_put(self, request: pb.PutRequest, answer: pb.PutResponse) -> None:
         self._check_events(answer.header.revision, [(request.key, request.value)])
@@ -283,18 +295,28 @@ class Model:
             if operation.HasField("request_put"):
                 view.put(operation.request_put.key, operation.request_put.value, operation.request_put.lease)
             elif operation.HasField("request_delete_range"):
-                if view.delete(operation.request_delete_range.key, operation.request_delete_range.range_end) != part.response_delete_range.deleted:
-                    raise Violation(f"atomic transactions: a transaction at revision {at} deleted {part.response_delete_range.deleted}")
+                if (
+                    view.delete(operation.request_delete_range.key, operation.request_delete_range.range_end)
+                    != part.response_delete_range.deleted
+                ):
+                    raise Violation(
+                        f"atomic transactions: a transaction at revision {at} deleted "
+                        f"{part.response_delete_range.deleted}"
+                    )
             else:
                 self.check_range(operation.request_range, part.response_range, view)
         if changes and self.events.get(at) != view.events:
-            raise Violation(f"atomic transactions: a transaction at revision {at} made {self.events.get(at)}, not {view.events}")
+            raise Violation(
+                f"atomic transactions: a transaction at revision {at} made {self.events.get(at)}, not {view.events}"
+            )
         return changes
 
     def _check_events(self, at: int, expected: Sequence[tuple[bytes, bytes | None]]) -> None:
         found = [(event.key, event.value) for event in self.events.get(at, ())]
         if found != list(expected):
-            raise Violation(f"linearizability: what was acknowledged at revision {at} is not there: {found}, not {list(expected)}")
+            raise Violation(
+                f"linearizability: what was acknowledged at revision {at} is not there: {found}, not {list(expected)}"
+            )
 
 
 def _difference(found: Sequence[Pair], expected: Sequence[Pair]) -> str:

@@ -27,7 +27,8 @@ class Invariants:
     """Of one cluster, over its whole life."""
 
     leaders: dict[int, int] = field(default_factory=dict)  # by term
-    entries: dict[tuple[int, int], tuple[Entry, int | None]] = field(default_factory=dict)  # (index, term) → the entry, the term before it
+    # (index, term) → the entry, the term before it
+    entries: dict[tuple[int, int], tuple[Entry, int | None]] = field(default_factory=dict)
     configurations: dict[int, ConfState] = field(default_factory=dict)  # by the index that made them
     high_commit: int = 0  # the highest index that any member applied
     committed: dict[int, int] = field(default_factory=dict)  # by term: the highest index that its leader committed
@@ -71,11 +72,17 @@ class Invariants:
             # Of earlier terms only: a vote that comes late may make a leader of a term that is over.
             known = max((index for term, index in self.committed.items() if term < raft.term), default=0)
             if log.last_index < known:
-                raise Violation(f"leader completeness: {member:x} leads term {raft.term} with a log up to {log.last_index}, {known} is committed")
+                raise Violation(
+                    f"leader completeness: {member:x} leads term {raft.term} with a log up to {log.last_index}, "
+                    f"{known} is committed"
+                )
         elif log.last_index < led[1] or (led[1] >= log.first_index and log.term(led[1]) != led[2]):
             raise Violation(f"leaders only append: leader {member:x} changed its own log")
         if led is not None and log.committed > seen.position[1] and log.term(log.committed) != raft.term:
-            raise Violation(f"commit by the own term: leader {member:x} of term {raft.term} committed an entry of term {log.term(log.committed)}")
+            raise Violation(
+                f"commit by the own term: leader {member:x} of term {raft.term} committed an entry of term "
+                f"{log.term(log.committed)}"
+            )
         if log.committed > seen.position[1] and log.term(log.committed) == raft.term:
             self.committed[raft.term] = log.committed
 
@@ -87,12 +94,18 @@ class Invariants:
             identity = (entry, log.term(entry.index - 1))
             known = self.entries.setdefault((entry.index, entry.term), identity)
             if known != identity and (known[0] != entry or None not in (known[1], identity[1])):
-                raise Violation(f"log matching: {member:x} holds another entry at {entry.term}/{entry.index}: {describe.entry(entry)}")
+                raise Violation(
+                    f"log matching: {member:x} holds another entry at {entry.term}/{entry.index}: "
+                    f"{describe.entry(entry)}"
+                )
 
     def configured(self, member: int, index: int, state: ConfState) -> None:
         """One configuration an index, and from each to the next one voter, or a joint one."""
         if self.configurations.setdefault(index, state) != state:
-            raise Violation(f"membership: {member:x} is at another configuration at {index}: {state}, not {self.configurations[index]}")
+            raise Violation(
+                f"membership: {member:x} is at another configuration at {index}: {state}, not "
+                f"{self.configurations[index]}"
+            )
         before = max((each for each in self.configurations if each < index), default=None)
         if before is None:
             return

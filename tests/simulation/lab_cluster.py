@@ -1,8 +1,10 @@
-"""A Raft cluster in virtual milliseconds, as the laboratory of MIT's 6.5840 has one in real time: servers that are disconnected, shut down and
-restarted, over a network that delays, loses and reorders, with a disk that takes its time and forgets what was not synced.
+"""A Raft cluster in virtual milliseconds, as the laboratory of MIT's 6.5840 has one in real time: servers that are
+disconnected, shut down and restarted, over a network that delays, loses and reorders, with a disk that takes its time
+and forgets what was not synced.
 
-Beside `raft_cluster`, where one random choice after the other says what happens next, here a test tells a story and the clock orders events. Every
-choice (delays, losses, timeouts) comes from one seed, and the invariants are checked after every step of every server.
+Beside `raft_cluster`, where one random choice after the other says what happens next, here a test tells a story and the
+clock orders events. Every choice (delays, losses, timeouts) comes from one seed, and the invariants are checked after
+every step of every server.
 """
 
 import contextlib
@@ -27,7 +29,9 @@ HEARTBEAT_TICKS = 5
 ELECTION_TICKS = 15
 ELECTION_MS = 1000  # within this time a cluster that can elect has elected
 SNAPSHOT_INTERVAL = 10  # entries
-ANSWERS = frozenset({MessageType.APP_RESP, MessageType.VOTE_RESP, MessageType.PRE_VOTE_RESP, MessageType.HEARTBEAT_RESP})
+ANSWERS = frozenset(
+    {MessageType.APP_RESP, MessageType.VOTE_RESP, MessageType.PRE_VOTE_RESP, MessageType.HEARTBEAT_RESP}
+)
 
 Story = Generator[int, None, None]  # yields how many milliseconds to sleep
 
@@ -42,7 +46,8 @@ class Server:
     life: int = 0
     connected: bool = True
     under_way: Ready | None = None
-    queue: list[bytes] = field(default_factory=list)  # proposals of this instant: they make one batch, as in the etcd's loop
+    # proposals of this instant: they make one batch, as in the etcd's loop
+    queue: list[bytes] = field(default_factory=list)
     applied: dict[int, bytes] = field(default_factory=dict)  # the state machine: commands by index
     applied_index: int = 0
 
@@ -50,7 +55,9 @@ class Server:
 class Lab:
     """Servers 1..n. Times are milliseconds."""
 
-    def __init__(self, servers: int, seed: int, *, reliable: bool = True, snapshots: bool = False, **bounds: int) -> None:
+    def __init__(
+        self, servers: int, seed: int, *, reliable: bool = True, snapshots: bool = False, **bounds: int
+    ) -> None:
         self.rng = random.Random(f"{servers} {seed}")
         self.reliable, self.snapshots = reliable, snapshots
         self._bounds = bounds  # of Raft's Options
@@ -170,10 +177,14 @@ class Lab:
 
     def log_bytes(self) -> int:
         """Of the longest log on a disk."""
-        return max(sum(len(raft_codec.entry_bytes(entry)) for entry in server.disk.entries) for server in self.servers.values())
+        return max(
+            sum(len(raft_codec.entry_bytes(entry)) for entry in server.disk.entries) for server in self.servers.values()
+        )
 
     def describe(self) -> str:
-        return "; ".join(f"{node} {describe.status(server.node) if server.node else 'down'}" for node, server in self.servers.items())
+        return "; ".join(
+            f"{node} {describe.status(server.node) if server.node else 'down'}" for node, server in self.servers.items()
+        )
 
     def node(self, node: int) -> Node:
         running = self.servers[node].node
@@ -220,7 +231,10 @@ class Lab:
         return len(found), found[0] if found else None
 
     def one(self, expected: int, *, retry: bool = True, command: bytes | None = None) -> int:
-        """One command, until so many servers have applied it; its index. Without `retry` the first leader must manage."""
+        """One command, until so many servers have applied it; its index.
+
+        Without `retry` the first leader must manage.
+        """
         index = 0
 
         def agree() -> Story:
@@ -301,10 +315,15 @@ class Lab:
         self._send(ready.messages_after_persist)
         self._answer_reads(ready.read_states)
         for entry in ready.committed_entries:
-            assert entry.index == server.applied_index + 1, f"{server.id} applies {entry.index} after {server.applied_index}"
+            assert entry.index == server.applied_index + 1, (
+                f"{server.id} applies {entry.index} after {server.applied_index}"
+            )
             known = self.committed.setdefault(entry.index, entry)
             if known != entry:
-                raise Violation(f"state machine safety: {server.id} applies {describe.entry(entry)}, another one {describe.entry(known)}")
+                raise Violation(
+                    f"state machine safety: {server.id} applies {describe.entry(entry)}, another one "
+                    f"{describe.entry(known)}"
+                )
             self.invariants.high_commit = max(self.invariants.high_commit, entry.index)
             server.applied_index = entry.index
             server.applied[entry.index] = entry.data
@@ -320,7 +339,10 @@ class Lab:
             return
         term = log.term(index)
         assert term is not None
-        disk.snapshot, disk.offset = Snapshot(index, term, disk.snapshot.conf_state, _dump(server.applied)), (index, term)
+        disk.snapshot, disk.offset = (
+            Snapshot(index, term, disk.snapshot.conf_state, _dump(server.applied)),
+            (index, term),
+        )
         disk.entries = [entry for entry in disk.entries if entry.index > index]
         server.node.compact(index, disk.snapshot)
 

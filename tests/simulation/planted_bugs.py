@@ -1,7 +1,9 @@
 """Planted bugs: each patch of `planted/` breaks a copy of the source, and the check it names must notice.
 
-A patch says in its second line what catches it: `etcd FIRST COUNT INVARIANT` or `raft FIRST COUNT INVARIANT` (some schedule of these seeds breaks that
-invariant), or `pytest TEST`. One that does not apply any more is made again: plant the bug, `git diff -U1`, keep the first lines. When the simulation has changed so much that the seeds no longer do, this finds others:
+A patch says in its second line what catches it: `etcd FIRST COUNT INVARIANT` or `raft FIRST COUNT INVARIANT` (some
+schedule of these seeds breaks that invariant), or `pytest TEST`. One that does not apply any more is made again: plant
+the bug, `git diff -U1`, keep the first lines. When the simulation has changed so much that the seeds no longer do, this
+finds others:
 
     cd tests && python -m simulation.planted_bugs 11 12 --count 2000
 """
@@ -58,7 +60,14 @@ class Bug:
             shutil.copytree(ROOT / name, directory / name)
         shutil.copy(ROOT / "pyproject.toml", directory)
         command = ["git", "apply", "--verbose", str(self.patch)]
-        subprocess.run(command, cwd=directory, env={"GIT_CEILING_DIRECTORIES": str(directory.parent)}, check=True, capture_output=True, text=True)
+        subprocess.run(
+            command,
+            cwd=directory,
+            env={"GIT_CEILING_DIRECTORIES": str(directory.parent)},
+            check=True,
+            capture_output=True,
+            text=True,
+        )
 
     def check(self, directory: Path) -> str:
         """What the check says of the broken copy; empty when it sees nothing wrong."""
@@ -67,7 +76,14 @@ class Bug:
         else:
             command = ["-c", _HUNT, self.kind, str(self.first), str(self.count)]
         environment = {"PYTHONPATH": f"{directory}/components", "PATH": "/usr/bin:/bin"}
-        run = subprocess.run([sys.executable, *command], cwd=directory, env=environment, capture_output=True, text=True, timeout=TIMEOUT_S)
+        run = subprocess.run(
+            [sys.executable, *command],
+            cwd=directory,
+            env=environment,
+            capture_output=True,
+            text=True,
+            timeout=TIMEOUT_S,
+        )
         return run.stdout + run.stderr if run.returncode == 1 else ""
 
 
@@ -85,7 +101,10 @@ def main(argv: list[str]) -> None:
             bug.plant(Path(directory))
             began = time.monotonic()
             said = Bug(patch, bug.kind, "", args.first, args.count).check(Path(directory))
-        print(f"{patch.name} {time.monotonic() - began:.1f} s: {said.splitlines()[0] if said else 'not caught'}", flush=True)
+        print(
+            f"{patch.name} {time.monotonic() - began:.1f} s: {said.splitlines()[0] if said else 'not caught'}",
+            flush=True,
+        )
 
 
 if __name__ == "__main__":

@@ -1,8 +1,9 @@
 """A Raft cluster in one thread: every choice comes from one seed, every invariant is checked after every step.
 
-The disk loses what was not synced (a torn write may keep some entries without the hard state); the network drops, repeats,
-delays and reorders; members crash, are cut off, added, removed, and catch up by snapshots. Fault classes are switched per seed
-(swarm testing), so that rare mixes occur. After the faults comes a quiet phase in which the cluster must make progress.
+The disk loses what was not synced (a torn write may keep some entries without the hard state); the network drops,
+repeats, delays and reorders; members crash, are cut off, added, removed, and catch up by snapshots. Fault classes are
+switched per seed (swarm testing), so that rare mixes occur. After the faults comes a quiet phase in which the cluster
+must make progress.
 """
 
 import hashlib
@@ -33,7 +34,8 @@ from simulation.invariants import Invariants, Violation
 MAX_IN_NETWORK = 400
 LIVENESS_ROUNDS = 400
 KEEP_BEHIND_SNAPSHOT = 3
-WIDE = 1 << 20  # seeds from here on do more: hand over, joint changes of every kind, larger clusters (those below stay what they were)
+# seeds from here on do more: hand over, joint changes of every kind, larger clusters (those below stay what they were)
+WIDE = 1 << 20
 
 
 @dataclass
@@ -85,7 +87,17 @@ class Faults:
         def maybe(rate: float) -> float:
             return rng.random() * rate if rng.random() < 0.6 else 0.0
 
-        return cls(maybe(0.3), maybe(0.3), maybe(0.02), maybe(0.02), maybe(0.02), maybe(0.03), maybe(0.5), rng.random() < 0.8, rng.random() < 0.8)
+        return cls(
+            maybe(0.3),
+            maybe(0.3),
+            maybe(0.02),
+            maybe(0.02),
+            maybe(0.02),
+            maybe(0.03),
+            maybe(0.5),
+            rng.random() < 0.8,
+            rng.random() < 0.8,
+        )
 
 
 def chained(before: bytes, *parts: object) -> bytes:
@@ -104,7 +116,8 @@ class Cluster:
         voters = ConfState(tuple(range(1, size + 1)))
         self.members = {node: Member(node, Disk(snapshot=Snapshot(0, 0, voters))) for node in range(1, size + 1)}
         self.next_id = size + 1
-        # The first configuration stands in no entry here: whoever comes later must know it, as etcd's bootstrap entries tell.
+        # The first configuration stands in no entry here: whoever comes later must know it, as etcd's bootstrap entries
+        # tell.
         self.bootstrap = Snapshot(0, 0, voters)
         self.network: list[Message] = []
         self.cut: set[int] = set()
@@ -166,7 +179,9 @@ class Cluster:
             if alive:
                 self.crash(rng.choice(alive))
         elif roll < faults.crash + faults.partition:
-            self.cut = set() if self.cut and rng.random() < 0.6 else {node for node in self.members if rng.random() < 0.4}
+            self.cut = (
+                set() if self.cut and rng.random() < 0.6 else {node for node in self.members if rng.random() < 0.4}
+            )
             self.note(f"cut {sorted(self.cut)}")
         elif roll < faults.crash + faults.partition + faults.reconfigure:
             self.reconfigure()
@@ -235,14 +250,18 @@ class Cluster:
                 self.report(message, failed=True)
 
     def freshest(self, message: Message) -> Message:
-        """What a driver sends is its state as of now: the snapshot that Raft knows of may be older than the newcomer's addition."""
+        """What a driver sends is its state as of now: the snapshot that Raft knows of may be older than the newcomer's
+        addition.
+        """
         sender = self.members[message.from_]
         assert sender.node is not None
         assert message.snapshot is not None
         log = sender.node.raft.log
         if sender.applied <= message.snapshot.index or log.applied != sender.applied:
             return message
-        return message._replace(snapshot=Snapshot(sender.applied, log.term(sender.applied) or 0, sender.conf_state, sender.chain))
+        return message._replace(
+            snapshot=Snapshot(sender.applied, log.term(sender.applied) or 0, sender.conf_state, sender.chain)
+        )
 
     def report(self, message: Message, failed: bool) -> None:
         """A snapshot's transport always ends, and the sender hears how."""
@@ -269,7 +288,11 @@ class Cluster:
         disk = member.disk
         if ready.snapshot is not None:
             disk.install(ready.snapshot)
-            member.applied, member.chain, member.conf_state = ready.snapshot.index, ready.snapshot.data, ready.snapshot.conf_state
+            member.applied, member.chain, member.conf_state = (
+                ready.snapshot.index,
+                ready.snapshot.data,
+                ready.snapshot.conf_state,
+            )
         disk.append(ready.entries)
         if ready.hard_state is not None:
             disk.hard_state = ready.hard_state
@@ -278,7 +301,9 @@ class Cluster:
         for state in ready.read_states:
             asked = member.reads.pop(state.context, None)
             if asked is not None and state.index < asked:
-                raise Violation(f"stale read at {member.id}: index {state.index}, {asked} was committed when it was asked")
+                raise Violation(
+                    f"stale read at {member.id}: index {state.index}, {asked} was committed when it was asked"
+                )
         for entry in ready.committed_entries:
             self.apply(member, entry)
         member.under_way = None
@@ -293,7 +318,9 @@ class Cluster:
         member.chain = chained(member.chain, entry)
         known = self.committed.setdefault(entry.index, member.chain)
         if known != member.chain:
-            raise Violation(f"state machine safety: {member.id} applies another entry at {entry.index}: {describe.entry(entry)}")
+            raise Violation(
+                f"state machine safety: {member.id} applies another entry at {entry.index}: {describe.entry(entry)}"
+            )
         self.invariants.high_commit = max(self.invariants.high_commit, entry.index)
         if entry.type is not EntryType.NORMAL:
             assert member.node is not None
@@ -339,7 +366,9 @@ class Cluster:
         self.note(f"compact {member.id} to {to}")
 
     def wide_step(self, member: Member) -> None:
-        """What only some clusters do: their leader is asked to hand over, or changes the configuration in some other way; the transport complains."""
+        """What only some clusters do: their leader is asked to hand over, or changes the configuration in some other
+        way; the transport complains.
+        """
         node = member.node
         assert node is not None
         kind = self.rng.random()
@@ -363,15 +392,24 @@ class Cluster:
         """Any members may become anything, as long as there are voters enough for a fault."""
         state = member.conf_state
         known = [*state.voters, *state.learners]
-        changes = [(self.rng.choice(tuple(ConfChangeType)), self.rng.choice(known)) for _ in range(self.rng.randint(1, 3)) if known]
+        changes = [
+            (self.rng.choice(tuple(ConfChangeType)), self.rng.choice(known))
+            for _ in range(self.rng.randint(1, 3))
+            if known
+        ]
         voters = {*state.voters}
         for kind, target in changes:
             if kind is ConfChangeType.ADD_NODE:
                 voters.add(target)
             elif kind is not ConfChangeType.UPDATE_NODE:
                 voters.discard(target)
-        # Two of the old voters stay: newcomers alone may need the vote of one that has gone on without them (the same as from two to one, below).
-        if len(voters) < min(3, len(state.voters)) or len(voters & {*state.voters}) < min(2, len(state.voters)) or not changes:
+        # Two of the old voters stay: newcomers alone may need the vote of one that has gone on without them (the same
+        # as from two to one, below).
+        if (
+            len(voters) < min(3, len(state.voters))
+            or len(voters & {*state.voters}) < min(2, len(state.voters))
+            or not changes
+        ):
             return
         change = ConfChange(tuple(changes), self.rng.choice((Transition.JOINT_IMPLICIT, Transition.JOINT_EXPLICIT)))
         node.propose_conf_change(encode_change(change))
@@ -386,7 +424,8 @@ class Cluster:
         kind = self.rng.choice((ConfChangeType.ADD_NODE, ConfChangeType.REMOVE_NODE, ConfChangeType.ADD_LEARNER_NODE))
         changes = []
         for _ in range(self.rng.choice((1, 1, 2))):
-            # Not from two to one: the one needs the other's vote until it knows that the change is committed (known, as in etcd).
+            # Not from two to one: the one needs the other's vote until it knows that the change is committed (known, as
+            # in etcd).
             if kind is ConfChangeType.REMOVE_NODE and len(state.voters) > 3:
                 changes.append((kind, self.rng.choice(state.voters)))
             elif state.learners and self.rng.random() < 0.5:
@@ -419,7 +458,9 @@ class Cluster:
             self.quiet_phase()
         except (Violation, AssertionError) as error:
             tail = "\n".join(self.trace[-40:])
-            raise Violation(f"seed {self.seed}: {error}\nreplay: scripts/simulate --raft {self.seed}\n{tail}") from error
+            raise Violation(
+                f"seed {self.seed}: {error}\nreplay: scripts/simulate --raft {self.seed}\n{tail}"
+            ) from error
 
     def quiet_phase(self) -> None:
         """With everyone up and connected, something new commits within a bound."""
@@ -438,14 +479,17 @@ class Cluster:
                 pass
             if target is not None and self.invariants.high_commit >= target:
                 return
-            leader = next((m for m in self.alive() if m.node.raft.role is Role.LEADER and m.node.raft.lead_transferee == 0), None)  # type: ignore[union-attr]
+            leader = next(
+                (m for m in self.alive() if m.node.raft.role is Role.LEADER and m.node.raft.lead_transferee == 0), None
+            )  # type: ignore[union-attr]
             if leader is None or leader.node is None or not leader.node.raft.tracker.progress.get(leader.id):
                 continue
             # Once more when it got lost: with a leader that was deposed before anyone else had the entry.
             if (target is None or leader.node.raft.log.last_index < target) and self.propose(leader):
                 target = leader.node.raft.log.last_index
         raise Violation(
-            "liveness: nothing commits although all members are up and connected: " + "; ".join(describe.status(m.node) for m in self.alive())
+            "liveness: nothing commits although all members are up and connected: "
+            + "; ".join(describe.status(m.node) for m in self.alive())
         )  # type: ignore[arg-type]
 
     def settle(self) -> Iterator[None]:
@@ -466,7 +510,9 @@ class Cluster:
 
 
 def encode_change(change: ConfChange) -> bytes:
-    return repr([(int(kind), node) for kind, node in change.changes] + ([int(change.transition)] if change.transition else [])).encode()
+    return repr(
+        [(int(kind), node) for kind, node in change.changes] + ([int(change.transition)] if change.transition else [])
+    ).encode()
 
 
 def decode_change(data: bytes) -> ConfChange:

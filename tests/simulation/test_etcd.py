@@ -1,4 +1,6 @@
-"""Whole etcds under simulated faults: the invariants of Raft, keys, watches and leases after every step of every schedule, and histories that are linearizable."""
+"""Whole etcds under simulated faults: the invariants of Raft, keys, watches and leases after every step of every
+schedule, and histories that are linearizable.
+"""
 
 import os
 import subprocess

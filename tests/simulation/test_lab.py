@@ -1,4 +1,6 @@
-"""The 28 tests of the Raft laboratory of MIT's 6.5840 (6.824 before): each by its name, what it asks told anew, over a simulated network."""
+"""The 28 tests of the Raft laboratory of MIT's 6.5840 (6.824 before): each by its name, what it asks told anew, over a
+simulated network.
+"""
 
 import pytest
 
@@ -59,7 +61,9 @@ def test_many_elections_3a(seed: int) -> None:
 
 
 def test_basic_agree_3b(seed: int) -> None:
-    """TestBasicAgree3B: commands are applied by all, each at the index after the one before, and none before it was proposed."""
+    """TestBasicAgree3B: commands are applied by all, each at the index after the one before, and none before it was
+    proposed.
+    """
     lab = Lab(3, seed)
     first = lab.one(3, retry=False)
     for following in range(first + 1, first + 4):
@@ -267,7 +271,9 @@ def test_persist2_3c(seed: int) -> None:
 
 
 def test_persist3_3c(seed: int) -> None:
-    """TestPersist33C: a partitioned leader and one follower crash; the leader restarts and meets the third, then the follower returns."""
+    """TestPersist33C: a partitioned leader and one follower crash; the leader restarts and meets the third, then the
+    follower returns.
+    """
     lab = Lab(3, seed)
     lab.one(3)
     leader = lab.leader()
@@ -284,7 +290,9 @@ def test_persist3_3c(seed: int) -> None:
 
 
 def test_figure8_3c(seed: int) -> None:
-    """TestFigure83C: a thousand leaders crash, most of them right after a proposal, a majority always being up (figure 8 of the paper)."""
+    """TestFigure83C: a thousand leaders crash, most of them right after a proposal, a majority always being up (figure
+    8 of the paper).
+    """
     lab = Lab(5, seed)
     lab.one(1)
     up = len(lab.servers)
@@ -312,7 +320,9 @@ def test_figure8_3c(seed: int) -> None:
 
 
 def test_unreliable_agree_3c(seed: int) -> None:
-    """TestUnreliableAgree3C: two hundred and fifty commands of five clients at a time, one message in ten being lost."""
+    """TestUnreliableAgree3C: two hundred and fifty commands of five clients at a time,
+    one message in ten being lost.
+    """
     lab = Lab(5, seed, reliable=False)
     beside = []
     for _ in range(49):
@@ -327,7 +337,9 @@ def test_unreliable_agree_3c(seed: int) -> None:
 
 
 def test_figure8_unreliable_3c(seed: int) -> None:
-    """TestFigure8Unreliable3C: leaders are cut off, the network loses messages, and after two hundred rounds delays answers by up to two seconds."""
+    """TestFigure8Unreliable3C: leaders are cut off, the network loses messages, and after two hundred rounds delays
+    answers by up to two seconds.
+    """
     lab = Lab(5, seed, reliable=False)
     lab.one(1)
     up = len(lab.servers)
@@ -353,7 +365,9 @@ def test_figure8_unreliable_3c(seed: int) -> None:
 
 @pytest.mark.slow
 def test_reliable_churn_3c(seed: int) -> None:
-    """TestReliableChurn3C: whatever a client was told is committed is in the log at the end, with servers crashing and cut off meanwhile."""
+    """TestReliableChurn3C: whatever a client was told is committed is in the log at the end, with servers crashing and
+    cut off meanwhile.
+    """
     _churn(Lab(5, seed))
 
 

@@ -1,4 +1,6 @@
-"""A checker that finds no planted bug proves nothing: each of the 25 in `planted/` is put into the source, and must be caught."""
+"""A checker that finds no planted bug proves nothing: each of the 25 in `planted/` is put into the source, and must be
+caught.
+"""
 
 from pathlib import Path
 

@@ -81,7 +81,9 @@ def test_a_majority_that_is_connected_commits_within_ten_election_timeouts(seed:
 
 
 def test_a_follower_that_is_gone_costs_a_bounded_window(seed: int) -> None:
-    """What is in flight and not committed stays under its limits while a follower, or a majority, is away (checked after each step)."""
+    """What is in flight and not committed stays under its limits while a follower, or a majority, is away (checked
+    after each step).
+    """
     lab = Lab(3, seed, snapshots=True, max_inflight_messages=4, max_uncommitted_size=500, max_size_per_message=500)
     lab.one(3)
     leader = lab.leader()

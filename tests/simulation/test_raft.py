@@ -18,11 +18,29 @@ def test_no_schedule_breaks_an_invariant(block: int) -> None:
 @pytest.mark.parametrize(
     "seed",
     [
-        pytest.param(3879, id="a single voter led before its vote was on disk: after a crash its learner held other entries of that term"),
+        pytest.param(
+            3879,
+            id=(
+                "a single voter led before its vote was on disk: after a crash its learner held other "
+                "entries of that term"
+            ),
+        ),
         pytest.param(60051, id="what was proposed in the quiet phase was lost with its leader"),
-        pytest.param(105161, id="a snapshot came while an older change of the configuration was being applied, and was then changed by it"),
+        pytest.param(
+            105161,
+            id=(
+                "a snapshot came while an older change of the configuration was being applied, and was "
+                "then changed by it"
+            ),
+        ),
         pytest.param(115749, id="the same on the way into a joint configuration"),
-        pytest.param(449231, id="a torn write kept entries without their term: a pre-vote of a term this member was not in could not be refused"),
+        pytest.param(
+            449231,
+            id=(
+                "a torn write kept entries without their term: a pre-vote of a term this member was not in "
+                "could not be refused"
+            ),
+        ),
     ],
 )
 def test_a_schedule_that_once_failed(seed: int) -> None:
@@ -36,7 +54,9 @@ def test_no_schedule_with_every_kind_of_change_breaks_an_invariant() -> None:
     for seed in range(WIDE, WIDE + SCHEDULES // 4):
         cluster = simulate(seed)
         for state in cluster.invariants.configurations.values():
-            seen |= {name for name in ("voters_outgoing", "learners", "learners_next", "auto_leave") if getattr(state, name)}
+            seen |= {
+                name for name in ("voters_outgoing", "learners", "learners_next", "auto_leave") if getattr(state, name)
+            }
         seen |= {"transfer"} if any("TIMEOUT_NOW" in line for line in cluster.trace) else set()
     assert seen == {"voters_outgoing", "learners", "learners_next", "auto_leave", "transfer"}
 

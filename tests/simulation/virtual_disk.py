@@ -1,9 +1,10 @@
 """A disk that keeps what was synced, and of the rest what a power cut happens to leave.
 
-A file's content survives as far as it was synced; of the writes since then a crash keeps the first few, the last of them perhaps
-torn between sectors. A name made, changed or removed survives once its directory was synced; of the changes since then a crash
-keeps the first few as well (a journal's order). An armed disk kills its member at a call, before or after it took effect, or fails
-a sync, after which what was written is gone although the next sync succeeds. A full one takes nothing that has no room reserved.
+A file's content survives as far as it was synced; of the writes since then a crash keeps the first few, the last of
+them perhaps torn between sectors. A name made, changed or removed survives once its directory was synced; of the
+changes since then a crash keeps the first few as well (a journal's order). An armed disk kills its member at a call,
+before or after it took effect, or fails a sync, after which what was written is gone although the next sync succeeds. A
+full one takes nothing that has no room reserved.
 """
 
 import contextlib
@@ -98,7 +99,8 @@ class VirtualDisk:
         self._files: dict[str, _File] = {}
         self._directories: dict[str, None] = {}
         self._durable: dict[str, _File] = {}
-        self._renames: list[Callable[[dict[str, _File]], None]] = []  # changes of names that no directory sync has covered
+        # changes of names that no directory sync has covered
+        self._renames: list[Callable[[dict[str, _File]], None]] = []
         self._open: dict[int, _File] = {}
         self._next_fd = 3
         self.torn = 0.0
@@ -152,7 +154,9 @@ class VirtualDisk:
 
     def names(self, directory: Path) -> list[str]:
         prefix = f"{directory}/"
-        return sorted(name[len(prefix) :] for name in self._files if name.startswith(prefix) and "/" not in name[len(prefix) :])
+        return sorted(
+            name[len(prefix) :] for name in self._files if name.startswith(prefix) and "/" not in name[len(prefix) :]
+        )
 
     def read(self, path: Path) -> bytes:
         return self._at(path).shown()

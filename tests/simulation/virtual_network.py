@@ -1,7 +1,7 @@
 """A network that loses, repeats, delays, reorders and cuts, between named hosts, as one seed decides.
 
-Datagrams (Raft's messages: whatever connection carries them, Raft promises to bear all of this) suffer everything. Connections keep
-their order and lose nothing until they break. A cut has a direction.
+Datagrams (Raft's messages: whatever connection carries them, Raft promises to bear all of this) suffer everything.
+Connections keep their order and lose nothing until they break. A cut has a direction.
 """
 
 import random

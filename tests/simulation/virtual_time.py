@@ -1,8 +1,8 @@
 """Event loops under one virtual clock: one thread runs the asyncio code of many processes, always in the same order.
 
-Every process has a loop of its own. What it waits for is in the scheduler's heap, ordered by time; a step is one thing that was
-due, and everything that the process does in consequence without waiting. A process that crashes loses its loop: its tasks end
-where they stand. One that is paused (SIGSTOP) takes up later what was due meanwhile.
+Every process has a loop of its own. What it waits for is in the scheduler's heap, ordered by time; a step is one thing
+that was due, and everything that the process does in consequence without waiting. A process that crashes loses its
+loop: its tasks end where they stand. One that is paused (SIGSTOP) takes up later what was due meanwhile.
 """
 
 import asyncio
@@ -35,7 +35,9 @@ class Scheduler:
         self.at(self.now + delay, None, call, *args)
 
     def arrive(self, loop: "ProcessLoop", call: Callable[..., object], *args: Any) -> None:
-        """What the world does now reaches a process: the step is that process's, unless it is paused or another one has had it."""
+        """What the world does now reaches a process: the step is that process's, unless it is paused or another one has
+        had it.
+        """
         if self._ran is None and not loop.closed and loop.paused_until <= self.now:
             self._ran = loop
             loop.run(call, args)
@@ -55,7 +57,9 @@ class Scheduler:
             loop.paused_until = loop.asleep_until = self.now
 
     def step(self, until: float) -> "ProcessLoop | bool | None":
-        """The next thing that is due before `until`: returns the loop it belonged to (None: the world), False when there is none."""
+        """The next thing that is due before `until`: returns the loop it belonged to (None: the world), False when
+        there is none.
+        """
         heap = self._heap
         while heap:
             if heap[0][0] > until:
@@ -80,11 +84,15 @@ class Scheduler:
 
 
 class _Call:
-    """What a loop has promised to call, for as long as nobody cancels it: as much of an asyncio.Handle as is asked for."""
+    """What a loop has promised to call, for as long as nobody cancels it:
+    as much of an asyncio.Handle as is asked for.
+    """
 
     __slots__ = ("args", "callback", "cancelled", "context")
 
-    def __init__(self, callback: Callable[..., object], args: tuple[Any, ...], context: contextvars.Context | None) -> None:
+    def __init__(
+        self, callback: Callable[..., object], args: tuple[Any, ...], context: contextvars.Context | None
+    ) -> None:
         self.callback = callback
         self.args = args
         self.context = context

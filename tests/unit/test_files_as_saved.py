@@ -50,7 +50,9 @@ def _etcd(path: Path) -> Any:
 
 
 def _encryption(path: Path) -> Any:
-    return sorted(str(each) for each in at_rest.read(str(path), False, Metrics(Registry(), SYSTEM_CLOCK, "n")).transformers)
+    return sorted(
+        str(each) for each in at_rest.read(str(path), False, Metrics(Registry(), SYSTEM_CLOCK, "n")).transformers
+    )
 
 
 def _kubeadm(path: Path) -> Any:
@@ -65,13 +67,19 @@ def _patches(path: Path) -> Any:
 YAML: dict[str, tuple[str, str, Callable[[Path], Any], Any]] = {
     "static pod": (
         "web.yaml",
-        "apiVersion: v1\nkind: Pod\nmetadata:\n  name: web\nspec:\n  containers:\n  - name: web\n    image: nginx:1.25\n",
+        (
+            "apiVersion: v1\nkind: Pod\nmetadata:\n  name: web\nspec:\n  containers:\n  - name: web\n"
+            "    image: nginx:1.25\n"
+        ),
         _static_pods,
         [("web-n", ["nginx:1.25"])],
     ),
     "kubeconfig": (
         "config",
-        "apiVersion: v1\nkind: Config\ncurrent-context: a\ncontexts:\n- name: a\n  context: {cluster: b}\nclusters:\n- name: b\n  cluster: {server: 'https://c'}\n",
+        (
+            "apiVersion: v1\nkind: Config\ncurrent-context: a\ncontexts:\n- name: a\n  context: {cluster: b}\n"
+            "clusters:\n- name: b\n  cluster: {server: 'https://c'}\n"
+        ),
         lambda path: kubeconfig.from_file(str(path)).server,
         "https://c",
     ),
@@ -83,25 +91,37 @@ YAML: dict[str, tuple[str, str, Callable[[Path], Any], Any]] = {
     ),
     "encryption configuration": (
         "encryption.yaml",
-        "apiVersion: apiserver.config.k8s.io/v1\nkind: EncryptionConfiguration\nresources:\n- resources:\n  - secrets\n  providers:\n  - identity: {}\n",
+        (
+            "apiVersion: apiserver.config.k8s.io/v1\nkind: EncryptionConfiguration\nresources:\n- resources:\n"
+            "  - secrets\n  providers:\n  - identity: {}\n"
+        ),
         _encryption,
         ["secrets"],
     ),
     "scheduler's configuration": (
         "scheduler.yaml",
-        "apiVersion: kubescheduler.config.k8s.io/v1\nkind: KubeSchedulerConfiguration\nleaderElection:\n  leaderElect: false\nprofiles:\n- schedulerName: mine\n",
+        (
+            "apiVersion: kubescheduler.config.k8s.io/v1\nkind: KubeSchedulerConfiguration\nleaderElection:\n"
+            "  leaderElect: false\nprofiles:\n- schedulerName: mine\n"
+        ),
         _scheduler,
         (["mine"], False),
     ),
     "proxy's configuration": (
         "proxy.yaml",
-        "apiVersion: kubeproxy.config.k8s.io/v1alpha1\nkind: KubeProxyConfiguration\nclusterCIDR: 10.9.0.0/16\niptables:\n  syncPeriod: 40s\n",
+        (
+            "apiVersion: kubeproxy.config.k8s.io/v1alpha1\nkind: KubeProxyConfiguration\nclusterCIDR: 10.9.0.0/16\n"
+            "iptables:\n  syncPeriod: 40s\n"
+        ),
         _proxy,
         ("10.9.0.0/16", 40.0),
     ),
     "kubelet's configuration": (
         "kubelet.yaml",
-        "apiVersion: kubelet.config.k8s.io/v1beta1\nkind: KubeletConfiguration\nmaxPods: 17\nclusterDNS:\n- 10.96.0.10\n",
+        (
+            "apiVersion: kubelet.config.k8s.io/v1beta1\nkind: KubeletConfiguration\nmaxPods: 17\nclusterDNS:\n"
+            "- 10.96.0.10\n"
+        ),
         lambda path: _kubelet(path),
         (17, ("10.96.0.10",)),
     ),
@@ -110,7 +130,13 @@ YAML: dict[str, tuple[str, str, Callable[[Path], Any], Any]] = {
         "kubeadm.yaml",
         "apiVersion: kubeadm.k8s.io/v1beta4\nkind: ClusterConfiguration\nclusterName: mine\n",
         _kubeadm,
-        {"ClusterConfiguration": {"apiVersion": "kubeadm.k8s.io/v1beta4", "kind": "ClusterConfiguration", "clusterName": "mine"}},
+        {
+            "ClusterConfiguration": {
+                "apiVersion": "kubeadm.k8s.io/v1beta4",
+                "kind": "ClusterConfiguration",
+                "clusterName": "mine",
+            }
+        },
     ),
     "kubeadm's patch": ("etcd+merge.yaml", "spec:\n  priority: 5\n", _patches, [{"spec": {"priority": 5}}]),
 }
@@ -126,7 +152,11 @@ def test_a_yaml_file_means_the_same(tmp_path: Path, what: str, how: str) -> None
 
 def _unit(path: Path) -> Any:
     found = Loader([str(path.parent)]).load(path.name)
-    return found.load_state, found.unit.description, found.service and (found.service.commands["ExecStart"][0].argv, found.service.restart_s)
+    return (
+        found.load_state,
+        found.unit.description,
+        found.service and (found.service.commands["ExecStart"][0].argv, found.service.restart_s),
+    )
 
 
 def _sources(path: Path) -> Any:
@@ -156,9 +186,16 @@ TEXT: dict[str, tuple[str, str, Callable[[Path], Any], Any]] = {
     ),
     "deb822 sources": (
         "kubernetes.sources",
-        "Types: deb deb-src\nURIs: https://a/b\nSuites: x y\nComponents: main\nSigned-By: /k.gpg\n\nTypes: deb\nURIs: https://c\nSuites: /\n",
+        (
+            "Types: deb deb-src\nURIs: https://a/b\nSuites: x y\nComponents: main\nSigned-By: /k.gpg\n\nTypes: deb\n"
+            "URIs: https://c\nSuites: /\n"
+        ),
         _sources,
-        [("https://a/b", "x", ("main",), "/k.gpg"), ("https://a/b", "y", ("main",), "/k.gpg"), ("https://c", "/", (), "")],
+        [
+            ("https://a/b", "x", ("main",), "/k.gpg"),
+            ("https://a/b", "y", ("main",), "/k.gpg"),
+            ("https://c", "/", (), ""),
+        ],
     ),
     "environment file": (
         "web.env",

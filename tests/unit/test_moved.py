@@ -43,7 +43,9 @@ def test_every_old_name_is_the_same_object_as_its_new_name():
 
 
 def test_old_modules_can_be_imported_from_their_old_packages():
-    source = "from kubette.cli.chaos import api, journal; from kubette.machines.way_out import carriers; print(api.__name__)"
+    source = (
+        "from kubette.cli.chaos import api, journal; from kubette.machines.way_out import carriers; print(api.__name__)"
+    )
     assert python("-c", source).stdout == "kubette.tools.chaos.api\n"
 
 

@@ -63,9 +63,17 @@ def test_the_command_and_the_script_say_how_to_get_linux(tmp_path: Path, platfor
 
 
 def test_programs_name_the_architecture_that_they_run_on() -> None:
-    program = "import platform; platform.machine = lambda: 'aarch64'; import kubette.etcd.__main__ as etcd; etcd.main(['--version'])"
-    assert "linux/arm64" in subprocess.run([sys.executable, "-c", program], capture_output=True, text=True, check=True).stdout
-    assert [path for path in (ROOT / "components").rglob("*.py") if re.search(r"(?<!`)linux/amd64", path.read_text())] == []
+    program = (
+        "import platform; platform.machine = lambda: 'aarch64'; import kubette.etcd.__main__ as etcd; "
+        "etcd.main(['--version'])"
+    )
+    assert (
+        "linux/arm64"
+        in subprocess.run([sys.executable, "-c", program], capture_output=True, text=True, check=True).stdout
+    )
+    assert [
+        path for path in (ROOT / "components").rglob("*.py") if re.search(r"(?<!`)linux/amd64", path.read_text())
+    ] == []
 
 
 def test_a_python_that_cannot_work_is_named(tmp_path: Path) -> None:

@@ -1,4 +1,5 @@
-"""Every parser that was written here ends with a value or with its own error, whatever it is given, and reads back what was written for it.
+"""Every parser that was written here ends with a value or with its own error, whatever it is given, and reads back what
+was written for it.
 
 A new parser is a row of PARSERS. `--long` tries thirty times as much.
 """
@@ -22,7 +23,17 @@ from hypothesis import strategies as st
 from harness.mangling import mangled
 from kubette.api import releases
 from kubette.api.cel import syntax
-from kubette.apimachinery import codec, go_template, jsonpath, patch, protobuf, protobuf_encoding, quantity, selectors, timestamps
+from kubette.apimachinery import (
+    codec,
+    go_template,
+    jsonpath,
+    patch,
+    protobuf,
+    protobuf_encoding,
+    quantity,
+    selectors,
+    timestamps,
+)
 from kubette.apimachinery.status import ApiError
 from kubette.cluster_dns import corefile
 from kubette.component_base import feature_gates, flags, http1
@@ -51,8 +62,19 @@ from unit.runtime import test_spdy as spdy_peer
 from unit.runtime import test_websocket as websocket_peer
 
 EXAMPLES = 60
-PYTHONS_WORDS = ("invalid literal for", "could not convert string", "Exceeds the limit", "values to unpack", "arg not in range")
-POD = {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "a", "labels": {"a": "b"}}, "spec": {"containers": [{"name": "c", "args": ["x"]}]}}
+PYTHONS_WORDS = (
+    "invalid literal for",
+    "could not convert string",
+    "Exceeds the limit",
+    "values to unpack",
+    "arg not in range",
+)
+POD = {
+    "apiVersion": "v1",
+    "kind": "Pod",
+    "metadata": {"name": "a", "labels": {"a": "b"}},
+    "spec": {"containers": [{"name": "c", "args": ["x"]}]},
+}
 NOW = datetime.datetime(2026, 1, 1, tzinfo=datetime.UTC)
 
 
@@ -128,7 +150,10 @@ def spdy_stream(block: bytes) -> list[spdy.Event]:
 
 PARSERS: dict[str, Parser] = {
     "label selector": Parser(
-        lambda text: str(selectors.parse_label_selector(text)), selectors.SelectorError, ["a=b,c!=d", "x.io/a in (b,c),!d", "a>1,b notin (c)"], str
+        lambda text: str(selectors.parse_label_selector(text)),
+        selectors.SelectorError,
+        ["a=b,c!=d", "x.io/a in (b,c),!d", "a>1,b notin (c)"],
+        str,
     ),
     "field selector": Parser(
         lambda text: set(selectors.parse_field_selector(text).terms),
@@ -145,79 +170,134 @@ PARSERS: dict[str, Parser] = {
     "JSON patch": Parser(
         json_patched,
         (codec.CodecError, patch.PatchError),
-        ['[{"op":"copy","from":"/spec/containers/0","path":"/spec/containers/1"}]', '[{"op":"move","from":"/spec","path":"/a~1b"}]'],
+        [
+            '[{"op":"copy","from":"/spec/containers/0","path":"/spec/containers/1"}]',
+            '[{"op":"move","from":"/spec","path":"/a~1b"}]',
+        ],
     ),
     "YAML": Parser(
         go_yaml.load,
         go_yaml.YamlError,
-        ["a: &x [1, 0x1f, 1.5, y]\nb: *x\n", "- !!int 1\n- !!float 2\n- !!binary YQ==\n- |\n  text\n", '{"a": 1}', "<<: {a: 1}\n1: 2\n"],
+        [
+            "a: &x [1, 0x1f, 1.5, y]\nb: *x\n",
+            "- !!int 1\n- !!float 2\n- !!binary YQ==\n- |\n  text\n",
+            '{"a": 1}',
+            "<<: {a: 1}\n1: 2\n",
+        ],
         go_yaml.dump,
     ),
-    "saved text": Parser(saved_text.decode, saved_text.TextError, [b"a\r\nb", "a\nb".encode("utf-16"), "é".encode("utf-8-sig")]),
+    "saved text": Parser(
+        saved_text.decode, saved_text.TextError, [b"a\r\nb", "a\nb".encode("utf-16"), "é".encode("utf-8-sig")]
+    ),
     "Protobuf": Parser(protobuf.Decoder.load().decode, protobuf.ProtobufError, [protobuf_encoding.encode(POD)]),
     "JSONPath": Parser(
         lambda text: jsonpath.render(text, POD),
         jsonpath.JsonPathError,
-        ["{.spec.containers[0:1].name}", '{range .spec.containers[*]}{.name}{"\\n"}{end}', '{..containers[?(@.name=="c")].args[-1]}'],
+        [
+            "{.spec.containers[0:1].name}",
+            '{range .spec.containers[*]}{.name}{"\\n"}{end}',
+            '{..containers[?(@.name=="c")].args[-1]}',
+        ],
     ),
     "Go template": Parser(
         lambda text: go_template.render(text, POD),
         go_template.GoTemplateError,
-        ['{{range .spec.containers}}{{.name}}{{"\\n"}}{{end}}', "{{if .kind}}{{index .spec.containers 0}}{{else}}no{{end}}"],
+        [
+            '{{range .spec.containers}}{{.name}}{{"\\n"}}{{end}}',
+            "{{if .kind}}{{index .spec.containers 0}}{{else}}no{{end}}",
+        ],
     ),
-    "CEL": Parser(syntax.parse, syntax.CompileError, ["self.a.all(x, x > 1.5e3) ? 'a\\n\\u00e9' : b\"\\x00\"", "{1u: [0x1f]}[1u][0] == -1"]),
+    "CEL": Parser(
+        syntax.parse,
+        syntax.CompileError,
+        ["self.a.all(x, x > 1.5e3) ? 'a\\n\\u00e9' : b\"\\x00\"", "{1u: [0x1f]}[1u][0] == -1"],
+    ),
     "a policy's field": Parser(field_reference.fault, (), ["spec.validations[0].expression", 'a[?(@.b=="c")]..d[1:2]']),
     "cron": Parser(cron_schedule.problems, (), ["*/5 1-3 1,2 JAN mon", "@every 1h", "CRON_TZ=UTC 0 0 * * ?"]),
     "Accept": Parser(negotiation.negotiate, ApiError, ["application/json;as=Table;v=v1;g=meta.k8s.io;q=0.9, */*"]),
     "path of a request": Parser(
-        lambda path: request_info.resolve("GET", path, {}), (), ["/api/v1/namespaces/a/pods/b/proxy/c", "/apis/a/v1/watch/b"]
+        lambda path: request_info.resolve("GET", path, {}),
+        (),
+        ["/api/v1/namespaces/a/pods/b/proxy/c", "/apis/a/v1/watch/b"],
     ),
     "indexes of a job": Parser(lambda text: indexes.parse(text, 20), (), ["1,3-5,7"], indexes.show),
     "eviction thresholds": Parser(
-        lambda text: eviction.parse_thresholds(eviction.parse_pairs(text), {}, {}, {}), ValueError, ["memory.available<100Mi,nodefs.available<10%"]
+        lambda text: eviction.parse_thresholds(eviction.parse_pairs(text), {}, {}, {}),
+        ValueError,
+        ["memory.available<100Mi,nodefs.available<10%"],
     ),
     "env file of a pod": Parser(env_files.parse, env_files.EnvFileError, ["A='b'\n# c\nD='e\nf'\n"]),
     "static pod": Parser(
         lambda text: static_pods.from_manifest(static_pods.checked(go_yaml.load(text), "/a"), "/a", "node", "now"),
         (go_yaml.YamlError, static_pods.InvalidManifest),
-        ["apiVersion: v1\nkind: Pod\nmetadata:\n name: a\nspec:\n containers:\n - name: c\n   image: x\n   ports: []\n volumes:\n - hostPath: {}\n"],
+        [
+            (
+                "apiVersion: v1\nkind: Pod\nmetadata:\n name: a\nspec:\n containers:\n - name: c\n   image: x\n"
+                "   ports: []\n volumes:\n - hostPath: {}\n"
+            )
+        ],
     ),
     "resolv.conf": Parser(network_files.parse_resolv_conf, (), ["nameserver 10.0.0.1\nsearch a b.\noptions ndots:5\n"]),
-    "container log": Parser(lambda raw: (line := cri_logs.parse(raw)) and line.seconds, (), [b"2026-01-01T00:00:00.123456789Z stdout F text"]),
-    "Corefile": Parser(corefile.parse, corefile.CorefileError, [".:53 {\n errors\n kubernetes cluster.local {\n  ttl 30\n }\n cache 30\n}\n"]),
+    "container log": Parser(
+        lambda raw: (line := cri_logs.parse(raw)) and line.seconds,
+        (),
+        [b"2026-01-01T00:00:00.123456789Z stdout F text"],
+    ),
+    "Corefile": Parser(
+        corefile.parse,
+        corefile.CorefileError,
+        [".:53 {\n errors\n kubernetes cluster.local {\n  ttl 30\n }\n cache 30\n}\n"],
+    ),
     "nginx.conf": Parser(
         lambda text: web_server.parse_nginx(text, "nginx.conf"),
         web_server.ConfigurationError,
         ["server { listen 80; root /a; location = /b { return 200 'ok'; } }"],
     ),
     "unit file": Parser(unit_file.parse, unit_file.UnitFileError, ["[Service]\n# a\nExecStart=/bin/a \\\n  b\n"]),
-    "command of a unit": Parser(unit_file.parse_exec, unit_file.UnitFileError, ["-@/bin/a a 'b c' \"\\x41\\101\\u00e9\" ; /bin/d \\;"]),
+    "command of a unit": Parser(
+        unit_file.parse_exec, unit_file.UnitFileError, ["-@/bin/a a 'b c' \"\\x41\\101\\u00e9\" ; /bin/d \\;"]
+    ),
     "time span": Parser(unit_file.parse_time_span, unit_file.UnitFileError, ["1min 30s", "infinity", "1.5"]),
     "environment file": Parser(unit_file.parse_environment_file, (), ["A=\"b c\"\n#d\nE='f'\\\ng\n"]),
-    "calendar event": Parser(calendar_events.parse, ValueError, ["Mon..Fri *-1,6-01/2 10:00:30", "daily", "*:0/15 UTC"]),
+    "calendar event": Parser(
+        calendar_events.parse, ValueError, ["Mon..Fri *-1,6-01/2 10:00:30", "daily", "*:0/15 UTC"]
+    ),
     "time of journalctl": Parser(
         lambda text: journal_text.parse_time(text, NOW, {"h": 3600, "min": 60}),
         journal_text.TimeError,
         ["2026-01-01 10:00:00", "-1h", "5 min ago", "@17"],
     ),
     "priority of journalctl": Parser(journal_text.parse_priority, ValueError, ["err", "0..4"]),
-    "image reference": Parser(reference.parse, reference.InvalidReference, ["nginx", "a.io:5000/b/c:1.2", f"b@sha256:{'a' * 64}"], str),
+    "image reference": Parser(
+        reference.parse, reference.InvalidReference, ["nginx", "a.io:5000/b/c:1.2", f"b@sha256:{'a' * 64}"], str
+    ),
     "sources.list": Parser(
-        lambda text: sources.read(text, "/a.list"), sources.SourcesError, ["deb [signed-by=/k arch=amd64] https://a.io:1/core:/v1.34/deb/ /\n# b\n"]
+        lambda text: sources.read(text, "/a.list"),
+        sources.SourcesError,
+        ["deb [signed-by=/k arch=amd64] https://a.io:1/core:/v1.34/deb/ /\n# b\n"],
     ),
     "deb822 sources": Parser(
-        lambda text: sources.read(text, "/a.sources"), sources.SourcesError, ["Types: deb\nURIs: https://a.io/b\nSuites: /\nSigned-By: /k\n"]
+        lambda text: sources.read(text, "/a.sources"),
+        sources.SourcesError,
+        ["Types: deb\nURIs: https://a.io/b\nSuites: /\nSigned-By: /k\n"],
     ),
     "control file": Parser(control_file.parse, (), ["Package: a\nDescription: b\n c\n\nPackage: d\n"]),
     "Debian version": Parser(debian_version.key, (), ["1:1.34.3~rc1-1.1"]),
-    "initial cluster": Parser(membership.parse_initial_cluster, ValueError, ["a=https://10.0.0.1:2380,b=http://[::1]:2380"]),
+    "initial cluster": Parser(
+        membership.parse_initial_cluster, ValueError, ["a=https://10.0.0.1:2380,b=http://[::1]:2380"]
+    ),
     "Go string": Parser(golang.unquote, ValueError, ['"a\\n\\x00\\u00e9\\101"'], golang.quote),
-    "comparison of etcdctl": Parser(txn.parse_compare, CommandError, ['mod("a") > "0"', 'value("a") = "b"', 'lease("a") = "1f"']),
+    "comparison of etcdctl": Parser(
+        txn.parse_compare, CommandError, ['mod("a") > "0"', 'value("a") = "b"', 'lease("a") = "1f"']
+    ),
     "request of etcdctl": Parser(txn.parse_request, CommandError, ['put a "b c"', "get a --prefix --limit=1"]),
     "HTTP/1.1 answer": Parser(
         answer_of,
         http1.ProtocolError,
-        [b"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n2\r\nok\r\n0\r\n\r\n", b"HTTP/1.0 200 OK\r\nContent-Length: 2\r\n\r\nok"],
+        [
+            b"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n2\r\nok\r\n0\r\n\r\n",
+            b"HTTP/1.0 200 OK\r\nContent-Length: 2\r\n\r\nok",
+        ],
     ),
     "HTTP/2 and gRPC": Parser(
         lambda frames: asyncio.run(http2_peer.connected(http2_peer.SETTINGS + frames)),
@@ -232,11 +312,16 @@ PARSERS: dict[str, Parser] = {
     "SPDY frames": Parser(
         lambda frames: spdy.Connection().feed(frames),
         spdy.ProtocolError,
-        [spdy_peer.Client().open(1, {"a": "b"}) + struct.pack("!II", 1, 2) + b"hi", struct.pack("!HHIIIHHII", 0x8003, 3, 8, 1, 5, 0x8003, 6, 4, 1)],
+        [
+            spdy_peer.Client().open(1, {"a": "b"}) + struct.pack("!II", 1, 2) + b"hi",
+            struct.pack("!HHIIIHHII", 0x8003, 3, 8, 1, 5, 0x8003, 6, 4, 1),
+        ],
     ),
     "SPDY headers": Parser(spdy_stream, spdy.ProtocolError, [b"\0\0\0\1\0\0\0\4port\0\0\0\00280"]),
     "WebSocket": Parser(
-        websocket_peer.exchange, (), [websocket_peer._frame(2, b"ab", final=False) + websocket_peer._frame(9, b"") + websocket_peer._frame(0, b"c")]
+        websocket_peer.exchange,
+        (),
+        [websocket_peer._frame(2, b"ab", final=False) + websocket_peer._frame(9, b"") + websocket_peer._frame(0, b"c")],
     ),
     "WAL": Parser(log_of, wal.WalError, [segment()]),
     "bbolt": Parser(with_page, (), [DATABASE[at + 8 : at + 72] for at in range(2 * 4096, len(DATABASE), 4096)]),
@@ -280,7 +365,9 @@ def test_a_time_is_read_as_it_was_written(seconds: int) -> None:
 
 
 @settings(max_examples=40)
-@given(st.dictionaries(st.text(max_size=5), st.text(max_size=9), min_size=1, max_size=3), st.integers(-(2**63), 2**63 - 1))
+@given(
+    st.dictionaries(st.text(max_size=5), st.text(max_size=9), min_size=1, max_size=3), st.integers(-(2**63), 2**63 - 1)
+)
 def test_an_object_is_read_as_it_was_written_in_each_encoding(labels: dict[str, str], number: int) -> None:
     pod = {"apiVersion": "v1", "kind": "Pod", "metadata": {"labels": labels}, "spec": {"activeDeadlineSeconds": number}}
     assert protobuf.Decoder.load().decode(protobuf_encoding.encode(pod)) == pod

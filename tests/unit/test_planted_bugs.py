@@ -1,4 +1,6 @@
-"""The planted bugs of the simulation follow the source: who changes a line that a patch is about, changes the patch (tests/simulation/planted_bugs.py)."""
+"""The planted bugs of the simulation follow the source: who changes a line that a patch is about, changes the patch
+(tests/simulation/planted_bugs.py).
+"""
 
 import subprocess
 from pathlib import Path

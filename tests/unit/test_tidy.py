@@ -23,10 +23,36 @@ MODULES = {
 }
 TESTS = sorted((ROOT / "tests").rglob("*.py"))
 
-# What a `Pure:` module may not know of. `random` and `signal` are allowed as types and numbers: a generator is handed in, nothing is sent.
+# What a `Pure:` module may not know of. `random` and `signal` are allowed as types and numbers: a generator is handed
+# in, nothing is sent.
 IMPURE = {
-    *("aiohttp", "asyncio", "grpc", "http.client", "http.server", "logging", "multiprocessing", "os", "pathlib", "psutil", "pyroute2", "secrets"),
-    *("select", "selectors", "shutil", "socket", "ssl", "subprocess", "tempfile", "threading", "time", "urllib.request", "uuid"),
+    *(
+        "aiohttp",
+        "asyncio",
+        "grpc",
+        "http.client",
+        "http.server",
+        "logging",
+        "multiprocessing",
+        "os",
+        "pathlib",
+        "psutil",
+        "pyroute2",
+        "secrets",
+    ),
+    *(
+        "select",
+        "selectors",
+        "shutil",
+        "socket",
+        "ssl",
+        "subprocess",
+        "tempfile",
+        "threading",
+        "time",
+        "urllib.request",
+        "uuid",
+    ),
 }
 # Bound to be called: pattern → what to use, and where the replacement itself lives.
 BANS = {
@@ -41,12 +67,17 @@ BANS = {
     r"\bFIXME\b|\bXXX\b": ("an issue, and its number", r"^$"),
     r"^\s*except Exception:\s*(pass|\.\.\.)": ("handle it, or say why not", r"^$"),
 }
-# Programs talk to people; the rest logs. A container's launcher and stand-ins write what the programs they stand for write.
+# Programs talk to people; the rest logs. A container's launcher and stand-ins write what the programs they stand for
+# write.
 PRINTERS = re.compile(
-    r"^(cli|cluster/progress|tools/(snapshots|ui/app|doctor|audit/survey|check|chaos/(daemon|tracer))|etcdctl|kubeadm/cli|runtime/(crictl|launcher|stand_ins/.*)|init/(power_commands|hostnamectl|systemctl|unit_file_commands|journalctl|service|__main__|spawn)|component_base/run|machines/(packages/apt|ssh|scp))(/|\.py$|$)"
+    r"^(cli|cluster/progress|tools/(snapshots|ui/app|doctor|audit/survey|check|chaos/(daemon|tracer))|etcdctl|kubeadm/"
+    r"cli|runtime/(crictl|launcher|stand_ins/.*)|init/(power_commands|hostnamectl|systemctl|unit_file_commands|"
+    r"journalctl|service|__main__|spawn)|component_base/run|machines/(packages/apt|ssh|scp))(/|\.py$|$)"
 )
 # Somebody's home, or the directory this checkout happens to be in.
-MACHINE_SPECIFIC = re.compile(rf"(?<!\w)(/home/[a-z]\w*/|/root/\.(cache|local|pyenv)|/Users/|{re.escape(str(ROOT.resolve()))}/)")
+MACHINE_SPECIFIC = re.compile(
+    rf"(?<!\w)(/home/[a-z]\w*/|/root/\.(cache|local|pyenv)|/Users/|{re.escape(str(ROOT.resolve()))}/)"
+)
 
 
 @cache
@@ -74,18 +105,30 @@ def imports(module: str) -> Iterator[str]:
         if isinstance(node, ast.Import):
             yield from (alias.name for alias in node.names)
         elif isinstance(node, ast.ImportFrom):
-            base = ".".join([*package[: len(package) + 1 - node.level], *([node.module] if node.module else [])]) if node.level else node.module or ""
+            base = (
+                ".".join([*package[: len(package) + 1 - node.level], *([node.module] if node.module else [])])
+                if node.level
+                else node.module or ""
+            )
             inner = [name for alias in node.names if (name := f"{base}.{alias.name}") in MODULES]
             yield from inner or [base]
 
 
 def relative(path: Path) -> str:
-    return path.relative_to(SOURCE / "kubette").as_posix() if path.is_relative_to(SOURCE) else path.relative_to(ROOT).as_posix()
+    return (
+        path.relative_to(SOURCE / "kubette").as_posix()
+        if path.is_relative_to(SOURCE)
+        else path.relative_to(ROOT).as_posix()
+    )
 
 
 def test_every_module_says_what_it_is() -> None:
     silent = [relative(path) for module, path in MODULES.items() if not ast.get_docstring(tree(module))]
-    silent += [relative(path) for path in TESTS if path.name != "__init__.py" and not ast.get_docstring(ast.parse(path.read_text()))]
+    silent += [
+        relative(path)
+        for path in TESTS
+        if path.name != "__init__.py" and not ast.get_docstring(ast.parse(path.read_text()))
+    ]
     assert silent == []
 
 
@@ -103,7 +146,10 @@ def test_pure_modules_keep_their_word() -> None:
             elif name in MODULES and not is_pure(name):
                 broken.append(f"{module} is Pure and imports {name}, which is not")
         text = MODULES[module].read_text()
-        broken += [f"{module} is Pure and calls {call}" for call in re.findall(r"\brandom\.[a-z]\w*\(|(?<![\w.])open\(|\bsignal\.[a-z]\w+\(", text)]
+        broken += [
+            f"{module} is Pure and calls {call}"
+            for call in re.findall(r"\brandom\.[a-z]\w*\(|(?<![\w.])open\(|\bsignal\.[a-z]\w+\(", text)
+        ]
     assert broken == []
 
 
@@ -133,9 +179,18 @@ def test_only_programs_print() -> None:
 
 def test_nothing_names_a_folder_of_one_machine() -> None:
     texts = [*MODULES.values(), *(p for p in TESTS if p != Path(__file__))]
-    texts += [p for folder in ("scripts", "systemd", "manifests", ".ci") for p in (ROOT / folder).rglob("*") if p.is_file() and p.suffix != ".pyc"]
+    texts += [
+        p
+        for folder in ("scripts", "systemd", "manifests", ".ci")
+        for p in (ROOT / folder).rglob("*")
+        if p.is_file() and p.suffix != ".pyc"
+    ]
     texts += [*ROOT.glob("*.md"), ROOT / "pyproject.toml"]
-    found = [f"{path.relative_to(ROOT)}: {hit.group()}" for path in texts for hit in MACHINE_SPECIFIC.finditer(path.read_text())]
+    found = [
+        f"{path.relative_to(ROOT)}: {hit.group()}"
+        for path in texts
+        for hit in MACHINE_SPECIFIC.finditer(path.read_text())
+    ]
     assert found == []
 
 
@@ -143,7 +198,12 @@ def test_every_program_exists() -> None:
     for name, target in programs.PROGRAMS.items():
         module, _, function = target.partition(":")
         functions = {node.name for node in tree(module).body if isinstance(node, ast.FunctionDef)}
-        imported = {alias.asname or alias.name for node in tree(module).body if isinstance(node, ast.ImportFrom) for alias in node.names}
+        imported = {
+            alias.asname or alias.name
+            for node in tree(module).body
+            if isinstance(node, ast.ImportFrom)
+            for alias in node.names
+        }
         assert function in functions | imported, f"{name} = {target}"
 
 
@@ -154,13 +214,22 @@ def test_the_package_installs_no_program_that_a_host_may_have_itself() -> None:
 
 
 def test_every_script_and_document_that_is_named_exists() -> None:
-    """Commands and files in the documents, as `scripts/x`, `tests/…`, `components/…`: a document that names what is gone lies."""
-    documents = [*ROOT.glob("*.md"), *(ROOT / "scripts").glob("*.md"), *(ROOT / "manifests").glob("*.md"), *(ROOT / "systemd").glob("*.md")]
+    """Commands and files in the documents, as `scripts/x`, `tests/…`, `components/…`: a document that names what is
+    gone lies.
+    """
+    documents = [
+        *ROOT.glob("*.md"),
+        *(ROOT / "scripts").glob("*.md"),
+        *(ROOT / "manifests").glob("*.md"),
+        *(ROOT / "systemd").glob("*.md"),
+    ]
     assert documents
     missing = [
         f"{document.relative_to(ROOT)}: {name}"
         for document in documents
-        for name in re.findall(r"(?<![\w/.~])((?:scripts|tests|components|manifests|systemd|\.ci)/[\w./-]*\w)", document.read_text())
+        for name in re.findall(
+            r"(?<![\w/.~])((?:scripts|tests|components|manifests|systemd|\.ci)/[\w./-]*\w)", document.read_text()
+        )
         if not (ROOT / name).exists()
     ]
     assert missing == []

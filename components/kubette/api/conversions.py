@@ -32,12 +32,17 @@ _CURRENT_METRICS = "autoscaling.alpha.kubernetes.io/current-metrics"
 
 
 def convert(obj: Object, to: GroupVersion) -> Object:
-    """The object in another version of its kind; the same object when it is already that version. The argument is left alone."""
+    """The object in another version of its kind; the same object when it is already that version.
+
+    The argument is left alone.
+    """
     if obj.get("apiVersion") == str(to):
         return obj
     kind = obj.get("kind")
     if kind == "Event":
-        return _rename(obj, _EVENT_FIELDS if to == _CORE_EVENTS else tuple((core, new) for new, core in _EVENT_FIELDS), to)
+        return _rename(
+            obj, _EVENT_FIELDS if to == _CORE_EVENTS else tuple((core, new) for new, core in _EVENT_FIELDS), to
+        )
     if kind == "HorizontalPodAutoscaler":
         return _hpa_to_v2(obj) if to == _HPA_V2 else _hpa_to_v1(obj)
     return {**obj, "apiVersion": str(to)}
@@ -62,7 +67,11 @@ def _annotations(obj: Object, changes: dict[str, Any], dropped: tuple[str, ...])
 
 def _is_cpu_utilization(metric: dict[str, Any], value_field: str) -> bool:
     resource = metric.get("resource") or {}
-    return metric.get("type") == "Resource" and resource.get("name") == "cpu" and get_in(resource, value_field, "averageUtilization") is not None
+    return (
+        metric.get("type") == "Resource"
+        and resource.get("name") == "cpu"
+        and get_in(resource, value_field, "averageUtilization") is not None
+    )
 
 
 def _hpa_to_v1(obj: Object) -> Object:
@@ -91,7 +100,13 @@ def _hpa_to_v1(obj: Object) -> Object:
         _CONDITIONS: status.pop("conditions", None),
         _CURRENT_METRICS: other_current,
     }
-    return {**obj, "apiVersion": str(_HPA_V1), "metadata": _annotations(obj, changes, ()), "spec": spec, "status": status}
+    return {
+        **obj,
+        "apiVersion": str(_HPA_V1),
+        "metadata": _annotations(obj, changes, ()),
+        "spec": spec,
+        "status": status,
+    }
 
 
 def _hpa_to_v2(obj: Object) -> Object:
@@ -100,7 +115,9 @@ def _hpa_to_v2(obj: Object) -> Object:
     annotations = get_in(obj, "metadata", "annotations") or {}
 
     def carried(name: str, part: str, field: str) -> Any:
-        """What is not of its field's type is dropped, as upstream drops it: no schema has seen it, and no list could be answered with it."""
+        """What is not of its field's type is dropped, as upstream drops it: no schema has seen it, and no list could be
+        answered with it.
+        """
         try:
             value = json.loads(annotations[name])
             protobuf_encoding.message({"apiVersion": str(_HPA_V2), "kind": obj["kind"], part: {field: value}})
@@ -111,7 +128,12 @@ def _hpa_to_v2(obj: Object) -> Object:
     metrics = list(carried(_METRICS, "spec", "metrics") or [])
     utilization = spec.pop("targetCPUUtilizationPercentage", None)
     if utilization is not None:
-        metrics.append({"type": "Resource", "resource": {"name": "cpu", "target": {"type": "Utilization", "averageUtilization": utilization}}})
+        metrics.append(
+            {
+                "type": "Resource",
+                "resource": {"name": "cpu", "target": {"type": "Utilization", "averageUtilization": utilization}},
+            }
+        )
     current = list(carried(_CURRENT_METRICS, "status", "currentMetrics") or [])
     used = status.pop("currentCPUUtilizationPercentage", None)
     if used is not None:

@@ -1,7 +1,8 @@
 """RBAC's default roles and bindings, from `default_roles.txt`, and how a start reconciles them.
 
 Reconciliation adds what is missing and leaves what an administrator added; an object with the annotation
-`rbac.authorization.kubernetes.io/autoupdate: "false"` is left alone (upstream: the "Auto-reconciliation" part of the RBAC reference).
+`rbac.authorization.kubernetes.io/autoupdate: "false"` is left alone (upstream: the "Auto-reconciliation" part of the
+RBAC reference).
 """
 
 from collections.abc import Iterator
@@ -68,7 +69,9 @@ def _role(line: str) -> Object:
     if "labels" in options:
         role["metadata"]["labels"][f"{_GROUP}/aggregate-to-{options['labels']}"] = "true"
     if "aggregates" in options:
-        role["aggregationRule"] = {"clusterRoleSelectors": [{"matchLabels": {f"{_GROUP}/aggregate-to-{options['aggregates']}": "true"}}]}
+        role["aggregationRule"] = {
+            "clusterRoleSelectors": [{"matchLabels": {f"{_GROUP}/aggregate-to-{options['aggregates']}": "true"}}]
+        }
     return role
 
 

@@ -1,6 +1,8 @@
-"""Pure: what hollow nodes there are, and how they and their pods behave: the file of `--hollow-config`, and the annotations.
+"""Pure: what hollow nodes there are, and how they and their pods behave: the file of `--hollow-config`, and the
+annotations.
 
-A behaviour is a few settings. Stages give them to what they select, at times counted from its creation; an annotation has the last word.
+A behaviour is a few settings. Stages give them to what they select, at times counted from its creation; an annotation
+has the last word.
 """
 
 import hashlib
@@ -61,14 +63,20 @@ POD_SETTINGS = {
 NODE_SETTINGS = {"state": STATES, "pressure": _some_of("Memory", "Disk", "PID")}
 _KEY = _checked(names.qualified_name)
 _VALUE = _checked(names.label_value)
-_STAGE = {"selector": selectors.parse_label_selector, "share": Between(0.0, 1.0), **dict.fromkeys(("after", "jitter", "for"), duration)}
+_STAGE = {
+    "selector": selectors.parse_label_selector,
+    "share": Between(0.0, 1.0),
+    **dict.fromkeys(("after", "jitter", "for"), duration),
+}
 _POOL = {
     "name": Required(_checked(names.dns1123_label)),
     "count": Between(0, NODES_MAX),
     "capacity": {str: _amount},
     "labels": {str: _VALUE},
     "zones": [_VALUE],
-    "taints": [{"key": Required(_KEY), "value": _VALUE, "effect": Required(("NoSchedule", "PreferNoSchedule", "NoExecute"))}],
+    "taints": [
+        {"key": Required(_KEY), "value": _VALUE, "effect": Required(("NoSchedule", "PreferNoSchedule", "NoExecute"))}
+    ],
 }
 _FILE = {
     "pools": [_POOL],
@@ -142,11 +150,13 @@ def _behaviour(subject: Object, stages: Sequence[Object], known: Object, now: fl
     until = math.inf
     mistakes = []
     for index, stage in enumerate(stages):
-        if stage.get("selector", selectors.Selector()).matches(meta.labels(subject)) and lot(f"{meta.uid(subject)} share {index}") < stage.get(
-            "share", 1
-        ):
+        if stage.get("selector", selectors.Selector()).matches(meta.labels(subject)) and lot(
+            f"{meta.uid(subject)} share {index}"
+        ) < stage.get("share", 1):
             created = timestamps.parse_time(meta.creation_timestamp(subject))
-            begins = created + stage.get("after", 0) + stage.get("jitter", 0) * lot(f"{meta.uid(subject)} jitter {index}")
+            begins = (
+                created + stage.get("after", 0) + stage.get("jitter", 0) * lot(f"{meta.uid(subject)} jitter {index}")
+            )
             ends = begins + stage.get("for", math.inf)
             if now < begins:
                 until = min(until, begins)

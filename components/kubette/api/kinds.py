@@ -1,6 +1,7 @@
 """Pure: every built-in kind, as a table: names, scope, verbs, subresources, categories, storage, releases.
 
-One row is one group-version of one resource. Discovery, routing, storage keys, printing and RBAC mapping all read this table.
+One row is one group-version of one resource. Discovery, routing, storage keys, printing and RBAC mapping all read this
+table.
 """
 
 from collections.abc import Iterable
@@ -158,32 +159,79 @@ _CORE = (
     _row("v1", "Endpoints", "endpoints", "ep", storage="/registry/services/endpoints"),
     _row("v1", "Event", "events", "ev"),
     _row("v1", "LimitRange", "limitranges", "limits"),
-    _row("v1", "Namespace", "namespaces", "ns", cluster=True, status=True, verbs=_NO_COLLECTION, sub=(Subresource("finalize", ("update",)),)),
-    _row("v1", "Node", "nodes", "no", cluster=True, status=True, storage="/registry/minions", sub=(
-        Subresource("proxy", _PROXY.verbs, kind="NodeProxyOptions"),
-    )),
+    _row(
+        "v1",
+        "Namespace",
+        "namespaces",
+        "ns",
+        cluster=True,
+        status=True,
+        verbs=_NO_COLLECTION,
+        sub=(Subresource("finalize", ("update",)),),
+    ),
+    _row(
+        "v1",
+        "Node",
+        "nodes",
+        "no",
+        cluster=True,
+        status=True,
+        storage="/registry/minions",
+        sub=(Subresource("proxy", _PROXY.verbs, kind="NodeProxyOptions"),),
+    ),
     _row("v1", "PersistentVolumeClaim", "persistentvolumeclaims", "pvc", status=True),
     _row("v1", "PersistentVolume", "persistentvolumes", "pv", cluster=True, status=True),
-    _row("v1", "Pod", "pods", "po", categories=_ALL, status=True, graceful=True, sub=(
-        Subresource("attach", _CONNECT, kind="PodAttachOptions"),
-        Subresource("binding", _CREATE, kind="Binding"),
-        Subresource("ephemeralcontainers"),
-        Subresource("eviction", _CREATE, "policy", "v1", "Eviction"),
-        Subresource("exec", _CONNECT, kind="PodExecOptions"),
-        Subresource("log", ("get",)),
-        Subresource("portforward", _CONNECT, kind="PodPortForwardOptions"),
-        Subresource("proxy", _PROXY.verbs, kind="PodProxyOptions"),
-        Subresource("resize", since=33),
-    )),
+    _row(
+        "v1",
+        "Pod",
+        "pods",
+        "po",
+        categories=_ALL,
+        status=True,
+        graceful=True,
+        sub=(
+            Subresource("attach", _CONNECT, kind="PodAttachOptions"),
+            Subresource("binding", _CREATE, kind="Binding"),
+            Subresource("ephemeralcontainers"),
+            Subresource("eviction", _CREATE, "policy", "v1", "Eviction"),
+            Subresource("exec", _CONNECT, kind="PodExecOptions"),
+            Subresource("log", ("get",)),
+            Subresource("portforward", _CONNECT, kind="PodPortForwardOptions"),
+            Subresource("proxy", _PROXY.verbs, kind="PodProxyOptions"),
+            Subresource("resize", since=33),
+        ),
+    ),
     _row("v1", "PodTemplate", "podtemplates"),
-    _row("v1", "ReplicationController", "replicationcontrollers", "rc", storage="/registry/controllers", categories=_ALL, status=True, sub=(_SCALE,)),
+    _row(
+        "v1",
+        "ReplicationController",
+        "replicationcontrollers",
+        "rc",
+        storage="/registry/controllers",
+        categories=_ALL,
+        status=True,
+        sub=(_SCALE,),
+    ),
     _row("v1", "ResourceQuota", "resourcequotas", "quota", status=True),
     _row("v1", "Secret", "secrets"),
-    _row("v1", "ServiceAccount", "serviceaccounts", "sa", sub=(Subresource("token", _CREATE, "authentication.k8s.io", "v1", "TokenRequest"),)),
-    _row("v1", "Service", "services", "svc", storage="/registry/services/specs", categories=_ALL, status=True, sub=(
-        Subresource("proxy", _PROXY.verbs, kind="ServiceProxyOptions"),
-    )),
-)  # fmt: skip
+    _row(
+        "v1",
+        "ServiceAccount",
+        "serviceaccounts",
+        "sa",
+        sub=(Subresource("token", _CREATE, "authentication.k8s.io", "v1", "TokenRequest"),),
+    ),
+    _row(
+        "v1",
+        "Service",
+        "services",
+        "svc",
+        storage="/registry/services/specs",
+        categories=_ALL,
+        status=True,
+        sub=(Subresource("proxy", _PROXY.verbs, kind="ServiceProxyOptions"),),
+    ),
+)
 
 _WORKLOADS = (
     _row("apps/v1", "ControllerRevision", "controllerrevisions"),
@@ -193,28 +241,65 @@ _WORKLOADS = (
     _row("apps/v1", "StatefulSet", "statefulsets", "sts", categories=_ALL, status=True, sub=(_SCALE,)),
     _row("batch/v1", "CronJob", "cronjobs", "cj", categories=_ALL, status=True),
     _row("batch/v1", "Job", "jobs", categories=_ALL, status=True),
-    _row("autoscaling/v1", "HorizontalPodAutoscaler", "horizontalpodautoscalers", "hpa", categories=_ALL, status=True, stored_as="autoscaling/v2"),
+    _row(
+        "autoscaling/v1",
+        "HorizontalPodAutoscaler",
+        "horizontalpodautoscalers",
+        "hpa",
+        categories=_ALL,
+        status=True,
+        stored_as="autoscaling/v2",
+    ),
     _row("autoscaling/v2", "HorizontalPodAutoscaler", "horizontalpodautoscalers", "hpa", categories=_ALL, status=True),
     _row("policy/v1", "PodDisruptionBudget", "poddisruptionbudgets", "pdb", status=True),
 )
 
 _ACCESS = (
-    _row("authentication.k8s.io/v1", "SelfSubjectReview", "selfsubjectreviews", cluster=True, storage="", verbs=_CREATE),
+    _row(
+        "authentication.k8s.io/v1", "SelfSubjectReview", "selfsubjectreviews", cluster=True, storage="", verbs=_CREATE
+    ),
     _row("authentication.k8s.io/v1", "TokenReview", "tokenreviews", cluster=True, storage="", verbs=_CREATE),
     _row("authorization.k8s.io/v1", "LocalSubjectAccessReview", "localsubjectaccessreviews", storage="", verbs=_CREATE),
-    _row("authorization.k8s.io/v1", "SelfSubjectAccessReview", "selfsubjectaccessreviews", cluster=True, storage="", verbs=_CREATE),
-    _row("authorization.k8s.io/v1", "SelfSubjectRulesReview", "selfsubjectrulesreviews", cluster=True, storage="", verbs=_CREATE),
-    _row("authorization.k8s.io/v1", "SubjectAccessReview", "subjectaccessreviews", cluster=True, storage="", verbs=_CREATE),
-    _row("certificates.k8s.io/v1", "CertificateSigningRequest", "certificatesigningrequests", "csr", cluster=True, status=True, sub=(
-        Subresource("approval"),
-    )),
+    _row(
+        "authorization.k8s.io/v1",
+        "SelfSubjectAccessReview",
+        "selfsubjectaccessreviews",
+        cluster=True,
+        storage="",
+        verbs=_CREATE,
+    ),
+    _row(
+        "authorization.k8s.io/v1",
+        "SelfSubjectRulesReview",
+        "selfsubjectrulesreviews",
+        cluster=True,
+        storage="",
+        verbs=_CREATE,
+    ),
+    _row(
+        "authorization.k8s.io/v1",
+        "SubjectAccessReview",
+        "subjectaccessreviews",
+        cluster=True,
+        storage="",
+        verbs=_CREATE,
+    ),
+    _row(
+        "certificates.k8s.io/v1",
+        "CertificateSigningRequest",
+        "certificatesigningrequests",
+        "csr",
+        cluster=True,
+        status=True,
+        sub=(Subresource("approval"),),
+    ),
     _row("certificates.k8s.io/v1", "ClusterTrustBundle", "clustertrustbundles", cluster=True, releases=(37, 99)),
     _row("certificates.k8s.io/v1", "PodCertificateRequest", "podcertificaterequests", status=True, releases=(37, 99)),
     _row("rbac.authorization.k8s.io/v1", "ClusterRoleBinding", "clusterrolebindings", cluster=True),
     _row("rbac.authorization.k8s.io/v1", "ClusterRole", "clusterroles", cluster=True),
     _row("rbac.authorization.k8s.io/v1", "RoleBinding", "rolebindings"),
     _row("rbac.authorization.k8s.io/v1", "Role", "roles"),
-)  # fmt: skip
+)
 
 _OTHERS = (
     _row(
@@ -285,7 +370,13 @@ _OTHERS = (
     _row("discovery.k8s.io/v1", "EndpointSlice", "endpointslices"),
     _row("events.k8s.io/v1", "Event", "events", "ev", stored_as="v1"),
     _row("flowcontrol.apiserver.k8s.io/v1", "FlowSchema", "flowschemas", cluster=True, status=True),
-    _row("flowcontrol.apiserver.k8s.io/v1", "PriorityLevelConfiguration", "prioritylevelconfigurations", cluster=True, status=True),
+    _row(
+        "flowcontrol.apiserver.k8s.io/v1",
+        "PriorityLevelConfiguration",
+        "prioritylevelconfigurations",
+        cluster=True,
+        status=True,
+    ),
     _row("networking.k8s.io/v1", "IngressClass", "ingressclasses", cluster=True),
     _row("networking.k8s.io/v1", "Ingress", "ingresses", "ing", status=True, storage="/registry/ingress"),
     _row("networking.k8s.io/v1", "IPAddress", "ipaddresses", "ip", cluster=True, releases=(33, 99)),
@@ -303,8 +394,17 @@ _OTHERS = (
     _row("storage.k8s.io/v1", "CSIStorageCapacity", "csistoragecapacities"),
     _row("storage.k8s.io/v1", "StorageClass", "storageclasses", "sc", cluster=True),
     _row("storage.k8s.io/v1", "VolumeAttachment", "volumeattachments", cluster=True, status=True),
-    _row("storage.k8s.io/v1", "VolumeAttributesClass", "volumeattributesclasses", "vac", cluster=True, releases=(34, 99)),
-    _row("storagemigration.k8s.io/v1", "StorageVersionMigration", "storageversionmigrations", cluster=True, status=True, releases=(37, 99)),
+    _row(
+        "storage.k8s.io/v1", "VolumeAttributesClass", "volumeattributesclasses", "vac", cluster=True, releases=(34, 99)
+    ),
+    _row(
+        "storagemigration.k8s.io/v1",
+        "StorageVersionMigration",
+        "storageversionmigrations",
+        cluster=True,
+        status=True,
+        releases=(37, 99),
+    ),
 )
 
 KINDS: tuple[Kind, ...] = (*_CORE, *_WORKLOADS, *_ACCESS, *_OTHERS)
@@ -334,7 +434,8 @@ _GROUP_ORDER = (
     "flowcontrol.apiserver.k8s.io",
 )
 
-# Upstream's APIService priorities: the group's minimum and the version's, as `kubectl get apiservices -o yaml` shows them.
+# Upstream's APIService priorities: the group's minimum and the version's, as `kubectl get apiservices -o yaml` shows
+# them.
 GROUP_PRIORITY_MINIMUM: dict[str, int] = {
     "": 18000,
     "apps": 17800,
@@ -397,11 +498,18 @@ class KindTable:
 
     def versions(self, group: str) -> tuple[str, ...]:
         """Served versions of a group, the preferred one first."""
-        return tuple(sorted({kind.version for kind in self.kinds if kind.group == group}, key=gvk.version_priority, reverse=True))
+        return tuple(
+            sorted({kind.version for kind in self.kinds if kind.group == group}, key=gvk.version_priority, reverse=True)
+        )
 
     def of_group_version(self, group: str, version: str) -> tuple[Kind, ...]:
         """Sorted by resource, as discovery lists them."""
-        return tuple(sorted((kind for kind in self.kinds if (kind.group, kind.version) == (group, version)), key=lambda kind: kind.resource))
+        return tuple(
+            sorted(
+                (kind for kind in self.kinds if (kind.group, kind.version) == (group, version)),
+                key=lambda kind: kind.resource,
+            )
+        )
 
     def find(self, name: str) -> Kind | None:
         """By plural, singular, short name, kind or `resource.group`, as a user types it."""

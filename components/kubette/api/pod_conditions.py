@@ -7,7 +7,8 @@ from kubette.apimachinery.objects import Object
 def stamped(pod: Object, condition: Object, now: float, tracks_generation: bool) -> Object:
     """Return the condition with its transition time and the generation of the pod that it is about.
 
-    `tracks_generation` is the feature gate PodObservedGenerationTracking. Without it, only a generation that is already there is kept current.
+    `tracks_generation` is the feature gate PodObservedGenerationTracking. Without it, only a generation that is already
+    there is kept current.
     """
     current = meta.condition(pod, condition["type"]) or {}
     found = {**condition, "lastTransitionTime": timestamps.format_time(now)}

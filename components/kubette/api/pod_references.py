@@ -1,4 +1,6 @@
-"""Pure: the Secrets, ConfigMaps and claims that a pod cannot do without: what its kubelet may read, and what is in use."""
+"""Pure: the Secrets, ConfigMaps and claims that a pod cannot do without:
+what its kubelet may read, and what is in use.
+"""
 
 from collections.abc import Iterator
 

@@ -22,7 +22,8 @@ def add(total: Amounts, more: Amounts) -> None:
 
 
 def total(spec: Object, field: str, *, with_overhead: bool = True) -> Amounts:
-    """`requests` or `limits` of a pod's spec: its containers and sidecars together, or the hungriest moment of its init containers if that is more.
+    """`requests` or `limits` of a pod's spec: its containers and sidecars together, or the hungriest moment of its init
+    containers if that is more.
 
     What the pod itself asks for (`spec.resources`) stands above the sum.
     """
@@ -43,12 +44,18 @@ def total(spec: Object, field: str, *, with_overhead: bool = True) -> Amounts:
     if with_overhead:
         overhead = amounts(spec.get("overhead"))
         # A limit is only raised where there is one: what has none is not limited by its overhead.
-        add(found, overhead if field == "requests" else {name: amount for name, amount in overhead.items() if found.get(name)})
+        add(
+            found,
+            overhead if field == "requests" else {name: amount for name, amount in overhead.items() if found.get(name)},
+        )
     return found
 
 
 def held(pod: Object, field: str) -> Amounts:
-    """Like `total`, for a pod that may be in the middle of a resize. A container holds the larger of what it has and what it asks for."""
+    """Like `total`, for a pod that may be in the middle of a resize.
+
+    A container holds the larger of what it has and what it asks for.
+    """
     statuses = {one["name"]: one for one in _container_statuses(pod) if one.get("resources") is not None}
     if not statuses:
         return total(pod["spec"], field)
@@ -67,7 +74,9 @@ def held(pod: Object, field: str) -> Amounts:
 
     spec = dict(pod["spec"])
     spec["containers"] = [as_held(one) for one in spec.get("containers") or ()]
-    spec["initContainers"] = [as_held(one) if one.get("restartPolicy") == "Always" else one for one in spec.get("initContainers") or ()]
+    spec["initContainers"] = [
+        as_held(one) if one.get("restartPolicy") == "Always" else one for one in spec.get("initContainers") or ()
+    ]
     return total(spec, field)
 
 

@@ -44,7 +44,12 @@ def _covers(owner: Rule, single: Rule) -> bool:
     resources = owner.get("resources") or ()
     resource = single["resources"][0]
     base, _, sub = resource.partition("/")
-    if not ("*" in resources or resource in resources or (sub and f"*/{sub}" in resources) or (not sub and base in resources)):
+    if not (
+        "*" in resources
+        or resource in resources
+        or (sub and f"*/{sub}" in resources)
+        or (not sub and base in resources)
+    ):
         return False
     names = owner.get("resourceNames")
     return not names or bool(single.get("resourceNames") and single["resourceNames"][0] in names)

@@ -10,7 +10,9 @@ BEST_EFFORT = "BestEffort"
 
 
 def qos_class(pod: Object) -> str:
-    """`status.qosClass`, by cpu and memory of all containers; resources of the pod as a whole take the place of theirs."""
+    """`status.qosClass`, by cpu and memory of all containers;
+    resources of the pod as a whole take the place of theirs.
+    """
     spec = pod.get("spec") or {}
     pod_level = spec.get("resources")
     sources = [pod_level] if pod_level is not None else [one.get("resources") or {} for one in without_ephemeral(spec)]
@@ -29,6 +31,10 @@ def qos_class(pod: Object) -> str:
         guaranteed = guaranteed and limited == {"cpu", "memory"}
     if not requests and not limits:
         return BEST_EFFORT
-    if guaranteed and all(requests.get(name) in (None, limits[name]) for name in limits) and len(requests) == len(limits):
+    if (
+        guaranteed
+        and all(requests.get(name) in (None, limits[name]) for name in limits)
+        and len(requests) == len(limits)
+    ):
         return GUARANTEED
     return BURSTABLE

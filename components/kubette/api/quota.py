@@ -1,4 +1,5 @@
-"""Pure: what objects count against a ResourceQuota, and which quotas they fall under (upstream: pkg/quota/v1/evaluator).
+"""Pure: what objects count against a ResourceQuota, and which quotas they fall under (upstream:
+pkg/quota/v1/evaluator).
 
 The API server asks before an object is stored, the quota controller afterwards: both must count alike.
 """
@@ -13,7 +14,9 @@ from kubette.apimachinery.objects import Object
 from kubette.stdx.mappings import get_in
 
 # Resources that quotas knew before `count/…`: also by their bare name.
-_BARE = frozenset({"configmaps", "persistentvolumeclaims", "replicationcontrollers", "resourcequotas", "secrets", "services"})
+_BARE = frozenset(
+    {"configmaps", "persistentvolumeclaims", "replicationcontrollers", "resourcequotas", "secrets", "services"}
+)
 _COMPUTE = frozenset({"cpu", "memory", "ephemeral-storage"})
 # With a quota on one of these every container must say what it needs.
 _MUST_BE_SAID = {
@@ -25,7 +28,10 @@ _ONE = quantity.of(1)
 
 
 def usage(group_resource: str, obj: Object, now: float | None = None) -> Amounts:
-    """What one object counts, by the names that a quota's `hard` has. With `now`, a pod that is stuck terminating holds no resources."""
+    """What one object counts, by the names that a quota's `hard` has.
+
+    With `now`, a pod that is stuck terminating holds no resources.
+    """
     found: Amounts = {f"count/{group_resource}": _ONE}
     if group_resource in _BARE:
         found[group_resource] = _ONE
@@ -93,7 +99,12 @@ def unsaid(names: Collection[str], spec: Object) -> str:
         return ""
     found = []
     for name in sorted(_MUST_BE_SAID.keys() & set(names)):
-        silent = [one["name"] for field in ("containers", "initContainers") for one in spec.get(field) or () if not _says(one, name)]
+        silent = [
+            one["name"]
+            for field in ("containers", "initContainers")
+            for one in spec.get(field) or ()
+            if not _says(one, name)
+        ]
         if silent:
             found.append(f"{name} for: {','.join(sorted(silent))}")
     return "; ".join(found)
@@ -135,12 +146,16 @@ def matches(expression: Mapping[str, Any], group_resource: str, obj: Object) -> 
         case "BestEffort" | "NotBestEffort":
             return _is_best_effort(spec) is (name == "BestEffort")
         case "CrossNamespacePodAffinity":
-            return any(term.get("namespaces") or term.get("namespaceSelector") is not None for term in _affinity_terms(spec))
+            return any(
+                term.get("namespaces") or term.get("namespaceSelector") is not None for term in _affinity_terms(spec)
+            )
     return False
 
 
 def attributes_classes(claim: Object) -> set[str]:
-    """Return the VolumeAttributesClasses that a claim counts for: the one it wants, the one it has and the one it is changing to."""
+    """Return the VolumeAttributesClasses that a claim counts for: the one it wants, the one it has and the one it is
+    changing to.
+    """
     status = claim.get("status") or {}
     names = (
         get_in(claim, "spec", "volumeAttributesClassName"),
@@ -163,7 +178,9 @@ def _affinity_terms(spec: Object) -> list[Object]:
     for kind in ("podAffinity", "podAntiAffinity"):
         affinity = get_in(spec, "affinity", kind) or {}
         found += affinity.get("requiredDuringSchedulingIgnoredDuringExecution") or ()
-        found += [one["podAffinityTerm"] for one in affinity.get("preferredDuringSchedulingIgnoredDuringExecution") or ()]
+        found += [
+            one["podAffinityTerm"] for one in affinity.get("preferredDuringSchedulingIgnoredDuringExecution") or ()
+        ]
     return found
 
 

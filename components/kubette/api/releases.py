@@ -1,7 +1,8 @@
-"""Pure: the Kubernetes releases kubette can run as: their names and order, what is released with them, and how long they are supported.
+"""Pure: the Kubernetes releases kubette can run as: their names and order, what is released with them, and how long
+they are supported.
 
-A release is the one version that all components of a bundle share, except etcd, CoreDNS and the pause image, which have projects (and versions) of their
-own. The minor lines are the ones whose schemas we have.
+A release is the one version that all components of a bundle share, except etcd, CoreDNS and the pause image, which have
+projects (and versions) of their own. The minor lines are the ones whose schemas we have.
 """
 
 import re
@@ -11,7 +12,10 @@ STABLE = "stable"
 
 
 class Release(NamedTuple):
-    """`v1.37.2` is (1, 37, 2). Releases compare as tuples: alpha, beta, rc, stable happen to be in alphabetical order."""
+    """`v1.37.2` is (1, 37, 2).
+
+    Releases compare as tuples: alpha, beta, rc, stable happen to be in alphabetical order.
+    """
 
     major: int
     minor: int
@@ -40,7 +44,9 @@ class Companions(NamedTuple):
 
 
 class Line(NamedTuple):
-    """A minor line: how many patch releases it has, and the day after which there are no more (upstream: releases/schedule.yaml and eol.yaml)."""
+    """A minor line: how many patch releases it has, and the day after which there are no more (upstream:
+    releases/schedule.yaml and eol.yaml).
+    """
 
     patches: int
     end_of_life: str
@@ -64,8 +70,12 @@ _LINES = {
 # What comes before every vX.Y.0. In alpha releases new features are off and unfinished, in beta ones they are on.
 _STAGES = (("alpha", 1), ("alpha", 2), ("alpha", 3), ("beta", 0), ("rc", 0), ("rc", 1))
 
-RELEASES: tuple[Release, ...] = tuple(Release(1, minor, patch) for minor, line in _LINES.items() for patch in range(line.patches))
-PRERELEASES: tuple[Release, ...] = tuple(Release(1, minor, 0, stage, number) for minor in _LINES for stage, number in _STAGES)
+RELEASES: tuple[Release, ...] = tuple(
+    Release(1, minor, patch) for minor, line in _LINES.items() for patch in range(line.patches)
+)
+PRERELEASES: tuple[Release, ...] = tuple(
+    Release(1, minor, 0, stage, number) for minor in _LINES for stage, number in _STAGES
+)
 
 SUPPORTED_LINES = 3  # the newest line and the two before it get patches
 COMPONENT_LINES_BEHIND = 1  # kube-controller-manager and kube-scheduler
@@ -119,7 +129,9 @@ def oldest_kubelet(control_plane: Release) -> Release:
 
 
 def component_skew(component: Release, apiserver: Release) -> str:
-    """What the version-skew-policy has against a controller manager or scheduler beside this API server; empty when nothing."""
+    """What the version-skew-policy has against a controller manager or scheduler beside this API server; empty when
+    nothing.
+    """
     if is_newer_line(component, apiserver):
         return "must not be newer than kube-apiserver"
     if component.minor < apiserver.minor - COMPONENT_LINES_BEHIND:

@@ -1,4 +1,6 @@
-"""Pure: claims and volumes as the binder and the scheduler both see them (upstream: component-helpers/storage/volume, util/pv_helpers.go)."""
+"""Pure: claims and volumes as the binder and the scheduler both see them (upstream: component-helpers/storage/volume,
+util/pv_helpers.go).
+"""
 
 from collections.abc import Callable, Iterable, Mapping
 from typing import Any
@@ -25,7 +27,11 @@ def class_of(obj: Object) -> str:
 
 def default_class(classes: Iterable[Object]) -> str:
     """The newest of those that are marked as the default, by name if that says nothing; empty without one."""
-    marked = [one for one in classes if "true" in (meta.annotations(one).get(DEFAULT_CLASS), meta.annotations(one).get(_DEFAULT_CLASS_BEFORE_1_6))]
+    marked = [
+        one
+        for one in classes
+        if "true" in (meta.annotations(one).get(DEFAULT_CLASS), meta.annotations(one).get(_DEFAULT_CLASS_BEFORE_1_6))
+    ]
     marked.sort(key=meta.name)
     return meta.name(max(marked, key=meta.creation_timestamp)) if marked else ""
 
@@ -37,7 +43,10 @@ def waits_for_consumer(storage_class: Object | None) -> bool:
 def is_for(volume: Object, claim: Object) -> bool:
     """Whether the volume is kept for this claim, by the binder or by who made it."""
     reference = volume["spec"].get("claimRef")
-    if not reference or (reference.get("namespace"), reference.get("name")) != (meta.namespace(claim), meta.name(claim)):
+    if not reference or (reference.get("namespace"), reference.get("name")) != (
+        meta.namespace(claim),
+        meta.name(claim),
+    ):
         return False
     return reference.get("uid") in (None, "", meta.uid(claim))
 
@@ -68,9 +77,16 @@ def has_access_modes_of(volume: Object, claim: Object) -> bool:
 
 
 def best_match(
-    claim: Object, volumes: Iterable[Object], on_node: Callable[[Object], bool] | None = None, waits: bool = False, taken: Iterable[str] = ()
+    claim: Object,
+    volumes: Iterable[Object],
+    on_node: Callable[[Object], bool] | None = None,
+    waits: bool = False,
+    taken: Iterable[str] = (),
 ) -> Object | None:
-    """The volume made for this claim, or else the smallest free one that will do. With `waits` only the former counts until a node is chosen."""
+    """The volume made for this claim, or else the smallest free one that will do.
+
+    With `waits` only the former counts until a node is chosen.
+    """
     wanted = claim["spec"].get("selector")
     selector = selectors.from_label_selector(wanted) if wanted else None
     best: Object | None = None
@@ -102,7 +118,9 @@ def requested(claim: Object) -> quantity.Quantity:
 
 
 def reserved_for(volume: Object, claim: Object) -> Object:
-    """The volume with the reference that keeps it for the claim; marked as ours to undo unless somebody had reserved it already."""
+    """The volume with the reference that keeps it for the claim; marked as ours to undo unless somebody had reserved it
+    already.
+    """
     metadata = dict(volume["metadata"])
     reference = volume["spec"].get("claimRef")
     if not reference:
@@ -124,7 +142,11 @@ def claim_ref(claim: Object) -> Object:
 
 def claims_of(pod: Object) -> list[str]:
     """The names of the claims that a pod mounts; of its ephemeral volumes those that are made for it."""
-    named = [str(volume["persistentVolumeClaim"]["claimName"]) for volume in pod["spec"].get("volumes") or () if volume.get("persistentVolumeClaim")]
+    named = [
+        str(volume["persistentVolumeClaim"]["claimName"])
+        for volume in pod["spec"].get("volumes") or ()
+        if volume.get("persistentVolumeClaim")
+    ]
     return named + ephemeral_claims(pod)
 
 
@@ -137,8 +159,15 @@ def ephemeral_claim(pod: Object, volume: Object) -> str:
 
 
 def not_made_for(pod: Object, claim: Object) -> str:
-    """Why a claim with the name of the pod's ephemeral volume is not that one; empty when it is. A claim of somebody's own is never taken."""
-    return "" if meta.is_controlled_by(claim, pod) else f"PVC {meta.key(claim)} was not created for pod {meta.key(pod)} (pod is not owner)"
+    """Why a claim with the name of the pod's ephemeral volume is not that one; empty when it is.
+
+    A claim of somebody's own is never taken.
+    """
+    return (
+        ""
+        if meta.is_controlled_by(claim, pod)
+        else f"PVC {meta.key(claim)} was not created for pod {meta.key(pod)} (pod is not owner)"
+    )
 
 
 def _attributes_class(obj: Object) -> str:

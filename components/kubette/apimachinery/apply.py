@@ -1,7 +1,7 @@
 """Pure: who manages which field, and server-side apply (upstream's `managedfields`, KEP-555).
 
-`track_update` follows every write that is not an apply; `apply` merges a configuration into the live object or says which other managers
-it conflicts with. Both leave the result in `metadata.managedFields`.
+`track_update` follows every write that is not an apply; `apply` merges a configuration into the live object or says
+which other managers it conflicts with. Both leave the result in `metadata.managedFields`.
 """
 
 import json
@@ -38,8 +38,11 @@ _STRIPPED = field_set.of_paths(
     ("metadata", "resourceVersion"),
 )
 
-# Structs that Go writes even when they are empty: a new object is compared with these, so their own paths are not "added".
-_ALWAYS_WRITTEN = frozenset({"metadata", "spec", "status", "strategy", "updateStrategy", "template", "jobTemplate", "loadBalancer", "resources"})
+# Structs that Go writes even when they are empty: a new object is compared with these, so their own paths are not
+# "added".
+_ALWAYS_WRITTEN = frozenset(
+    {"metadata", "spec", "status", "strategy", "updateStrategy", "template", "jobTemplate", "loadBalancer", "resources"}
+)
 
 
 class Manager(NamedTuple):
@@ -86,7 +89,12 @@ def decode(entries: list[dict[str, Any]] | None) -> Managed:
         operation = entry.get("operation")
         if operation not in (APPLY, UPDATE):
             raise ValueError(f"invalid operation: {operation}")
-        manager = Manager(str(entry.get("manager") or ""), operation, str(entry.get("apiVersion") or ""), str(entry.get("subresource") or ""))
+        manager = Manager(
+            str(entry.get("manager") or ""),
+            operation,
+            str(entry.get("apiVersion") or ""),
+            str(entry.get("subresource") or ""),
+        )
         managed[manager] = Entry(field_set.from_wire(entry.get("fieldsV1") or {}), str(entry.get("time") or ""))
     return managed
 
@@ -135,7 +143,12 @@ def _empty_object(obj: Object, schema: Schema) -> Object:
         below = schema.property(name)
         if below is None:
             continue
-        if name in _ALWAYS_WRITTEN and isinstance(value, dict) and below.type == "object" and below.map_type != "atomic":
+        if (
+            name in _ALWAYS_WRITTEN
+            and isinstance(value, dict)
+            and below.type == "object"
+            and below.map_type != "atomic"
+        ):
             out[name] = _empty_object(value, below)
         elif name in schema.required and isinstance(value, dict | list):
             out[name] = None
@@ -158,8 +171,8 @@ def track_update(
 ) -> None:
     """Writes `new.metadata.managedFields` for a create (old is None), an update or a patch by `manager`.
 
-    To be called with what the client asked for, defaulted, but before strategies and allocators fill in what the server decides.
-    `reset_fields` are paths this endpoint ignores (`("status",)`).
+    To be called with what the client asked for, defaulted, but before strategies and allocators fill in what the server
+    decides. `reset_fields` are paths this endpoint ignores (`("status",)`).
     """
     given = get_in(new, "metadata", "managedFields")
     recorded = get_in(old or {}, "metadata", "managedFields")
@@ -193,7 +206,10 @@ def track_update(
 
 
 def _of_group(managed: Managed, api_version: str) -> Managed:
-    """Events are served in two API groups. Upstream cannot convert managed fields between groups, and forgets those of the other one."""
+    """Events are served in two API groups.
+
+    Upstream cannot convert managed fields between groups, and forgets those of the other one.
+    """
     group = api_version.rpartition("/")[0]
     return {manager: entry for manager, entry in managed.items() if manager.api_version.rpartition("/")[0] == group}
 
@@ -210,19 +226,33 @@ def _take(managed: Managed, taker: Manager | None, changed: Trie, removed: Trie)
     return out
 
 
-def take_in_version(obj: Object, api_version: str, change: typed.Comparison, force: bool, reset_fields: tuple[tuple[str, ...], ...]) -> None:
-    """The managers of one version lose the fields of a change that is told in that version. Without `force` it raises the 409 instead."""
+def take_in_version(
+    obj: Object, api_version: str, change: typed.Comparison, force: bool, reset_fields: tuple[tuple[str, ...], ...]
+) -> None:
+    """The managers of one version lose the fields of a change that is told in that version.
+
+    Without `force` it raises the 409 instead.
+    """
     managed = decode(obj["metadata"].get("managedFields"))
     ignored = field_set.of_paths(*reset_fields)
     changed = field_set.recursive_difference(field_set.union(change.added, change.modified), ignored)
     theirs = {manager: managed.pop(manager) for manager in list(managed) if manager.api_version == api_version}
-    if not force and (found := {manager: both for manager, entry in theirs.items() if (both := field_set.intersection(entry.fields, changed))}):
+    if not force and (
+        found := {
+            manager: both
+            for manager, entry in theirs.items()
+            if (both := field_set.intersection(entry.fields, changed))
+        }
+    ):
         raise _conflict_error(found)
     _set_managed(obj, managed | _take(theirs, None, changed, change.removed))
 
 
 def _cap(managed: Managed) -> Managed:
-    updaters = sorted((manager for manager in managed if manager.operation == UPDATE), key=lambda manager: (managed[manager].time, manager))
+    updaters = sorted(
+        (manager for manager in managed if manager.operation == UPDATE),
+        key=lambda manager: (managed[manager].time, manager),
+    )
     if len(updaters) <= UPDATE_MANAGERS_MAX:
         return managed
     out = dict(managed)
@@ -239,7 +269,10 @@ def _cap(managed: Managed) -> Managed:
 
 
 def check(config: Object, schema: Schema) -> None:
-    """Whether a configuration can be applied at all. Raises BadRequest (upstream: an error 500 of the same words) that names object and field."""
+    """Whether a configuration can be applied at all.
+
+    Raises BadRequest (upstream: an error 500 of the same words) that names object and field.
+    """
     errors = typed.errors(config, schema)
     if errors:
         why = errors[0] if len(errors) == 1 else "errors:" + "".join(f"\n  {error}" for error in errors)
@@ -249,9 +282,14 @@ def check(config: Object, schema: Schema) -> None:
 
 
 def not_converted(config: Object, why: str) -> status.ApiError:
-    """The configuration's types are right by the schema, but a value is none of its type: a quantity or time that cannot be read."""
+    """The configuration's types are right by the schema, but a value is none of its type: a quantity or time that
+    cannot be read.
+    """
     kind = f"{_group_version(config)}, Kind={config.get('kind')}"
-    text = f"failed to convert new object ({_describe(config)}) to proper version: unable to convert unstructured object to {kind}: {why}"
+    text = (
+        f"failed to convert new object ({_describe(config)}) to proper version: unable to convert unstructured object "
+        f"to {kind}: {why}"
+    )
     return status.bad_request(text)
 
 
@@ -267,7 +305,8 @@ def apply(
     reset_fields: tuple[tuple[str, ...], ...] = (),
     renamed: dict[Manager, Trie] | None = None,
 ) -> Object:
-    """The live object (None: it does not exist) with the configuration, which `check` has let pass, applied. Raises ApiError: 409 on conflicts.
+    """The live object (None: it does not exist) with the configuration, which `check` has let pass, applied. Raises
+    ApiError: 409 on conflicts.
 
     `reset_fields` are paths this endpoint ignores (`("status",)`). The result shares unchanged parts with `live`.
     `renamed` are the fields of managers of other versions as this version calls them, where that differs.
@@ -289,7 +328,8 @@ def apply(
     if kept and identity in managed:  # what others hold under another name is not this one's to remove
         managed[identity] = replace(managed[identity], fields=field_set.difference(managed[identity].fields, kept))
     if live is not None and not managed:
-        # Fields set before anybody applied are nobody's in particular: a manager of that name holds them, so that conflicts are seen.
+        # Fields set before anybody applied are nobody's in particular: a manager of that name holds them, so that
+        # conflicts are seen.
         compared = typed.compare(_empty_object(live_seen, schema), live_seen, schema)
         fields = field_set.difference(compared.added, _STRIPPED)
         if fields:
@@ -304,7 +344,9 @@ def apply(
     _keep_last_applied(live_seen, merged, config, manager)
     former = managed.get(identity)
     if identity in result:
-        unchanged = former is not None and former.fields == result[identity].fields and merged == live_seen and former.time
+        unchanged = (
+            former is not None and former.fields == result[identity].fields and merged == live_seen and former.time
+        )
         result[identity] = replace(result[identity], time=former.time if unchanged and former is not None else time)
     merged = {**merged, "metadata": dict(merged.get("metadata") or {})}
     _set_managed(merged, result)
@@ -312,7 +354,13 @@ def apply(
 
 
 def _apply_configuration(
-    live: Object, config: Object, identity: Manager, managed: Managed, force: bool, schema: Schema, reset_fields: tuple[tuple[str, ...], ...]
+    live: Object,
+    config: Object,
+    identity: Manager,
+    managed: Managed,
+    force: bool,
+    schema: Schema,
+    reset_fields: tuple[tuple[str, ...], ...],
 ) -> tuple[Object, Managed]:
     ignored = field_set.of_paths(*reset_fields)
     applied = typed.field_set_of(config, schema)
@@ -360,7 +408,10 @@ def _prune(merged: Object, managed: Managed, last: Trie, schema: Schema) -> Obje
 
 def _conflict_error(found: dict[Manager, Trie]) -> status.ApiError:
     listed = [(manager, path) for manager in sorted(found) for path in field_set.paths(found[manager])]
-    causes = [{"reason": "FieldManagerConflict", "message": f"conflict with {manager}", "field": path} for manager, path in listed]
+    causes = [
+        {"reason": "FieldManagerConflict", "message": f"conflict with {manager}", "field": path}
+        for manager, path in listed
+    ]
     if len(listed) == 1:
         manager, path = listed[0]
         return status.apply_conflict(f"Apply failed with 1 conflict: conflict with {manager}: {path}", causes)
@@ -386,7 +437,9 @@ def _group_version(config: Object) -> str:
 
 
 def _was_last_applied(live: Object, conflicts: dict[Manager, Trie], schema: Schema) -> bool:
-    """Whether client-side apply set all of these: kubectl's own annotation says so, and kubectl may take over from itself."""
+    """Whether client-side apply set all of these: kubectl's own annotation says so, and kubectl may take over from
+    itself.
+    """
     text = get_in(live, "metadata", "annotations", LAST_APPLIED)
     if not text:
         return False
@@ -401,7 +454,9 @@ def _was_last_applied(live: Object, conflicts: dict[Manager, Trie], schema: Sche
 
 
 def _keep_last_applied(live: Object, merged: Object, config: Object, manager: str) -> None:
-    """While the annotation of client-side apply is there, `kubectl apply --server-side` keeps it up to date for those who go back."""
+    """While the annotation of client-side apply is there, `kubectl apply --server-side` keeps it up to date for those
+    who go back.
+    """
     if manager != "kubectl" or LAST_APPLIED not in (get_in(live, "metadata", "annotations") or {}):
         return
     metadata = merged["metadata"] = dict(merged.get("metadata") or {})

@@ -1,6 +1,7 @@
 """Pure: request bodies to dicts and back: JSON and YAML, with limits (apimachinery's `runtime/serializer/json`).
 
-Duplicate keys are legal JSON (the last one wins) but upstream's field validation reports them, so they are found in the same pass.
+Duplicate keys are legal JSON (the last one wins) but upstream's field validation reports them, so they are found in the
+same pass.
 """
 
 import json
@@ -66,7 +67,8 @@ def decode_json(body: bytes) -> Any:
 
 # An escape is one if an even number of backslashes stands before it.
 _HALF_SURROGATE = re.compile(
-    r"(?<!\\)((?:\\\\)*)\\u(?:[dD][89abAB][0-9a-fA-F]{2}(?!\\u[dD][c-fC-F])|(?<!\\u[dD][89abAB]..\\u)[dD][c-fC-F][0-9a-fA-F]{2})"
+    r"(?<!\\)((?:\\\\)*)\\u(?:[dD][89abAB][0-9a-fA-F]{2}(?!\\u[dD][c-fC-F])|"
+    r"(?<!\\u[dD][89abAB]..\\u)[dD][c-fC-F][0-9a-fA-F]{2})"
 )
 
 
@@ -94,7 +96,9 @@ def decode_yaml(body: bytes, duplicates: list[str] | None = None) -> Any:
     if found is None:
         return None
     if found.repeated and duplicates is None:
-        raise CodecError("error converting YAML to JSON: yaml: unmarshal errors:" + "".join(f"\n  {one}" for one in found.repeated))
+        raise CodecError(
+            "error converting YAML to JSON: yaml: unmarshal errors:" + "".join(f"\n  {one}" for one in found.repeated)
+        )
     if duplicates is not None:
         duplicates += found.repeated
     return found.value
@@ -129,7 +133,10 @@ def clone(obj: dict[str, Any]) -> dict[str, Any]:
 
 
 def may_repeat(body: bytes, obj: Any) -> bool:
-    """Each key has its colon: where the decoded value has as many as the text, none was lost. An escape could hide one."""
+    """Each key has its colon: where the decoded value has as many as the text, none was lost.
+
+    An escape could hide one.
+    """
     try:
         return b"\\u003" in body or orjson.dumps(obj).count(b":") != body.count(b":")
     except orjson.JSONEncodeError:  # deeper than it writes

@@ -36,7 +36,9 @@ class Struct(dict[str, Any]):
     """A value of Go's that has no JSON form of its own: printed with the names and in the order of its fields."""
 
     def text(self, indent: int | None = None) -> str:
-        return json.dumps(self, ensure_ascii=False, indent=indent, separators=(",", ": " if indent else ":")).translate(_ESCAPED)
+        return json.dumps(self, ensure_ascii=False, indent=indent, separators=(",", ": " if indent else ":")).translate(
+            _ESCAPED
+        )
 
 
 def show(value: Any) -> str:
@@ -53,7 +55,10 @@ def show(value: Any) -> str:
 def _ordered(value: Any) -> Any:
     """By name, but for selectors, whose labels come first in upstream's struct."""
     if isinstance(value, dict) and not isinstance(value, Struct):
-        return {name: _ordered(value[name]) for name in sorted(value, key=lambda name: "match" if name == "matchLabels" else str(name))}
+        return {
+            name: _ordered(value[name])
+            for name in sorted(value, key=lambda name: "match" if name == "matchLabels" else str(name))
+        }
     return [_ordered(one) for one in value] if isinstance(value, list) else value
 
 
@@ -110,7 +115,9 @@ def not_supported(field: str, value: Any, supported: Iterable[str]) -> FieldErro
 
 
 def too_long(field: str, limit_bytes: int) -> FieldError:
-    return FieldError("Too long", field, None, f"may not be more than {limit_bytes} {'byte' if limit_bytes == 1 else 'bytes'}")
+    return FieldError(
+        "Too long", field, None, f"may not be more than {limit_bytes} {'byte' if limit_bytes == 1 else 'bytes'}"
+    )
 
 
 def too_many(field: str, actual: int, limit: int) -> FieldError:

@@ -1,7 +1,8 @@
 """Pure: sets of fields as server-side apply knows them (FieldsV1, structured-merge-diff's `fieldpath.Set`).
 
-A set is a trie of dicts whose keys are the wire's path elements: `f:name` a field, `k:{"name":"web"}` an item of a list with keys, `v:"x"` an
-item of a set. The key `.` marks that a path itself is a member. On the wire a member without children is written `{}` instead of `{".": {}}`.
+A set is a trie of dicts whose keys are the wire's path elements: `f:name` a field, `k:{"name":"web"}` an item of a list
+with keys, `v:"x"` an item of a set. The key `.` marks that a path itself is a member. On the wire a member without
+children is written `{}` instead of `{".": {}}`.
 """
 
 import contextlib
@@ -115,7 +116,9 @@ def of_paths(*paths: tuple[str, ...]) -> Trie:
 
 
 def paths(trie: Trie) -> list[str]:
-    """Every member, printed and sorted as upstream does: `.spec.containers[name="web"].image`, at each level the members before what lies below."""
+    """Every member, printed and sorted as upstream does: `.spec.containers[name="web"].image`, at each level the
+    members before what lies below.
+    """
     out: list[str] = []
     _collect(trie, "", out)
     return out
@@ -146,7 +149,8 @@ def key_element(keys: dict[str, Any]) -> str:
     """The element of a list item with these key fields."""
     if all(type(value) is int or (type(value) is str and value.isascii()) for value in keys.values()):
         with contextlib.suppress(orjson.JSONEncodeError):  # beyond 64 bits
-            return "k:" + orjson.dumps(keys, option=orjson.OPT_SORT_KEYS).decode()  # the same text, in a fifth of the time
+            # the same text, in a fifth of the time
+            return "k:" + orjson.dumps(keys, option=orjson.OPT_SORT_KEYS).decode()
     return "k:" + json.dumps(keys, separators=(",", ":"), sort_keys=True, ensure_ascii=False)
 
 

@@ -1,4 +1,7 @@
-"""Pure: where Go's encoding/json stops reading a text that is no JSON, and what it says there. Only for texts that were refused already."""
+"""Pure: where Go's encoding/json stops reading a text that is no JSON, and what it says there.
+
+Only for texts that were refused already.
+"""
 
 import json
 import re

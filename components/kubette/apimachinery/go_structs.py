@@ -1,7 +1,9 @@
-"""Pure: objects as the structs that upstream's API server holds them in. Its errors print those, with Go's names and with every field, set or not.
+"""Pure: objects as the structs that upstream's API server holds them in. Its errors print those, with Go's names and
+with every field, set or not.
 
-`go_structs.json` has the fields of each (`core.PodSpec`); `scripts/judge-api --write-structs` makes it of upstream's program. It is read when it is first
-needed, which is seldom before the first refusal. Fields of releases after that program's are printed last, where they are set.
+`go_structs.json` has the fields of each (`core.PodSpec`); `scripts/judge-api --write-structs` makes it of upstream's
+program. It is read when it is first needed, which is seldom before the first refusal. Fields of releases after that
+program's are printed last, where they are set.
 """
 
 import functools
@@ -70,7 +72,11 @@ def _fields(value: Object, struct: str) -> Object:
         item = value.get(field.source) if field.source else value
         if item is None and field.omits_empty:
             continue
-        shown = _value(field.zero if item is None else item, field) if field.source else Struct(_fields(value, field.struct))
+        shown = (
+            _value(field.zero if item is None else item, field)
+            if field.source
+            else Struct(_fields(value, field.struct))
+        )
         out |= {field.printed: shown} if field.printed else shown
     return out
 
@@ -98,11 +104,17 @@ def _parts(value: Any, field: Field) -> Iterator[tuple[Any, Field]]:
 
 
 def with_printed_values(errors: Sequence[FieldError], obj: Object, struct: str) -> list[FieldError]:
-    """A value that is a part of the object is printed as the struct that it is there. Parts are found by identity: paths of errors are often not theirs."""
+    """A value that is a part of the object is printed as the struct that it is there.
+
+    Parts are found by identity: paths of errors are often not theirs.
+    """
     if not any(isinstance(error.value, dict | list) for error in errors):
         return list(errors)
     fields = {id(part): field for part, field in _parts(obj, Field("", "", None, struct))}
-    return [replace(error, value=_value(error.value, fields[id(error.value)])) if id(error.value) in fields else error for error in errors]
+    return [
+        replace(error, value=_value(error.value, fields[id(error.value)])) if id(error.value) in fields else error
+        for error in errors
+    ]
 
 
 def same(one: Any, other: Any, struct: str) -> bool:

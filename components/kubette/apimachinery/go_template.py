@@ -1,6 +1,8 @@
-"""Pure: Go's text/template as far as `-o go-template` needs it: fields, variables, pipelines, if, range, with, and the functions for data.
+"""Pure: Go's text/template as far as `-o go-template` needs it: fields, variables, pipelines, if, range, with, and the
+functions for data.
 
-`{{range .items}}{{.metadata.name}}{{"\\n"}}{{end}}`. There are no named templates (`define`, `block`) and no assignment to a variable that is there.
+`{{range .items}}{{.metadata.name}}{{"\\n"}}{{end}}`. There are no named templates (`define`, `block`) and no assignment
+to a variable that is there.
 """
 
 import base64
@@ -31,8 +33,12 @@ class Here:
 Value = Callable[[Here], Any]
 Text = Callable[[Here], str]
 
-_ACTION = re.compile(r"(?P<trim>\s*\{\{-\s|\{\{)(?P<inside>(?:\"(?:\\.|[^\"\\])*\"|`[^`]*`|[^\"`])*?)(?P<end>\s-\}\}\s*|\}\})", re.S)
-_TOKEN = re.compile(r"""\s*(?:(?P<text>"(?:\\.|[^"\\])*"|`[^`]*`)|(?P<number>-?\d+(?:\.\d+)?)|(?P<sign>:=|[()|,])|(?P<word>[$\w.]+))""")
+_ACTION = re.compile(
+    r"(?P<trim>\s*\{\{-\s|\{\{)(?P<inside>(?:\"(?:\\.|[^\"\\])*\"|`[^`]*`|[^\"`])*?)(?P<end>\s-\}\}\s*|\}\})", re.S
+)
+_TOKEN = re.compile(
+    r"""\s*(?:(?P<text>"(?:\\.|[^"\\])*"|`[^`]*`)|(?P<number>-?\d+(?:\.\d+)?)|(?P<sign>:=|[()|,])|(?P<word>[$\w.]+))"""
+)
 _DECLARED = re.compile(r"(?:(\$\w+)\s*,\s*)?(\$\w+)\s*:=\s*(.*)", re.S)
 
 
@@ -100,7 +106,11 @@ class _Body:
         def fill(here: Here) -> str:
             found = value(here)
             names = {declared[2]: found} if declared else {}
-            return body(here.inside(found if enters else here.dot, **names)) if found else other(here.inside(here.dot, **names))
+            return (
+                body(here.inside(found if enters else here.dot, **names))
+                if found
+                else other(here.inside(here.dot, **names))
+            )
 
         return fill
 
@@ -111,7 +121,13 @@ class _Body:
 
         def fill(here: Here) -> str:
             found = value(here)
-            pairs = sorted(found.items()) if isinstance(found, dict) else list(enumerate(found)) if isinstance(found, list) else []
+            pairs = (
+                sorted(found.items())
+                if isinstance(found, dict)
+                else list(enumerate(found))
+                if isinstance(found, list)
+                else []
+            )
             if not pairs:
                 return other(here)
             variables = declared.groups()[:2] if declared else (None, None)
@@ -172,7 +188,9 @@ def _pipeline(text: str) -> Value:
         tokens.append((str(match.lastgroup), match[str(match.lastgroup)]))
         end = match.end()
     if text[end:].strip() or not tokens:
-        raise GoTemplateError(f"unexpected {text[end:].strip()!r} in command" if tokens else "missing value for command")
+        raise GoTemplateError(
+            f"unexpected {text[end:].strip()!r} in command" if tokens else "missing value for command"
+        )
     value, rest = _commands(tokens)
     if rest:
         raise GoTemplateError(f'unexpected "{rest[0][1]}" in command')
@@ -295,7 +313,10 @@ def _printf(form: str, *values: Any) -> str:
 
 def _print(*values: Any) -> str:
     """A space stands between two operands of which neither is a string."""
-    spaces = (" " if not isinstance(one, str) and not isinstance(other, str) else "" for one, other in itertools.pairwise(values))
+    spaces = (
+        " " if not isinstance(one, str) and not isinstance(other, str) else ""
+        for one, other in itertools.pairwise(values)
+    )
     return "".join(itertools.chain.from_iterable(zip(map(_shown, values), (*spaces, ""), strict=True)))
 
 

@@ -63,7 +63,11 @@ def syntax(value: Any) -> str:
         case bool():
             return "true" if value else "false"
         case dict():
-            return "map[string]interface {}{" + ", ".join(f"{json.dumps(name)}:{syntax(value[name])}" for name in sorted(value)) + "}"
+            return (
+                "map[string]interface {}{"
+                + ", ".join(f"{json.dumps(name)}:{syntax(value[name])}" for name in sorted(value))
+                + "}"
+            )
         case list():
             return "[]interface {}{" + ", ".join(map(syntax, value)) + "}"
     return json.dumps(value, ensure_ascii=False)

@@ -1,6 +1,8 @@
-r"""Pure: JSONPath templates as kubectl and kubeadm have them (client-go's util/jsonpath): text, and in braces what is looked up.
+r"""Pure: JSONPath templates as kubectl and kubeadm have them (client-go's util/jsonpath): text, and in braces what is
+looked up.
 
-`{range .items[*]}{.metadata.name}{"\n"}{end}`, `{.status.conditions[?(@.type=="Ready")].status}`, `{.data.a\.b}`, `{..name}`. A field that is not there is empty.
+`{range .items[*]}{.metadata.name}{"\n"}{end}`, `{.status.conditions[?(@.type=="Ready")].status}`, `{.data.a\.b}`,
+`{..name}`. A field that is not there is empty.
 """
 
 import contextlib
@@ -19,10 +21,18 @@ class JsonPathError(ValueError):
 
 _PART = re.compile(r"""\{((?:"(?:\\.|[^"\\])*"|'(?:\\.|[^'\\])*'|[^{}"'])*)\}""")
 _STEP = re.compile(
-    r"""(?P<all>\.\.)|\.?(?P<star>\*)|\.?\[(?P<inside>(?:"[^"]*"|'[^']*'|\([^)]*\)|[^\]"'(])*)\]|\.?(?P<name>(?:\\.|[^.\[\\\s])+)|\."""
+    r"""(?P<all>\.\.)|\.?(?P<star>\*)|\.?\[(?P<inside>(?:"[^"]*"|'[^']*'|\([^)]*\)|[^\]"'(])*)\]|\.?(?P<name>(?:\\.|"""
+    r"""[^.\[\\\s])+)|\."""
 )
 _COMPARISON = re.compile(r"(.+?)\s*(==|!=|<=|>=|<|>)\s*(.+)")
-_OPERATORS = {"==": operator.eq, "!=": operator.ne, "<": operator.lt, "<=": operator.le, ">": operator.gt, ">=": operator.ge}
+_OPERATORS = {
+    "==": operator.eq,
+    "!=": operator.ne,
+    "<": operator.lt,
+    "<=": operator.le,
+    ">": operator.gt,
+    ">=": operator.ge,
+}
 
 
 def render(template: str, document: Any) -> str:
@@ -34,7 +44,9 @@ def render(template: str, document: Any) -> str:
 def find(template: str, document: Any) -> Values:
     """What the expressions of a template find, one after the other."""
     with _own_errors():
-        return [value for part, is_text in _parts(template) if not is_text for value in look_up(part, document, document)]
+        return [
+            value for part, is_text in _parts(template) if not is_text for value in look_up(part, document, document)
+        ]
 
 
 @contextlib.contextmanager

@@ -7,7 +7,9 @@ import random
 import re
 
 _QUALIFIED_NAME = "([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9]"
-_QUALIFIED_NAME_TEXT = "must consist of alphanumeric characters, '-', '_' or '.', and must start and end with an alphanumeric character"
+_QUALIFIED_NAME_TEXT = (
+    "must consist of alphanumeric characters, '-', '_' or '.', and must start and end with an alphanumeric character"
+)
 _LABEL_VALUE = "(" + _QUALIFIED_NAME + ")?"
 _LABEL_VALUE_TEXT = (
     "a valid label must be an empty string or consist of alphanumeric characters, '-', '_' or '.', "
@@ -15,7 +17,8 @@ _LABEL_VALUE_TEXT = (
 )
 _LABEL_1123 = "[a-z0-9]([-a-z0-9]*[a-z0-9])?"
 _LABEL_1123_TEXT = (
-    "a lowercase RFC 1123 label must consist of lower case alphanumeric characters or '-', and must start and end with an alphanumeric character"
+    "a lowercase RFC 1123 label must consist of lower case alphanumeric characters or '-', and must start and end with "
+    "an alphanumeric character"
 )
 _SUBDOMAIN_1123 = _LABEL_1123 + r"(\." + _LABEL_1123 + ")*"
 _SUBDOMAIN_1123_TEXT = (
@@ -29,8 +32,8 @@ _LABEL_1035_TEXT = (
 )
 _WILDCARD = r"\*\." + _SUBDOMAIN_1123
 _WILDCARD_TEXT = (
-    "a wildcard DNS-1123 subdomain must start with '*.', followed by a valid DNS subdomain, which must consist of lower case "
-    "alphanumeric characters, '-' or '.' and end with an alphanumeric character"
+    "a wildcard DNS-1123 subdomain must start with '*.', followed by a valid DNS subdomain, which must consist of "
+    "lower case alphanumeric characters, '-' or '.' and end with an alphanumeric character"
 )
 _ENV_NAME_TEXT = "a valid environment variable name must consist only of printable ASCII characters other than '='"
 _CONFIG_KEY = "[-._a-zA-Z0-9]+"
@@ -118,7 +121,9 @@ def qualified_name(value: str) -> list[str]:
     elif len(name) > LABEL_LENGTH_MAX:
         problems.append("name part " + max_length(LABEL_LENGTH_MAX))
     if not _matches(_QUALIFIED_NAME, name):
-        problems.append("name part " + regex_error(_QUALIFIED_NAME_TEXT, _QUALIFIED_NAME, "MyName", "my.name", "123-abc"))
+        problems.append(
+            "name part " + regex_error(_QUALIFIED_NAME_TEXT, _QUALIFIED_NAME, "MyName", "my.name", "123-abc")
+        )
     return problems
 
 

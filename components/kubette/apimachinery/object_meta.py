@@ -17,10 +17,15 @@ def generated_name(obj: Object, name_check: Callable[[str], list[str]], path: st
     prefix = get_in(obj, "metadata", "generateName")
     if not prefix:
         return []
-    return [field_errors.invalid(child(path, "generateName"), prefix, text) for text in name_check(names.mask_trailing_dash(prefix))]
+    return [
+        field_errors.invalid(child(path, "generateName"), prefix, text)
+        for text in name_check(names.mask_trailing_dash(prefix))
+    ]
 
 
-def validate(obj: Object, namespaced: bool, name_check: Callable[[str], list[str]], path: str = "metadata") -> list[FieldError]:
+def validate(
+    obj: Object, namespaced: bool, name_check: Callable[[str], list[str]], path: str = "metadata"
+) -> list[FieldError]:
     """A new object's metadata."""
     metadata = obj.get("metadata") or {}
     errors = generated_name(obj, name_check, path)
@@ -34,7 +39,10 @@ def validate(obj: Object, namespaced: bool, name_check: Callable[[str], list[str
         if not namespace:
             errors.append(field_errors.required(child(path, "namespace")))
         else:
-            errors += [field_errors.invalid(child(path, "namespace"), namespace, text) for text in names.dns1123_label(namespace)]
+            errors += [
+                field_errors.invalid(child(path, "namespace"), namespace, text)
+                for text in names.dns1123_label(namespace)
+            ]
     elif namespace:
         errors.append(field_errors.forbidden(child(path, "namespace"), "not allowed on this type"))
     errors += labels(metadata.get("labels"), child(path, "labels"))
@@ -53,14 +61,19 @@ def validate_update(obj: Object, old: Object, path: str = "metadata") -> list[Fi
         added = [one for one in metadata.get("finalizers") or [] if one not in (old_metadata.get("finalizers") or [])]
         if added:
             listed = ", ".join(json.dumps(one) for one in sorted(set(added)))
-            text = f"no new finalizers can be added if the object is being deleted, found new finalizers []string{{{listed}}}"
+            text = (
+                "no new finalizers can be added if the object is being deleted, found new finalizers "
+                f"[]string{{{listed}}}"
+            )
             errors.append(field_errors.forbidden(child(path, "finalizers"), text))
     if not metadata.get("resourceVersion"):
         errors.append(field_errors.invalid(child(path, "resourceVersion"), "", "must be specified for an update"))
     if meta.generation(obj) < meta.generation(old):
         errors.append(field_errors.invalid(child(path, "generation"), meta.generation(obj), "must not be decremented"))
     errors += [
-        field_errors.invalid(child(path, name), metadata.get(name, None if name.startswith("deletion") else ""), field_errors.IMMUTABLE)
+        field_errors.invalid(
+            child(path, name), metadata.get(name, None if name.startswith("deletion") else ""), field_errors.IMMUTABLE
+        )
         for name in ("name", "namespace", "uid", "creationTimestamp", "deletionTimestamp", "deletionGracePeriodSeconds")
         if metadata.get(name) != old_metadata.get(name)
     ]
@@ -105,7 +118,10 @@ def _owner_references(references: list[dict[str, Any]], path: str) -> list[Field
             errors.append(field_errors.invalid(path, reference, "/v1, Kind=Event is disallowed from being an owner"))
         if reference.get("controller"):
             if controller:
-                text = f'Only one reference can have Controller set to true. Found "true" in references for {controller} and {reference.get("name")}'
+                text = (
+                    f'Only one reference can have Controller set to true. Found "true" in references for {controller} '
+                    f"and {reference.get('name')}"
+                )
                 errors.append(field_errors.invalid(path, references, text))
             controller = str(reference.get("name"))
     return errors
@@ -123,7 +139,11 @@ def _finalizers(found: list[str], path: str) -> list[FieldError]:
 
 
 def unqualified_finalizers(obj: Object) -> list[FieldError]:
-    return [error for index, one in enumerate(meta.finalizers(obj)) for error in unqualified_finalizer(one, child("metadata.finalizers", index))]
+    return [
+        error
+        for index, one in enumerate(meta.finalizers(obj))
+        for error in unqualified_finalizer(one, child("metadata.finalizers", index))
+    ]
 
 
 def unqualified_finalizer(name: str, path: str) -> list[FieldError]:
@@ -133,7 +153,9 @@ def unqualified_finalizer(name: str, path: str) -> list[FieldError]:
     return [field_errors.invalid(path, name, "name is neither a standard finalizer name nor is it fully qualified")]
 
 
-def label_selector(selector: dict[str, Any] | None, path: str, *, allow_invalid_values: bool = False) -> list[FieldError]:
+def label_selector(
+    selector: dict[str, Any] | None, path: str, *, allow_invalid_values: bool = False
+) -> list[FieldError]:
     """metav1.LabelSelector (`ValidateLabelSelector`)."""
     errors: list[FieldError] = []
     if selector is None:
@@ -148,23 +170,42 @@ def label_selector(selector: dict[str, Any] | None, path: str, *, allow_invalid_
         values = requirement.get("values") or []
         if operator in ("In", "NotIn"):
             if not values:
-                errors.append(field_errors.required(child(where, "values"), "must be specified when `operator` is 'In' or 'NotIn'"))
+                errors.append(
+                    field_errors.required(
+                        child(where, "values"), "must be specified when `operator` is 'In' or 'NotIn'"
+                    )
+                )
         elif operator in ("Exists", "DoesNotExist"):
             if values:
-                errors.append(field_errors.forbidden(child(where, "values"), "may not be specified when `operator` is 'Exists' or 'DoesNotExist'"))
+                errors.append(
+                    field_errors.forbidden(
+                        child(where, "values"), "may not be specified when `operator` is 'Exists' or 'DoesNotExist'"
+                    )
+                )
         else:
-            errors.append(field_errors.invalid(child(where, "operator"), operator or "", "not a valid selector operator"))
+            errors.append(
+                field_errors.invalid(child(where, "operator"), operator or "", "not a valid selector operator")
+            )
         errors += [
             field_errors.invalid(child(where, "key"), requirement.get("key") or "", text)
             for text in names.qualified_name(requirement.get("key") or "")
         ]
         if not allow_invalid_values:
             for number, value in enumerate(values):
-                errors += [field_errors.invalid(child(child(where, "values"), number), value, text) for text in names.label_value(value)]
+                errors += [
+                    field_errors.invalid(child(child(where, "values"), number), value, text)
+                    for text in names.label_value(value)
+                ]
     return errors
 
 
 def of_template(metadata: Object, path: str) -> list[FieldError]:
     """Of a claim that is made for a pod: only labels and annotations can be wished for."""
-    errors = annotations(metadata.get("annotations"), child(path, "annotations")) + labels(metadata.get("labels"), child(path, "labels"))
-    return errors + [field_errors.forbidden(child(path, name), "cannot be set") for name in metadata if name not in ("annotations", "labels")]
+    errors = annotations(metadata.get("annotations"), child(path, "annotations")) + labels(
+        metadata.get("labels"), child(path, "labels")
+    )
+    return errors + [
+        field_errors.forbidden(child(path, name), "cannot be set")
+        for name in metadata
+        if name not in ("annotations", "labels")
+    ]

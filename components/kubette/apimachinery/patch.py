@@ -1,4 +1,5 @@
-"""Pure: the three kinds of patches: JSON (RFC 6902), merge (RFC 7396), strategic merge (upstream's, by the schema's patch marks).
+"""Pure: the three kinds of patches: JSON (RFC 6902), merge (RFC 7396), strategic merge (upstream's, by the schema's
+patch marks).
 
 Arguments are not changed; results share unchanged parts with them, so treat both as read-only.
 """
@@ -31,26 +32,41 @@ class PatchTooLarge(PatchError):
 def check_operations(operations: Any) -> None:
     """Raises PatchError for what is no JSON patch at all."""
     if not isinstance(operations, list):
-        raise PatchError(f"json: cannot unmarshal {go_values.kind(operations)} into Go value of type []handlers.jsonPatchOp")
+        raise PatchError(
+            f"json: cannot unmarshal {go_values.kind(operations)} into Go value of type []handlers.jsonPatchOp"
+        )
     if len(operations) > JSON_PATCH_OPERATIONS_MAX:
-        raise PatchTooLarge(f"The allowed maximum operations in a JSON patch is {JSON_PATCH_OPERATIONS_MAX}, got {len(operations)}")
+        raise PatchTooLarge(
+            f"The allowed maximum operations in a JSON patch is {JSON_PATCH_OPERATIONS_MAX}, got {len(operations)}"
+        )
     for operation in operations:
         if not isinstance(operation, dict):
-            raise PatchError(f"json: cannot unmarshal {go_values.kind(operation)} into Go value of type handlers.jsonPatchOp")
+            raise PatchError(
+                f"json: cannot unmarshal {go_values.kind(operation)} into Go value of type handlers.jsonPatchOp"
+            )
         for name in ("op", "from", "path"):
             if not isinstance(operation.get(name, ""), str):
-                raise PatchError(f"json: cannot unmarshal {go_values.kind(operation[name])} into Go struct field jsonPatchOp.{name} of type string")
+                raise PatchError(
+                    f"json: cannot unmarshal {go_values.kind(operation[name])} into Go struct field "
+                    f"jsonPatchOp.{name} of type string"
+                )
 
 
 def json_patch(doc: dict[str, Any], operations: list[dict[str, Any]]) -> dict[str, Any]:
-    """RFC 6902, for operations that `check_operations` has let pass. Raises PatchError when one does not apply or a test fails."""
+    """RFC 6902, for operations that `check_operations` has let pass.
+
+    Raises PatchError when one does not apply or a test fails.
+    """
     out: dict[str, Any] = copy(doc)
     copied = 0
     for operation in operations:
         if operation.get("op") == "copy":
             copied += _size(_get(out, str(operation.get("from")), "copy"))
             if copied > JSON_PATCH_COPY_BYTES_MAX:
-                raise PatchError(f"Unable to complete the copy, the accumulated size increase of copy is {copied}, exceeding the limit")
+                raise PatchError(
+                    f"Unable to complete the copy, the accumulated size increase of copy is {copied}, "
+                    "exceeding the limit"
+                )
         out = _operate(out, operation)
     return out
 
@@ -94,7 +110,10 @@ def _operate(doc: Any, operation: dict[str, Any]) -> Any:
 
 
 def _whole(value: Any, doc: Any) -> Any:
-    """The document that replaces the whole one. What is no object changes nothing: upstream's library passes over it."""
+    """The document that replaces the whole one.
+
+    What is no object changes nothing: upstream's library passes over it.
+    """
     return copy(value) if isinstance(value, dict) else doc
 
 
@@ -110,7 +129,9 @@ def _index(items: list[Any], token: str, op: str) -> int:
     except ValueError:
         raise PatchError(f'{op} operation does not apply: strconv.Atoi: parsing "{token}": invalid syntax') from None
     if not -len(items) <= index < len(items):
-        raise PatchError(f"{op} operation does not apply: Unable to access invalid index: {index}: invalid index referenced")
+        raise PatchError(
+            f"{op} operation does not apply: Unable to access invalid index: {index}: invalid index referenced"
+        )
     return index
 
 
@@ -168,7 +189,10 @@ def _remove(doc: Any, path: str, op: str) -> tuple[Any, Any]:
 
 
 def merge_patch(doc: Any, patch: Any) -> Any:
-    """RFC 7396: maps merge, null removes, everything else replaces. As upstream's, it removes in maps inside of lists too."""
+    """RFC 7396: maps merge, null removes, everything else replaces.
+
+    As upstream's, it removes in maps inside of lists too.
+    """
     if isinstance(patch, list):
         return [merge_patch(None, one) for one in patch]
     if not isinstance(patch, dict):
@@ -275,11 +299,20 @@ def _merge_value(original: Any, patch: Any, schema: Schema | None, order: list[A
 
 
 def _plain(value: Any, keeps_nulls: bool = False) -> Any:
-    """A patch's value where there was none: without nulls and directives. In new items of an old list upstream leaves the nulls."""
+    """A patch's value where there was none: without nulls and directives.
+
+    In new items of an old list upstream leaves the nulls.
+    """
     if isinstance(value, dict):
-        return {key: _plain(item, keeps_nulls) for key, item in value.items() if (keeps_nulls or item is not None) and not _is_directive(key)}
+        return {
+            key: _plain(item, keeps_nulls)
+            for key, item in value.items()
+            if (keeps_nulls or item is not None) and not _is_directive(key)
+        }
     if isinstance(value, list):
-        kept = [item for item in value if not (isinstance(item, dict) and item.get(_DIRECTIVE) in ("delete", "replace"))]
+        kept = [
+            item for item in value if not (isinstance(item, dict) and item.get(_DIRECTIVE) in ("delete", "replace"))
+        ]
         return [_plain(item, keeps_nulls) for item in kept]
     return value
 
@@ -301,7 +334,9 @@ def _merge_list(original: list[Any], patch: list[Any], schema: Schema, order: li
         return _ordered(merged, order if order is not None else patch, original, "")
     for item in patch:
         if not isinstance(item, dict):
-            raise PatchError(f"list element types are not identical: [{go_values.text(original)} {go_values.text(patch)}]")
+            raise PatchError(
+                f"list element types are not identical: [{go_values.text(original)} {go_values.text(patch)}]"
+            )
         if item.get(_DIRECTIVE) == "replace":
             return [_plain(one) for one in patch if one.get(_DIRECTIVE) != "replace"]
     merged = list(original)
@@ -310,7 +345,9 @@ def _merge_list(original: list[Any], patch: list[Any], schema: Schema, order: li
         if merge_key not in item:
             raise PatchError(f"map: {go_values.text(item)} does not contain declared merge key: {merge_key}")
         wanted = item[merge_key]
-        position = next((index for index, one in enumerate(merged) if isinstance(one, dict) and one.get(merge_key) == wanted), None)
+        position = next(
+            (index for index, one in enumerate(merged) if isinstance(one, dict) and one.get(merge_key) == wanted), None
+        )
         directive = item.get(_DIRECTIVE)
         if directive == "delete":
             merged = [one for one in merged if not (isinstance(one, dict) and one.get(merge_key) == wanted)]
@@ -333,9 +370,14 @@ def _ordered(merged: list[Any], order: list[Any], original: list[Any], merge_key
 
     wanted = [identity(item) for item in order]
     server = [identity(item) for item in original]
-    patched = sorted((item for item in merged if identity(item) in wanted), key=lambda item: wanted.index(identity(item)))
-    # Several items of one key (environments written by `create` may have them) stand together afterwards, where the first one was.
-    own = sorted((item for item in merged if identity(item) not in wanted), key=lambda item: server.index(identity(item)))
+    patched = sorted(
+        (item for item in merged if identity(item) in wanted), key=lambda item: wanted.index(identity(item))
+    )
+    # Several items of one key (environments written by `create` may have them) stand together afterwards, where the
+    # first one was.
+    own = sorted(
+        (item for item in merged if identity(item) not in wanted), key=lambda item: server.index(identity(item))
+    )
     out: list[Any] = []
     while patched and own:
         left = identity(own[0])

@@ -1,8 +1,9 @@
-"""Pure: Kubernetes' Protobuf bodies read as the JSON objects they stand for (apimachinery's `runtime/serializer/protobuf`).
+"""Pure: Kubernetes' Protobuf bodies read as the JSON objects they stand for (apimachinery's
+`runtime/serializer/protobuf`).
 
-Clients send them, and upstream's API server stores them in etcd. A body is `k8s\\0` and a `runtime.Unknown` whose `raw` is the message of the kind.
-Field numbers and JSON names are in `protobuf_fields.json`, made by `protobuf_table`. The other direction is `protobuf_encoding`.
-Unknown fields are skipped, as Protobuf wants.
+Clients send them, and upstream's API server stores them in etcd. A body is `k8s\\0` and a `runtime.Unknown` whose `raw`
+is the message of the kind. Field numbers and JSON names are in `protobuf_fields.json`, made by `protobuf_table`. The
+other direction is `protobuf_encoding`. Unknown fields are skipped, as Protobuf wants.
 """
 
 import base64
@@ -22,7 +23,9 @@ MAGIC = b"k8s\0"
 DEPTH_MAX = 100
 JSON_SCHEMA = "apiextensions/v1.JSONSchemaProps"
 # Kinds that belong to no group, or to all.
-_META_KINDS = frozenset({"APIGroup", "APIGroupList", "APIResourceList", "APIVersions", "DeleteOptions", "PartialObjectMetadata", "Status"})
+_META_KINDS = frozenset(
+    {"APIGroup", "APIGroupList", "APIResourceList", "APIVersions", "DeleteOptions", "PartialObjectMetadata", "Status"}
+)
 
 Fields = dict[int, tuple[str, str, str, str]]
 
@@ -82,7 +85,9 @@ def _text(value: int | bytes) -> str:
 
 
 def message_of(api_version: str, kind: str) -> str:
-    """`apps/v1`, `Deployment` → `apps/v1.Deployment`; the domains of Kubernetes' own groups are not in package names, the core group is `core`."""
+    """`apps/v1`, `Deployment` → `apps/v1.Deployment`; the domains of Kubernetes' own groups are not in package names,
+    the core group is `core`.
+    """
     group, _, version = api_version.rpartition("/")
     if (group, kind) == ("meta.k8s.io", "PartialObjectMetadataList"):
         return f"meta/{version}.{kind}"
@@ -97,7 +102,8 @@ def messages() -> dict[str, Fields]:
     """The table, read when the first message needs it."""
     table = orjson.loads(resources.files("kubette.apimachinery").joinpath("protobuf_fields.json").read_bytes())
     return {
-        name: {number: (json_name, code, reference, flags) for number, json_name, code, reference, flags in fields} for name, fields in table.items()
+        name: {number: (json_name, code, reference, flags) for number, json_name, code, reference, flags in fields}
+        for name, fields in table.items()
     }
 
 
@@ -120,7 +126,9 @@ class Decoder:
     def decode(self, body: bytes, api_version: str = "", kind: str = "") -> Object:
         """The object of a body; what it does not say of itself is taken from the arguments. Raises ProtobufError."""
         if not body.startswith(MAGIC):
-            raise ProtobufError("provided data does not appear to be a protobuf message, expected prefix [107 56 115 0]")
+            raise ProtobufError(
+                "provided data does not appear to be a protobuf message, expected prefix [107 56 115 0]"
+            )
         raw = b""
         for number, value in fields_of(body[len(MAGIC) :]):
             if not isinstance(value, bytes):

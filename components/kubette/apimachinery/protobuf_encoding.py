@@ -1,7 +1,9 @@
-"""Pure: JSON objects written as Kubernetes' Protobuf: alone, as lists, as the frames of a watch. The other direction is `protobuf`.
+"""Pure: JSON objects written as Kubernetes' Protobuf: alone, as lists, as the frames of a watch. The other direction is
+`protobuf`.
 
-Objects are taken as their schema has typed them. Only what an object has is written: upstream also writes the zeros of what it lacks, which every reader
-takes for the same. A writer is made for each field when its message is first met, so that an object costs one call a field.
+Objects are taken as their schema has typed them. Only what an object has is written: upstream also writes the zeros of
+what it lacks, which every reader takes for the same. A writer is made for each field when its message is first met, so
+that an object costs one call a field.
 """
 
 import base64
@@ -41,7 +43,9 @@ def envelope(api_version: str, kind: str, raw: bytes) -> bytes:
 
 def list_of(api_version: str, kind: str, metadata: Object, items: Iterable[bytes]) -> bytes:
     """The body of a list, out of messages that were made before."""
-    numbers = {field[0]: number for number, field in protobuf.messages()[protobuf.message_of(api_version, kind)].items()}
+    numbers = {
+        field[0]: number for number, field in protobuf.messages()[protobuf.message_of(api_version, kind)].items()
+    }
     parts = [_sized(numbers["metadata"], _message("meta/v1.ListMeta", metadata))]
     tag = _tag(numbers["items"], _SIZED)
     for item in items:
@@ -94,7 +98,9 @@ def _message(name: str, obj: Object) -> bytes:
 
 @functools.cache
 def _writers(name: str) -> tuple[dict[str, Writer], list[Writer]]:
-    """Those of the fields by their JSON names, and those of inlined messages, which take their part of the whole object."""
+    """Those of the fields by their JSON names, and those of inlined messages, which take their part of the whole
+    object.
+    """
     named: dict[str, Writer] = {}
     inlined: list[Writer] = []
     for number, (json_name, code, reference, flags) in protobuf.messages().get(name, {}).items():
@@ -116,7 +122,9 @@ def _map(number: int, reference: str) -> Writer:
     code, _, below = reference.partition(":")
     write_key = _single(1, "s", "")
     write_value = _single(2, code, below)
-    return lambda entries: b"".join([_sized(number, write_key(key) + write_value(value)) for key, value in entries.items()])
+    return lambda entries: b"".join(
+        [_sized(number, write_key(key) + write_value(value)) for key, value in entries.items()]
+    )
 
 
 def _single(number: int, code: str, reference: str) -> Writer:

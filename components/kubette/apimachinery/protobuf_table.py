@@ -1,11 +1,14 @@
-"""Makes `protobuf_fields.json`, the facts that reading and writing Protobuf need, from the struct tags of upstream's Go types.
+"""Makes `protobuf_fields.json`, the facts that reading and writing Protobuf need, from the struct tags of upstream's Go
+types.
 
-Not used while a program runs. To follow a new release: `python -m kubette.apimachinery.protobuf_table DIR... > protobuf_fields.json`, with a directory for each
-release, the newest first, that holds working trees of `api`, `apimachinery`, `apiextensions-apiserver` and `kube-aggregator` (as Kubernetes' `staging/src/k8s.io`
-does). Upstream gives no number of a field twice, so one table serves all releases.
+Not used while a program runs. To follow a new release: `python -m kubette.apimachinery.protobuf_table DIR... >
+protobuf_fields.json`, with a directory for each release, the newest first, that holds working trees of `api`,
+`apimachinery`, `apiextensions-apiserver` and `kube-aggregator` (as Kubernetes' `staging/src/k8s.io` does). Upstream
+gives no number of a field twice, so one table serves all releases.
 
-A message is a list of fields `[number, json name ("" when inlined), code, reference, flags]`. Codes: s string, y bytes, i integer, b boolean, d double,
-m message, M map (reference is `code:reference` of the values). Flags: r repeated, z its zero value is not written in JSON, w the only field of a message that stands for a list.
+A message is a list of fields `[number, json name ("" when inlined), code, reference, flags]`. Codes: s string, y bytes,
+i integer, b boolean, d double, m message, M map (reference is `code:reference` of the values). Flags: r repeated, z its
+zero value is not written in JSON, w the only field of a message that stands for a list.
 """
 
 import json
@@ -31,7 +34,9 @@ Field = tuple[int, str, str, str, str]
 
 
 def package_of(path: str) -> str:
-    """`k8s.io/api/core/v1` → `core/v1`, `k8s.io/apimachinery/pkg/apis/meta/v1` → `meta/v1`, `…/pkg/util/intstr` → `intstr`."""
+    """`k8s.io/api/core/v1` → `core/v1`, `k8s.io/apimachinery/pkg/apis/meta/v1` → `meta/v1`, `…/pkg/util/intstr` →
+    `intstr`.
+    """
     parts = path.split("/")
     return "/".join(parts[-2:]) if re.fullmatch(r"v\d\w*", parts[-1]) else parts[-1]
 
@@ -107,7 +112,9 @@ class Table:
             return code, reference, True
         if go_type.startswith("map["):
             value = go_type[go_type.index("]") + 1 :]
-            code, reference, _ = self._type(source, value.lstrip("*"), "varint" if value in ("bool", "int32", "int64") else "bytes")
+            code, reference, _ = self._type(
+                source, value.lstrip("*"), "varint" if value in ("bool", "int32", "int64") else "bytes"
+            )
             return "M", f"{code}:{reference}", False
         owner, qualified = self._resolve(source, go_type)
         name = qualified.rpartition(".")[2]
@@ -122,7 +129,16 @@ class Table:
                 return "m", qualified, False
             return self._type(owner, below.lstrip("*"), wire)
         # The Go type decides: some tags name a wire type that the generated code does not use.
-        scalars = {"bool": "b", "int32": "i", "int64": "i", "int": "i", "uint32": "i", "uint8": "i", "float64": "d", "string": "s"}
+        scalars = {
+            "bool": "b",
+            "int32": "i",
+            "int64": "i",
+            "int": "i",
+            "uint32": "i",
+            "uint8": "i",
+            "float64": "d",
+            "string": "s",
+        }
         return scalars.get(go_type, "i" if wire == "varint" else "s"), "", False
 
 
@@ -137,7 +153,11 @@ def read_release(root: Path) -> dict[str, Source]:
     ]
     sources = {}
     for folder in folders:
-        files = [one for pattern in ("*types.go", "types_jsonschema.go", "group_version.go") for one in sorted(folder.glob(pattern))]
+        files = [
+            one
+            for pattern in ("*types.go", "types_jsonschema.go", "group_version.go")
+            for one in sorted(folder.glob(pattern))
+        ]
         package = package_of(str(folder))
         sources[package] = Source(package, [one.read_text() for one in files])
     return sources
@@ -155,4 +175,8 @@ def merged(tables: list[dict[str, list[Field]]]) -> dict[str, list[Field]]:
 
 if __name__ == "__main__":
     built = merged([Table(read_release(Path(root))).build() for root in sys.argv[1:]])
-    sys.stdout.write("{\n" + ",\n".join(f"{json.dumps(k)}:{json.dumps(v, separators=(',', ':'))}" for k, v in sorted(built.items())) + "\n}\n")
+    sys.stdout.write(
+        "{\n"
+        + ",\n".join(f"{json.dumps(k)}:{json.dumps(v, separators=(',', ':'))}" for k, v in sorted(built.items()))
+        + "\n}\n"
+    )

@@ -78,7 +78,10 @@ def _round_up(nanos: int, unit: int) -> int:
 
 
 def parse(text: Any) -> Quantity:
-    """Raises ValueError with upstream's text. Numbers are read as their decimal text, as upstream's JSON decoder does."""
+    """Raises ValueError with upstream's text.
+
+    Numbers are read as their decimal text, as upstream's JSON decoder does.
+    """
     if isinstance(text, bool) or not isinstance(text, str | int | float):
         raise ValueError(FORMAT_ERROR)
     text = str(text)

@@ -1,7 +1,8 @@
 """Pure: upstream's OpenAPI definitions of one release, compiled to what the server needs at every request.
 
-The package `kubernetes-validate` ships the definitions (`$defs`, with the `x-kubernetes-*` marks). Descriptions are nine tenths of them
-and are needed by `/openapi` only, so they are dropped here: `load_definitions` reads the file again for that.
+The package `kubernetes-validate` ships the definitions (`$defs`, with the `x-kubernetes-*` marks). Descriptions are
+nine tenths of them and are needed by `/openapi` only, so they are dropped here: `load_definitions` reads the file again
+for that.
 """
 
 import importlib.machinery
@@ -32,7 +33,8 @@ _SPECIAL = {
     "io.k8s.apimachinery.pkg.apis.meta.v1.Patch": "any",
 }
 
-# Marks the definitions lack: upstream's typed merge takes a default for an absent key of a list item from the OpenAPI v3 defaults.
+# Marks the definitions lack: upstream's typed merge takes a default for an absent key of a list item from the OpenAPI
+# v3 defaults.
 _KEY_DEFAULTS: dict[str, dict[str, Any]] = {
     "ContainerPort": {"protocol": "TCP"},
     "ServicePort": {"protocol": "TCP"},
@@ -43,12 +45,15 @@ _KEY_DEFAULTS: dict[str, dict[str, Any]] = {
 
 @dataclass(slots=True, eq=False)
 class Schema:
-    """One node. `type` is object (a struct), map, array, string, integer, number, boolean, quantity, int-or-string, time, micro-time, any-object or any.
+    """One node. `type` is object (a struct), map, array, string, integer, number, boolean, quantity, int-or-string,
+    time, micro-time, any-object or any.
 
-    Custom resources add `deduced` (anything, but its maps are merged key by key); their definitions add `items-or-boolean` and `items-or-array`: a
-    struct of the schema `items`, or else a boolean, or a list of such structs.
+    Custom resources add `deduced` (anything, but its maps are merged key by key); their definitions add
+    `items-or-boolean` and `items-or-array`: a struct of the schema `items`, or else a boolean, or a list of such
+    structs.
 
-    Definitions refer to each other, so nodes form a graph with cycles (JSONSchemaProps): walk it along a value, never on its own.
+    Definitions refer to each other, so nodes form a graph with cycles (JSONSchemaProps): walk it along a value, never
+    on its own.
     """
 
     type: str = "any"
@@ -65,7 +70,8 @@ class Schema:
     patch_merge_key: str = ""
     patch_strategies: frozenset[str] = frozenset()  # merge, replace, retainKeys
     key_defaults: Mapping[str, Any] = field(default_factory=dict)
-    # At the root of a custom resource, which is no struct of Go's: what `validation.conform` does instead of its own walk.
+    # At the root of a custom resource, which is no struct of Go's: what `validation.conform` does instead of its own
+    # walk.
     conform: Callable[[dict[str, Any]], list[str]] | None = None
 
     def property(self, name: str) -> "Schema | None":
@@ -110,7 +116,9 @@ class Schemas:
     def _compile_definition(self, name: str, definitions: dict[str, Any]) -> Schema:
         found = self._compiled.get(name)
         if found is None:
-            found = self._compiled[name] = Schema(name=name.rpartition(".")[2], package=name.split(".")[-2], group=name.split(".")[-3])
+            found = self._compiled[name] = Schema(
+                name=name.rpartition(".")[2], package=name.split(".")[-2], group=name.split(".")[-3]
+            )
             self._fill(found, definitions.get(name) or {}, definitions)
             special = _SPECIAL.get(name)
             if special:
@@ -141,13 +149,16 @@ class Schemas:
             additional = raw.get("additionalProperties")
             if "properties" in raw:
                 schema.type = "object"
-                schema.properties = {name: self._compile(value, definitions) for name, value in raw["properties"].items()}
+                schema.properties = {
+                    name: self._compile(value, definitions) for name, value in raw["properties"].items()
+                }
                 schema.required = frozenset(raw.get("required") or ())
             elif isinstance(additional, dict):
                 schema.type = "map"
                 schema.items = self._compile(additional, definitions)
             else:
-                # Structs without fields (`emptyDir`-like markers) and free-form objects look alike; both keep what they are given.
+                # Structs without fields (`emptyDir`-like markers) and free-form objects look alike; both keep what they
+                # are given.
                 schema.type = "any-object"
         elif form == "array":
             schema.type = "array"

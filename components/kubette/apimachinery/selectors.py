@@ -211,15 +211,25 @@ def _requirement(key: str, operator: str, values: tuple[str, ...]) -> Requiremen
     for index, value in enumerate(values):
         problems = names.label_value(value)
         if problems:
-            raise SelectorError(f'unable to parse requirement: values[{index}][{key}]: Invalid value: "{value}": {"; ".join(problems)}')
+            raise SelectorError(
+                f'unable to parse requirement: values[{index}][{key}]: Invalid value: "{value}": {"; ".join(problems)}'
+            )
         if operator in (GREATER_THAN, LESS_THAN) and not value.lstrip("-").isdigit():
             raise SelectorError(
-                f"unable to parse requirement: values[0][{key}]: Invalid value: \"{value}\": for 'Gt', 'Lt' operators, the value must be an integer"
+                f"unable to parse requirement: values[0][{key}]: Invalid value: \"{value}\": for 'Gt', 'Lt' operators, "
+                "the value must be an integer"
             )
     return Requirement(key, operator, values)
 
 
-_METAV1_OPERATORS = {"In": IN, "NotIn": NOT_IN, "Exists": EXISTS, "DoesNotExist": DOES_NOT_EXIST, "Gt": GREATER_THAN, "Lt": LESS_THAN}
+_METAV1_OPERATORS = {
+    "In": IN,
+    "NotIn": NOT_IN,
+    "Exists": EXISTS,
+    "DoesNotExist": DOES_NOT_EXIST,
+    "Gt": GREATER_THAN,
+    "Lt": LESS_THAN,
+}
 
 
 def from_label_selector(selector: Mapping[str, Any] | None) -> Selector:
@@ -327,7 +337,9 @@ def parse_field_selector(text: str) -> FieldSelector:
     for part in sorted(_split_terms(text)):
         if not part:
             continue
-        position = next((index for index in range(len(part)) if part[index] == "=" or part[index : index + 2] == "!="), None)
+        position = next(
+            (index for index in range(len(part)) if part[index] == "=" or part[index : index + 2] == "!="), None
+        )
         if position is None:
             raise SelectorError(f"invalid selector: '{text}'; can't understand '{part}'")
         spelled = next(operator for operator in ("!=", "==", "=") if part.startswith(operator, position))

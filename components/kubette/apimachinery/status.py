@@ -1,7 +1,8 @@
-"""Pure: the failures of the Kubernetes API: one exception, its `Status` on the wire, and upstream's texts (apimachinery's `api/errors`).
+"""Pure: the failures of the Kubernetes API: one exception, its `Status` on the wire, and upstream's texts
+(apimachinery's `api/errors`).
 
-Raised anywhere in the API server and rendered in one place; rebuilt from the wire in clients. `definite` says whether the request is known
-to have had no effect: after a timeout it may have had one.
+Raised anywhere in the API server and rendered in one place; rebuilt from the wire in clients. `definite` says whether
+the request is known to have had no effect: after a timeout it may have had one.
 """
 
 from collections.abc import Sequence
@@ -20,7 +21,9 @@ _DETAILED = frozenset({"Invalid", "MethodNotAllowed", "NotAcceptable", "NotFound
 class ApiError(Exception):
     """An error response of the API. `code` is the HTTP status, and `reason` a word such as `NotFound`."""
 
-    def __init__(self, code: int, reason: str, message: str, details: dict[str, Any] | None = None, *, definite: bool = True) -> None:
+    def __init__(
+        self, code: int, reason: str, message: str, details: dict[str, Any] | None = None, *, definite: bool = True
+    ) -> None:
         super().__init__(message)
         self.code = code
         self.reason = reason
@@ -36,7 +39,13 @@ class ApiError(Exception):
 
     def to_status(self) -> dict[str, Any]:
         """The `Status` object, keys in upstream's order."""
-        status: dict[str, Any] = {"kind": "Status", "apiVersion": "v1", "metadata": {}, "status": "Failure", "message": self.message}
+        status: dict[str, Any] = {
+            "kind": "Status",
+            "apiVersion": "v1",
+            "metadata": {},
+            "status": "Failure",
+            "message": self.message,
+        }
         if self.reason:
             status["reason"] = self.reason
         if self.details or self.reason in _DETAILED:
@@ -54,7 +63,13 @@ def from_status(status: dict[str, Any], http_code: int = 0) -> ApiError:
     """The exception a `Status` object stands for."""
     code = int(status.get("code") or http_code or 500)
     reason = str(status.get("reason") or "")
-    return ApiError(code, reason, str(status.get("message") or ""), status.get("details") or {}, definite=reason not in ("Timeout", "ServerTimeout"))
+    return ApiError(
+        code,
+        reason,
+        str(status.get("message") or ""),
+        status.get("details") or {},
+        definite=reason not in ("Timeout", "ServerTimeout"),
+    )
 
 
 def success(details: dict[str, Any] | None = None) -> dict[str, Any]:
@@ -102,7 +117,9 @@ def forbidden(group_resource: str, name: str, why: str) -> ApiError:
 
 
 def not_found(resource_dot_group: str, name: str) -> ApiError:
-    return ApiError(404, "NotFound", f"{resource_dot_group} {quoted(name)} not found", _details(resource_dot_group, name))
+    return ApiError(
+        404, "NotFound", f"{resource_dot_group} {quoted(name)} not found", _details(resource_dot_group, name)
+    )
 
 
 def path_not_found() -> ApiError:
@@ -111,12 +128,17 @@ def path_not_found() -> ApiError:
 
 
 def already_exists(resource_dot_group: str, name: str) -> ApiError:
-    return ApiError(409, "AlreadyExists", f"{resource_dot_group} {quoted(name)} already exists", _details(resource_dot_group, name))
+    return ApiError(
+        409, "AlreadyExists", f"{resource_dot_group} {quoted(name)} already exists", _details(resource_dot_group, name)
+    )
 
 
 def generate_name_conflict(resource_dot_group: str, name: str) -> ApiError:
     """The server could not find a free generated name in its few attempts."""
-    message = f"{resource_dot_group} {quoted(name)} already exists, the server was not able to generate a unique name for the object"
+    message = (
+        f"{resource_dot_group} {quoted(name)} already exists, the server was not able to generate a unique "
+        "name for the object"
+    )
     return ApiError(409, "AlreadyExists", message, _details(resource_dot_group, name))
 
 
@@ -188,8 +210,14 @@ def too_many_requests(message: str, retry_after_s: int = 1) -> ApiError:
 
 def eviction_blocked(pod_disruption_budget: str, message: str) -> ApiError:
     """An eviction that a PodDisruptionBudget does not allow now."""
-    details = {"causes": [{"reason": "DisruptionBudget", "message": f"The disruption budget {pod_disruption_budget} {message}"}]}
-    return ApiError(429, "TooManyRequests", "Cannot evict pod as it would violate the pod's disruption budget.", details)
+    details = {
+        "causes": [
+            {"reason": "DisruptionBudget", "message": f"The disruption budget {pod_disruption_budget} {message}"}
+        ]
+    }
+    return ApiError(
+        429, "TooManyRequests", "Cannot evict pod as it would violate the pod's disruption budget.", details
+    )
 
 
 def untyped(message: str) -> ApiError:
@@ -198,7 +226,9 @@ def untyped(message: str) -> ApiError:
 
 
 def internal(message: str) -> ApiError:
-    return ApiError(500, "InternalError", f"Internal error occurred: {message}", {"causes": [{"message": message}]}, definite=False)
+    return ApiError(
+        500, "InternalError", f"Internal error occurred: {message}", {"causes": [{"message": message}]}, definite=False
+    )
 
 
 def timeout(message: str, retry_after_s: int = 0) -> ApiError:
@@ -207,7 +237,9 @@ def timeout(message: str, retry_after_s: int = 0) -> ApiError:
 
 
 def server_timeout(group_resource: str, operation: str, retry_after_s: int = 0) -> ApiError:
-    message = f"The {operation} operation against {group_resource} could not be completed at this time, please try again."
+    message = (
+        f"The {operation} operation against {group_resource} could not be completed at this time, please try again."
+    )
     details = _details(group_resource)
     if retry_after_s:
         details["retryAfterSeconds"] = retry_after_s

@@ -1,4 +1,5 @@
-"""Pure: objects seen through their schema, for server-side apply (structured-merge-diff's `typed`): compare, merge, field sets, removal.
+"""Pure: objects seen through their schema, for server-side apply (structured-merge-diff's `typed`): compare, merge,
+field sets, removal.
 
 A *leaf* is a scalar or anything atomic. Maps, structs, sets and lists with keys are walked item by item.
 """
@@ -49,7 +50,9 @@ def _element(item: Any, schema: Schema) -> str:
             raise TypedError(f"associative list without keys has an element that's {kind}")
         return field_set.value_element(item)
     if not isinstance(item, dict):
-        raise TypedError(f"associative list with keys may not have {'a null element' if item is None else 'non-map elements'}")
+        raise TypedError(
+            f"associative list with keys may not have {'a null element' if item is None else 'non-map elements'}"
+        )
     of_item = schema.items or ANY
     keys: dict[str, Any] = {}
     for name in schema.list_map_keys:
@@ -65,7 +68,8 @@ def _element(item: Any, schema: Schema) -> str:
     if not keys:
         names = " ".join(map(go_values.quoted, schema.list_map_keys))
         raise TypedError(
-            f"associative list with keys has an element that omits all key fields [{names}] (and doesn't have default values for any key fields)"
+            f"associative list with keys has an element that omits all key fields [{names}] (and doesn't have default "
+            "values for any key fields)"
         )
     return field_set.key_element(keys)
 
@@ -75,7 +79,10 @@ def _elements(items: list[Any], schema: Schema) -> list[str]:
 
 
 def _grouped(items: list[Any], schema: Schema) -> dict[str, list[Any]]:
-    """A list's items by path element, in order. Several behind one element are a list that was written without apply: they are seen as one leaf."""
+    """A list's items by path element, in order.
+
+    Several behind one element are a list that was written without apply: they are seen as one leaf.
+    """
     out: dict[str, list[Any]] = {}
     for element, item in zip(_elements(items, schema), items, strict=True):
         out.setdefault(element, []).append(item)
@@ -86,7 +93,10 @@ def _grouped(items: list[Any], schema: Schema) -> dict[str, list[Any]]:
 
 
 def errors(value: Any, schema: Schema, path: str = "") -> list[str]:
-    """What keeps a configuration from being applied: wrong types, fields that nobody knows, one item twice. Empty if it fits."""
+    """What keeps a configuration from being applied: wrong types, fields that nobody knows, one item twice.
+
+    Empty if it fits.
+    """
     if value is None:
         return []
     where = f"{path}: " if path else ""
@@ -97,19 +107,35 @@ def errors(value: Any, schema: Schema, path: str = "") -> list[str]:
             found = []
             for name, item in value.items():
                 below = schema.property(name)
-                found += errors(item, below, f"{path}.{name}") if below is not None else [f"{path}.{name}: field not declared in schema"]
+                found += (
+                    errors(item, below, f"{path}.{name}")
+                    if below is not None
+                    else [f"{path}.{name}: field not declared in schema"]
+                )
             return found
         case "array":
-            return _list_errors(value, schema, path) if isinstance(value, list) else [f"{where}expected list, got &{{{go_values.text(value)}}}"]
+            return (
+                _list_errors(value, schema, path)
+                if isinstance(value, list)
+                else [f"{where}expected list, got &{{{go_values.text(value)}}}"]
+            )
         case "string":
-            return [] if isinstance(value, str) else [f"{where}expected string, got &value.valueUnstructured{{Value:{go_values.syntax(value)}}}"]
+            return (
+                []
+                if isinstance(value, str)
+                else [f"{where}expected string, got &value.valueUnstructured{{Value:{go_values.syntax(value)}}}"]
+            )
         case "integer" | "number":
             is_number = isinstance(value, int | float) and not isinstance(value, bool)
             return [] if is_number else [f"{where}expected numeric (int or float), got {go_values.TYPES[type(value)]}"]
         case "boolean":
             return [] if isinstance(value, bool) else [f"{where}expected boolean, got &{{{go_values.text(value)}}}"]
         case "quantity" | "time" | "micro-time":
-            return [f"{where}expected any scalar, got &{{{go_values.text(value)}}}"] if isinstance(value, dict | list) else []
+            return (
+                [f"{where}expected any scalar, got &{{{go_values.text(value)}}}"]
+                if isinstance(value, dict | list)
+                else []
+            )
     return []
 
 
@@ -129,7 +155,9 @@ def _list_errors(items: list[Any], schema: Schema, path: str) -> list[str]:
                 found.append(f"{path}: duplicate entries for key {field_set.show_element(element)}")
                 continue
             seen.add(element)
-        found += errors(item, schema.items or ANY, path + (field_set.show_element(element) if is_associative else f"[{index}]"))
+        found += errors(
+            item, schema.items or ANY, path + (field_set.show_element(element) if is_associative else f"[{index}]")
+        )
     return found
 
 
@@ -153,7 +181,10 @@ def _compare(old: Any, new: Any, schema: Schema) -> tuple[Trie, Trie, Trie]:
         walked = (old if isinstance(old, dict) else {}, new if isinstance(new, dict) else {})
     elif _is_list(schema) and _fits(old, list) and _fits(new, list):
         try:
-            walked = (_grouped(old if isinstance(old, list) else [], schema), _grouped(new if isinstance(new, list) else [], schema))
+            walked = (
+                _grouped(old if isinstance(old, list) else [], schema),
+                _grouped(new if isinstance(new, list) else [], schema),
+            )
         except TypedError:
             walked = None  # an invalid list is one leaf: the update is not refused for it
     if walked is None or not (walked[0] or walked[1]):
@@ -168,7 +199,9 @@ def _compare(old: Any, new: Any, schema: Schema) -> tuple[Trie, Trie, Trie]:
         element = "f:" + name if is_map else name
         one = before.get(name, _ABSENT)
         other = after.get(name, _ABSENT)
-        one_added, one_modified, one_removed = _compare(one, other, field) if is_map else _compare_items(one, other, field)
+        one_added, one_modified, one_removed = (
+            _compare(one, other, field) if is_map else _compare_items(one, other, field)
+        )
         if one_added:
             added[element] = one_added
         if one_modified:
@@ -186,7 +219,10 @@ def _whole(value: Any, schema: Schema) -> Trie:
     elif isinstance(value, list) and _is_list(schema):
         with contextlib.suppress(TypedError):
             grouped = _grouped(value, schema).items()
-            below = {element: field_set.leaf() if twins else _whole(item, schema.items or ANY) for element, (item, *twins) in grouped}
+            below = {
+                element: field_set.leaf() if twins else _whole(item, schema.items or ANY)
+                for element, (item, *twins) in grouped
+            }
     below[MEMBER] = {}
     return below
 
@@ -202,7 +238,8 @@ def _compare_items(old: Any, new: Any, schema: Schema) -> tuple[Trie, Trie, Trie
     if not are:
         return {}, {}, field_set.leaf()
     if are == 1:
-        return _compare(_ABSENT, new[0], schema)  # the fields of the one that is left are new: none of them was anybody's
+        # the fields of the one that is left are new: none of them was anybody's
+        return _compare(_ABSENT, new[0], schema)
     gone = _compare(old[0], _ABSENT, schema)[2] if were == 1 else {}
     return ({}, field_set.leaf(), gone) if were else (field_set.leaf(), {}, {})
 
@@ -220,7 +257,8 @@ def field_set_of(obj: Any, schema: Schema) -> Trie:
         out: Trie = {}
         for name, value in obj.items():
             child = field_set_of(value, _field(schema, name))
-            # Fields of a struct are members by their leaves; an entry of a map is a member itself, and so is what is empty, but for a list with keys.
+            # Fields of a struct are members by their leaves; an entry of a map is a member itself, and so is what is
+            # empty, but for a list with keys.
             if name not in schema.properties or value is None or value == {}:
                 child = {**child, MEMBER: {}}
             if child:
@@ -238,7 +276,10 @@ def field_set_of(obj: Any, schema: Schema) -> Trie:
 
 
 def merge(live: Any, config: Any, schema: Schema) -> Any:
-    """`live` with everything `config` says; nothing is removed. Items keep the order of `config` where it names them."""
+    """`live` with everything `config` says; nothing is removed.
+
+    Items keep the order of `config` where it names them.
+    """
     if config is None and live and isinstance(live, dict if _is_map(schema) else list if _is_list(schema) else ()):
         return live  # null names none of its items
     if _is_map(schema) and isinstance(config, dict):

@@ -1,8 +1,10 @@
-"""Pure: what Go's typed decoding does to a JSON object, done by schema: type errors, unknown fields, pruning, canonical values.
+"""Pure: what Go's typed decoding does to a JSON object, done by schema: type errors, unknown fields, pruning, canonical
+values.
 
-Upstream decodes every body into structs and encodes those again. So unknown fields vanish (and are reported if the client asks), nulls and
-empty optional fields are left out, quantities get their one spelling, and a wrong type is an error in encoding/json's words. All of that is
-one walk here. What a *valid* value is (ranges, references, immutability) is the strategies' business.
+Upstream decodes every body into structs and encodes those again. So unknown fields vanish (and are reported if the
+client asks), nulls and empty optional fields are left out, quantities get their one spelling, and a wrong type is an
+error in encoding/json's words. All of that is one walk here. What a *valid* value is (ranges, references, immutability)
+is the strategies' business.
 """
 
 import re
@@ -22,7 +24,10 @@ UNKNOWN_FIELDS_MAX = 100
 
 
 class DecodeError(ValueError):
-    """The object does not fit its type; the message is that of Go's JSON decoder. `value` and `schema` are given where a value is of another type."""
+    """The object does not fit its type; the message is that of Go's JSON decoder.
+
+    `value` and `schema` are given where a value is of another type.
+    """
 
     def __init__(self, message: str, value: Any = None, schema: Schema | None = None) -> None:
         super().__init__(message)
@@ -31,7 +36,8 @@ class DecodeError(ValueError):
 
 
 def conform(obj: dict[str, Any], schema: Schema, sound: Collection[str] = ()) -> list[str]:
-    """Makes `obj` what upstream's decoder would make of it, in place. Returns the paths of the unknown fields that were dropped.
+    """Makes `obj` what upstream's decoder would make of it, in place. Returns the paths of the unknown fields that were
+    dropped.
 
     `sound` names fields of a built-in kind that have been through this, and need no second look.
     """
@@ -62,7 +68,10 @@ def strict_errors(unknown: list[str]) -> list[str]:
 
 
 def strict_decoding_error(errors: list[str]) -> str:
-    """The text of `fieldValidation=Strict`. Repeated keys of a YAML text, told by their lines, are listed by its reader."""
+    """The text of `fieldValidation=Strict`.
+
+    Repeated keys of a YAML text, told by their lines, are listed by its reader.
+    """
     lines = [error for error in errors if error.startswith("line ")]
     listed = ["yaml: unmarshal errors:" + "".join(f"\n  {line}" for line in lines)] if lines else []
     return "strict decoding error: " + ", ".join(listed + [error for error in errors if error not in lines])
@@ -107,7 +116,12 @@ def _mismatch(value: Any, schema: Schema, struct: Schema, path: str) -> DecodeEr
     if struct.properties.get(name) is not schema:  # one of its items
         wanted = wanted.partition("]")[2]
     return DecodeError(
-        f"json: cannot unmarshal {kind} into Go struct field {struct.name}.{fields} of type {wanted or _go_type(schema)}", value, schema
+        (
+            f"json: cannot unmarshal {kind} into Go struct field {struct.name}.{fields} of type "
+            f"{wanted or _go_type(schema)}"
+        ),
+        value,
+        schema,
     )
 
 
@@ -115,7 +129,9 @@ _UNSTRUCTURED_KINDS = {str: "string", bool: "bool", int: "int64", float: "float6
 
 
 def unstructured_words(error: DecodeError) -> str:
-    """The same fault as the other decoder finds it, which makes structs out of maps (runtime.DefaultUnstructuredConverter): patches that are no JSON text."""
+    """The same fault as the other decoder finds it, which makes structs out of maps
+    (runtime.DefaultUnstructuredConverter): patches that are no JSON text.
+    """
     if error.schema is None:
         return f"error decoding from json: {error}" if str(error).startswith("illegal base64") else str(error)
     found = _UNSTRUCTURED_KINDS[type(error.value)]
@@ -129,7 +145,12 @@ def unstructured_words(error: DecodeError) -> str:
             return f"cannot restore slice from {found}"
         case "time" | "micro-time" | "int-or-string":
             return f"json: cannot unmarshal {go_values.kind(error.value)} into Go value of type {wanted}"
-    is_convertible = (found, error.schema.type) in (("int64", "string"), ("int64", "number"), ("float64", "integer"), ("int64", "integer"))
+    is_convertible = (found, error.schema.type) in (
+        ("int64", "string"),
+        ("int64", "number"),
+        ("float64", "integer"),
+        ("int64", "integer"),
+    )
     return f"cannot convert {found} to {wanted}" if is_convertible else f"unrecognized type: {wanted}"
 
 
@@ -210,7 +231,9 @@ def _value(value: Any, schema: Schema, struct: Schema, path: str, unknown: list[
                         value[name] = _zero(entry_schema)
                     else:
                         # A key is part of the path of an unknown field, not of that of a wrong type: so it is marked.
-                        value[name] = _value(item, entry_schema, struct, f"{path}\0.{name}\0" if is_struct else path, unknown)
+                        value[name] = _value(
+                            item, entry_schema, struct, f"{path}\0.{name}\0" if is_struct else path, unknown
+                        )
         case "string":
             if not isinstance(value, str):
                 raise _mismatch(value, schema, struct, path)
@@ -259,7 +282,9 @@ def _items_or(value: Any, schema: Schema, struct: Schema, path: str) -> Any:
 
 
 def _zero(schema: Schema) -> Any:
-    """What Go's decoder leaves in a list or map whose item is null: the zero value of its type, as it is encoded again."""
+    """What Go's decoder leaves in a list or map whose item is null:
+    the zero value of its type, as it is encoded again.
+    """
     match schema.type:
         case "object" | "map" | "any-object":
             return {}
@@ -296,7 +321,9 @@ def _time(value: Any, schema: Schema, struct: Schema, path: str) -> str:
     is_micro = schema.type == "micro-time"
     if is_micro and _WHOLE_SECONDS.match(value):
         zone = value[19:]
-        raise DecodeError(f'parsing time "{value}" as "2006-01-02T15:04:05.000000Z07:00": cannot parse "{zone}" as ".000000"')
+        raise DecodeError(
+            f'parsing time "{value}" as "2006-01-02T15:04:05.000000Z07:00": cannot parse "{zone}" as ".000000"'
+        )
     try:
         seconds = timestamps.parse_time(value)
     except ValueError as error:
@@ -305,7 +332,8 @@ def _time(value: Any, schema: Schema, struct: Schema, path: str) -> str:
     if value.startswith("0001-01-01T00:00:00"):
         return ""  # what Go writes for no time
     if is_micro:
-        # A float of today's seconds has less than microsecond precision to spare: keep what is already in the canonical form.
+        # A float of today's seconds has less than microsecond precision to spare: keep what is already in the canonical
+        # form.
         return value if re.fullmatch(r".{19}\.\d{6}Z", value) else timestamps.format_micro_time(seconds)
     return timestamps.format_time(seconds)
 

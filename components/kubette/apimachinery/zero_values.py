@@ -1,9 +1,12 @@
-"""Pure: the fields that Go writes even when they are unset, such as `"lastProbeTime": null`, `"replicas": 0` and `"resources": {}`.
+"""Pure: the fields that Go writes even when they are unset, such as `"lastProbeTime": null`, `"replicas": 0` and
+`"resources": {}`.
 
-Objects are stored without these fields. They are added when an object leaves the server, because clients index them and JSON patches rely on them.
+Objects are stored without these fields. They are added when an object leaves the server, because clients index them and
+JSON patches rely on them.
 
 `zero_values.json` lists them by struct; `scripts/judge-api --write-structs` makes it from upstream's kube-apiserver.
-For a struct that is newer than that program, the schema's required fields stand in, because those are the ones without `omitempty`.
+For a struct that is newer than that program, the schema's required fields stand in, because those are the ones without
+`omitempty`.
 """
 
 import functools
@@ -19,7 +22,14 @@ from kubette.apimachinery.schema import Schema
 
 _OMITS_CREATION_TIMESTAMP_SINCE = 34
 _OMITTED_SINCE = {"resource.v1.ResourceSliceSpec.devices": 36}  # The table is of 1.34.
-_ZERO_BY_TYPE: dict[str, Any] = {"string": "", "integer": 0, "boolean": False, "object": {}, "quantity": "0", "int-or-string": 0}
+_ZERO_BY_TYPE: dict[str, Any] = {
+    "string": "",
+    "integer": 0,
+    "boolean": False,
+    "object": {},
+    "quantity": "0",
+    "int-or-string": 0,
+}
 
 
 @dataclass(slots=True, eq=False)
@@ -62,7 +72,9 @@ class Layout:
         return changed
 
     def drop_added(self, new: Object, old: Object) -> None:
-        """Undo `fill` in an object that a client has read and sent back, so that the fields it never set do not count as changes."""
+        """Undo `fill` in an object that a client has read and sent back, so that the fields it never set do not count
+        as changes.
+        """
         for name, value in list(new.items()):
             before = old.get(name)
             if value == before:
@@ -85,7 +97,9 @@ class Layout:
 
 @functools.cache
 def _table() -> dict[str, Object]:
-    table: dict[str, Object] = orjson.loads(resources.files("kubette.apimachinery").joinpath("zero_values.json").read_bytes())
+    table: dict[str, Object] = orjson.loads(
+        resources.files("kubette.apimachinery").joinpath("zero_values.json").read_bytes()
+    )
     return table
 
 
@@ -116,7 +130,11 @@ def _zeros(struct: str, schema: Schema, minor: int) -> Object:
         return {"creationTimestamp": None}
     listed = _table().get(struct)
     if listed is not None:
-        written = [name for name in listed if name in schema.properties and minor < _OMITTED_SINCE.get(f"{struct}.{name}", math.inf)]
+        written = [
+            name
+            for name in listed
+            if name in schema.properties and minor < _OMITTED_SINCE.get(f"{struct}.{name}", math.inf)
+        ]
         return {name: listed[name] for name in written}
     zeros = {}
     for name, child in schema.properties.items():

@@ -1,4 +1,6 @@
-"""The table of commands, and how each ends: exit code 0, 1 for a failure, 130 after Ctrl-C; `ssh` passes the command's own on."""
+"""The table of commands, and how each ends: exit code 0, 1 for a failure, 130 after Ctrl-C; `ssh` passes the command's
+own on.
+"""
 
 import importlib
 import os
@@ -11,7 +13,8 @@ from kubette.component_base import version
 from kubette.component_base.flags import FlagError, HelpRequested, VersionRequested
 from kubette.stdx import linux_only
 
-# Name to what `--help` says. The module of the same name has `flags()` and `run(options) -> int`; it is imported when it is called.
+# Name to what `--help` says. The module of the same name has `flags()` and `run(options) -> int`; it is imported when
+# it is called.
 COMMANDS = {
     "up": "Start a cluster (create it the first time)",
     "down": "Stop a cluster; its data stays unless --purge is given",
@@ -55,7 +58,11 @@ def main(argv: Sequence[str] | None = None) -> int:
         return 0
     name = words[0]
     if name not in COMMANDS:
-        what = f"unknown flag: {name.partition('=')[0]}" if name.startswith("-") else f'unknown command "{name}" for "kubette"'
+        what = (
+            f"unknown flag: {name.partition('=')[0]}"
+            if name.startswith("-")
+            else f'unknown command "{name}" for "kubette"'
+        )
         print(f"error: {what}\nSee 'kubette --help' for usage.", file=sys.stderr)
         return 1
     try:
@@ -85,7 +92,9 @@ def _run(name: str, words: list[str]) -> int:
     except PhaseError as error:
         print(f"error: {error}", file=sys.stderr)
         if error.tail:
-            print(f"{error.component}, last log lines:", *(f"  {line}" for line in error.tail), sep="\n", file=sys.stderr)
+            print(
+                f"{error.component}, last log lines:", *(f"  {line}" for line in error.tail), sep="\n", file=sys.stderr
+            )
     except CommandError as error:
         print(f"error: {error}", file=sys.stderr)
     except Exception as error:
@@ -98,7 +107,14 @@ def _run(name: str, words: list[str]) -> int:
 
 
 def _help() -> str:
-    lines = ["kubette: a small Kubernetes that behaves like a big one", "", "Usage:", "  kubette [command]", "", "Available Commands:"]
+    lines = [
+        "kubette: a small Kubernetes that behaves like a big one",
+        "",
+        "Usage:",
+        "  kubette [command]",
+        "",
+        "Available Commands:",
+    ]
     lines += [f"  {name:<11} {text}" for name, text in COMMANDS.items()]
     return "\n".join([*lines, "", 'Use "kubette [command] --help" for more information about a command.'])
 

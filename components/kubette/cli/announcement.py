@@ -21,14 +21,23 @@ def announce(cluster_dir: layout.Layout, cluster: spec.Cluster, progress: Progre
     }
     typed = next_steps.Typed(programs, dict(os.environ))
     if cluster.by_hand:
-        progress.say(f'\nThe machines of cluster "{cluster.name}" are up: {", ".join(m.name for m in cluster.machines)}.\nTry next:\n')
+        progress.say(
+            f'\nThe machines of cluster "{cluster.name}" are up: {", ".join(m.name for m in cluster.machines)}.\n'
+            "Try next:\n"
+        )
         print(*next_steps.by_hand(cluster, typed), sep="\n")
         return
     before = kubeconfig_file.current_context(dict(os.environ))
     kubeconfig_file.add(config, kubeconfig_file.read(cluster_dir.kubeconfig))
-    progress.say(f'\nCluster "{cluster.name}" is up: https://127.0.0.1:{cluster.api_port}. kubectl context "{cluster.context}" is in {config}.')
+    progress.say(
+        f'\nCluster "{cluster.name}" is up: https://127.0.0.1:{cluster.api_port}. kubectl context '
+        f'"{cluster.context}" is in {config}.'
+    )
     if before not in ("", cluster.context):
-        progress.say(f'kubectl was switched to it from context "{before}"; to go back: {typed("kubectl")} config use-context {shlex.quote(before)}')
+        progress.say(
+            f'kubectl was switched to it from context "{before}"; to go back: {typed("kubectl")} config use-context '
+            f"{shlex.quote(before)}"
+        )
     if notice := network.notice(cluster.offline):
         progress.say(notice)
     progress.say("Try next:\n")

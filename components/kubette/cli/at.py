@@ -13,7 +13,9 @@ __path__: list[str] = []  # This was a package, and its modules stay importable:
 USAGE = "kubette at REVISION get|describe [kubectl's arguments]"
 VERBS = ("get", "describe")
 # With these kubectl would show the present, or show it to somebody else than it was told.
-_LEADS_ELSEWHERE = re.compile(r"(--(?:kubeconfig|context|cluster|server|user|token|as|as-group|as-uid|as-user-extra))(?:=.*)?|(-s).*")
+_LEADS_ELSEWHERE = re.compile(
+    r"(--(?:kubeconfig|context|cluster|server|user|token|as|as-group|as-uid|as-user-extra))(?:=.*)?|(-s).*"
+)
 
 
 def flags() -> FlagSet:
@@ -45,7 +47,10 @@ def run(options: common_flags.ClusterOptions) -> int:
     if not re.fullmatch(r"[0-9]{1,18}", revision) or words[0] not in VERBS:
         raise FlagError(f"expected '{USAGE}', where REVISION is a resourceVersion, as 1234")
     for found in filter(None, map(_LEADS_ELSEWHERE.fullmatch, words)):
-        raise FlagError(f"{found[1] or found[2]} has no meaning here: the past is shown to the administrator of the cluster that --name names")
+        raise FlagError(
+            f"{found[1] or found[2]} has no meaning here: the past is shown to the administrator of the cluster "
+            "that --name names"
+        )
     spec.check_name(options.name)
     cluster_dir = layout.of(options.name)
     client.Control(cluster_dir).close()  # it says so when the cluster does not run

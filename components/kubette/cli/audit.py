@@ -1,6 +1,8 @@
-"""`kubette audit cis`: a running cluster held against the CIS Kubernetes Benchmark, under the benchmark's numbers (the counterpart is kube-bench).
+"""`kubette audit cis`: a running cluster held against the CIS Kubernetes Benchmark, under the benchmark's numbers (the
+counterpart is kube-bench).
 
-Facts are gathered first (`gather`), all judgement is pure (`benchmark`). Exit code 1 when a check fails, or a part could not be examined.
+Facts are gathered first (`gather`), all judgement is pure (`benchmark`). Exit code 1 when a check fails, or a part
+could not be examined.
 """
 
 import json
@@ -34,7 +36,9 @@ def run(options: Options) -> int:
     cluster_dir = Cluster.open(options.name).cluster_dir
     cluster = cluster_dir.load()
     if not cluster_dir.is_running():
-        raise CommandError(f'cannot audit cluster "{options.name}": it is stopped, and it is its processes that are judged')
+        raise CommandError(
+            f'cannot audit cluster "{options.name}": it is stopped, and it is its processes that are judged'
+        )
     facts = gather.gather(cluster_dir, cluster)
     results = check.examine(facts, [one for one in benchmark.CHECKS if not numbers or any(map(one.is_under, numbers))])
     if options.output == "json":

@@ -11,7 +11,10 @@ USAGE = "kubette backup [FILE]"
 
 
 def flags() -> FlagSet:
-    description = "Save a snapshot of etcd to FILE (or among the cluster's files), and restore it into a scratch member as a proof."
+    description = (
+        "Save a snapshot of etcd to FILE (or among the cluster's files), and restore it into a scratch "
+        "member as a proof."
+    )
     return common_flags.flag_set("backup", description, positional=True)
 
 

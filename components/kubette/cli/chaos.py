@@ -54,7 +54,9 @@ def _play(chaos: Chaos, options: Options) -> None:
         made = player.read(path, chaos.cluster_dir.load(), options.seed)
     else:
         options.arguments(request.usage("storm"), 0, 0)
-        made = player.storm(chaos.cluster_dir.load(), options.seed, options.for_s, options.faults, not options.lose_quorum)
+        made = player.storm(
+            chaos.cluster_dir.load(), options.seed, options.for_s, options.faults, not options.lose_quorum
+        )
     if options.dry_run:
         print(json.dumps(plan.document(made), indent=2) if options.output else plan.text(made))
         return
@@ -70,7 +72,10 @@ def _play(chaos: Chaos, options: Options) -> None:
 
 def _tell(records: Iterable[Record], options: Options) -> None:
     for record in records:
-        print(json.dumps(record) if options.output else f"fault {record['id']} {record['event']}: {record['proof']}", flush=True)
+        print(
+            json.dumps(record) if options.output else f"fault {record['id']} {record['event']}: {record['proof']}",
+            flush=True,
+        )
 
 
 def _list(records: Sequence[Record], options: Options) -> None:
@@ -82,5 +87,13 @@ def _list(records: Sequence[Record], options: Options) -> None:
         rows = [("ID", "TIME", "EVENT", "COMMAND", "PROOF")]
         for record in records:
             time = f"{datetime.datetime.fromtimestamp(record['time']):%H:%M:%S}"
-            rows.append((str(record["id"]), time, record["event"], record["command"].removeprefix("kubette chaos "), record["proof"]))
+            rows.append(
+                (
+                    str(record["id"]),
+                    time,
+                    record["event"],
+                    record["command"].removeprefix("kubette chaos "),
+                    record["proof"],
+                )
+            )
         print(table(rows))

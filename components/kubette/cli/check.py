@@ -1,4 +1,5 @@
-"""`kubette check`: does a cluster keep its promises? Clients and looks make a history (`recorder`); all judgement is of that alone, and pure (`verdict`).
+"""`kubette check`: does a cluster keep its promises? Clients and looks make a history (`recorder`); all judgement is of
+that alone, and pure (`verdict`).
 
 Exit code 0 when all hold, 1 when one is violated, 2 when none is and not all could be checked.
 """
@@ -26,8 +27,12 @@ _OF_A_RECORDING = ("for", "settle", "save")
 
 
 class Options(common_flags.ClusterOptions):
-    settle: float = option.duration(30.0, "How long servers get to answer at the end, and controllers to remove orphans and mend rules.")
-    save: str = option.string("", "Keep the history in this file. One with a violation is kept in the cluster's folder anyway.")
+    settle: float = option.duration(
+        30.0, "How long servers get to answer at the end, and controllers to remove orphans and mend rules."
+    )
+    save: str = option.string(
+        "", "Keep the history in this file. One with a violation is kept in the cluster's folder anyway."
+    )
     output: str = common_flags.output()
 
     @property
@@ -37,7 +42,10 @@ class Options(common_flags.ClusterOptions):
 
 
 def flags() -> FlagSet:
-    description = f"Judge a running cluster, or the history that was saved of one: {USAGE}. Exit code 1: a violation; 2: not all could be checked."
+    description = (
+        f"Judge a running cluster, or the history that was saved of one: {USAGE}. Exit code 1: a violation; 2: not all "
+        "could be checked."
+    )
     flag_set = common_flags.flag_set("check", description, positional=True, options=Options)
     flag_set.duration("for", 3.0, "How long clients read, write and watch; Ctrl-C ends that earlier.")
     return flag_set
@@ -54,7 +62,12 @@ def run(options: Options) -> int:
         file = None if words else stack.enter_context(_recorded(options))
         history = _load(words[0]) if file is None else _parse("the recording", file)
         verdicts = verdict.judge(history)
-        print(json.dumps(report.document(history, verdicts), indent=2) if options.output else report.text(history, verdicts), flush=True)
+        print(
+            json.dumps(report.document(history, verdicts), indent=2)
+            if options.output
+            else report.text(history, verdicts),
+            flush=True,
+        )
         code = report.outcome(*verdicts)
         if file is not None and code == report.VIOLATED and not options.save:
             print(f"The whole history: {_keep(options.name, history, file)}", file=sys.stderr)
@@ -77,7 +90,11 @@ def _recorded(options: Options) -> Iterator[IO[str]]:
     with tempfile.TemporaryFile("w+", dir=cluster_dir.root) as file:
         with recorder.recording(cluster_dir, recorder.Plan(duration_s, options.settle), file) as errand:
             try:
-                print(f'Recording cluster "{options.name}" for {format_duration(duration_s)} ...', file=sys.stderr, flush=True)
+                print(
+                    f'Recording cluster "{options.name}" for {format_duration(duration_s)} ...',
+                    file=sys.stderr,
+                    flush=True,
+                )
                 errand.wait()
             except KeyboardInterrupt:
                 print("\nJudging what was seen so far; Ctrl-C again gives that up.", file=sys.stderr)

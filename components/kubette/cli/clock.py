@@ -27,7 +27,10 @@ class Options(common_flags.ClusterOptions):
 
 
 def flags() -> FlagSet:
-    description = "Show the cluster's time; with +DURATION (90s, 5m, 1h30m, 7d, 1y) let that much pass at once. It never goes back."
+    description = (
+        "Show the cluster's time; with +DURATION (90s, 5m, 1h30m, 7d, 1y) let that much pass at once. It "
+        "never goes back."
+    )
     return common_flags.flag_set("clock", description, positional=True, options=Options)
 
 
@@ -48,7 +51,10 @@ def run(options: Options) -> int:
         clock.set_speed(options.speed)
     for seconds in steps:
         for machine in clock.step(seconds):
-            print(f"warning: the kubelet of {machine} did not renew its certificate on the way, and that has ended now", file=sys.stderr)
+            print(
+                f"warning: the kubelet of {machine} did not renew its certificate on the way, and that has ended now",
+                file=sys.stderr,
+            )
     if steps:
         _warn_of_certificates(cluster.cluster_dir)
     print(json.dumps(_report(clock), indent=2) if options.output else _text(clock))
@@ -59,7 +65,13 @@ def _warn_of_certificates(cluster_dir: layout.Layout) -> None:
     from kubette.cluster.clock import certificates
 
     if ended := certificates.ended(cluster_dir):
-        print(f"warning: {len(ended)} certificates have ended; renew them as on any cluster, or let the next kubette up do it", file=sys.stderr)
+        print(
+            (
+                f"warning: {len(ended)} certificates have ended; renew them as on any cluster, or let the next "
+                "kubette up do it"
+            ),
+            file=sys.stderr,
+        )
 
 
 def _seconds(word: str) -> float:
@@ -76,15 +88,29 @@ def _report(clock: Clock) -> dict[str, Any]:
     own = clock.setting()
     of_machines = {name: clock.setting(name) for name in clock.machines}
     machines = [
-        {"name": name, "time": timestamps.format_time(clock.now(name)), "skewSeconds": round(setting.skew_s, 3), "drift": setting.drift}
+        {
+            "name": name,
+            "time": timestamps.format_time(clock.now(name)),
+            "skewSeconds": round(setting.skew_s, 3),
+            "drift": setting.drift,
+        }
         for name, setting in of_machines.items()
     ]
-    return {"time": timestamps.format_time(clock.now()), "offsetSeconds": round(own.lead_s, 3), "speed": own.speed, "machines": machines}
+    return {
+        "time": timestamps.format_time(clock.now()),
+        "offsetSeconds": round(own.lead_s, 3),
+        "speed": own.speed,
+        "machines": machines,
+    }
 
 
 def _text(clock: Clock) -> str:
     own = clock.setting()
-    lines = [f"Time:    {timestamps.format_time(clock.now())}", f"Offset:  {spans.text(own.lead_s)}", f"Speed:   {own.speed:g}"]
+    lines = [
+        f"Time:    {timestamps.format_time(clock.now())}",
+        f"Offset:  {spans.text(own.lead_s)}",
+        f"Speed:   {own.speed:g}",
+    ]
     for name in clock.machines:
         setting = clock.setting(name)
         if setting.skew_s or setting.drift:

@@ -28,7 +28,10 @@ def output() -> str:
 
 def check_output(value: str, allowed: tuple[str, ...] = ("json",)) -> None:
     if value and value not in allowed:
-        raise FlagError(f'unable to match a printer suitable for the output format "{value}", allowed formats are: {",".join(allowed)}')
+        raise FlagError(
+            f'unable to match a printer suitable for the output format "{value}", allowed formats are: '
+            f"{','.join(allowed)}"
+        )
 
 
 def check_api_port(port: int) -> None:

@@ -1,4 +1,5 @@
-"""`kubette doctor`: what is wrong with a cluster, why, and what to do; it works on a cluster whose API server is away, or that is stopped.
+"""`kubette doctor`: what is wrong with a cluster, why, and what to do; it works on a cluster whose API server is away,
+or that is stopped.
 
 Facts are gathered first (`gather`), all judgement is pure (`conditions/`). Exit code 1 when anything was found.
 """
@@ -15,7 +16,9 @@ __path__: list[str] = []  # This was a package, and its modules stay importable:
 class Options(common_flags.ClusterOptions):
     output: str = common_flags.output()
     list: bool = option.boolean(False, "List the conditions that are looked for.")
-    host: bool = option.boolean(False, "Check which features work on this computer. Without a cluster this is the default.")
+    host: bool = option.boolean(
+        False, "Check which features work on this computer. Without a cluster this is the default."
+    )
     apparmor_profile: bool = option.boolean(False, "Print an AppArmor profile that lets kubette make user namespaces.")
 
 

@@ -13,7 +13,9 @@ USAGE = "kubette fork NAME"
 
 
 class Options(common_flags.ClusterOptions):
-    api_port: int = option.integer(0, "The host's loopback port of the copy's API (default: the next free one after the original's).")
+    api_port: int = option.integer(
+        0, "The host's loopback port of the copy's API (default: the next free one after the original's)."
+    )
 
 
 def flags() -> FlagSet:

@@ -39,7 +39,12 @@ def _show(root: Path) -> None:
     rows = []
     for image in contents.images.values():
         clusters = ",".join(sorted({user.cluster for user in users if image.id in user.in_use}))
-        cells = (image.id.partition(":")[2][:13], _size(_bytes(root, image.layers)), "loaded" if image.loaded else "pulled", clusters or "-")
+        cells = (
+            image.id.partition(":")[2][:13],
+            _size(_bytes(root, image.layers)),
+            "loaded" if image.loaded else "pulled",
+            clusters or "-",
+        )
         rows += [(name, *cells) for name in _shown(contents, image.id)]
     print(table([("IMAGE", "IMAGE ID", "SIZE", "SOURCE", "USED BY"), *sorted(rows)]) if rows else "No images.")
     if present := [layer.name for layer in root.glob("layers/*")]:
@@ -60,7 +65,11 @@ def _prune(kept: store.Store) -> None:
 
 def _shown(contents: index.Index, image_id: str) -> list[str]:
     names = contents.names_of(image_id)
-    return [name for name in names if "@" not in name] or sorted({f"{name.partition('@')[0]}:<none>" for name in names}) or ["<none>"]
+    return (
+        [name for name in names if "@" not in name]
+        or sorted({f"{name.partition('@')[0]}:<none>" for name in names})
+        or ["<none>"]
+    )
 
 
 def _bytes(root: Path, names: Iterable[str]) -> int:

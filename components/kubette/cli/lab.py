@@ -1,6 +1,7 @@
 """`kubette lab list|start|hint|check|solve|reset [NAME]`: exercises on a running cluster.
 
-Each builds its situation in seconds, grades what the learner did and says what is missing. Without NAME the one that is under way is meant.
+Each builds its situation in seconds, grades what the learner did and says what is missing. Without NAME the one that is
+under way is meant.
 """
 
 from typing import TYPE_CHECKING
@@ -75,15 +76,26 @@ def _list(lab_session: "Session", known: "dict[str, Exercise]") -> int:
 
 def _start(lab_session: "Session", one: "Exercise", active: str) -> int:
     if active:
-        raise CommandError(f'exercise "{active}" is under way; kubette lab check {active} grades it, kubette lab reset {active} gives it up')
+        raise CommandError(
+            f'exercise "{active}" is under way; kubette lab check {active} grades it, kubette lab reset '
+            f"{active} gives it up"
+        )
     if refusal := lab_session.refusal(one):
         raise CommandError(f'exercise "{one.name}" is not for this cluster: {refusal}')
     lab_session.save(one.name)
     if failed := lab_session.run(one, "setup"):
-        raise CommandError(f'the situation of "{one.name}" did not come about; kubette lab reset {one.name} takes it back\n{failed}')
+        raise CommandError(
+            f'the situation of "{one.name}" did not come about; kubette lab reset {one.name} takes it back\n{failed}'
+        )
     if not lab_session.wait(one, bool, SITUATION_WITHIN_S):
-        raise CommandError(f'the situation of "{one.name}" did not come about: nothing is missing; kubette lab reset {one.name} takes it back')
-    print(f"{one.title}\n\n{one.task}\n\nkubette lab hint: a hint ({len(one.hints)} there are); kubette lab check: what is still missing.")
+        raise CommandError(
+            f'the situation of "{one.name}" did not come about: nothing is missing; kubette lab reset '
+            f"{one.name} takes it back"
+        )
+    print(
+        f"{one.title}\n\n{one.task}\n\nkubette lab hint: a hint ({len(one.hints)} there are); kubette lab check: what "
+        "is still missing."
+    )
     return 0
 
 
@@ -102,7 +114,9 @@ def _check(lab_session: "Session", one: "Exercise", wait_s: float) -> int:
 def _grade(one: "Exercise", missing: list[str]) -> int:
     if missing:
         print(
-            f"{one.name}: {len(one.checks) - len(missing)} of {len(one.checks)} done; still missing:", *(f"  - {text}" for text in missing), sep="\n"
+            f"{one.name}: {len(one.checks) - len(missing)} of {len(one.checks)} done; still missing:",
+            *(f"  - {text}" for text in missing),
+            sep="\n",
         )
         return 1
     print(f"{one.name}: done ({len(one.checks)} of {len(one.checks)}). kubette lab reset {one.name} cleans up.")

@@ -1,4 +1,6 @@
-"""`kubette load FILE...`: images out of archives, on all machines of a cluster at once, whether they have power or not."""
+"""`kubette load FILE...`: images out of archives, on all machines of a cluster at once,
+whether they have power or not.
+"""
 
 import sys
 from pathlib import Path
@@ -16,12 +18,17 @@ class Options(common_flags.ClusterOptions):
 
 
 def flags() -> FlagSet:
-    description = "Put images on all machines, from Docker's or OCI's archives or an OCI folder: kubette load FILE... (- is standard input)"
+    description = (
+        "Put images on all machines, from Docker's or OCI's archives or an OCI folder: kubette load FILE... (- "
+        "is standard input)"
+    )
     return common_flags.flag_set("load", description, positional=True, options=Options)
 
 
 def run(options: Options) -> int:
-    paths = common_flags.arguments(options, "kubette load FILE" + ("" if options.tag else "..."), 1, 1 if options.tag else sys.maxsize)
+    paths = common_flags.arguments(
+        options, "kubette load FILE" + ("" if options.tag else "..."), 1, 1 if options.tag else sys.maxsize
+    )
     try:
         tag = reference.parse(options.tag) if options.tag else None
     except reference.InvalidReference as error:

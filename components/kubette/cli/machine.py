@@ -1,4 +1,7 @@
-"""`kubette machine start|stop|reboot|kill|pause|resume NAME`: the power switch. It takes etcd's quorum away only when it is told to with --force."""
+"""`kubette machine start|stop|reboot|kill|pause|resume NAME`: the power switch.
+
+It takes etcd's quorum away only when it is told to with --force.
+"""
 
 from kubette.cli import common_flags
 from kubette.cluster import lifecycle, machine_power, quorum
@@ -12,7 +15,9 @@ USAGE = f"kubette machine {'|'.join(SWITCHES)} NAME"
 
 
 class Options(common_flags.ClusterOptions):
-    timeout: float = option.duration(power.STOP_TIMEOUT_S, "How long stop and reboot wait for the machine's own shutdown before the plug is pulled.")
+    timeout: float = option.duration(
+        power.STOP_TIMEOUT_S, "How long stop and reboot wait for the machine's own shutdown before the plug is pulled."
+    )
     force: bool = option.boolean(False, "Also stop, kill or pause a machine without which etcd has no quorum.")
 
 

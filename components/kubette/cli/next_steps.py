@@ -41,7 +41,10 @@ def by_hand(cluster: spec.Cluster, typed: Typed) -> list[str]:
     several = f" --control-plane-endpoint={cluster.endpoint} --upload-certs" if len(cluster.control_planes) > 1 else ""
     return [
         f"  {kubette} ssh{name} {first}",
-        f"    kubeadm init --pod-network-cidr={cluster.pod_network} --kubernetes-version={cluster.kubernetes_version}{several}",
+        (
+            f"    kubeadm init --pod-network-cidr={cluster.pod_network} "
+            f"--kubernetes-version={cluster.kubernetes_version}{several}"
+        ),
         "  and on the other machines the line that kubeadm join begins; then on the host",
         f"  {kubette} kubeconfig{name} > config && {kubectl} --kubeconfig=config get nodes",
     ]

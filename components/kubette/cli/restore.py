@@ -19,7 +19,10 @@ class Options(common_flags.ClusterOptions):
 
 
 def flags() -> FlagSet:
-    description = "Take etcd back to a snapshot (FILE, or the newest backup); an interrupted restore is finished by typing it again."
+    description = (
+        "Take etcd back to a snapshot (FILE, or the newest backup); an interrupted restore is finished by "
+        "typing it again."
+    )
     return common_flags.flag_set("restore", description, positional=True, options=Options)
 
 

@@ -1,4 +1,6 @@
-"""`kubette scale-test density.yaml`: load in steps, judged by the service levels of upstream's scalability group (upstream: clusterloader2)."""
+"""`kubette scale-test density.yaml`: load in steps, judged by the service levels of upstream's scalability group
+(upstream: clusterloader2).
+"""
 
 import asyncio
 import json
@@ -35,7 +37,9 @@ def run(options: Options) -> int:
     shipped = shipped_files.MANIFESTS / "scale" / name
     folder = Path(options.report_dir)
     try:
-        test = steps.read(config_file.read_document(shipped if shipped.exists() and not Path(name).exists() else name, strict=True))
+        test = steps.read(
+            config_file.read_document(shipped if shipped.exists() and not Path(name).exists() else name, strict=True)
+        )
         connection = kubeconfig.from_file(options.kubeconfig or _own_kubeconfig(options.name))
         folder.mkdir(parents=True, exist_ok=True)
         result = asyncio.run(load.run(connection, test, Progress(), options.keep))

@@ -1,4 +1,5 @@
-"""`kubette ssh NAME [-- COMMAND...]`: a login shell or a command on a machine, as root; the command's exit status is passed on.
+"""`kubette ssh NAME [-- COMMAND...]`: a login shell or a command on a machine, as root; the command's exit status is
+passed on.
 
 Everything after NAME belongs to the command, as with ssh: `kubette ssh node01 ls -l` needs no `--`.
 """

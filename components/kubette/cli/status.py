@@ -30,12 +30,15 @@ def run(options: Options) -> int:
         print(json.dumps(status, indent=2))
         return 0
     print(
-        f'Cluster "{cluster.name}" {cluster.kubernetes_version} is {"running" if status["running"] else "stopped"}; API https://127.0.0.1:{cluster.api_port}'
+        f'Cluster "{cluster.name}" {cluster.kubernetes_version} is {"running" if status["running"] else "stopped"}; '
+        f"API https://127.0.0.1:{cluster.api_port}"
     )
     rows = [("MACHINE", "ROLE", "ADDRESS", "STATE", "UPTIME", "REASON")]
     for machine in status["machines"]:
         uptime = age(SYSTEM_CLOCK.wall() - machine["startedAt"]) if machine["startedAt"] else "-"
-        rows.append((machine["name"], machine["role"], machine["address"], machine["state"], uptime, machine["reason"] or "-"))
+        rows.append(
+            (machine["name"], machine["role"], machine["address"], machine["state"], uptime, machine["reason"] or "-")
+        )
     print(table(rows))
     print(surroundings.network(cluster, status))
     for complaint in surroundings.complaints(status):

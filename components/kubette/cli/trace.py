@@ -1,4 +1,6 @@
-"""`kubette trace pod/web`: the way of one pod through the cluster as it happened, from the request to the kubelet's report, with times."""
+"""`kubette trace pod/web`: the way of one pod through the cluster as it happened, from the request to the kubelet's
+report, with times.
+"""
 
 import json
 
@@ -38,5 +40,7 @@ def run(options: Options) -> int:
         steps = story.tell(records)
     except story.MissingRecords as error:
         raise CommandError(str(error)) from None
-    print(json.dumps(story.as_json(records.pod, steps), indent=2) if options.output else story.render(records.pod, steps))
+    print(
+        json.dumps(story.as_json(records.pod, steps), indent=2) if options.output else story.render(records.pod, steps)
+    )
     return 0

@@ -14,7 +14,10 @@ class Options(common_flags.ClusterOptions):
 
 
 def flags() -> FlagSet:
-    description = "Show the cluster live in a browser, until Ctrl-C. Whoever has the address that is printed is its administrator."
+    description = (
+        "Show the cluster live in a browser, until Ctrl-C. Whoever has the address that is printed is "
+        "its administrator."
+    )
     return common_flags.flag_set("ui", description, options=Options)
 
 

@@ -59,7 +59,9 @@ class Options(common_flags.ClusterOptions):
 
 
 def flags() -> FlagSet:
-    description = "Start a cluster. The first time it is created; later its machines are booted. It remembers its flags."
+    description = (
+        "Start a cluster. The first time it is created; later its machines are booted. It remembers its flags."
+    )
     flag_set = common_flags.flag_set("up", description, options=Options)
     flag_set.rename("way-out", "egress", "use --egress instead")
     return flag_set

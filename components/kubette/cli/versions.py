@@ -1,4 +1,6 @@
-"""`kubette versions [LINE]`: the releases a cluster can be of: the newest of every line, or all of one line, alpha and beta releases too."""
+"""`kubette versions [LINE]`: the releases a cluster can be of: the newest of every line, or all of one line, alpha and
+beta releases too.
+"""
 
 import json
 
@@ -29,7 +31,14 @@ def run(options: Options) -> int:
     if options.output == "json":
         print(json.dumps(rows, indent=2))
     else:
-        print(table([("VERSION", "STAGE", "SUPPORT", "END-OF-LIFE", "ETCD", "COREDNS", "PAUSE"), *(tuple(row.values()) for row in rows)]))
+        print(
+            table(
+                [
+                    ("VERSION", "STAGE", "SUPPORT", "END-OF-LIFE", "ETCD", "COREDNS", "PAUSE"),
+                    *(tuple(row.values()) for row in rows),
+                ]
+            )
+        )
     return 0
 
 
@@ -44,14 +53,18 @@ def _of_line(text: str) -> list[Release]:
         raise CommandError(str(error)) from None
     found = [release for release in (*releases.RELEASES, *releases.PRERELEASES) if release[:2] == wanted[:2]]
     if not found:
-        raise CommandError(f"no release of {wanted.line} is known: there are v1.{releases.OLDEST_MINOR} to v1.{releases.NEWEST_MINOR}")
+        raise CommandError(
+            f"no release of {wanted.line} is known: there are v1.{releases.OLDEST_MINOR} to v1.{releases.NEWEST_MINOR}"
+        )
     return sorted(found, reverse=True)
 
 
 def _row(release: Release) -> dict[str, str]:
     """Support is a line's: the newest three get patches. A pre-release is for trying out only."""
     companions = releases.companions(release.minor)
-    supported = "none" if release.stage != releases.STABLE else "supported" if releases.is_supported(release) else "ended"
+    supported = (
+        "none" if release.stage != releases.STABLE else "supported" if releases.is_supported(release) else "ended"
+    )
     return {
         "version": str(release),
         "stage": release.stage,

@@ -1,5 +1,6 @@
-"""Whose certificates a component's port takes: those of the CAs that its flags name, and where they name none, of those that the API server
-publishes in the config map `kube-system/extension-apiserver-authentication` (apiserver's DelegatingAuthenticationOptions).
+"""Whose certificates a component's port takes: those of the CAs that its flags name, and where they name none, of those
+that the API server publishes in the config map `kube-system/extension-apiserver-authentication` (apiserver's
+DelegatingAuthenticationOptions).
 """
 
 import json
@@ -31,7 +32,9 @@ class User:
 
 @dataclass(frozen=True, slots=True)
 class RequestHeader:
-    """A front proxy (the API server's aggregator) names the user in headers; its certificate comes from a CA of its own."""
+    """A front proxy (the API server's aggregator) names the user in headers; its certificate comes from a CA of its
+    own.
+    """
 
     authorities: str  # PEM
     allowed_names: tuple[str, ...] = ()
@@ -48,9 +51,14 @@ class RequestHeader:
 
 
 class ClientCertificates:
-    """The CAs of the moment, and in `context` the TLS that verifies by them. Raises ssl.SSLError for a text that holds no certificate."""
+    """The CAs of the moment, and in `context` the TLS that verifies by them.
 
-    def __init__(self, new_context: Callable[[], ssl.SSLContext], authorities: str = "", proxy: RequestHeader | None = None) -> None:
+    Raises ssl.SSLError for a text that holds no certificate.
+    """
+
+    def __init__(
+        self, new_context: Callable[[], ssl.SSLContext], authorities: str = "", proxy: RequestHeader | None = None
+    ) -> None:
         self._new_context = new_context
         self._given = (authorities, proxy)
         self._trust(authorities, proxy)
@@ -82,7 +90,9 @@ class ClientCertificates:
     async def follow(self, client: Client) -> None:
         """Take from the cluster, until cancelled, what was not given."""
         if not all(self._given):
-            await Reflector(client, resources.CONFIGMAPS, self, NAMESPACE, field_selector=f"metadata.name={CONFIG_MAP}").run()
+            await Reflector(
+                client, resources.CONFIGMAPS, self, NAMESPACE, field_selector=f"metadata.name={CONFIG_MAP}"
+            ).run()
 
     def replace(self, objects: list[Object]) -> None:
         for obj in objects:
@@ -102,7 +112,10 @@ class ClientCertificates:
 def _published_proxy(data: Mapping[str, str]) -> RequestHeader | None:
     if not data.get("requestheader-client-ca-file"):
         return None
-    lists = (json.loads(data.get(f"requestheader-{key}") or "[]") for key in ("allowed-names", "username-headers", "group-headers"))
+    lists = (
+        json.loads(data.get(f"requestheader-{key}") or "[]")
+        for key in ("allowed-names", "username-headers", "group-headers")
+    )
     return RequestHeader(data["requestheader-client-ca-file"], *(tuple(map(str, each or ())) for each in lists))
 
 

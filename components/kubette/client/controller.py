@@ -1,7 +1,7 @@
 """The reconcile loop: keys in, `reconcile(key)` until it is content (controller-runtime's Controller).
 
-Level-triggered: a reconciler gets a key only, reads the world from caches, and says whether it wants to be called again. One key is
-never reconciled twice at once; different keys are, up to `workers`.
+Level-triggered: a reconciler gets a key only, reads the world from caches, and says whether it wants to be called
+again. One key is never reconciled twice at once; different keys are, up to `workers`.
 """
 
 import asyncio
@@ -32,7 +32,9 @@ class Result:
 
 
 class NotYetError(Exception):
-    """What a reconcile raises that cannot do its work yet, through no fault: it is called again, less and less often."""
+    """What a reconcile raises that cannot do its work yet, through no fault:
+    it is called again, less and less often.
+    """
 
 
 DONE = Result()
@@ -141,7 +143,9 @@ class Controller:
             self._counts["success"] += 1
             self.queue.forget(key)
             if result is not None and result.requeue_after_s is not None:
-                self.queue.add_after(key, cluster_time.less_skipped(result.requeue_after_s, self._lead_s() - lead_s), self._now())
+                self.queue.add_after(
+                    key, cluster_time.less_skipped(result.requeue_after_s, self._lead_s() - lead_s), self._now()
+                )
         finally:
             del self._begun[key]
             if self._metrics is not None:
@@ -151,10 +155,12 @@ class Controller:
             self._wake.set()
 
     def _report(self, key: str, error: Exception, delay_s: float) -> None:
-        # A conflict means that the cache was behind: normal life. What is neither a response nor a network failure is a bug.
-        # So is a namespace that goes away while its objects are still being looked after.
+        # A conflict means that the cache was behind: normal life. What is neither a response nor a network failure is a
+        # bug. So is a namespace that goes away while its objects are still being looked after.
         if isinstance(error, NotYetError):
-            log.v(4, "Reconcile has to wait", controller=self.name, key=key, reason=error, retry_after_s=round(delay_s, 3))
+            log.v(
+                4, "Reconcile has to wait", controller=self.name, key=key, reason=error, retry_after_s=round(delay_s, 3)
+            )
         elif isinstance(error, ApiError) and (error.code in (404, 409) or _is_namespace_terminating(error)):
             log.v(2, "Reconcile met a newer object", controller=self.name, key=key, err=error)
         elif isinstance(error, (ApiError, TransportError)):
@@ -163,7 +169,11 @@ class Controller:
             import traceback
 
             log.error(
-                "Reconcile failed", err="".join(traceback.format_exception(error)), controller=self.name, key=key, retry_after_s=round(delay_s, 3)
+                "Reconcile failed",
+                err="".join(traceback.format_exception(error)),
+                controller=self.name,
+                key=key,
+                retry_after_s=round(delay_s, 3),
             )
 
 

@@ -1,4 +1,5 @@
-"""Who may ask a component's own port: authentication and authorisation delegated to the API server (apiserver's delegating options).
+"""Who may ask a component's own port: authentication and authorisation delegated to the API server (apiserver's
+delegating options).
 
 A client certificate is judged by the client CA, a bearer token by TokenReview, the question "may it get this path" by
 SubjectAccessReview. Answers are remembered for ten seconds. `/healthz`, `/readyz`, `/livez` need no leave.
@@ -56,7 +57,10 @@ class _Cache:
 
 
 class DelegatedAuth:
-    """The aiohttp middleware. Without `reviewer` (no authentication kubeconfig) only certificates and the open paths count."""
+    """The aiohttp middleware.
+
+    Without `reviewer` (no authentication kubeconfig) only certificates and the open paths count.
+    """
 
     def __init__(
         self,
@@ -91,7 +95,10 @@ class DelegatedAuth:
         return authorise
 
     def _is_open(self, path: str) -> bool:
-        return any(path == p or path.startswith(p + "/") or (p.endswith("*") and path.startswith(p[:-1])) for p in self._allowed_paths)
+        return any(
+            path == p or path.startswith(p + "/") or (p.endswith("*") and path.startswith(p[:-1]))
+            for p in self._allowed_paths
+        )
 
     async def authenticate(self, request: web.Request) -> User | None:
         """The user; anonymous without credentials, None for credentials that are wrong."""
@@ -111,7 +118,11 @@ class DelegatedAuth:
         review = await self._reviewer.create(resources.TOKENREVIEWS, "", {"spec": {"token": token}})
         result = review.get("status") or {}
         found = result.get("user") or {}
-        user = User(found.get("username", ""), found.get("uid", ""), tuple(found.get("groups") or ())) if result.get("authenticated") else None
+        user = (
+            User(found.get("username", ""), found.get("uid", ""), tuple(found.get("groups") or ()))
+            if result.get("authenticated")
+            else None
+        )
         self._tokens.put(key, (user.name, user.uid, user.groups) if user else ())
         return user
 
@@ -124,7 +135,10 @@ class DelegatedAuth:
         """Raises Forbidden in upstream's words."""
         if not await self._allows(user, "resourceAttributes", asked._asdict()):
             where = f'in the namespace "{asked.namespace}"' if asked.namespace else "at the cluster scope"
-            why = f'User "{user.name}" cannot {asked.verb} resource "{asked.resource}" in API group "{asked.group}" {where}'
+            why = (
+                f'User "{user.name}" cannot {asked.verb} resource "{asked.resource}" in API group '
+                f'"{asked.group}" {where}'
+            )
             raise status.forbidden(f"{asked.resource}.{asked.group}", asked.name, why)
 
     async def _allows(self, user: User, field: str, attributes: dict[str, str]) -> bool:

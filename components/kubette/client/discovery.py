@@ -1,4 +1,6 @@
-"""Which resources a server has: each in the most preferred version that has it (client-go's discovery client, restmapper)."""
+"""Which resources a server has: each in the most preferred version that has it (client-go's discovery client,
+restmapper).
+"""
 
 from dataclasses import dataclass, field
 from typing import Any

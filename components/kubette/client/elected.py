@@ -1,6 +1,7 @@
 """An elected component: its flags, its secure port, and that it works only while it holds its lease.
 
-kube-controller-manager and kube-scheduler are this and their work (upstream: component-base's config and server options).
+kube-controller-manager and kube-scheduler are this and their work (upstream: component-base's config and server
+options).
 """
 
 import asyncio
@@ -43,7 +44,10 @@ def add_leader_election_flags(flags: FlagSet, name: str) -> None:
 
 
 async def serve(options: ElectedOptions, name: str, work: Work) -> None:
-    """Serve the secure port, wait for the lease if --leader-elect, and run `work` until cancelled. Raises StartupError."""
+    """Serve the secure port, wait for the lease if --leader-elect, and run `work` until cancelled.
+
+    Raises StartupError.
+    """
     client_config = _load(options.kubeconfig, options.master)
     registry = metrics.Registry()
     features = FeatureGates(version.git_version(), options.feature_gates)
@@ -65,7 +69,9 @@ async def serve(options: ElectedOptions, name: str, work: Work) -> None:
             await work(client, registry, features)
             return
         lease = options.leader_elect_resource_name
-        leader = registry.gauge("leader_election_master_status", "Whether the reporting system is master of the relevant lease.", ["name"])
+        leader = registry.gauge(
+            "leader_election_master_status", "Whether the reporting system is master of the relevant lease.", ["name"]
+        )
         leader.set(0, lease)
 
         async def lead() -> None:
@@ -79,7 +85,10 @@ async def serve(options: ElectedOptions, name: str, work: Work) -> None:
 
 
 async def note_skew(client: Client, name: str) -> None:
-    """Compare with the API server's release, once that answers. A skew that nobody has tested is worth a line in the log; it stops nothing, as upstream."""
+    """Compare with the API server's release, once that answers.
+
+    A skew that nobody has tested is worth a line in the log; it stops nothing, as upstream.
+    """
     for failures in itertools.count():
         try:
             served = releases.parse((await client.request("GET", "/version"))["gitVersion"])
@@ -90,7 +99,13 @@ async def note_skew(client: Client, name: str) -> None:
         except (KeyError, ValueError):
             return  # an API server that does not say
     if reason:
-        log.warning("Version skew is not supported", component=name, version=version.git_version(), apiserver=served, reason=reason)
+        log.warning(
+            "Version skew is not supported",
+            component=name,
+            version=version.git_version(),
+            apiserver=served,
+            reason=reason,
+        )
 
 
 def _load(path: str, master: str) -> kubeconfig.ClientConfig:

@@ -1,7 +1,9 @@
-"""Pure: what becomes of an event before it is sent: dropped as spam, merged with similar ones, counted onto an earlier one (client-go's record package).
+"""Pure: what becomes of an event before it is sent: dropped as spam, merged with similar ones, counted onto an earlier
+one (client-go's record package).
 
-Three stages with upstream's numbers: a token bucket per source and object (25 at once, then one in five minutes); ten different
-messages of one reason within ten minutes become one "(combined from similar events)"; the same event again becomes a higher count.
+Three stages with upstream's numbers: a token bucket per source and object (25 at once, then one in five minutes); ten
+different messages of one reason within ten minutes become one "(combined from similar events)"; the same event again
+becomes a higher count.
 """
 
 from collections import OrderedDict
@@ -84,7 +86,12 @@ class Correlator:
             self._sent.put(key, _Sent(event["metadata"]["name"], 1, event["firstTimestamp"]))
             return Decision(event, None, key)
         sent.count += 1
-        event = {**event, "metadata": {**event["metadata"], "name": sent.name}, "count": sent.count, "firstTimestamp": sent.first_timestamp}
+        event = {
+            **event,
+            "metadata": {**event["metadata"], "name": sent.name},
+            "count": sent.count,
+            "firstTimestamp": sent.first_timestamp,
+        }
         patch = {"count": sent.count, "lastTimestamp": event["lastTimestamp"], "message": event["message"]}
         return Decision(event, patch, key)
 
@@ -111,7 +118,12 @@ class Correlator:
         if len(similar.messages) > AGGREGATE_MESSAGES:
             similar.messages.discard(min(similar.messages - {event["message"]}))
         stamp = timestamps.format_time(now)
-        combined = {**event, "message": f"(combined from similar events): {event['message']}", "firstTimestamp": stamp, "lastTimestamp": stamp}
+        combined = {
+            **event,
+            "message": f"(combined from similar events): {event['message']}",
+            "firstTimestamp": stamp,
+            "lastTimestamp": stamp,
+        }
         return combined, group
 
 

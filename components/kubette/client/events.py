@@ -1,7 +1,7 @@
 """Records events on objects (client-go's record and events packages).
 
-`Recorder` writes core/v1 Events, as the kubelet and the controllers do; `NewRecorder` writes events.k8s.io/v1, as the scheduler does.
-`event` never waits and never fails: it puts the event into a bounded queue that one task (`run`) sends.
+`Recorder` writes core/v1 Events, as the kubelet and the controllers do; `NewRecorder` writes events.k8s.io/v1, as the
+scheduler does. `event` never waits and never fails: it puts the event into a bounded queue that one task (`run`) sends.
 """
 
 import asyncio
@@ -24,7 +24,8 @@ WARNING = "Warning"
 QUEUE_EVENTS_MAX = 1000  # upstream's; events beyond are dropped
 MESSAGE_BYTES_MAX = 1024
 SEND_ATTEMPTS = 12
-SEND_RETRIES = Backoff(base_s=0.5, cap_s=10.0)  # upstream's 10 s from the start would hold up all events of a boot behind the first
+# upstream's 10 s from the start would hold up all events of a boot behind the first
+SEND_RETRIES = Backoff(base_s=0.5, cap_s=10.0)
 SERIES_ENTRIES_MAX = 1024
 SERIES_REFRESH_S = 360.0  # a series that stays quiet for this long is over
 
@@ -105,12 +106,27 @@ class Recorder(_Sender):
         self._clock = clock
         self._correlator = Correlator()
 
-    def event(self, obj: Object, type: str, reason: str, message: str, annotations: dict[str, str] | None = None, field_path: str = "") -> None:
+    def event(
+        self,
+        obj: Object,
+        type: str,
+        reason: str,
+        message: str,
+        annotations: dict[str, str] | None = None,
+        field_path: str = "",
+    ) -> None:
         """Something happened to `obj` (an object with kind and metadata, or an ObjectReference)."""
-        involved = reference(obj, field_path) if "metadata" in obj else {**obj, **({"fieldPath": field_path} if field_path else {})}
+        involved = (
+            reference(obj, field_path)
+            if "metadata" in obj
+            else {**obj, **({"fieldPath": field_path} if field_path else {})}
+        )
         wall = self._clock.wall()
         stamp = timestamps.format_time(wall)
-        metadata: Object = {"name": event_name(involved.get("name", ""), wall), "namespace": involved.get("namespace") or "default"}
+        metadata: Object = {
+            "name": event_name(involved.get("name", ""), wall),
+            "namespace": involved.get("namespace") or "default",
+        }
         if annotations:
             metadata["annotations"] = annotations
         self._put(
@@ -149,7 +165,11 @@ class Recorder(_Sender):
                 # It lived its hour: begin again under a new name.
                 self._correlator.forget(decision.key)
                 involved = event["involvedObject"]
-                event = {**event, "count": 1, "metadata": {**event["metadata"], "name": event_name(involved.get("name", ""), self._clock.wall())}}
+                event = {
+                    **event,
+                    "count": 1,
+                    "metadata": {**event["metadata"], "name": event_name(involved.get("name", ""), self._clock.wall())},
+                }
         try:
             await self._client.create(resources.EVENTS, namespace, event)
         except FAILURES:
@@ -161,21 +181,28 @@ class Recorder(_Sender):
 class NewRecorder(_Sender):
     """Writes events.k8s.io/v1 Events; repetitions become a series on the first."""
 
-    def __init__(self, client: Client, reporting_controller: str, reporting_instance: str, clock: Clock = SYSTEM_CLOCK) -> None:
+    def __init__(
+        self, client: Client, reporting_controller: str, reporting_instance: str, clock: Clock = SYSTEM_CLOCK
+    ) -> None:
         super().__init__(client)
         self._controller = reporting_controller
         self._instance = reporting_instance
         self._clock = clock
         self._sent: OrderedDict[tuple[str, ...], tuple[str, int, float]] = OrderedDict()  # name, count, last time
 
-    def event(self, regarding: Object, type: str, reason: str, action: str, note: str, related: Object | None = None) -> None:
+    def event(
+        self, regarding: Object, type: str, reason: str, action: str, note: str, related: Object | None = None
+    ) -> None:
         """Something was done (`action`) to `regarding`, for `reason`."""
         about = reference(regarding) if "metadata" in regarding else dict(regarding)
         wall = self._clock.wall()
         event: Object = {
             "apiVersion": "events.k8s.io/v1",
             "kind": "Event",
-            "metadata": {"name": event_name(about.get("name", ""), wall), "namespace": about.get("namespace") or "default"},
+            "metadata": {
+                "name": event_name(about.get("name", ""), wall),
+                "namespace": about.get("namespace") or "default",
+            },
             "eventTime": timestamps.format_micro_time(wall),
             "reportingController": self._controller,
             "reportingInstance": self._instance,

@@ -1,7 +1,9 @@
-"""Informers: a read-only cache of a resource that tells its handlers what changed, shared by everyone in the process (client-go's SharedInformer).
+"""Informers: a read-only cache of a resource that tells its handlers what changed, shared by everyone in the process
+(client-go's SharedInformer).
 
-Handlers are plain functions called in order, in the one task of the informer; they only put keys into queues. A handler added late is
-told of every cached object as an addition. Cached objects are shared: whoever wants to change one copies it first.
+Handlers are plain functions called in order, in the one task of the informer; they only put keys into queues. A handler
+added late is told of every cached object as an addition. Cached objects are shared: whoever wants to change one copies
+it first.
 """
 
 import asyncio
@@ -56,7 +58,9 @@ class Informer:
         self._transform = transform
         self._handlers: list[Handler] = []
         self._synced = asyncio.Event()
-        self._reflector = Reflector(client, resource, self, namespace, label_selector, field_selector, metadata_only=metadata_only)
+        self._reflector = Reflector(
+            client, resource, self, namespace, label_selector, field_selector, metadata_only=metadata_only
+        )
 
     @property
     def has_synced(self) -> bool:
@@ -158,11 +162,21 @@ class InformerFactory:
         indexers: dict[str, IndexFunction] | None = None,
         transform: Transform | None = None,
     ) -> Informer:
-        """The shared informer of this selection; missing indexes are added. Only the first caller's `transform` counts."""
+        """The shared informer of this selection; missing indexes are added.
+
+        Only the first caller's `transform` counts.
+        """
         key = (resource, namespace, label_selector, field_selector)
         informer = self._informers.get(key)
         if informer is None:
-            informer = Informer(self._client, resource, namespace, label_selector, field_selector, transform=transform or drop_managed_fields)
+            informer = Informer(
+                self._client,
+                resource,
+                namespace,
+                label_selector,
+                field_selector,
+                transform=transform or drop_managed_fields,
+            )
             self._informers[key] = informer
         for name, function in (indexers or {}).items():
             informer.store.add_index(name, function)

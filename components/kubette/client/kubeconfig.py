@@ -1,6 +1,8 @@
-"""Where the API server is and who we are: kubeconfig files and the in-cluster configuration (client-go's clientcmd and rest.Config).
+"""Where the API server is and who we are: kubeconfig files and the in-cluster configuration (client-go's clientcmd and
+rest.Config).
 
-Relative paths inside a file are relative to the file. What we cannot honour (exec plugins, auth providers, proxies) is refused, not ignored.
+Relative paths inside a file are relative to the file. What we cannot honour (exec plugins, auth providers, proxies) is
+refused, not ignored.
 """
 
 import base64
@@ -41,7 +43,10 @@ class ClientConfig:
 
 
 def load(path: str = "", context: str = "", master: str = "") -> ClientConfig:
-    """What a component's `--kubeconfig` and `--master` mean: the file if one is named, else the pod's service account. Raises KubeconfigError."""
+    """What a component's `--kubeconfig` and `--master` mean: the file if one is named, else the pod's service account.
+
+    Raises KubeconfigError.
+    """
     if path:
         return from_file(path, context, master)
     if master:
@@ -61,7 +66,9 @@ def read_document(path: str) -> dict[str, Any]:
     except ConfigFileError as error:
         if isinstance(error.__cause__, FileNotFoundError):
             raise KubeconfigError(f"stat {path}: no such file or directory") from None
-        raise KubeconfigError(str(error) if error.is_unreadable else f'error loading config file "{path}": {error.cause}') from error
+        raise KubeconfigError(
+            str(error) if error.is_unreadable else f'error loading config file "{path}": {error.cause}'
+        ) from error
     if document is None:
         return {}
     if not isinstance(document, dict):
@@ -69,7 +76,9 @@ def read_document(path: str) -> dict[str, Any]:
     return document
 
 
-def from_document(document: dict[str, Any], context: str = "", master: str = "", base: Path | None = None) -> ClientConfig:
+def from_document(
+    document: dict[str, Any], context: str = "", master: str = "", base: Path | None = None
+) -> ClientConfig:
     """One context of a parsed kubeconfig."""
     name = context or document.get("current-context") or ""
     entry = _named(document, "contexts", "context", name)
@@ -81,7 +90,10 @@ def from_document(document: dict[str, Any], context: str = "", master: str = "",
     user = _entry(document, "users", "user", entry.get("user") or "")
     server = master or cluster.get("server") or ""
     if not server:
-        raise KubeconfigError("invalid configuration: no configuration has been provided, try setting KUBERNETES_MASTER environment variable")
+        raise KubeconfigError(
+            "invalid configuration: no configuration has been provided, try setting KUBERNETES_MASTER "
+            "environment variable"
+        )
     for refused in ("exec", "auth-provider", "username"):
         if user.get(refused):
             raise KubeconfigError(f'invalid configuration: user "{entry.get("user")}": {refused} is not supported')
@@ -110,12 +122,17 @@ def from_document(document: dict[str, Any], context: str = "", master: str = "",
 
 
 def in_cluster(directory: str = SERVICE_ACCOUNT_DIRECTORY, environ: dict[str, str] | None = None) -> ClientConfig:
-    """The configuration of a pod, from its service account's files and the service's environment (rest.InClusterConfig)."""
+    """The configuration of a pod, from its service account's files and the service's environment
+    (rest.InClusterConfig).
+    """
     variables = os.environ if environ is None else environ
     host = variables.get("KUBERNETES_SERVICE_HOST")
     port = variables.get("KUBERNETES_SERVICE_PORT")
     if not host or not port:
-        raise KubeconfigError("unable to load in-cluster configuration, KUBERNETES_SERVICE_HOST and KUBERNETES_SERVICE_PORT must be defined")
+        raise KubeconfigError(
+            "unable to load in-cluster configuration, KUBERNETES_SERVICE_HOST and "
+            "KUBERNETES_SERVICE_PORT must be defined"
+        )
     folder = Path(directory)
     token_file = folder / "token"
     namespace_file = folder / "namespace"

@@ -1,8 +1,8 @@
 """Leader election on a Lease: of several replicas one acts (client-go's leaderelection with the Lease lock).
 
-It is an optimisation, not mutual exclusion: a paused leader may still act for a moment, so every write of the
-led work must be safe beside another leader's. Times of others are never compared with our clock: a lease is stale when *we* have not
-seen it change for its duration.
+It is an optimisation, not mutual exclusion: a paused leader may still act for a moment, so every write of the led work
+must be safe beside another leader's. Times of others are never compared with our clock: a lease is stale when *we* have
+not seen it change for its duration.
 """
 
 import asyncio
@@ -22,7 +22,8 @@ from kubette.stdx.tasks import Scope
 log = logs.logger(__name__)
 
 RETRY_JITTER = 1.2  # upstream's JitterFactor, which the settings must leave room for
-_SPREAD = 0.1  # so that candidates do not ask in step; no more, since a lease's time counts from the look that found it renewed
+# so that candidates do not ask in step; no more, since a lease's time counts from the look that found it renewed
+_SPREAD = 0.1
 _TIMER_SLACK_S = 0.01  # a timer may fire a little early
 
 
@@ -104,7 +105,9 @@ def next_spec(old: dict[str, Any] | None, config: Config, wall: float) -> dict[s
 class LeaderElector:
     """Waits for the lease, runs the led work while renewing it, gives it back at the end."""
 
-    def __init__(self, client: Client, config: Config, clock: Clock = SYSTEM_CLOCK, rng: random.Random | None = None) -> None:
+    def __init__(
+        self, client: Client, config: Config, clock: Clock = SYSTEM_CLOCK, rng: random.Random | None = None
+    ) -> None:
         config.validate()
         self._client = client
         self._config = config
@@ -122,7 +125,9 @@ class LeaderElector:
         return self._observed.holder
 
     def healthy(self, tolerance_s: float = 20.0) -> bool:
-        """False for a leader whose lease ran out longer ago than the tolerance and that still runs (the `leaderElection` health check)."""
+        """False for a leader whose lease ran out longer ago than the tolerance and that still runs (the
+        `leaderElection` health check).
+        """
         if not self.is_leader:
             return True
         return self._clock.monotonic() <= self._observed.changed_at + self._config.lease_duration_s + tolerance_s
@@ -145,7 +150,8 @@ class LeaderElector:
                 break
             delay_s = self._config.retry_period_s * (1 + _SPREAD * self._rng.random())
             if self._errors:
-                # The retry period is for a lease that another holds. An API server that does not respond, as while it starts beside us, is asked sooner.
+                # The retry period is for a lease that another holds. An API server that does not respond, as while it
+                # starts beside us, is asked sooner.
                 delay_s = min(delay_s, reflector.RETRY.delay(self._errors - 1, self._rng))
             elif (left_s := self._observed.stale_at - self._clock.monotonic()) > 0:
                 # Upstream's candidate sleeps on past the lease's end, and nobody leads meanwhile.
@@ -167,7 +173,11 @@ class LeaderElector:
                         await asyncio.sleep(config.retry_period_s)
             except TimeoutError:
                 self.is_leader = False
-                log.info("Failed to renew lease", lease=f"{config.namespace}/{config.name}", err="timed out waiting for the condition")
+                log.info(
+                    "Failed to renew lease",
+                    lease=f"{config.namespace}/{config.name}",
+                    err="timed out waiting for the condition",
+                )
                 raise LeadershipLost("leaderelection lost") from None
 
     async def _try_acquire_or_renew(self) -> bool:
@@ -180,7 +190,9 @@ class LeaderElector:
                 self._errors = 0  # another was quicker
             else:
                 self._errors += 1
-                log.error("Error retrieving or updating lease lock", err=error, lease=f"{config.namespace}/{config.name}")
+                log.error(
+                    "Error retrieving or updating lease lock", err=error, lease=f"{config.namespace}/{config.name}"
+                )
             return False
         self._errors = 0
         return has_it
@@ -195,7 +207,10 @@ class LeaderElector:
             except status.ApiError as error:
                 if not status.is_not_found(error):
                     raise
-                body = {"metadata": {"name": config.name, "namespace": config.namespace}, "spec": next_spec(None, config, self._clock.wall())}
+                body = {
+                    "metadata": {"name": config.name, "namespace": config.namespace},
+                    "spec": next_spec(None, config, self._clock.wall()),
+                }
                 self._saw(await self._client.create(resources.LEASES, config.namespace, body))
                 return True
             self._saw(lease)

@@ -9,29 +9,47 @@ _BUCKETS = (1e-08, 1e-07, 1e-06, 1e-05, 0.0001, 0.001, 0.01, 0.1, 1.0, 10.0, 100
 
 
 class QueueMetrics:
-    """The label `name` is the queue's, which is its controller's. `now` is the clock that the queues are measured by."""
+    """The label `name` is the queue's, which is its controller's.
+
+    `now` is the clock that the queues are measured by.
+    """
 
     def __init__(self, registry: Registry, now: Callable[[], float]) -> None:
         label = ("name",)
         self.adds = registry.counter("workqueue_adds_total", "[ALPHA] Total number of adds handled by workqueue", label)
-        self.retries = registry.counter("workqueue_retries_total", "[ALPHA] Total number of retries handled by workqueue", label)
+        self.retries = registry.counter(
+            "workqueue_retries_total", "[ALPHA] Total number of retries handled by workqueue", label
+        )
         self.waited = registry.histogram(
-            "workqueue_queue_duration_seconds", "[ALPHA] How long in seconds an item stays in workqueue before being requested.", label, _BUCKETS
+            "workqueue_queue_duration_seconds",
+            "[ALPHA] How long in seconds an item stays in workqueue before being requested.",
+            label,
+            _BUCKETS,
         )
         self.worked = registry.histogram(
-            "workqueue_work_duration_seconds", "[ALPHA] How long in seconds processing an item from workqueue takes.", label, _BUCKETS
+            "workqueue_work_duration_seconds",
+            "[ALPHA] How long in seconds processing an item from workqueue takes.",
+            label,
+            _BUCKETS,
         )
         self._depths: dict[str, Callable[[], int]] = {}
         self._begun: dict[str, Mapping[str, float]] = {}
         registry.add(
             Table(
-                "workqueue_depth", "[ALPHA] Current depth of workqueue", label, "gauge", lambda: {(n,): float(d()) for n, d in self._depths.items()}
+                "workqueue_depth",
+                "[ALPHA] Current depth of workqueue",
+                label,
+                "gauge",
+                lambda: {(n,): float(d()) for n, d in self._depths.items()},
             )
         )
         registry.add(
             Table(
                 "workqueue_unfinished_work_seconds",
-                "[ALPHA] How many seconds of work has been done that is in progress and hasn't been observed by work_duration.",
+                (
+                    "[ALPHA] How many seconds of work has been done that is in progress and hasn't been observed "
+                    "by work_duration."
+                ),
                 label,
                 "gauge",
                 lambda: {(name,): sum(now() - at for at in begun.values()) for name, begun in self._begun.items()},
@@ -43,7 +61,10 @@ class QueueMetrics:
                 "[ALPHA] How many seconds has the longest running processor for workqueue been running.",
                 label,
                 "gauge",
-                lambda: {(name,): max((now() - at for at in begun.values()), default=0.0) for name, begun in self._begun.items()},
+                lambda: {
+                    (name,): max((now() - at for at in begun.values()), default=0.0)
+                    for name, begun in self._begun.items()
+                },
             )
         )
 

@@ -1,11 +1,12 @@
 """Keeps a sink equal to a resource on the server: list at a revision, then watch from it (client-go's Reflector).
 
-The watch is resumed from the last revision seen (bookmarks move it on while nothing happens). When the server no longer knows that
-revision (410), or not yet, everything is listed again. The list is always a consistent one: a cache restarted against a lagging API server must
-not travel back in time.
+The watch is resumed from the last revision seen (bookmarks move it on while nothing happens). When the server no longer
+knows that revision (410), or not yet, everything is listed again. The list is always a consistent one: a cache
+restarted against a lagging API server must not travel back in time.
 
-Also when no server could be reached: it may come back over an etcd that was restored from a backup, in whose history the revision means something else. (There
-client-go resumes, and upstream's advice is to restart every component after a restore.)
+Also when no server could be reached: it may come back over an etcd that was restored from a backup, in whose history
+the revision means something else. (There client-go resumes, and upstream's advice is to restart every component after a
+restore.)
 """
 
 import asyncio
@@ -22,7 +23,8 @@ from kubette.stdx.backoff import Backoff
 
 log = logs.logger(__name__)
 
-# Upstream backs off from 0.8 to 30 s; a cluster that starts in seconds retries sooner and, being small, may keep doing so.
+# Upstream backs off from 0.8 to 30 s; a cluster that starts in seconds retries sooner and, being small, may keep doing
+# so.
 RETRY = Backoff(base_s=0.1, cap_s=5.0, factor=2.0, jitter=0.5)
 WATCH_TIMEOUT_S_MIN = 300.0  # the server ends a watch after this to twice this, spread so that not all return at once
 

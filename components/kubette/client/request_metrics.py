@@ -11,7 +11,9 @@ class RequestMetrics:
 
     def __init__(self, registry: Registry) -> None:
         self._total = registry.counter(
-            "rest_client_requests_total", "[ALPHA] Number of HTTP requests, partitioned by status code, method, and host.", ("code", "host", "method")
+            "rest_client_requests_total",
+            "[ALPHA] Number of HTTP requests, partitioned by status code, method, and host.",
+            ("code", "host", "method"),
         )
         self._duration = registry.histogram(
             "rest_client_request_duration_seconds",

@@ -5,8 +5,8 @@
         async with client.watch(resources.PODS, resource_version=...) as events:
             async for kind, obj in events: ...
 
-A `Status` from the server is raised as `apimachinery.status.ApiError`; no response is `TransportError`. There is no client-side rate limit:
-the server's priority and fairness decides, and a 429 is retried after the time it asks for.
+A `Status` from the server is raised as `apimachinery.status.ApiError`; no response is `TransportError`. There is no
+client-side rate limit: the server's priority and fairness decides, and a 429 is retried after the time it asks for.
 """
 
 import asyncio
@@ -59,7 +59,10 @@ class TokenSource(Protocol):
 
 
 class Client:
-    """A client of one API server; use as an async context manager. `field_manager` names our writes in managedFields."""
+    """A client of one API server; use as an async context manager.
+
+    `field_manager` names our writes in managedFields.
+    """
 
     def __init__(
         self,
@@ -96,7 +99,10 @@ class Client:
     # Reads
 
     async def get(self, resource: Resource, namespace: str, name: str, subresource: str = "", **params: str) -> Object:
-        """One object; `namespace` is "" for a cluster-scoped one. `params` are query parameters in upstream's spelling."""
+        """One object; `namespace` is "" for a cluster-scoped one.
+
+        `params` are query parameters in upstream's spelling.
+        """
         return await self.request("GET", resource.path(namespace, name, subresource), params)
 
     async def list(
@@ -119,7 +125,9 @@ class Client:
             params["continue"] = continue_token
         elif resource_version:
             params["resourceVersion"] = resource_version
-        answer = await self.request("GET", resource.path(namespace), params, accept=METADATA_LIST if metadata_only else "")
+        answer = await self.request(
+            "GET", resource.path(namespace), params, accept=METADATA_LIST if metadata_only else ""
+        )
         # A list leaves the kind of its items out; an object that travels alone needs it.
         for item in answer.get("items") or []:
             item.setdefault("apiVersion", resource.api_version)
@@ -127,9 +135,18 @@ class Client:
         return answer
 
     async def list_all(
-        self, resource: Resource, namespace: str = "", *, label_selector: str = "", field_selector: str = "", metadata_only: bool = False
+        self,
+        resource: Resource,
+        namespace: str = "",
+        *,
+        label_selector: str = "",
+        field_selector: str = "",
+        metadata_only: bool = False,
     ) -> tuple[Objects, str]:
-        """All pages of a consistent list, and the resourceVersion they show. A continue token that expired (410) starts again, unpaged."""
+        """All pages of a consistent list, and the resourceVersion they show.
+
+        A continue token that expired (410) starts again, unpaged.
+        """
         items: Objects = []
         token = ""
         limit = PAGE_SIZE
@@ -158,9 +175,16 @@ class Client:
 
     # Writes
 
-    async def create(self, resource: Resource, namespace: str, body: Object, *, name: str = "", subresource: str = "", **params: str) -> Object:
+    async def create(
+        self, resource: Resource, namespace: str, body: Object, *, name: str = "", subresource: str = "", **params: str
+    ) -> Object:
         """POST. `name` and `subresource` are for `pods/binding`, `pods/eviction`, `serviceaccounts/token`."""
-        return await self.request("POST", resource.path(namespace, name, subresource), self._managed(params), _with_kind(resource, body, subresource))
+        return await self.request(
+            "POST",
+            resource.path(namespace, name, subresource),
+            self._managed(params),
+            _with_kind(resource, body, subresource),
+        )
 
     async def update(self, resource: Resource, body: Object, subresource: str = "", **params: str) -> Object:
         """PUT of the object named in the body; its resourceVersion makes it a compare-and-swap."""
@@ -182,12 +206,19 @@ class Client:
         path = resource.path(namespace, name, subresource)
         return await self.request("PATCH", path, self._managed(params), patch, content_type=type.value)
 
-    async def apply(self, resource: Resource, body: Object, *, field_manager: str = "", force: bool = False, subresource: str = "") -> Object:
+    async def apply(
+        self, resource: Resource, body: Object, *, field_manager: str = "", force: bool = False, subresource: str = ""
+    ) -> Object:
         """Server-side apply of the object named in the body."""
         metadata = body["metadata"]
-        params = {"fieldManager": field_manager or self._field_manager or "kubette", "force": "true" if force else "false"}
+        params = {
+            "fieldManager": field_manager or self._field_manager or "kubette",
+            "force": "true" if force else "false",
+        }
         path = resource.path(metadata.get("namespace", ""), metadata["name"], subresource)
-        return await self.request("PATCH", path, params, _with_kind(resource, body, ""), content_type=PatchType.APPLY.value)
+        return await self.request(
+            "PATCH", path, params, _with_kind(resource, body, ""), content_type=PatchType.APPLY.value
+        )
 
     async def delete(
         self,
@@ -219,7 +250,9 @@ class Client:
     ) -> Object:
         """DELETE on the collection."""
         params = _selectors(label_selector, field_selector)
-        return await self.request("DELETE", resource.path(namespace), params, _delete_options(grace_period_s, propagation_policy))
+        return await self.request(
+            "DELETE", resource.path(namespace), params, _delete_options(grace_period_s, propagation_policy)
+        )
 
     # Watch
 
@@ -244,7 +277,13 @@ class Client:
         if timeout_s:
             params["timeoutSeconds"] = str(int(timeout_s))
         # The server ends the watch; should it forget to, we do.
-        return Watch(self, resource.path(namespace), params, timeout_s + 30 if timeout_s else None, METADATA if metadata_only else "")
+        return Watch(
+            self,
+            resource.path(namespace),
+            params,
+            timeout_s + 30 if timeout_s else None,
+            METADATA if metadata_only else "",
+        )
 
     # The wire
 
@@ -259,14 +298,21 @@ class Client:
         timeout_s: float = 0,
         accept: str = "",
     ) -> Object:
-        """Any request whose response is JSON. Retries what the server asks to retry, and reads that lost their connection."""
-        raw = await self.request_bytes(method, path, params, body, content_type=content_type, timeout_s=timeout_s, accept=accept)
+        """Any request whose response is JSON.
+
+        Retries what the server asks to retry, and reads that lost their connection.
+        """
+        raw = await self.request_bytes(
+            method, path, params, body, content_type=content_type, timeout_s=timeout_s, accept=accept
+        )
         if not raw:
             return {}
         try:
             answer = orjson.loads(raw)
         except orjson.JSONDecodeError as error:
-            raise TransportError(f'{method.capitalize()} "{self.config.server}{path}": invalid character in JSON answer: {error}', False) from error
+            raise TransportError(
+                f'{method.capitalize()} "{self.config.server}{path}": invalid character in JSON answer: {error}', False
+            ) from error
         return answer if isinstance(answer, dict) else {"items": answer}
 
     async def request_bytes(
@@ -281,17 +327,30 @@ class Client:
         accept: str = "",
     ) -> bytes:
         """The body of the response as it came (`/healthz`, `/metrics`, logs)."""
-        data = None if body is None else body if isinstance(body, bytes) else orjson.dumps(body, option=orjson.OPT_NON_STR_KEYS)
+        data = (
+            None
+            if body is None
+            else body
+            if isinstance(body, bytes)
+            else orjson.dumps(body, option=orjson.OPT_NON_STR_KEYS)
+        )
         headers = await self._headers(content_type if data is not None else "", accept)
         attempt = 0
         while True:
             attempt += 1
             try:
-                response = await self._transport.send(method, path, params or {}, data, headers, timeout_s or self._timeout_s)
+                response = await self._transport.send(
+                    method, path, params or {}, data, headers, timeout_s or self._timeout_s
+                )
                 raw = await self._read(response, method, path)
             except TransportError as error:
                 # A kept-alive connection that the server closed in the same moment; a read may simply be asked again.
-                if method == "GET" and not error.definite and attempt == 1 and isinstance(error.__cause__, aiohttp.ServerDisconnectedError):
+                if (
+                    method == "GET"
+                    and not error.definite
+                    and attempt == 1
+                    and isinstance(error.__cause__, aiohttp.ServerDisconnectedError)
+                ):
                     continue
                 raise
             if response.status < 300:
@@ -304,10 +363,20 @@ class Client:
             await asyncio.sleep(wait_s)
 
     async def open_stream(
-        self, method: str, path: str, params: Mapping[str, str] | None = None, idle_timeout_s: float | None = None, accept: str = ""
+        self,
+        method: str,
+        path: str,
+        params: Mapping[str, str] | None = None,
+        idle_timeout_s: float | None = None,
+        accept: str = "",
     ) -> aiohttp.ClientResponse:
-        """A response to read as it comes (following logs); the caller closes it. Raises ApiError unless it is a success."""
-        response = await self._transport.send(method, path, params or {}, None, await self._headers("", accept), None, idle_timeout_s)
+        """A response to read as it comes (following logs); the caller closes it.
+
+        Raises ApiError unless it is a success.
+        """
+        response = await self._transport.send(
+            method, path, params or {}, None, await self._headers("", accept), None, idle_timeout_s
+        )
         if response.status >= 300:
             raise api_error(response.status, await self._read(response, method, path), method)
         return response
@@ -333,9 +402,14 @@ class Client:
 
 
 class Watch:
-    """An open watch: `async with` opens it, `async for` yields (event type, object). An ERROR event is raised as ApiError."""
+    """An open watch: `async with` opens it, `async for` yields (event type, object).
 
-    def __init__(self, client: Client, path: str, params: Mapping[str, str], idle_timeout_s: float | None, accept: str = "") -> None:
+    An ERROR event is raised as ApiError.
+    """
+
+    def __init__(
+        self, client: Client, path: str, params: Mapping[str, str], idle_timeout_s: float | None, accept: str = ""
+    ) -> None:
         self._client = client
         self._path = path
         self._params = params
@@ -344,10 +418,14 @@ class Watch:
         self._response: aiohttp.ClientResponse | None = None
 
     async def __aenter__(self) -> "Watch":
-        self._response = await self._client.open_stream("GET", self._path, self._params, self._idle_timeout_s, self._accept)
+        self._response = await self._client.open_stream(
+            "GET", self._path, self._params, self._idle_timeout_s, self._accept
+        )
         return self
 
-    async def __aexit__(self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None) -> None:
+    async def __aexit__(
+        self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
+    ) -> None:
         assert self._response is not None
         self._response.close()  # not released: the rest of the stream is of no interest
 
@@ -358,12 +436,16 @@ class Watch:
             async for chunk in self._response.content.iter_any():
                 *lines, rest = (rest + chunk).split(b"\n")
                 if len(rest) > EVENT_BYTES_MAX:
-                    raise TransportError(f"watch of {self._path}: event of more than {EVENT_BYTES_MAX} bytes", definite=False)
+                    raise TransportError(
+                        f"watch of {self._path}: event of more than {EVENT_BYTES_MAX} bytes", definite=False
+                    )
                 for line in lines:
                     if line:
                         yield _decode_event(line)
         except (TimeoutError, aiohttp.ClientError, OSError) as error:
-            raise TransportError(f"watch of {self._path}: {str(error) or type(error).__name__}", definite=False) from error
+            raise TransportError(
+                f"watch of {self._path}: {str(error) or type(error).__name__}", definite=False
+            ) from error
 
 
 def _decode_event(line: bytes) -> tuple[str, Object]:

@@ -1,4 +1,6 @@
-"""A component's secure port: `/healthz`, `/livez`, `/readyz` for everyone, `/metrics` and `/version` for those the API server allows."""
+"""A component's secure port: `/healthz`, `/livez`, `/readyz` for everyone, `/metrics` and `/version` for those the API
+server allows.
+"""
 
 import contextlib
 import ssl
@@ -26,7 +28,9 @@ def application(auth: DelegatedAuth, registry: metrics.Registry, checks: dict[st
     health.install_slis(app, slis)
 
     async def show_metrics(_: web.Request) -> web.Response:
-        return web.Response(text=registry.render(), headers={"Content-Type": "text/plain; version=0.0.4; charset=utf-8"})
+        return web.Response(
+            text=registry.render(), headers={"Content-Type": "text/plain; version=0.0.4; charset=utf-8"}
+        )
 
     async def show_version(_: web.Request) -> web.Response:
         return web.json_response(version.version_info())
@@ -46,7 +50,10 @@ async def serving(
         return
     certificates = client_certificates(options)
     app = application(DelegatedAuth(reviewer, certificates, options.authorization_always_allow_paths), registry, checks)
-    async with Scope() as scope, http_server.serving(app, options.bind_address, options.secure_port, lambda: certificates.context):
+    async with (
+        Scope() as scope,
+        http_server.serving(app, options.bind_address, options.secure_port, lambda: certificates.context),
+    ):
         if reviewer is not None and not options.authentication_skip_lookup:
             scope.start(certificates.follow(reviewer), "client authorities")
         yield
@@ -62,7 +69,9 @@ def client_certificates(options: ServingOptions) -> ClientCertificates:
             tuple(options.requestheader_username_headers),
             tuple(options.requestheader_group_headers),
         )
-    return ClientCertificates(lambda: _context(options), options.client_ca_file and _bundle(options.client_ca_file), proxy)
+    return ClientCertificates(
+        lambda: _context(options), options.client_ca_file and _bundle(options.client_ca_file), proxy
+    )
 
 
 def _context(options: ServingOptions) -> ssl.SSLContext:
@@ -75,7 +84,8 @@ def _context(options: ServingOptions) -> ssl.SSLContext:
 
 def _bundle(ca_file: str) -> str:
     try:
-        text = Path(ca_file).read_text("ascii", errors="ignore")  # comments between the certificates may be in any encoding
+        # comments between the certificates may be in any encoding
+        text = Path(ca_file).read_text("ascii", errors="ignore")
         tls.client_context(ca_data=text or "\n")
     except OSError as error:
         raise StartupError(f"unable to load client CA provider: {ca_file}: {error}") from error

@@ -1,6 +1,7 @@
 """Pure: an indexed set of objects by key, the cache behind every informer (client-go's Indexer and Lister).
 
-A key is `namespace/name`, or `name` for a cluster-scoped object. Objects handed out are the cached ones: read-only by contract.
+A key is `namespace/name`, or `name` for a cluster-scoped object. Objects handed out are the cached ones: read-only by
+contract.
 """
 
 from collections.abc import Callable, Iterable
@@ -10,7 +11,17 @@ from kubette.apimachinery.meta import split_key
 from kubette.apimachinery.objects import Object
 from kubette.stdx.mappings import get_in
 
-__all__ = ["IndexFunction", "Object", "Objects", "Store", "by_controller_uid", "by_namespace", "by_node", "key_of", "split_key"]
+__all__ = [
+    "IndexFunction",
+    "Object",
+    "Objects",
+    "Store",
+    "by_controller_uid",
+    "by_namespace",
+    "by_node",
+    "key_of",
+    "split_key",
+]
 
 Objects = list[Object]  # `list` is a verb inside Store
 IndexFunction = Callable[[Object], Iterable[str]]

@@ -1,7 +1,8 @@
 """One HTTP connection pool to one API server: TLS, credentials, timeouts, and failures in Go's words.
 
-Credentials that live in files follow their files: a rotated client certificate gives new connections, a rotated token the next
-request. A failed exchange is a `TransportError` that knows whether it is definite (nothing was sent) or not. A write is sent once.
+Credentials that live in files follow their files: a rotated client certificate gives new connections, a rotated token
+the next request. A failed exchange is a `TransportError` that knows whether it is definite (nothing was sent) or not. A
+write is sent once.
 """
 
 import asyncio
@@ -49,7 +50,9 @@ class _NotAgain(Exception):
 
 
 async def _once(request: aiohttp.ClientRequest, send: aiohttp.ClientHandlerType) -> aiohttp.ClientResponse:
-    """aiohttp tells of its second try alone: a refused connection or a conflict would hide that the first one was carried out."""
+    """aiohttp tells of its second try alone: a refused connection or a conflict would hide that the first one was
+    carried out.
+    """
     try:
         return await send(request)
     except (aiohttp.ClientOSError, aiohttp.ServerDisconnectedError) as error:
@@ -79,7 +82,9 @@ class _FileCredentials:
         verify = not config.insecure_skip_tls_verify
         has_pair_data = bool(config.cert_data and config.key_data)
         files = ("", "") if has_pair_data else (config.cert_file, config.key_file)
-        context = tls.client_context(config.ca_file if not config.ca_data else "", *files, verify=verify, ca_data=config.ca_data)
+        context = tls.client_context(
+            config.ca_file if not config.ca_data else "", *files, verify=verify, ca_data=config.ca_data
+        )
         if has_pair_data:
             _load_pair(context, config.cert_data, config.key_data)
         return context
@@ -144,8 +149,12 @@ class Transport:
 
     def _open(self) -> aiohttp.ClientSession:
         if self._session is None:
-            connector = aiohttp.TCPConnector(limit=self._max_connections, keepalive_timeout=IDLE_CONNECTION_S, socket_factory=_open_socket)
-            self._session = aiohttp.ClientSession(connector=connector, auto_decompress=True, skip_auto_headers=("User-Agent", "Content-Type"))
+            connector = aiohttp.TCPConnector(
+                limit=self._max_connections, keepalive_timeout=IDLE_CONNECTION_S, socket_factory=_open_socket
+            )
+            self._session = aiohttp.ClientSession(
+                connector=connector, auto_decompress=True, skip_auto_headers=("User-Agent", "Content-Type")
+            )
         return self._session
 
     def tls_context(self) -> ssl.SSLContext:
@@ -171,8 +180,12 @@ class Transport:
         """The response with its body still unread; the caller must release it. Raises TransportError."""
         url = self.config.server + path
         if params:
-            url += ("&" if "?" in path else "?") + urllib.parse.urlencode(list(params.items()) if isinstance(params, Mapping) else list(params))
-        all_headers: CIMultiDict[str] = CIMultiDict({"Accept": "application/json", "User-Agent": self._user_agent, **(headers or {})})
+            url += ("&" if "?" in path else "?") + urllib.parse.urlencode(
+                list(params.items()) if isinstance(params, Mapping) else list(params)
+            )
+        all_headers: CIMultiDict[str] = CIMultiDict(
+            {"Accept": "application/json", "User-Agent": self._user_agent, **(headers or {})}
+        )
         if "Authorization" not in all_headers:
             token = self._credentials.token()
             if token:
@@ -203,7 +216,9 @@ class Transport:
             return response
         except (TimeoutError, aiohttp.ClientError, OSError, _NotAgain) as failure:
             error = failure.error if isinstance(failure, _NotAgain) else failure
-            raise TransportError(f'{method.capitalize()} "{url}": {self.describe(error)}', is_definite(error)) from error
+            raise TransportError(
+                f'{method.capitalize()} "{url}": {self.describe(error)}', is_definite(error)
+            ) from error
         finally:
             if self.metrics is not None:
                 self.metrics.answered(self._host, method, code, SYSTEM_CLOCK.monotonic() - started)
@@ -212,7 +227,11 @@ class Transport:
         """An exception of aiohttp in the words of Go's net/http."""
         if isinstance(error, aiohttp.ClientConnectorCertificateError):
             cause = error.certificate_error
-            return tls_words.handshake_failure(cause) if isinstance(cause, ssl.SSLError) else f"tls: failed to verify certificate: x509: {cause}"
+            return (
+                tls_words.handshake_failure(cause)
+                if isinstance(cause, ssl.SSLError)
+                else f"tls: failed to verify certificate: x509: {cause}"
+            )
         if isinstance(error, aiohttp.ClientConnectorError):
             number = error.os_error.errno
             if isinstance(error.os_error, socket.gaierror):

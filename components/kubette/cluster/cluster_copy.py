@@ -1,4 +1,7 @@
-"""One cluster's directory made from another's. To the copy it is as if all its machines had lost power in the same instant."""
+"""One cluster's directory made from another's.
+
+To the copy it is as if all its machines had lost power in the same instant.
+"""
 
 import contextlib
 import dataclasses
@@ -15,12 +18,16 @@ from kubette.machines.tree_copy import TreeCopy
 from kubette.oci import errors, index, layers, store, store_protocol
 from kubette.stdx import files
 
-_COPIED = ("machines", "clock")  # the rest is made at each start, or is the original's own past: its logs, backups and faults
+# the rest is made at each start, or is the original's own past: its logs, backups and faults
+_COPIED = ("machines", "clock")
 _STAGE = "copying"
 
 
 def copy(source: layout.Layout, target: layout.Layout) -> spec.Cluster:
-    """Fills `target`, an existing directory, but for its cluster.json, which is answered. The process must have one thread. Raises CommandError."""
+    """Fills `target`, an existing directory, but for its cluster.json, which is answered.
+
+    The process must have one thread. Raises CommandError.
+    """
     cluster = dataclasses.replace(source.load(), name=target.root.name)
     complaints, complain = os.pipe()
     parent = os.getpid()
@@ -45,7 +52,9 @@ def copy(source: layout.Layout, target: layout.Layout) -> spec.Cluster:
     finally:
         status = os.waitpid(child, 0)[1]
     if status:
-        raise CommandError(f'cannot copy cluster "{source.root.name}": {complaint or "the process that copied it was killed"}')
+        raise CommandError(
+            f'cannot copy cluster "{source.root.name}": {complaint or "the process that copied it was killed"}'
+        )
     return cluster
 
 
@@ -80,7 +89,9 @@ def _interrupt_once(*_: object) -> None:
 
 
 def _become_owner(control: client.Control | None) -> None:
-    """Pods leave files of other users, which only root of the cluster's user namespace, or of its like, can read and make."""
+    """Pods leave files of other users, which only root of the cluster's user namespace, or of its like, can read and
+    make.
+    """
     if os.geteuid() == 0:
         return
     if control is None:
@@ -105,12 +116,18 @@ def _stage(target: layout.Layout) -> Iterator[Path]:
 
 
 def _tell_apart(cluster_dir: layout.Layout, image_store: Path) -> None:
-    """The store of images knows machines by their id: under the same one, an image removed from the copy would leave the original too."""
+    """The store of images knows machines by their id: under the same one, an image removed from the copy would leave
+    the original too.
+    """
     heirs = {}
     for root, user in zip(sorted(cluster_dir.root.glob("machines/*")), image_users.of(cluster_dir), strict=True):
         if user.id:
             heirs[uuid.uuid4().hex] = user.id
-            files.write_atomic(Path(layers.inside(str(root), store_protocol.MACHINE_ID)), f"{next(reversed(heirs))}\n", 0o444)
+            files.write_atomic(
+                Path(layers.inside(str(root), store_protocol.MACHINE_ID)), f"{next(reversed(heirs))}\n", 0o444
+            )
     if index.read(image_store).machines.keys() & heirs.values():
         with store.Store(image_store).editing() as contents:
-            contents.machines.update({new: dict(contents.machines[old]) for new, old in heirs.items() if old in contents.machines})
+            contents.machines.update(
+                {new: dict(contents.machines[old]) for new, old in heirs.items() if old in contents.machines}
+            )

@@ -43,7 +43,9 @@ class ClusterConfig:
     name: str | None = _setting(None, "The cluster's name.", is_fixed=True)
     control_planes: int = _setting(1, "Number of control-plane machines.", is_fixed=True)
     workers: int = _setting(2, "Number of worker machines.", is_fixed=True)
-    kubernetes_version: str = _setting(version.DEFAULT_VERSION, "The Kubernetes release of a new cluster.", is_fixed=True)
+    kubernetes_version: str = _setting(
+        version.DEFAULT_VERSION, "The Kubernetes release of a new cluster.", is_fixed=True
+    )
     style: Style = _setting(
         "kubeadm",
         "How the cluster is set up: kubeadm, or systemd (all processes are units, as in Kubernetes The Hard Way).",
@@ -54,18 +56,26 @@ class ClusterConfig:
         "The container runtime of a new cluster: embedded, or containerd (this computer's, which needs root).",
         is_fixed=True,
     )
-    machines_only: bool = _setting(False, "Boot the machines and leave kubeadm init and kubeadm join to you.", is_fixed=True)
+    machines_only: bool = _setting(
+        False, "Boot the machines and leave kubeadm init and kubeadm join to you.", is_fixed=True
+    )
     etcd: Etcd = _setting(
         "stacked",
         f"Where etcd runs: stacked (on the control planes) or external (on its own machine, {spec.ETCD_MACHINE}).",
         is_fixed=True,
     )
     api_port: int | None = _setting(None, "The port of the API on the host's loopback.")
-    hollow_nodes: int = _setting(0, "Number of additional simulated nodes, which have no machines and run no containers.")
+    hollow_nodes: int = _setting(
+        0, "Number of additional simulated nodes, which have no machines and run no containers."
+    )
     hollow_config: str = _setting("", "A file that defines pools of hollow nodes, and stages for them and their pods.")
-    offline: bool | None = _setting(None, f"Let no traffic leave this computer. ${OFFLINE_VARIABLE} applies if not given.")
+    offline: bool | None = _setting(
+        None, f"Let no traffic leave this computer. ${OFFLINE_VARIABLE} applies if not given."
+    )
     egress: Egress = _setting("auto", "How pods and machines reach the network: auto, slirp4netns, relay, pasta.")
-    host_ports: Sequence[int] = _setting((), f"Ports of this computer's loopback that pods may reach, as {spec.HOST_NAME}.")
+    host_ports: Sequence[int] = _setting(
+        (), f"Ports of this computer's loopback that pods may reach, as {spec.HOST_NAME}."
+    )
 
     def __post_init__(self) -> None:
         if hasattr(self.hollow_config, "__fspath__"):

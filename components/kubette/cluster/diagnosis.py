@@ -1,6 +1,7 @@
 """Which component failed first, read off the machines' own files: the answer to a cluster that does not come up.
 
-Components depend on each other in the order they are asked about; the first one that is missing, restarting or silent is named.
+Components depend on each other in the order they are asked about; the first one that is missing, restarting or silent
+is named.
 """
 
 import re
@@ -30,7 +31,9 @@ def first_failure(cluster_dir: layout.Layout, cluster: spec.Cluster) -> tuple[st
     for machine in cluster.machines:
         state = states[machine.name]
         if state["state"] not in ("running", "starting"):
-            return f"machine {machine.name} is {state['state']} ({state['reason']})", tail(cluster_dir.console_log(machine.name))
+            return f"machine {machine.name} is {state['state']} ({state['reason']})", tail(
+                cluster_dir.console_log(machine.name)
+            )
     for machine in cluster.machines:
         root = cluster_dir.machine_root(machine.name)
         if cluster.style == "systemd":
@@ -72,11 +75,18 @@ def explain(cluster_dir: layout.Layout, cluster: spec.Cluster, error: PhaseError
 
 def has_failed(lines: list[str]) -> bool:
     """Whether init said so of a unit in the last lines of its journal."""
-    return any(re.search(r" systemd\[1\]: \S+: (Failed with result|Scheduled restart job)| systemd\[1\]: Failed to start ", line) for line in lines)
+    return any(
+        re.search(
+            r" systemd\[1\]: \S+: (Failed with result|Scheduled restart job)| systemd\[1\]: Failed to start ", line
+        )
+        for line in lines
+    )
 
 
 def restarted(root: Path) -> Iterator[tuple[str, Path | None]]:
-    """Containers that have been started again (`…/<container>/<restarts>.log`), with the last log that says something."""
+    """Containers that have been started again (`…/<container>/<restarts>.log`),
+    with the last log that says something.
+    """
     for folder in sorted((root / "var/log/pods").glob("*/*")):
         runs = sorted((int(log.stem), log) for log in folder.glob("*.log") if log.stem.isdigit())
         if runs and runs[-1][0] > 0:

@@ -1,7 +1,8 @@
 """`chaos/journal.jsonl` in a cluster's directory: a line for every fault that hit, and one for its healing.
 
-A line has `id`, `time` (the host's), `event` (hit, healed), `fault`, `machines`, `component`, `peers`, `command` and `proof`. `boot` tells one run of the
-cluster from the next, and `memo` is what healing needs to know. Only the daemon writes.
+A line has `id`, `time` (the host's), `event` (hit, healed), `fault`, `machines`, `component`, `peers`, `command` and
+`proof`. `boot` tells one run of the cluster from the next, and `memo` is what healing needs to know. Only the daemon
+writes.
 """
 
 import fcntl

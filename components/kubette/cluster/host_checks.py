@@ -22,13 +22,16 @@ def check_folder(folder: Path) -> None:
     try:
         folder.mkdir(parents=True, exist_ok=True, mode=0o700)
     except OSError as error:
-        raise CommandError(f"cannot create {folder}: {(error.strerror or str(error)).lower()}; KUBETTE_HOME names another place") from error
+        raise CommandError(
+            f"cannot create {folder}: {(error.strerror or str(error)).lower()}; KUBETTE_HOME names another place"
+        ) from error
     if not os.access(folder, os.W_OK | os.X_OK):
         raise CommandError(f"cannot write to {folder}: permission denied; KUBETTE_HOME names another place")
     free = shutil.disk_usage(folder).free
     if free < SPACE_BYTES_MIN:
         raise CommandError(
-            f"no space: {folder} has {free >> 20} MB free, a cluster needs at least {SPACE_BYTES_MIN >> 20} MB; KUBETTE_HOME names another place"
+            f"no space: {folder} has {free >> 20} MB free, a cluster needs at least {SPACE_BYTES_MIN >> 20} MB; "
+            "KUBETTE_HOME names another place"
         )
 
 
@@ -36,7 +39,8 @@ def check_memory(machines: int) -> None:
     total = os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE")
     if machines * MACHINE_BYTES_MIN > total:
         raise CommandError(
-            f"{machines} machines need more than {machines * MACHINE_BYTES_MIN >> 20} MB of memory, and this computer has {total >> 20} MB; --hollow-nodes need next to none"
+            f"{machines} machines need more than {machines * MACHINE_BYTES_MIN >> 20} MB of memory, and this computer "
+            f"has {total >> 20} MB; --hollow-nodes need next to none"
         )
 
 
@@ -48,19 +52,26 @@ def check_rights() -> None:
 
 
 def reserve_api_port(name: str, wanted: int, is_chosen: bool) -> socket.socket:
-    """Listen on `wanted` of the loopback. Another cluster of ours there makes us take the next free port, unless the user chose this one."""
+    """Listen on `wanted` of the loopback.
+
+    Another cluster of ours there makes us take the next free port, unless the user chose this one.
+    """
     if not 1 <= wanted <= 65535:
         raise CommandError(f'invalid argument "{wanted}" for "--api-port" flag: must be between 1 and 65535')
     for port in range(wanted, min(wanted + PORTS_TRIED_MAX, 65536)):
         try:
             return _listen(port)
         except PermissionError:
-            raise CommandError(f"cannot listen on {HOST_ADDRESS}:{port}: permission denied; choose a port with --api-port") from None
+            raise CommandError(
+                f"cannot listen on {HOST_ADDRESS}:{port}: permission denied; choose a port with --api-port"
+            ) from None
         except OSError as error:
             if error.errno != errno.EADDRINUSE:
                 raise CommandError(f"cannot listen on {HOST_ADDRESS}:{port}: {error.strerror}") from error
             if is_chosen or (port == wanted and port not in _ports_of_others(name)):
-                raise CommandError(f"port {port} on {HOST_ADDRESS} is already in use{_user_of(port)}; choose another with --api-port") from None
+                raise CommandError(
+                    f"port {port} on {HOST_ADDRESS} is already in use{_user_of(port)}; choose another with --api-port"
+                ) from None
     raise CommandError(f"no free port from {wanted} on; choose one with --api-port")
 
 
@@ -95,7 +106,11 @@ def _listen(port: int) -> socket.socket:
 
 
 def _ports_of_others(name: str) -> set[int]:
-    return {cluster_dir.load().api_port for cluster_dir in layout.clusters() if cluster_dir.root.name != name and cluster_dir.is_running()}
+    return {
+        cluster_dir.load().api_port
+        for cluster_dir in layout.clusters()
+        if cluster_dir.root.name != name and cluster_dir.is_running()
+    }
 
 
 def _user_of(port: int) -> str:
@@ -104,7 +119,12 @@ def _user_of(port: int) -> str:
 
     try:
         for connection in psutil.net_connections("tcp"):
-            if connection.status == psutil.CONN_LISTEN and connection.laddr and connection.laddr.port == port and connection.pid:
+            if (
+                connection.status == psutil.CONN_LISTEN
+                and connection.laddr
+                and connection.laddr.port == port
+                and connection.pid
+            ):
                 return f" by {psutil.Process(connection.pid).name()} (pid {connection.pid})"
     except (psutil.Error, OSError):
         pass

@@ -36,7 +36,9 @@ class _Temporary:
     replaced: dict[str, str] = field(default_factory=dict)
 
 
-def load(cluster_dir: layout.Layout, source: Path | IO[bytes], tag: reference.Reference | None = None) -> Iterator[Loaded]:
+def load(
+    cluster_dir: layout.Layout, source: Path | IO[bytes], tag: reference.Reference | None = None
+) -> Iterator[Loaded]:
     """Put the images of an archive or an OCI directory on all machines, and yield each when it is there."""
     cluster = cluster_dir.load()
     with store_access.entered(f"load {source if isinstance(source, Path) else '-'}") as kept:
@@ -77,7 +79,9 @@ def release(owner: str) -> None:
         kept.sweep()
 
 
-def _add(kept: store.Store, cluster_dir: layout.Layout, packed: archive.Packed, names: list[reference.Reference]) -> list[str]:
+def _add(
+    kept: store.Store, cluster_dir: layout.Layout, packed: archive.Packed, names: list[reference.Reference]
+) -> list[str]:
     """Add an image to the store and to the cluster's machines. Return the warnings."""
     image = kept.unpack(packed.configuration, packed.sources)
     image.loaded = True
@@ -90,7 +94,9 @@ def _add(kept: store.Store, cluster_dir: layout.Layout, packed: archive.Packed, 
     return image.notes
 
 
-def _record_owner(kept: store.Store, contents: index.Index, cluster_dir: layout.Layout, image_id: str, keys: list[str]) -> None:
+def _record_owner(
+    kept: store.Store, contents: index.Index, cluster_dir: layout.Layout, image_id: str, keys: list[str]
+) -> None:
     temporary = _read_temporary(kept)
     owner_file = cluster_dir.root / _OWNER_FILE
     if not owner_file.exists():

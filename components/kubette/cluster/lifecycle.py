@@ -238,7 +238,9 @@ def locked(cluster_dir: layout.Layout) -> Iterator[None]:
         fcntl.flock(fd, fcntl.LOCK_EX | fcntl.LOCK_NB)
     except BlockingIOError:
         os.close(fd)
-        raise CommandError(f'cluster "{cluster_dir.root.name}" is being started by another kubette up, or copied') from None
+        raise CommandError(
+            f'cluster "{cluster_dir.root.name}" is being started by another kubette up, or copied'
+        ) from None
     try:
         yield
     finally:
@@ -258,14 +260,18 @@ def _interrupt(*_: object) -> NoReturn:
 def _check_stopped(cluster_dir: layout.Layout) -> None:
     if cluster_dir.is_running():
         raise CommandError(
-            f'cluster "{cluster_dir.root.name}" is already running (kubette status shows it); kubette down stops it, --name starts another beside it'
+            f'cluster "{cluster_dir.root.name}" is already running (kubette status shows it); kubette down stops it, '
+            "--name starts another beside it"
         )
 
 
 def _check_unused(cluster_dir: layout.Layout) -> None:
     if cluster_dir.exists():
         name = cluster_dir.root.name
-        raise CommandError(f'cluster "{name}" already exists; remove it with "kubette down --name {name} --purge", or choose another name')
+        raise CommandError(
+            f'cluster "{name}" already exists; remove it with "kubette down --name {name} --purge", or '
+            "choose another name"
+        )
 
 
 def _clean_up(cluster_dir: layout.Layout, remove: bool, progress: Progress) -> None:

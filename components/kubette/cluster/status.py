@@ -18,7 +18,9 @@ def read(cluster_dir: layout.Layout) -> dict[str, Any]:
 
 def _stopped(cluster: spec.Cluster) -> dict[str, Any]:
     powered_off = {"state": "off", "pid": 0, "startedAt": 0.0, "reason": ""}
-    machines = [{"name": each.name, "role": each.role, "address": each.address, **powered_off} for each in cluster.machines]
+    machines = [
+        {"name": each.name, "role": each.role, "address": each.address, **powered_off} for each in cluster.machines
+    ]
     return {
         "running": False,
         "name": cluster.name,

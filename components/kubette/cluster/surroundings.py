@@ -1,4 +1,6 @@
-"""Pure: what the host gives to a cluster, in words, and what it could not: ports that others have, a kernel that filters no packets."""
+"""Pure: what the host gives to a cluster, in words, and what it could not: ports that others have, a kernel that
+filters no packets.
+"""
 
 from collections.abc import Iterator, Mapping
 from typing import Any
@@ -9,8 +11,19 @@ from kubette.machines import spec
 def network(cluster: spec.Cluster, status: Mapping[str, Any]) -> str:
     """What the cluster reaches."""
     backend = status.get("gateway", {}).get("wayOut", {}).get("carrier")
-    outside = "offline (kubette up --offline=false opens it)" if cluster.offline else f"online through {backend}" if backend else "online"
-    return "; ".join([f"Network: {outside}", *(f"{spec.HOST_NAME}:{port} is this computer's localhost:{port}" for port in cluster.host_ports)])
+    outside = (
+        "offline (kubette up --offline=false opens it)"
+        if cluster.offline
+        else f"online through {backend}"
+        if backend
+        else "online"
+    )
+    return "; ".join(
+        [
+            f"Network: {outside}",
+            *(f"{spec.HOST_NAME}:{port} is this computer's localhost:{port}" for port in cluster.host_ports),
+        ]
+    )
 
 
 def complaints(status: Mapping[str, Any]) -> Iterator[str]:

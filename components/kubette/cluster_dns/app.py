@@ -98,7 +98,8 @@ async def _detect_loop(resolver: Resolver) -> None:
     await resolver.resolve(resolver.loop_probe(), tcp=True)
     if resolver.loop_seen > 2:
         raise StartupError(
-            f'plugin/loop: Loop detected for zone ".", see https://coredns.io/plugins/loop#troubleshooting. Query: "HINFO {resolver.loop_name}."'
+            'plugin/loop: Loop detected for zone ".", see https://coredns.io/plugins/loop#troubleshooting. Query: '
+            f'"HINFO {resolver.loop_name}."'
         )
 
 
@@ -221,7 +222,9 @@ def _nameservers(path: Path) -> list[str]:
     return [words[1] for words in map(str.split, lines) if len(words) > 1 and words[0] == "nameserver"]
 
 
-async def _informers(stack: contextlib.AsyncExitStack, plugin: plugin_options.Kubernetes, kubernetes: Directive | None) -> list[Informer]:
+async def _informers(
+    stack: contextlib.AsyncExitStack, plugin: plugin_options.Kubernetes, kubernetes: Directive | None
+) -> list[Informer]:
     if kubernetes is None:
         return []
     try:
@@ -231,13 +234,17 @@ async def _informers(stack: contextlib.AsyncExitStack, plugin: plugin_options.Ku
     client = await stack.enter_async_context(Client(settings, "coredns"))
     zone = plugin.zone
 
-    def watch(resource: resources.Resource, put: Callable[[Object], None], remove: Callable[[Object], None]) -> Informer:
+    def watch(
+        resource: resources.Resource, put: Callable[[Object], None], remove: Callable[[Object], None]
+    ) -> Informer:
         def apply(change: Callable[[Object], None], changed: Object) -> None:
             change(changed)
             zone.serial = int(SYSTEM_CLOCK.wall())
 
         informer = Informer(client, resource)
-        informer.add_handler(Handler(lambda new: apply(put, new), lambda _old, new: apply(put, new), lambda old: apply(remove, old)))
+        informer.add_handler(
+            Handler(lambda new: apply(put, new), lambda _old, new: apply(put, new), lambda old: apply(remove, old))
+        )
         return informer
 
     informers = [

@@ -3,7 +3,22 @@
 import shlex
 from dataclasses import dataclass, field
 
-_KNOWN = frozenset({"errors", "health", "hosts", "ready", "kubernetes", "log", "prometheus", "forward", "cache", "loop", "reload", "loadbalance"})
+_KNOWN = frozenset(
+    {
+        "errors",
+        "health",
+        "hosts",
+        "ready",
+        "kubernetes",
+        "log",
+        "prometheus",
+        "forward",
+        "cache",
+        "loop",
+        "reload",
+        "loadbalance",
+    }
+)
 
 
 class CorefileError(Exception):
@@ -35,7 +50,10 @@ class Server:
 
 
 def parse(text: str) -> Server:
-    """The main block of the file, for the zone "." or that of the cluster, with the others. Raises CorefileError with the line."""
+    """The main block of the file, for the zone "." or that of the cluster, with the others.
+
+    Raises CorefileError with the line.
+    """
     servers: list[Server] = []
     current: list[Server] = []  # one block may be for several zones
     directive: Directive | None = None
@@ -48,9 +66,13 @@ def parse(text: str) -> Server:
             continue
         if not current:
             if words[-1] != "{":
-                raise CorefileError(f"Corefile:{number} - Error during parsing: Unexpected '{words[-1]}'; expecting '{{'")
+                raise CorefileError(
+                    f"Corefile:{number} - Error during parsing: Unexpected '{words[-1]}'; expecting '{{'"
+                )
             directives: dict[str, Directive] = {}
-            current = [Server(*_zone_and_port(word.rstrip(",")), directives) for word in words[:-1]] or [Server(".", 53, directives)]
+            current = [Server(*_zone_and_port(word.rstrip(",")), directives) for word in words[:-1]] or [
+                Server(".", 53, directives)
+            ]
         elif words == ["}"]:
             if directive is not None:
                 directive = None
@@ -71,11 +93,17 @@ def parse(text: str) -> Server:
             directive = current[0].directives[name] if opened else None
     if current or not servers:
         raise CorefileError("Corefile: expected closed server blocks")
-    main = next((each for each in servers if "kubernetes" in each.directives), next((each for each in servers if each.zone == "."), servers[0]))
+    main = next(
+        (each for each in servers if "kubernetes" in each.directives),
+        next((each for each in servers if each.zone == "."), servers[0]),
+    )
     main.stubs = [each for each in servers if each is not main]
     for stub in main.stubs:
         if stub.port != main.port or "forward" not in stub.directives:
-            raise CorefileError(f"Corefile: the block of {stub.zone}:{stub.port} must forward, and listen on port {main.port} as the others do")
+            raise CorefileError(
+                f"Corefile: the block of {stub.zone}:{stub.port} must forward, and listen on port {main.port} "
+                "as the others do"
+            )
     return main
 
 

@@ -9,7 +9,16 @@ from kubette.component_base import flags
 
 DEFAULT_TTL_S = 5
 _TTL_S_MAX = 3600
-_KUBERNETES_OPTIONS = ("pods", "ttl", "fallthrough", "endpoint_pod_names", "ignore", "namespaces", "noendpoints", "kubeconfig")
+_KUBERNETES_OPTIONS = (
+    "pods",
+    "ttl",
+    "fallthrough",
+    "endpoint_pod_names",
+    "ignore",
+    "namespaces",
+    "noendpoints",
+    "kubeconfig",
+)
 _FORWARD_OPTIONS = ("except", "max_concurrent")  # The limit is always kubeadm's 1000.
 _CACHE_OPTIONS = ("success", "denial", "disable", "servfail", "keepttl")
 
@@ -23,7 +32,9 @@ class Kubernetes:
 
 def without_effect(directive: Directive) -> list[str]:
     """The options in a directive's block that this server does not apply."""
-    applied = {"kubernetes": _KUBERNETES_OPTIONS, "cache": _CACHE_OPTIONS, "forward": _FORWARD_OPTIONS}.get(directive.name)
+    applied = {"kubernetes": _KUBERNETES_OPTIONS, "cache": _CACHE_OPTIONS, "forward": _FORWARD_OPTIONS}.get(
+        directive.name
+    )
     return [line[0] for line in directive.block if line[0] not in applied] if applied else []
 
 

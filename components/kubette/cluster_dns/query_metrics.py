@@ -1,10 +1,32 @@
-"""Pure: what CoreDNS's dashboards ask: queries and answers by kind, their time and size, and what the cache saved (CoreDNS: plugins metrics, cache)."""
+"""Pure: what CoreDNS's dashboards ask: queries and answers by kind, their time and size, and what the cache saved
+(CoreDNS: plugins metrics, cache).
+"""
 
 from kubette.component_base.metrics import Registry
 
 _SERVER = ("dns://:53", ".", "")  # the one server block, its zone, no view
 _WHERE = ("server", "zone", "view")
-_TYPES = frozenset({"A", "AAAA", "CNAME", "DNSKEY", "DS", "HTTPS", "MX", "NS", "NSEC", "NSEC3", "PTR", "RRSIG", "SOA", "SRV", "SVCB", "TXT", "ANY"})
+_TYPES = frozenset(
+    {
+        "A",
+        "AAAA",
+        "CNAME",
+        "DNSKEY",
+        "DS",
+        "HTTPS",
+        "MX",
+        "NS",
+        "NSEC",
+        "NSEC3",
+        "PTR",
+        "RRSIG",
+        "SOA",
+        "SRV",
+        "SVCB",
+        "TXT",
+        "ANY",
+    }
+)
 _TIME_BUCKETS = tuple(0.00025 * 2**n for n in range(16))
 _SIZE_BUCKETS = (0, 100, 200, 300, 400, 511, 1023, 2047, 4095, 8291, 16000, 32000, 48000, 64000)
 
@@ -14,11 +36,18 @@ class QueryMetrics:
 
     def __init__(self, registry: Registry) -> None:
         self._requests = registry.counter(
-            "coredns_dns_requests_total", "Counter of DNS requests made per zone, protocol and family.", (*_WHERE, "proto", "family", "type")
+            "coredns_dns_requests_total",
+            "Counter of DNS requests made per zone, protocol and family.",
+            (*_WHERE, "proto", "family", "type"),
         )
-        self._responses = registry.counter("coredns_dns_responses_total", "Counter of response status codes.", (*_WHERE, "rcode", "plugin"))
+        self._responses = registry.counter(
+            "coredns_dns_responses_total", "Counter of response status codes.", (*_WHERE, "rcode", "plugin")
+        )
         self._duration = registry.histogram(
-            "coredns_dns_request_duration_seconds", "Histogram of the time (in seconds) each request took per zone.", _WHERE, _TIME_BUCKETS
+            "coredns_dns_request_duration_seconds",
+            "Histogram of the time (in seconds) each request took per zone.",
+            _WHERE,
+            _TIME_BUCKETS,
         )
         self._request_size = registry.histogram(
             "coredns_dns_request_size_bytes",
@@ -27,17 +56,26 @@ class QueryMetrics:
             _SIZE_BUCKETS,
         )
         self._response_size = registry.histogram(
-            "coredns_dns_response_size_bytes", "Size of the returned response in bytes.", (*_WHERE, "proto"), _SIZE_BUCKETS
+            "coredns_dns_response_size_bytes",
+            "Size of the returned response in bytes.",
+            (*_WHERE, "proto"),
+            _SIZE_BUCKETS,
         )
-        self._hits = registry.counter("coredns_cache_hits_total", "The count of cache hits.", ("server", "type", "zones", "view"))
+        self._hits = registry.counter(
+            "coredns_cache_hits_total", "The count of cache hits.", ("server", "type", "zones", "view")
+        )
         self._misses = registry.counter(
             "coredns_cache_misses_total",
             "The count of cache misses. Deprecated, derive misses from cache hits/requests counters.",
             ("server", "zones", "view"),
         )
-        self._cached = registry.counter("coredns_cache_requests_total", "The count of cache requests.", ("server", "zones", "view"))
+        self._cached = registry.counter(
+            "coredns_cache_requests_total", "The count of cache requests.", ("server", "zones", "view")
+        )
 
-    def answered(self, kind: str, rcode: str, plugin: str, is_tcp: bool, asked_bytes: int, answered_bytes: int, duration_s: float) -> None:
+    def answered(
+        self, kind: str, rcode: str, plugin: str, is_tcp: bool, asked_bytes: int, answered_bytes: int, duration_s: float
+    ) -> None:
         proto = "tcp" if is_tcp else "udp"
         self._requests.inc(*_SERVER, proto, "1", kind if kind in _TYPES else "other")
         self._responses.inc(*_SERVER, rcode, plugin)

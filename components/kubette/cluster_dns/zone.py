@@ -246,7 +246,9 @@ class Zone:
             for endpoint in self.directory.endpoints_at(address):
                 servers += self._service_targets(endpoint.service, _Selection(), origin)
         reachable = [replace(server, port=None) for server in servers if server.address]
-        return list(dict.fromkeys(reachable)) or [_Target(f"ns.dns.{origin}", address) for address in self.own_addresses]
+        return list(dict.fromkeys(reachable)) or [
+            _Target(f"ns.dns.{origin}", address) for address in self.own_addresses
+        ]
 
     def _name_servers(self, origin: str) -> Answer:
         servers = self._servers(origin)

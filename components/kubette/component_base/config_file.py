@@ -1,7 +1,8 @@
 """The one reader of files that a person gives to a program: configurations, policies, manifests, token lists.
 
-What differs in them without meaning anything (byte order mark, encoding, line ends, empty documents) makes no difference; what cannot be read is refused by
-file, line and cause. Two things are taken as upstream's components take them, and told: a key that is given twice, and documents behind the first one.
+What differs in them without meaning anything (byte order mark, encoding, line ends, empty documents) makes no
+difference; what cannot be read is refused by file, line and cause. Two things are taken as upstream's components take
+them, and told: a key that is given twice, and documents behind the first one.
 """
 
 from pathlib import Path
@@ -14,7 +15,9 @@ log = logs.logger(__name__)
 
 
 class ConfigFileError(Exception):
-    """`/etc/x.yaml: yaml: line 3: …`, or `open /etc/x.yaml: no such file or directory`; `cause` is the same without the file where the caller names it."""
+    """`/etc/x.yaml: yaml: line 3: …`, or `open /etc/x.yaml: no such file or directory`; `cause` is the same without the
+    file where the caller names it.
+    """
 
     def __init__(self, path: str | Path, cause: str, is_unreadable: bool = False) -> None:
         super().__init__(cause if is_unreadable else f"{path}: {cause}")
@@ -27,7 +30,9 @@ def read_bytes(path: str | Path) -> bytes:
     try:
         return Path(path).read_bytes()
     except OSError as error:
-        raise ConfigFileError(path, f"open {path}: {(error.strerror or str(error)).lower()}", is_unreadable=True) from error
+        raise ConfigFileError(
+            path, f"open {path}: {(error.strerror or str(error)).lower()}", is_unreadable=True
+        ) from error
 
 
 def read_text(path: str | Path) -> str:
@@ -39,7 +44,10 @@ def read_text(path: str | Path) -> str:
 
 
 def read_document(path: str | Path, strict: bool = False) -> Any:
-    """What a YAML or JSON file says; None for an empty one. With `strict` a key given twice is a mistake. Raises ConfigFileError."""
+    """What a YAML or JSON file says; None for an empty one.
+
+    With `strict` a key given twice is a mistake. Raises ConfigFileError.
+    """
     return parse_document(read_bytes(path), path, strict)
 
 

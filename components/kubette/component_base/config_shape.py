@@ -1,7 +1,7 @@
 """Pure: whether a configuration file has the fields and types that it may have.
 
-A shape is written as the document is: `{"steps": [{"name": str, "timeout": duration}]}`. `{str: X}` is a map, a tuple lists the words that may stand there,
-and a function reads a text and raises ValueError for a bad one.
+A shape is written as the document is: `{"steps": [{"name": str, "timeout": duration}]}`. `{str: X}` is a map, a tuple
+lists the words that may stand there, and a function reads a text and raises ValueError for a bad one.
 """
 
 import json
@@ -10,7 +10,14 @@ from typing import Any
 
 from kubette.component_base import flags
 
-_WORDS = {str: "a string", int: "an integer", float: "a number", bool: "true or false", dict: "a mapping", list: "a list"}
+_WORDS = {
+    str: "a string",
+    int: "an integer",
+    float: "a number",
+    bool: "true or false",
+    dict: "a mapping",
+    list: "a list",
+}
 
 
 class ShapeError(ValueError):
@@ -50,7 +57,9 @@ def decode(value: Any, shape: Any, path: str = "") -> Any:
                 raise ShapeError(f"{path}: Invalid value: {value}: not in valid range [{shape.least}, {shape.most}]")
         case tuple():
             if value not in shape:
-                raise ShapeError(f"{path}: Unsupported value: {_shown(value)}: supported values: {', '.join(map(_shown, shape))}")
+                raise ShapeError(
+                    f"{path}: Unsupported value: {_shown(value)}: supported values: {', '.join(map(_shown, shape))}"
+                )
         case list():
             return [decode(item, shape[0], f"{path}[{index}]") for index, item in enumerate(decode(value, list, path))]
         case dict():
@@ -70,7 +79,11 @@ def _fields(given: dict[str, Any], shape: dict[Any, Any], prefix: str) -> dict[s
     for name, inner in shape.items():
         if isinstance(inner, Required) and given.get(name) in (None, "", []):
             raise ShapeError(f"{prefix}{name}: Required value")
-    return {name: decode(value, shape.get(name, shape.get(str)), f"{prefix}{name}") for name, value in given.items() if value is not None}
+    return {
+        name: decode(value, shape.get(name, shape.get(str)), f"{prefix}{name}")
+        for name, value in given.items()
+        if value is not None
+    }
 
 
 def _shown(value: Any) -> str:

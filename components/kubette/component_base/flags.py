@@ -1,7 +1,7 @@
 """Pure: command-line flags as upstream's programs parse them (spf13/pflag's conventions).
 
-`--name=value`, `--name value`, `--switch`, `--switch=false`; a repeated slice flag appends; an unknown flag is an error in
-pflag's words. Values are checked once, here: what `parse` returns needs no further validation of form.
+`--name=value`, `--name value`, `--switch`, `--switch=false`; a repeated slice flag appends; an unknown flag is an error
+in pflag's words. Values are checked once, here: what `parse` returns needs no further validation of form.
 """
 
 import copy
@@ -228,7 +228,10 @@ class FlagSet:
         self.remove(old, message)
 
     def parse(self, argv: Sequence[str]) -> Any:
-        """Parse the arguments (without the program's name) into Options. Raises FlagError, HelpRequested, VersionRequested."""
+        """Parse the arguments (without the program's name) into Options.
+
+        Raises FlagError, HelpRequested, VersionRequested.
+        """
         return self.parse_as(self.options_type, argv)
 
     def parse_as(self, options_type: type[OptionsT], argv: Sequence[str]) -> OptionsT:
@@ -257,7 +260,11 @@ class FlagSet:
         if name == "version" and "version" not in self.flags:
             raise VersionRequested
         long_form = word.startswith("--") or self.single_dash
-        flag = self.flags.get(name) if long_form else next((f for f in self.flags.values() if f.shorthand and f.shorthand == name[:1]), None)
+        flag = (
+            self.flags.get(name)
+            if long_form
+            else next((f for f in self.flags.values() if f.shorthand and f.shorthand == name[:1]), None)
+        )
         if flag is None:
             if not long_form:
                 raise FlagError(f"unknown shorthand flag: '{name[:1]}' in -{name}")
@@ -278,7 +285,11 @@ class FlagSet:
             elif self.single_dash:
                 raise FlagError(f"flag needs an argument: -{name}")
             else:
-                raise FlagError(f"flag needs an argument: --{name}" if long_form else f"flag needs an argument: '{name[:1]}' in -{name}")
+                raise FlagError(
+                    f"flag needs an argument: --{name}"
+                    if long_form
+                    else f"flag needs an argument: '{name[:1]}' in -{name}"
+                )
         try:
             parsed = flag.parse(value)
         except ValueError as error:
@@ -295,14 +306,31 @@ class FlagSet:
 
     def usage(self) -> str:
         """The text of `--help`, in the layout of cobra and pflag."""
-        return "\n".join([self.description, "", "Usage:", f"  {self.program} [flags]", "", "Flags:", *self.lines(f"help for {self.program}")])
+        return "\n".join(
+            [
+                self.description,
+                "",
+                "Usage:",
+                f"  {self.program} [flags]",
+                "",
+                "Flags:",
+                *self.lines(f"help for {self.program}"),
+            ]
+        )
 
     def lines(self, help_text: str = "") -> list[str]:
         """A line for each flag, in columns, by name; `help_text` is that of -h, where there is one."""
-        shown = [(flag.name, flag.shorthand, _kind(flag), flag.help + _default(flag)) for flag in self.flags.values() if not flag.is_hidden]
+        shown = [
+            (flag.name, flag.shorthand, _kind(flag), flag.help + _default(flag))
+            for flag in self.flags.values()
+            if not flag.is_hidden
+        ]
         if help_text:
             shown.append(("help", "h", "", help_text))
-        left = {name: f"  {f'-{short}, ' if short else '    '}--{name}{f' {kind}' if kind else ''}" for name, short, kind, _ in shown}
+        left = {
+            name: f"  {f'-{short}, ' if short else '    '}--{name}{f' {kind}' if kind else ''}"
+            for name, short, kind, _ in shown
+        }
         width = max(map(len, left.values()), default=0)
         further = "\n" + " " * (width + 3)
         return [f"{left[name].ljust(width)}   {text.replace(chr(10), further)}" for name, _, _, text in sorted(shown)]

@@ -1,4 +1,6 @@
-"""`/healthz`, `/livez` and `/readyz` as apiserver's healthz package answers them (also `?verbose` and `/livez/<check>`)."""
+"""`/healthz`, `/livez` and `/readyz` as apiserver's healthz package answers them (also `?verbose` and
+`/livez/<check>`).
+"""
 
 from collections.abc import Awaitable, Callable
 
@@ -31,14 +33,20 @@ def install(app: web.Application, path: str, checks: dict[str, Check], slis: Sli
                 failed.append(name)
         if failed:
             return web.Response(status=500, text="\n".join(lines) + f"\n{endpoint} check failed\n")
-        return web.Response(text="\n".join(lines) + f"\n{endpoint} check passed\n" if "verbose" in request.query else "ok")
+        return web.Response(
+            text="\n".join(lines) + f"\n{endpoint} check passed\n" if "verbose" in request.query else "ok"
+        )
 
     async def one_check(request: web.Request) -> web.Response:
         check = {"ping": _ping, **checks}.get(request.match_info["name"])
         if check is None:
             return web.Response(status=404, text="404 page not found\n")
         reason = await check()
-        return web.Response(text="ok") if reason is None else web.Response(status=500, text=f"internal server error: {reason}\n")
+        return (
+            web.Response(text="ok")
+            if reason is None
+            else web.Response(status=500, text=f"internal server error: {reason}\n")
+        )
 
     app.router.add_get(path, all_checks)
     app.router.add_get(path + "/{name:.+}", one_check)

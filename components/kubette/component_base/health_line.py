@@ -1,4 +1,7 @@
-"""The connection of somebody who asks for a server's health every second or two. Dialled anew each time, its TLS handshakes are half of an idle cluster's work."""
+"""The connection of somebody who asks for a server's health every second or two.
+
+Dialled anew each time, its TLS handshakes are half of an idle cluster's work.
+"""
 
 import asyncio
 import contextlib
@@ -19,15 +22,22 @@ class HealthLine:
     async def get(
         self, address: tuple[str, int], tls: ssl.SSLContext | None, target: str, headers: Mapping[str, str]
     ) -> tuple[http1.AnswerHead, bytes]:
-        """The head and the beginning of the body. Raises OSError and ProtocolError, always those of a new connection; the caller sets the time limit."""
+        """The head and the beginning of the body.
+
+        Raises OSError and ProtocolError, always those of a new connection; the caller sets the time limit.
+        """
         if self._kept is not None and self._kept[0] == address:
             (_, server), self._kept = self._kept, None
             with contextlib.suppress(OSError, http1.ProtocolError):  # the server may be another process by now
                 return await self._ask(address, server, target, headers)
         self.close()
-        return await self._ask(address, http1.Asking(*await asyncio.open_connection(*address, ssl=tls)), target, headers)
+        return await self._ask(
+            address, http1.Asking(*await asyncio.open_connection(*address, ssl=tls)), target, headers
+        )
 
-    async def _ask(self, address: tuple[str, int], server: http1.Asking, target: str, headers: Mapping[str, str]) -> tuple[http1.AnswerHead, bytes]:
+    async def _ask(
+        self, address: tuple[str, int], server: http1.Asking, target: str, headers: Mapping[str, str]
+    ) -> tuple[http1.AnswerHead, bytes]:
         try:
             if server.writer.is_closing():
                 raise http1.ProtocolError("EOF")

@@ -1,4 +1,6 @@
-"""HTTP/1.1 on a connection that its user opens and closes: where it may become something else afterwards, or where a pool of connections costs more than it saves."""
+"""HTTP/1.1 on a connection that its user opens and closes: where it may become something else afterwards, or where a
+pool of connections costs more than it saves.
+"""
 
 import asyncio
 import contextlib
@@ -120,7 +122,9 @@ class Asking(_Side):
         return await self.answer()
 
     def may_ask_again(self) -> bool:
-        """Whether the response was read to its end and neither side wants to close; if so the next request may begin."""
+        """Whether the response was read to its end and neither side wants to close;
+        if so the next request may begin.
+        """
         if self._http.our_state is not h11.DONE or self._http.their_state is not h11.DONE:
             return False
         self._http.start_next_cycle()
@@ -145,7 +149,9 @@ class Answering(_Side):
     async def answer(self, status: int, headers: Iterable[tuple[str, str]], body: bytes = b"") -> None:
         """The whole response; after a 101 the connection is the caller's."""
         kind = h11.InformationalResponse if status < 200 else h11.Response
-        head = self._http.send(kind(status_code=status, headers=_encoded(headers), reason=http.HTTPStatus(status).phrase))
+        head = self._http.send(
+            kind(status_code=status, headers=_encoded(headers), reason=http.HTTPStatus(status).phrase)
+        )
         self.writer.write(head + body)
         await self.writer.drain()
 

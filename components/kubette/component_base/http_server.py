@@ -1,4 +1,6 @@
-"""One way to listen: an aiohttp application on an address, plain or TLS, with limits on the size of headers and on idle time."""
+"""One way to listen: an aiohttp application on an address, plain or TLS, with limits on the size of headers and on idle
+time.
+"""
 
 import contextlib
 import logging
@@ -19,7 +21,10 @@ Tls = ssl.SSLContext | tls_port.CurrentContext | None
 
 
 class _Complaints(logging.Logger):
-    """aiohttp logs a malformed request with a traceback and the offending line, which may hold a token. Go's servers say nothing of one."""
+    """aiohttp logs a malformed request with a traceback and the offending line, which may hold a token.
+
+    Go's servers say nothing of one.
+    """
 
     def handle(self, record: logging.LogRecord) -> None:
         if not (record.exc_info and isinstance(record.exc_info[1], HttpProcessingError)):
@@ -40,12 +45,17 @@ def split_host_port(address: str) -> tuple[str, int]:
     """`127.0.0.1:80`, `[::1]:80` or `:80`. Raises StartupError in Go's words."""
     host, colon, port = address.rpartition(":")
     if not colon or not port.isdigit() or int(port) > 65535:
-        raise StartupError(f"address {address}: missing port in address" if not colon else f"address {address}: invalid port")
+        raise StartupError(
+            f"address {address}: missing port in address" if not colon else f"address {address}: invalid port"
+        )
     return host.strip("[]"), int(port)
 
 
 def serving(app: web.Application, host: str, port: int, tls: Tls = None) -> contextlib.AbstractAsyncContextManager[int]:
-    """Serve `app` while the block runs; yields the port that is bound. A port in use is a StartupError in Go's words."""
+    """Serve `app` while the block runs; yields the port that is bound.
+
+    A port in use is a StartupError in Go's words.
+    """
     return running(web.AppRunner(app, handler_cancellation=True, shutdown_timeout=1.0, **OPTIONS), host, port, tls)
 
 
@@ -65,5 +75,8 @@ async def running(runner: web.AppRunner | web.ServerRunner, host: str, port: int
                 bound = await stack.enter_async_context(tls_port.listening(runner.server, host, port, current))
         except OSError as error:
             reason = (os.strerror(error.errno) if error.errno and error.errno > 0 else str(error)).lower()
-            raise StartupError(f"failed to create listener: failed to listen on {host}:{port}: listen tcp {host}:{port}: bind: {reason}") from error
+            raise StartupError(
+                f"failed to create listener: failed to listen on {host}:{port}: listen tcp "
+                f"{host}:{port}: bind: {reason}"
+            ) from error
         yield bound

@@ -1,13 +1,14 @@
-"""Client of init's control socket (ARCHITECTURE.md, "init's control socket"): one JSON object a line over a unix socket.
+"""Client of init's control socket (ARCHITECTURE.md, "init's control socket"): one JSON object a line over a unix
+socket.
 
     async with init_client.connect() as init:
         await init.call("StartTransientUnit", name="cri-0123.scope", properties={...})
         async for event, params in init.subscribe():
             ...
 
-One connection carries calls and events side by side. PID 1 outlives everything on its machine, so a lost connection is not
-retried here: calls raise `InitUnavailable`, `subscribe` ends, and the owner decides. Event buffers are bounded: a subscriber that
-falls EVENTS_MAX behind loses its connection and must list again, as with any watch.
+One connection carries calls and events side by side. PID 1 outlives everything on its machine, so a lost connection is
+not retried here: calls raise `InitUnavailable`, `subscribe` ends, and the owner decides. Event buffers are bounded: a
+subscriber that falls EVENTS_MAX behind loses its connection and must list again, as with any watch.
 """
 
 import asyncio
@@ -52,7 +53,10 @@ class Connection:
         scope.start(self._read(), name="init-client")
 
     async def call(self, method: str, timeout_s: float = CALL_TIMEOUT_S, **params: Any) -> Any:
-        """Call a method and return its result. Raises InitError when refused, InitUnavailable when the connection is gone."""
+        """Call a method and return its result.
+
+        Raises InitError when refused, InitUnavailable when the connection is gone.
+        """
         if self._closed:
             raise InitUnavailable("cannot call init: the connection is closed")
         self._next_id += 1

@@ -1,7 +1,8 @@
-"""Which directories a machine, and a container on it, needs so that our programs run in it: Python, the virtual environment, our source.
+"""Which directories a machine, and a container on it, needs so that our programs run in it: Python, the virtual
+environment, our source.
 
-Works for a Python of the system, of pyenv, of uv, or of conda, with the virtual environment anywhere, a home included: only these directories are shown, read-only, at
-their own paths.
+Works for a Python of the system, of pyenv, of uv, or of conda, with the virtual environment anywhere, a home included:
+only these directories are shown, read-only, at their own paths.
 """
 
 import importlib.metadata
@@ -36,7 +37,10 @@ def python_hops() -> list[Path]:
 
 
 def is_installation(folder: Path) -> bool:
-    """Whether a Python is installed there. A user's ~/.local has a bin with links to it, and much that is nobody's business."""
+    """Whether a Python is installed there.
+
+    A user's ~/.local has a bin with links to it, and much that is nobody's business.
+    """
     name = f"python{sys.version_info.major}.{sys.version_info.minor}"
     return any((folder / lib / name / "os.py").exists() for lib in ("lib", "lib64"))
 
@@ -45,7 +49,12 @@ def source_trees() -> list[Path]:
     """Our source: the directory that holds the package, and in a checkout the directories to which its links lead."""
     named = Path(sysconfig.get_path("purelib"), PATH_FILE)
     more = [Path(line) for line in named.read_text().splitlines()] if named.exists() else []
-    return [Path(kubette.__file__).resolve().parent.parent, shipped_files.MANIFESTS.resolve(), shipped_files.UNITS.resolve(), *more]
+    return [
+        Path(kubette.__file__).resolve().parent.parent,
+        shipped_files.MANIFESTS.resolve(),
+        shipped_files.UNITS.resolve(),
+        *more,
+    ]
 
 
 def covering(trees: list[Path]) -> list[Path]:

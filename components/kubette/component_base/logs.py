@@ -19,7 +19,10 @@ _sink: "Sink | None" = None
 
 
 class Sink(Protocol):
-    """Another form than klog's, and another place than standard error. `severity` is D, I, W or E; `depth` frames up is who logs."""
+    """Another form than klog's, and another place than standard error.
+
+    `severity` is D, I, W or E; `depth` frames up is who logs.
+    """
 
     def write(self, severity: str, name: str, message: str, pairs: dict[str, Any], depth: int) -> None: ...
 

@@ -82,7 +82,14 @@ class Function:
 class Table(Counter):
     """A metric whose samples, by label values, are asked for when it is scraped."""
 
-    def __init__(self, name: str, help: str, label_names: Sequence[str], kind: str, read: Callable[[], Mapping[tuple[str, ...], float]]) -> None:
+    def __init__(
+        self,
+        name: str,
+        help: str,
+        label_names: Sequence[str],
+        kind: str,
+        read: Callable[[], Mapping[tuple[str, ...], float]],
+    ) -> None:
         super().__init__(name, help, label_names)
         self.kind = kind
         self._read = read
@@ -95,7 +102,9 @@ class Table(Counter):
 class Histogram:
     kind = "histogram"
 
-    def __init__(self, name: str, help: str, label_names: Sequence[str] = (), buckets: Sequence[float] = DEFAULT_BUCKETS) -> None:
+    def __init__(
+        self, name: str, help: str, label_names: Sequence[str] = (), buckets: Sequence[float] = DEFAULT_BUCKETS
+    ) -> None:
         self.name = name
         self.help = help
         self.label_names = tuple(label_names)
@@ -159,7 +168,9 @@ class Registry:
     def function(self, name: str, help: str, read: Callable[[], float], kind: str = "gauge") -> None:
         self.add(Function(name, help, read, kind))
 
-    def histogram(self, name: str, help: str, label_names: Sequence[str] = (), buckets: Sequence[float] = DEFAULT_BUCKETS) -> Histogram:
+    def histogram(
+        self, name: str, help: str, label_names: Sequence[str] = (), buckets: Sequence[float] = DEFAULT_BUCKETS
+    ) -> Histogram:
         metric = Histogram(name, help, label_names, buckets)
         self.add(metric)
         return metric

@@ -1,7 +1,9 @@
-"""A new pod's address, told by the runtime to the node's network agent before any container starts: so a pod is isolated before it can speak.
+"""A new pod's address, told by the runtime to the node's network agent before any container starts: so a pod is
+isolated before it can speak.
 
-It is what a CNI plugin tells its agent elsewhere. The agent (kube-proxy) listens only while there are network policies, on an abstract socket of the machine's network: where
-nobody listens nothing is waited for. One JSON line there, `{"pod": "namespace/name", "address": "10.244.1.2"}`; the response is a line when the rules are in force.
+It is what a CNI plugin tells its agent elsewhere. The agent (kube-proxy) listens only while there are network policies,
+on an abstract socket of the machine's network: where nobody listens nothing is waited for. One JSON line there,
+`{"pod": "namespace/name", "address": "10.244.1.2"}`; the response is a line when the rules are in force.
 """
 
 import asyncio

@@ -1,7 +1,8 @@
 """Private keys as they are read from files.
 
-OpenSSL tests the primes of an RSA key each time the key is read, which takes longer than all else that is done with it at a start. Go's crypto/rsa
-only checks that the numbers fit together. So do we: by a signature that the key's own public half must verify.
+OpenSSL tests the primes of an RSA key each time the key is read, which takes longer than all else that is done with it
+at a start. Go's crypto/rsa only checks that the numbers fit together. So do we: by a signature that the key's own
+public half must verify.
 """
 
 from typing import TYPE_CHECKING
@@ -13,7 +14,9 @@ _PROBE = b"does this key sign?"
 
 
 def load(pem: bytes) -> "PrivateKeyTypes":
-    """Raises ValueError for what is not a key in PEM, for one under a password, and for one whose signatures are wrong."""
+    """Raises ValueError for what is not a key in PEM, for one under a password,
+    and for one whose signatures are wrong.
+    """
     from cryptography.exceptions import InvalidSignature
     from cryptography.hazmat.primitives import hashes, serialization
     from cryptography.hazmat.primitives.asymmetric import padding, rsa

@@ -1,4 +1,6 @@
-"""What every process tells of itself: memory, processor, files, and how many tasks it has, under the names that dashboards ask for."""
+"""What every process tells of itself: memory, processor, files, and how many tasks it has, under the names that
+dashboards ask for.
+"""
 
 import asyncio
 import os
@@ -52,7 +54,9 @@ def register(registry: Registry) -> None:
         ("process_start_time_seconds", "Start time of the process since unix epoch in seconds.", lambda: started),
     ):
         registry.function(name, help_text, read)
-    registry.function("process_cpu_seconds_total", "Total user and system CPU time spent in seconds.", _cpu_seconds, "counter")
+    registry.function(
+        "process_cpu_seconds_total", "Total user and system CPU time spent in seconds.", _cpu_seconds, "counter"
+    )
 
 
 def register_component(registry: Registry) -> None:
@@ -61,7 +65,17 @@ def register_component(registry: Registry) -> None:
     registry.function("go_goroutines", "Number of goroutines that currently exist.", _tasks)
     registry.function("go_threads", "Number of OS threads created.", lambda: float(threading.active_count()))
     info = version.version_info()
-    names = {"gitVersion": "git_version", "gitCommit": "git_commit", "major": "major", "minor": "minor", "platform": "platform"}
+    names = {
+        "gitVersion": "git_version",
+        "gitCommit": "git_commit",
+        "major": "major",
+        "minor": "minor",
+        "platform": "platform",
+    }
     known = {label: str(info[key]) for key, label in names.items() if key in info}
-    build = registry.gauge("kubernetes_build_info", "[ALPHA] A metric with a constant '1' value labeled by the build of Kubernetes.", tuple(known))
+    build = registry.gauge(
+        "kubernetes_build_info",
+        "[ALPHA] A metric with a constant '1' value labeled by the build of Kubernetes.",
+        tuple(known),
+    )
     build.set(1, *known.values())

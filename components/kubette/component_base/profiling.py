@@ -1,10 +1,19 @@
-"""Pure: `--profiling`, which every guide to hardening sets to false. Upstream's programs serve Go's profiles with it; ours have none to serve."""
+"""Pure: `--profiling`, which every guide to hardening sets to false.
+
+Upstream's programs serve Go's profiles with it; ours have none to serve.
+"""
 
 from kubette.component_base import flags
 
 
 def add_flag(flag_set: flags.FlagSet) -> None:
-    flag_set.custom("profiling", False, _off, "Enable profiling via web interface host:port/debug/pprof/. Can only be false.", kind="bool")
+    flag_set.custom(
+        "profiling",
+        False,
+        _off,
+        "Enable profiling via web interface host:port/debug/pprof/. Can only be false.",
+        kind="bool",
+    )
 
 
 def _off(text: str) -> bool:

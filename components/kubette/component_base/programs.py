@@ -1,7 +1,8 @@
 """Pure: our programs by upstream's names, and the script that starts one of them.
 
-They are no console scripts of the package: on the machines of a cluster they stand before the host's (`machines/programs.py`), on the host itself they must not
-hide a `systemctl` or an `etcd` that is there. `kubette` alone is installed for the host's user.
+They are no console scripts of the package: on the machines of a cluster they stand before the host's
+(`machines/programs.py`), on the host itself they must not hide a `systemctl` or an `etcd` that is there. `kubette`
+alone is installed for the host's user.
 """
 
 import shlex
@@ -39,7 +40,9 @@ HEAD_BYTES = 4096
 
 
 def shebang(python: str) -> str:
-    """The first lines of a script for `python`, wherever that is: a path with a space or a long one has to go through sh."""
+    """The first lines of a script for `python`, wherever that is: a path with a space or a long one has to go through
+    sh.
+    """
     line = f"#!{python} -P"
     if " " not in python and len(line.encode()) <= SHEBANG_BYTES_MAX:
         return line
@@ -50,10 +53,16 @@ def shebang(python: str) -> str:
 def script(target: str, python: str) -> str:
     """The program `target` (`module:function`) as a file to execute."""
     module, _, function = target.partition(":")
-    return f"{shebang(python)}\nimport sys\n\nfrom {module} import {function}\n\nif __name__ == '__main__':\n    sys.exit({function}())\n"
+    return (
+        f"{shebang(python)}\nimport sys\n\nfrom {module} import {function}\n\nif __name__ == '__main__':\n"
+        f"    sys.exit({function}())\n"
+    )
 
 
 def is_script_of(content: bytes, target: str) -> bool:
-    """Whether a file with this content starts the program `target`. Its name alone proves nothing: a user may have put the real etcd in its place."""
+    """Whether a file with this content starts the program `target`.
+
+    Its name alone proves nothing: a user may have put the real etcd in its place.
+    """
     head = content[:HEAD_BYTES]
     return head.startswith(b"#!") and b"from " + target.partition(":")[0].encode() + b" import" in head

@@ -3,8 +3,8 @@
     def main(argv: Sequence[str] | None = None) -> int:
         return run.run(FLAGS, argv, serve)
 
-`serve(options)` runs until it is cancelled by SIGTERM or SIGINT. A wrong command line prints one line and the usage hint, a
-`StartupError` prints klog's `command failed`; neither prints a traceback. Exit codes: 0 stopped, 1 failed.
+`serve(options)` runs until it is cancelled by SIGTERM or SIGINT. A wrong command line prints one line and the usage
+hint, a `StartupError` prints klog's `command failed`; neither prints a traceback. Exit codes: 0 stopped, 1 failed.
 """
 
 import asyncio
@@ -38,7 +38,10 @@ def set_title(program: str, argv: Sequence[str]) -> None:
 
 
 def collect_seldom() -> None:
-    """For a program that holds the objects of a cluster. At Python's 700 the collector walks over all of them again and again while they become more."""
+    """For a program that holds the objects of a cluster.
+
+    At Python's 700 the collector walks over all of them again and again while they become more.
+    """
     gc.set_threshold(NEW_OBJECTS_BETWEEN_COLLECTIONS)
 
 
@@ -90,7 +93,9 @@ def run_loop(work: Any) -> Any:
         return runner.run(work)
 
 
-async def _serve_until_signal(serve: Callable[[flags.OptionsT], Awaitable[None]], options: flags.OptionsT) -> signal.Signals | None:
+async def _serve_until_signal(
+    serve: Callable[[flags.OptionsT], Awaitable[None]], options: flags.OptionsT
+) -> signal.Signals | None:
     """The signal, if that was the end of it."""
     task = asyncio.current_task()
     assert task is not None

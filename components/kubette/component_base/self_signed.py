@@ -1,4 +1,6 @@
-"""A certificate for a server that was given none (upstream's MaybeDefaultWithSelfSignedCerts): self-signed, its own CA."""
+"""A certificate for a server that was given none (upstream's MaybeDefaultWithSelfSignedCerts):
+self-signed, its own CA.
+"""
 
 import datetime
 import ipaddress
@@ -43,7 +45,9 @@ def make(hosts: Sequence[str], years: int = 1) -> tuple[bytes, bytes]:
         .add_extension(x509.ExtendedKeyUsage([ExtendedKeyUsageOID.SERVER_AUTH]), critical=False)
         .sign(key, hashes.SHA256())
     )
-    private = key.private_bytes(serialization.Encoding.PEM, serialization.PrivateFormat.TraditionalOpenSSL, serialization.NoEncryption())
+    private = key.private_bytes(
+        serialization.Encoding.PEM, serialization.PrivateFormat.TraditionalOpenSSL, serialization.NoEncryption()
+    )
     return certificate.public_bytes(serialization.Encoding.PEM), private
 
 

@@ -1,7 +1,7 @@
 """Pure: the completion scripts of the four shells, and what help says about each.
 
-Every one does the same: hand the words up to the cursor to the program's `__complete`, show what it answers, and offer files when it answers
-nothing and does not forbid them. They need nothing but the shell.
+Every one does the same: hand the words up to the cursor to the program's `__complete`, show what it answers, and offer
+files when it answers nothing and does not forbid them. They need nothing but the shell.
 """
 
 SHELLS = ("bash", "fish", "powershell", "zsh")

@@ -1,7 +1,7 @@
 """The manifests and unit files that come with the package, wherever it is installed.
 
-In the repository they are the directories `manifests/` and `systemd/` at the top, where people look for them; links beside this package lead there, and a wheel has the
-files themselves in the place of the links.
+In the repository they are the directories `manifests/` and `systemd/` at the top, where people look for them; links
+beside this package lead there, and a wheel has the files themselves in the place of the links.
 """
 
 from pathlib import Path

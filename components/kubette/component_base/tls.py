@@ -1,4 +1,6 @@
-"""TLS contexts as upstream's servers and clients build them (TLS 1.2 and later), reloaded when a certificate file changes."""
+"""TLS contexts as upstream's servers and clients build them (TLS 1.2 and later), reloaded when a certificate file
+changes.
+"""
 
 import os
 import re
@@ -17,7 +19,10 @@ NO_CHECK_TIME = 0x200000  # X509_V_FLAG_NO_CHECK_TIME, which the standard librar
 
 
 class Connection(ssl.SSLObject):
-    """OpenSSL judges a certificate's dates by the kernel's clock. Where the machine's is another, they are judged here, right after the handshake."""
+    """OpenSSL judges a certificate's dates by the kernel's clock.
+
+    Where the machine's is another, they are judged here, right after the handshake.
+    """
 
     judges_dates = False
 
@@ -60,7 +65,9 @@ def _load(context: ssl.SSLContext, cert_file: str, key_file: str) -> None:
         missing = next((f for f in (cert_file, key_file) if not Path(f).exists()), error.filename)
         raise StartupError(f"open {missing}: no such file or directory") from error
     except (ssl.SSLError, OSError) as error:
-        raise StartupError(f"failed to load key pair {cert_file}, {key_file}: {_pair_problem(error, cert_file, key_file)}") from error
+        raise StartupError(
+            f"failed to load key pair {cert_file}, {key_file}: {_pair_problem(error, cert_file, key_file)}"
+        ) from error
 
 
 def _pair_problem(error: OSError, cert_file: str, key_file: str) -> str:
@@ -77,7 +84,10 @@ def _pair_problem(error: OSError, cert_file: str, key_file: str) -> str:
         if not blocks:
             return f"tls: failed to find any PEM data in {what} input"
     if b"CERTIFICATE" not in given["certificate"]:
-        return "tls: failed to find certificate PEM data in certificate input, but did find a private key; PEM inputs may have been switched"
+        return (
+            "tls: failed to find certificate PEM data in certificate input, but did find a private key; PEM inputs may "
+            "have been switched"
+        )
     if not any(block.endswith(b"PRIVATE KEY") for block in given["key"]):
         return "tls: found a certificate rather than a key in the PEM for the private key"
     return str(error)
@@ -89,16 +99,29 @@ def _load_ca(context: ssl.SSLContext, ca_file: str) -> None:
     except FileNotFoundError as error:
         raise StartupError(f"open {ca_file}: no such file or directory") from error
     except ssl.SSLError as error:
-        why = error if b"-----BEGIN" in Path(ca_file).read_bytes() else "data does not contain any valid RSA or ECDSA certificates"
+        why = (
+            error
+            if b"-----BEGIN" in Path(ca_file).read_bytes()
+            else "data does not contain any valid RSA or ECDSA certificates"
+        )
         raise StartupError(f"failed to load CA bundle {ca_file}: {why}") from error
     except OSError as error:
         raise StartupError(f"failed to load CA bundle {ca_file}: {error}") from error
 
 
 def server_context(
-    cert_file: str, key_file: str, client_ca_file: str = "", require_client: bool = False, *, min_version: str = "", cipher_suites: Iterable[str] = ()
+    cert_file: str,
+    key_file: str,
+    client_ca_file: str = "",
+    require_client: bool = False,
+    *,
+    min_version: str = "",
+    cipher_suites: Iterable[str] = (),
 ) -> ssl.SSLContext:
-    """A server's context; with `client_ca_file` a client's certificate is verified if it sends one (or must send one). The last two by Go's names."""
+    """A server's context; with `client_ca_file` a client's certificate is verified if it sends one (or must send one).
+
+    The last two by Go's names.
+    """
     context = Context(ssl.PROTOCOL_TLS_SERVER)
     context.minimum_version = ssl.TLSVersion.TLSv1_3 if min_version == "VersionTLS13" else ssl.TLSVersion.TLSv1_2
     if ciphers := tls_names.openssl_ciphers(cipher_suites):
@@ -113,7 +136,8 @@ def server_context(
 def trusting(ca_file: str = "") -> ssl.SSLContext:
     """A client that trusts this CA, or the system's, and verifies as Go does. Raises OSError.
 
-    `ssl.create_default_context` also wants key identifiers, since Python 3.13; many a certificate that was made by hand has none.
+    `ssl.create_default_context` also wants key identifiers, since Python 3.13; many a certificate that was made by hand
+    has none.
     """
     context = ssl.create_default_context(cafile=ca_file or None)
     if not ca_file:
@@ -122,7 +146,9 @@ def trusting(ca_file: str = "") -> ssl.SSLContext:
     return context
 
 
-def client_context(ca_file: str = "", cert_file: str = "", key_file: str = "", verify: bool = True, ca_data: str = "") -> ssl.SSLContext:
+def client_context(
+    ca_file: str = "", cert_file: str = "", key_file: str = "", verify: bool = True, ca_data: str = ""
+) -> ssl.SSLContext:
     """A client's context. `ca_data` is PEM text; without any CA the system's are used."""
     context = Context(ssl.PROTOCOL_TLS_CLIENT)
     context.minimum_version = ssl.TLSVersion.TLSv1_2
@@ -141,7 +167,8 @@ def client_context(ca_file: str = "", cert_file: str = "", key_file: str = "", v
 
 
 class ReloadingPair:
-    """A server context whose certificate follows its files: call `refresh` when a connection or a timer gives the occasion.
+    """A server context whose certificate follows its files: call `refresh` when a connection or a timer gives the
+    occasion.
 
     New handshakes use the new pair, open connections keep theirs (upstream's dynamiccertificates).
     """
@@ -159,7 +186,10 @@ class ReloadingPair:
             return 0, 0
 
     def refresh(self) -> bool:
-        """Load the pair again if the files changed; returns whether it did. While they do not go together the old pair stays."""
+        """Load the pair again if the files changed; returns whether it did.
+
+        While they do not go together the old pair stays.
+        """
         stamp = self._read_stamp()
         if stamp == self._stamp or stamp == (0, 0):
             return False

@@ -1,6 +1,8 @@
-"""A port that speaks TLS as Go's servers do: who speaks plain HTTP to it is told so, and each connection gets the certificates of its moment.
+"""A port that speaks TLS as Go's servers do: who speaks plain HTTP to it is told so, and each connection gets the
+certificates of its moment.
 
-Upstream does not count connections that have not finished their handshake. `Handshakes` does: anybody can make them, without credentials.
+Upstream does not count connections that have not finished their handshake. `Handshakes` does: anybody can make them,
+without credentials.
 """
 
 import asyncio
@@ -27,7 +29,10 @@ CurrentContext = Callable[[], ssl.SSLContext]
 
 
 class Handshakes:
-    """Those of one port that are under way. The oldest makes room: if the newest were refused, silent connections would keep everybody out."""
+    """Those of one port that are under way.
+
+    The oldest makes room: if the newest were refused, silent connections would keep everybody out.
+    """
 
     def __init__(self, scope: Scope) -> None:
         self._scope = scope
@@ -56,7 +61,9 @@ class Handshakes:
 async def secure(connection: socket.socket, new_protocol: NewProtocol, context: ssl.SSLContext) -> None:
     """The handshake; the connection is the protocol's from then on, or closed. Raises OSError, RuntimeError."""
     handed_over = socket.socket(fileno=connection.detach())
-    await asyncio.get_running_loop().connect_accepted_socket(new_protocol, handed_over, ssl=context, ssl_handshake_timeout=HANDSHAKE_TIMEOUT_S)
+    await asyncio.get_running_loop().connect_accepted_socket(
+        new_protocol, handed_over, ssl=context, ssl_handshake_timeout=HANDSHAKE_TIMEOUT_S
+    )
 
 
 @contextlib.asynccontextmanager
@@ -65,12 +72,17 @@ async def listening(new_protocol: NewProtocol, host: str, port: int, context: Cu
     family = socket.AF_INET6 if ":" in host else socket.AF_INET
     with socket.create_server((host, port), family=family, backlog=BACKLOG, dualstack_ipv6=host == "::") as listener:
         listener.setblocking(False)
-        async with Scope(lambda error: log.error("http: TLS handshake error", err=error)) as greetings, Scope() as scope:
+        async with (
+            Scope(lambda error: log.error("http: TLS handshake error", err=error)) as greetings,
+            Scope() as scope,
+        ):
             scope.start(_accept(listener, Handshakes(greetings), new_protocol, context), f"port {port}")
             yield listener.getsockname()[1]
 
 
-async def _accept(listener: socket.socket, handshakes: Handshakes, new_protocol: NewProtocol, context: CurrentContext) -> None:
+async def _accept(
+    listener: socket.socket, handshakes: Handshakes, new_protocol: NewProtocol, context: CurrentContext
+) -> None:
     while True:
         try:
             connection, peer = listener.accept()
@@ -91,7 +103,8 @@ async def _greet(connection: socket.socket, peer: str, new_protocol: NewProtocol
         async with asyncio.timeout(HANDSHAKE_TIMEOUT_S):
             await _wait_readable(connection)
             if connection.recv(5, socket.MSG_PEEK) in _HTTP_BEGINNINGS:
-                connection.recv(1 << 16)  # closing with unread bytes would reset the connection, and the response be lost
+                # closing with unread bytes would reset the connection, and the response be lost
+                connection.recv(1 << 16)
                 connection.send(_NOT_HTTPS)
                 log.info(f"http: TLS handshake error from {peer}: client sent an HTTP request to an HTTPS server")
                 return

@@ -46,6 +46,8 @@ def out_of_date(now: float, begin: float, end: float) -> ssl.SSLCertVerification
 def handshake_failure(error: ssl.SSLError) -> str:
     """Why a handshake failed."""
     if isinstance(error, ssl.SSLCertVerificationError):
-        return "tls: failed to verify certificate: " + _VERIFY_FAILURES.get(error.verify_code, f"x509: {error.verify_message}")
+        return "tls: failed to verify certificate: " + _VERIFY_FAILURES.get(
+            error.verify_code, f"x509: {error.verify_message}"
+        )
     reason = error.reason or str(error)
     return _HANDSHAKE_FAILURES.get(reason, f"tls: {reason.lower().replace('_', ' ')}")

@@ -1,4 +1,5 @@
-"""Joins a client's upgraded HTTP connection with one to a backend, byte for byte (exec, attach, port-forward, proxies; SPDY and WebSocket alike).
+"""Joins a client's upgraded HTTP connection with one to a backend, byte for byte (exec, attach, port-forward, proxies;
+SPDY and WebSocket alike).
 
 What the two have agreed on in their handshake is not looked at. Both directions have back-pressure.
 """

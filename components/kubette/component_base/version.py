@@ -1,8 +1,9 @@
 """Which Kubernetes release this process runs as.
 
-A program's code is the same for all releases; which one it is comes from where upstream's code comes from. In a container it is the image's tag (the
-environment variable KUBETTE_KUBERNETES_VERSION). On a machine it is the installed package: kubelet's puts a file `kubelet` with the release in
-RELEASES_DIRECTORY, as upstream's puts a binary in /usr/bin; programs of no package are of the release the machine was made with (`default`).
+A program's code is the same for all releases; which one it is comes from where upstream's code comes from. In a
+container it is the image's tag (the environment variable KUBETTE_KUBERNETES_VERSION). On a machine it is the installed
+package: kubelet's puts a file `kubelet` with the release in RELEASES_DIRECTORY, as upstream's puts a binary in
+/usr/bin; programs of no package are of the release the machine was made with (`default`).
 """
 
 import functools

@@ -1,4 +1,5 @@
-"""Pure: the two CRI services as tables: method name, messages, streaming; for servers' handlers and clients' stubs alike.
+"""Pure: the two CRI services as tables: method name, messages, streaming; for servers' handlers and clients' stubs
+alike.
 
 The tables are read from the generated descriptor, so that `api.proto` stays the only place that names a method. No gRPC
 library is imported: a server passes `Method` to `grpc.unary_unary_rpc_method_handler`, a client builds a `Stub`.
@@ -50,12 +51,18 @@ def methods(service: str) -> Iterator[Method]:
 
 
 class Stub:
-    """A client of one service over `channel` (grpc or grpc.aio): each method is an attribute, called as `stub.Version(request, timeout=…)`."""
+    """A client of one service over `channel` (grpc or grpc.aio): each method is an attribute, called as
+    `stub.Version(request, timeout=…)`.
+    """
 
     def __init__(self, channel: Any, service: str) -> None:
         for method in methods(service):
             kind = channel.unary_stream if method.server_streaming else channel.unary_unary
-            call = kind(method.path, request_serializer=method.request.SerializeToString, response_deserializer=method.response.FromString)
+            call = kind(
+                method.path,
+                request_serializer=method.request.SerializeToString,
+                response_deserializer=method.response.FromString,
+            )
             setattr(self, method.name, call)
 
     def __getattr__(self, name: str) -> Any:  # only reached for a name api.proto does not have

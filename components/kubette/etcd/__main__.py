@@ -49,8 +49,16 @@ def _completed(options: Options, log: "Logger") -> Options:
     try:
         document = config_file.read_document(path)
     except ConfigFileError as error:
-        raise FlagError(str(error) if error.is_unreadable else f"{path}: error converting YAML to JSON: {error.cause}") from None
-    log.info("loaded server configuration, other configuration command line flags and environment variables will be ignored if provided", path=path)
+        raise FlagError(
+            str(error) if error.is_unreadable else f"{path}: error converting YAML to JSON: {error.cause}"
+        ) from None
+    log.info(
+        (
+            "loaded server configuration, other configuration command line flags and environment variables will be "
+            "ignored if provided"
+        ),
+        path=path,
+    )
     read = config_sources.from_file(FLAGS, document)
     read.config_file = path
     return read
@@ -71,7 +79,10 @@ def main(argv: Sequence[str] | None = None) -> int:
     except flags.VersionRequested:
         pass  # answered below
     server = version.server_version(dict(os.environ))
-    line = f"etcd Version: {server}\nGit SHA: kubette\nGo Version: python{sys.version.split()[0]}\nGo OS/Arch: {go_platform()}"
+    line = (
+        f"etcd Version: {server}\nGit SHA: kubette\nGo Version: python{sys.version.split()[0]}\n"
+        f"Go OS/Arch: {go_platform()}"
+    )
     return run.run(FLAGS, words, _serve, version_line=line, stopped=_die_by)
 
 

@@ -15,7 +15,8 @@ log = logs.logger(__name__)
 
 def starting(config: Config, version: str) -> None:
     """With which options."""
-    is_initialized = bool(glob.glob(f"{glob.escape(config.wal_dir)}/*.wal"))  # pathlib's raises for what may not be read
+    # pathlib's raises for what may not be read
+    is_initialized = bool(glob.glob(f"{glob.escape(config.wal_dir)}/*.wal"))
     log.info(
         "starting an etcd server",
         etcd_version=version,

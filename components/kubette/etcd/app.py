@@ -52,10 +52,12 @@ from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.stdx.tasks import Scope
 
 log = logs.logger(__name__)
-_BY_LEARNERS = (b"/etcdserverpb.KV/", b"/etcdserverpb.Maintenance/Status", b"/etcdserverpb.Maintenance/Snapshot")  # KV looks at the request
+# KV looks at the request
+_BY_LEARNERS = (b"/etcdserverpb.KV/", b"/etcdserverpb.Maintenance/Status", b"/etcdserverpb.Maintenance/Snapshot")
 CERTIFICATE_REFRESH_S = 10.0
 DEFAULT_PING_MIN_S = 300.0  # grpc-go's own, which holds when etcd says nothing
-THREAD_SWITCH_S = 0.0005  # requests wait no longer than this for the thread that writes a snapshot (Python's default: ten times as long)
+# requests wait no longer than this for the thread that writes a snapshot (Python's default: ten times as long)
+THREAD_SWITCH_S = 0.0005
 
 
 async def serve(config: Config, version: str) -> None:
@@ -65,8 +67,12 @@ async def serve(config: Config, version: str) -> None:
         memory_lock.lock_all()
     config = replace(
         config,
-        client_tls=tls_contexts.prepare(config.client_tls, "client", config.data_dir, config.listen_client_urls, config.certificate_years),
-        peer_tls=tls_contexts.prepare(config.peer_tls, "peer", config.data_dir, config.listen_peer_urls, config.certificate_years),
+        client_tls=tls_contexts.prepare(
+            config.client_tls, "client", config.data_dir, config.listen_client_urls, config.certificate_years
+        ),
+        peer_tls=tls_contexts.prepare(
+            config.peer_tls, "peer", config.data_dir, config.listen_peer_urls, config.certificate_years
+        ),
     )
     peer_server = tls_contexts.server_context(config.peer_tls)
     peer_client = tls_contexts.client_context(config.peer_tls)
@@ -84,7 +90,15 @@ async def serve(config: Config, version: str) -> None:
         request_timeout_s=5.0 + 2 * config.election_s,
         slow_apply_s=config.slow_apply_s,
     )
-    server = Server(booted.member_id, booted.cluster_id, booted.state, booted.snap_directory, limits, SYSTEM_CLOCK, config.election_s)
+    server = Server(
+        booted.member_id,
+        booted.cluster_id,
+        booted.state,
+        booted.snap_directory,
+        limits,
+        SYSTEM_CLOCK,
+        config.election_s,
+    )
     try:
         server.callers.jwt = jwt_tokens.parse(config.auth_token, SYSTEM_CLOCK)
     except FlagError as error:
@@ -106,7 +120,9 @@ async def serve(config: Config, version: str) -> None:
             async with contextlib.AsyncExitStack() as stack:
                 members = _Port(peer_server, config.peer_tls, "peer", scope, config)
                 for url in config.listen_peer_urls:
-                    await members.listen(stack, url, None, services.handle_peer, lambda path: path == peer_snapshots.PATH)
+                    await members.listen(
+                        stack, url, None, services.handle_peer, lambda path: path == peer_snapshots.PATH
+                    )
                     announcements.serving_members(url)
                 if config.initial_corrupt_check:
                     await checker.initial()
@@ -124,11 +140,16 @@ async def serve(config: Config, version: str) -> None:
 
 
 async def _hand_over(server: Server, peers: Transport, election_s: float) -> None:
-    """A leader that is told to end leaves its office to whom it has heard of for longest, so that nobody waits for an election.
+    """A leader that is told to end leaves its office to whom it has heard of for longest, so that nobody waits for an
+    election.
 
     It does not wait for longer than that would take: the others may be ending too.
     """
-    others = {member.id: peers.active_s(member.id) for member in server.state.membership.voters() if member.id != server.member_id}
+    others = {
+        member.id: peers.active_s(member.id)
+        for member in server.state.membership.voters()
+        if member.id != server.member_id
+    }
     heard = max(others, key=others.__getitem__, default=0)
     if server.is_leader and others.get(heard):
         with contextlib.suppress(TimeoutError, RpcError):
@@ -178,7 +199,12 @@ class _Port:
     ) -> asyncio.Server:
         """A client port, where nobody is served yet: HTTP requests pass the rules for host names and origins first."""
         if http is not None:
-            http = origin.guarded(http, secure=url.startswith(("https", "unixs")), hosts=self._config.host_whitelist, origins=self._config.cors)
+            http = origin.guarded(
+                http,
+                secure=url.startswith(("https", "unixs")),
+                hosts=self._config.host_whitelist,
+                origins=self._config.cors,
+            )
         return await self.listen(stack, url, grpc, http, streams_body, later=True)
 
 
@@ -222,7 +248,11 @@ class _Services:
             rooms.append(JsonGateway(self.methods, self._admit))
         if config.enable_v2:
             users = V2Users(server, config.client_tls.client_cert_auth)
-            rooms += [V2Keys(server, self.registry, users), V2Members(server, self.cluster, config.name, users, peers.appends), V2Auth(server, users)]
+            rooms += [
+                V2Keys(server, self.registry, users),
+                V2Members(server, self.cluster, config.name, users, peers.appends),
+                V2Auth(server, users),
+            ]
         self._rooms = rooms
 
     def admit(self, call: Call) -> "asyncio.Future[None] | None":
@@ -300,7 +330,10 @@ def _start(
 
 
 async def _drive(raft: RaftLoop) -> None:
-    """Raises StartupError when the disk fails. Never try again then: a second fsync may succeed although the data is gone."""
+    """Raises StartupError when the disk fails.
+
+    Never try again then: a second fsync may succeed although the data is gone.
+    """
     try:
         await raft.run()
     except wal.WalError as error:
@@ -325,7 +358,8 @@ async def _run(
 ) -> None:
     client_context = tls_contexts.server_context(config.client_tls)
     if client_context is not None:
-        # gRPC clients offer h2 alone; who offers both (curl, browsers) wants the HTTP APIs, which are served by HTTP/1.1.
+        # gRPC clients offer h2 alone; who offers both (curl, browsers) wants the HTTP APIs, which are served by
+        # HTTP/1.1.
         client_context.set_alpn_protocols(["http/1.1", "h2"])
     pairs.append((client_context, config.client_tls))
     scope.start(_follow_certificates(pairs), name="certificates")
@@ -333,14 +367,25 @@ async def _run(
     for url in config.listen_metrics_urls:
         await clients.listen(stack, url, None, services.health.handle)
     keepalive = config.keepalive
-    settings = Settings(config.max_concurrent_streams, keepalive.min_time_s or DEFAULT_PING_MIN_S, keepalive.interval_s, keepalive.timeout_s)
-    handler = GrpcHandler(services.methods, config.max_request_bytes + REQUEST_OVERHEAD_BYTES, scope, services.admit, settings)
+    settings = Settings(
+        config.max_concurrent_streams,
+        keepalive.min_time_s or DEFAULT_PING_MIN_S,
+        keepalive.interval_s,
+        keepalive.timeout_s,
+    )
+    handler = GrpcHandler(
+        services.methods, config.max_request_bytes + REQUEST_OVERHEAD_BYTES, scope, services.admit, settings
+    )
     network_metrics.register_grpc(services.registry, handler, config.slow_call_s, config.extensive_metrics)
     http = services.handle_client
     http_elsewhere = bool(config.listen_client_http_urls)
-    ports = [await clients.listen_clients(stack, url, handler, None if http_elsewhere else http) for url in config.listen_client_urls]
+    ports = [
+        await clients.listen_clients(stack, url, handler, None if http_elsewhere else http)
+        for url in config.listen_client_urls
+    ]
     ports += [await clients.listen_clients(stack, url, None, http) for url in config.listen_client_http_urls]
-    # Clients wait until the cluster knows this member's name and client URLs; by then it has everything that was committed before.
+    # Clients wait until the cluster knows this member's name and client URLs; by then it has everything that was
+    # committed before.
     await _until(scope, server.published)
     for port in ports:
         await port.start_serving()
@@ -358,7 +403,11 @@ async def _run(
 
 async def _follow_certificates(contexts: Sequence[tuple[ssl.SSLContext | None, Tls]]) -> None:
     """Renewed certificates are used for new connections, without a restart."""
-    pairs = [tls.ReloadingPair(context, files.cert_file, files.key_file) for context, files in contexts if context is not None]
+    pairs = [
+        tls.ReloadingPair(context, files.cert_file, files.key_file)
+        for context, files in contexts
+        if context is not None
+    ]
     while pairs:
         await asyncio.sleep(CERTIFICATE_REFRESH_S)
         for pair in pairs:
@@ -367,7 +416,10 @@ async def _follow_certificates(contexts: Sequence[tuple[ssl.SSLContext | None, T
 
 
 async def _until(scope: Scope, event: asyncio.Event) -> None:
-    """Wait for `event`. A part that fails raises here, and is not taken for the request to end, after which a leader hands over."""
+    """Wait for `event`.
+
+    A part that fails raises here, and is not taken for the request to end, after which a leader hands over.
+    """
     waits = [scope.start(event.wait()), scope.start(scope.wait())]
     try:
         done, _ = await asyncio.wait(waits, return_when=asyncio.FIRST_COMPLETED)

@@ -1,7 +1,8 @@
-"""A copy of a member's data directory from which another cluster begins: what upstream calls `backup`, the way before snapshots.
+"""A copy of a member's data directory from which another cluster begins: what upstream calls `backup`, the way before
+snapshots.
 
-The copy holds the state at the end of the log, as a snapshot with an empty log behind it, under new ids and without the old members; a member
-started from it with `--force-new-cluster` is the first of the new cluster.
+The copy holds the state at the end of the log, as a snapshot with an empty log behind it, under new ids and without the
+old members; a member started from it with `--force-new-cluster` is the first of the new cluster.
 """
 
 import time

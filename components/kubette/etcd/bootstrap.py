@@ -1,7 +1,7 @@
 """From an empty or used data directory to a node that can run.
 
-A new cluster's log begins with one configuration entry a member, committed: every member writes the same ones, and from there
-on starting for the first time and restarting are the same thing.
+A new cluster's log begins with one configuration entry a member, committed: every member writes the same ones, and from
+there on starting for the first time and restarting are the same thing.
 """
 
 import asyncio
@@ -63,7 +63,8 @@ async def open_member(config: Config, peer_context: ssl.SSLContext | None) -> Bo
             seeds = await _create(config, wal_dir, peer_context)
         booted = open_files(config, fresh, seeds, SYSTEM_DISK, random.Random())
         if not SYSTEM_DISK.exists(snap_directory / "db"):
-            # Empty until the first snapshot (the log has everything), but there from the first minute, where those who make backups look for it.
+            # Empty until the first snapshot (the log has everything), but there from the first minute, where those who
+            # make backups look for it.
             snapshotter.write_database(snap_directory / "db", snapshotter.capture(booted.state, ConfState()))
         return booted
     except OSError as error:
@@ -73,9 +74,11 @@ async def open_member(config: Config, peer_context: ssl.SSLContext | None) -> Bo
 
 
 def _check_no_database(path: Path, wal_dir: Path) -> None:
-    """A new log would begin below the database's index, and all that it said up to there be taken for applied. Raises StartupError, SnapshotError.
+    """A new log would begin below the database's index, and all that it said up to there be taken for applied. Raises
+    StartupError, SnapshotError.
 
-    It happens where the log is elsewhere (--wal-dir) or its disk is not mounted. Upstream starts all the same, and its writes time out.
+    It happens where the log is elsewhere (--wal-dir) or its disk is not mounted. Upstream starts all the same, and its
+    writes time out.
     """
     if index := _index_of(path, SYSTEM_DISK):
         raise StartupError(f"snap: database {path} is at index {index}, but there is no log in {wal_dir}")
@@ -118,7 +121,10 @@ async def _create(config: Config, wal_dir: Path, peer_context: ssl.SSLContext | 
 
 
 async def _names_of(there: list[Member], initial: Mapping[str, Sequence[str]], cluster_id: int) -> dict[int, str]:
-    """The members of the cluster to join by the names that they have here: the same ones, or something is wrong. Raises StartupError."""
+    """The members of the cluster to join by the names that they have here: the same ones, or something is wrong.
+
+    Raises StartupError.
+    """
     error = ""
     names = dict[int, str]()
     if len(there) != len(initial):
@@ -128,7 +134,9 @@ async def _names_of(there: list[Member], initial: Mapping[str, Sequence[str]], c
         if found:
             names[member.id] = found[0]
         else:
-            error = error or f"PeerURLs: no match found for existing member ({member.id:x}, [{' '.join(member.peer_urls)}])"
+            error = (
+                error or f"PeerURLs: no match found for existing member ({member.id:x}, [{' '.join(member.peer_urls)}])"
+            )
     if error:
         members = " ".join(f"{member.id:x}=[{' '.join(member.peer_urls)}]" for member in there)
         raise StartupError(f"error validating peerURLs {{ClusterID:{cluster_id:x} Members:[{members}]}}: {error}")
@@ -151,12 +159,18 @@ async def _resolved(url: str) -> tuple[str, object]:
     parts = urlsplit(url)
     if parts.scheme in ("unix", "unixs"):
         return parts.scheme, parts.netloc + parts.path
-    (*_, address), *_ = await asyncio.get_running_loop().getaddrinfo(parts.hostname, parts.port, type=socket.SOCK_STREAM)
+    (*_, address), *_ = await asyncio.get_running_loop().getaddrinfo(
+        parts.hostname, parts.port, type=socket.SOCK_STREAM
+    )
     return parts.scheme, str(address)
 
 
 def _check_not_started(own: list[Member]) -> None:
-    """A member that has lost its data must not come back as itself: it has forgotten votes and entries that others count on. Raises StartupError."""
+    """A member that has lost its data must not come back as itself: it has forgotten votes and entries that others
+    count on.
+
+    Raises StartupError.
+    """
     for member in own:
         if member.client_urls:
             raise StartupError(f"member {member.id:x} has already been bootstrapped")
@@ -171,7 +185,9 @@ def write_first_log(config: Config, initial: dict[str, tuple[str, ...]], disk: D
     write_log(Path(config.wal_dir), members[config.name].id, cluster_id, HardState(1, 0, len(entries)), entries, disk)
 
 
-def write_log(wal_dir: Path, member_id: int, cluster_id: int, state: HardState, entries: list[Entry], disk: Disk) -> None:
+def write_log(
+    wal_dir: Path, member_id: int, cluster_id: int, state: HardState, entries: list[Entry], disk: Disk
+) -> None:
     """A log that begins with these entries; without any, of a member that joins and is told everything."""
     disk.make_directory(wal_dir.parent)
     metadata = Metadata(NodeID=member_id, ClusterID=cluster_id).SerializeToString()
@@ -185,7 +201,9 @@ async def _ask_members(urls: list[str], context: ssl.SSLContext | None) -> tuple
         answer = await _ask(url, context, peer_http.QUESTION_TIMEOUT_S)
         if answer is not None:
             return answer
-    raise StartupError("cannot fetch cluster info from peer urls: could not retrieve cluster information from the given URLs")
+    raise StartupError(
+        "cannot fetch cluster info from peer urls: could not retrieve cluster information from the given URLs"
+    )
 
 
 async def _ask(url: str, context: ssl.SSLContext | None, timeout_s: float) -> tuple[list[Member], int] | None:
@@ -205,7 +223,10 @@ async def _ask(url: str, context: ssl.SSLContext | None, timeout_s: float) -> tu
 
 
 def open_files(config: Config, fresh: bool, seeds: list[Member], disk: Disk, rng: random.Random) -> Booted:
-    """A node as its files say it was left. Raises WalError (also when another process has them), SnapshotError, StartupError, OSError."""
+    """A node as its files say it was left.
+
+    Raises WalError (also when another process has them), SnapshotError, StartupError, OSError.
+    """
     log_file = wal.Wal.lock(Path(config.wal_dir), disk)
     try:
         return _open_held(config, fresh, seeds, disk, rng, log_file)
@@ -214,7 +235,9 @@ def open_files(config: Config, fresh: bool, seeds: list[Member], disk: Disk, rng
         raise
 
 
-def _open_held(config: Config, fresh: bool, seeds: list[Member], disk: Disk, rng: random.Random, log_file: wal.Wal) -> Booted:
+def _open_held(
+    config: Config, fresh: bool, seeds: list[Member], disk: Disk, rng: random.Random, log_file: wal.Wal
+) -> Booted:
     wal_dir = Path(config.wal_dir)
     snap_directory = Path(config.data_dir) / "member" / "snap"
     snapshot = snapshotter.load_newest(snap_directory, wal.snapshot_positions(wal_dir, disk), disk) or Snapshot()
@@ -258,26 +281,35 @@ def _put_in_place(snap_directory: Path, snapshot: Snapshot, disk: Disk) -> None:
 def _is_made_by(log: RaftLog, state: State) -> bool:
     """Whether the state is what the log's own entries made.
 
-    Not that of a database which was received right before a crash: the log does not know of it yet, and may end in what the leader's snapshot
-    was to replace.
+    Not that of a database which was received right before a crash: the log does not know of it yet, and may end in what
+    the leader's snapshot was to replace.
     """
     return state.applied_index == log.offset or log.match_term(state.applied_index, state.applied_term)
 
 
 def _seems_made_by(log: RaftLog, state: State) -> bool:
-    """The same, or likely so: the database of an etcd 3.4 that was killed is ahead of what its log knows to be committed, and does not say its term."""
+    """The same, or likely so: the database of an etcd 3.4 that was killed is ahead of what its log knows to be
+    committed, and does not say its term.
+    """
     return _is_made_by(log, state) or (not state.applied_term and state.applied_index <= log.last_index)
 
 
-def load_state(snap_directory: Path, snapshot: Snapshot, contents: wal.Contents, min_ttl: int, disk: Disk, max_learners: int = 1) -> State:
-    """The state as database and snapshot have it; the log's entries behind the snapshot are still to be applied. Raises SnapshotError, StartupError."""
+def load_state(
+    snap_directory: Path, snapshot: Snapshot, contents: wal.Contents, min_ttl: int, disk: Disk, max_learners: int = 1
+) -> State:
+    """The state as database and snapshot have it; the log's entries behind the snapshot are still to be applied.
+
+    Raises SnapshotError, StartupError.
+    """
     state = empty_state(min_ttl)
     state.membership.max_learners = max_learners
     database = snap_directory / "db"
     if disk.exists(database):
         snapshotter.load_database(database, state, disk)
     if state.applied_index < snapshot.index:
-        raise StartupError(f"snap: database {database} is at index {state.applied_index}, older than its snapshot at {snapshot.index}")
+        raise StartupError(
+            f"snap: database {database} is at index {state.applied_index}, older than its snapshot at {snapshot.index}"
+        )
     raft_log = RaftLog(snapshot, contents.entries)
     if not state.applied_term and state.applied_index <= max(contents.hard_state.commit, snapshot.index):
         # A database of etcd 3.4 does not say; what is committed is the same in every log.

@@ -39,7 +39,9 @@ async def _compact(server: Server, revision: int) -> None:
     if not server.is_leader or revision <= max(server.state.store.compacted, 1):
         return
     try:
-        await server.proposals.propose(COMPACTION, pb.CompactionRequest(revision=revision).SerializeToString(), as_root=True)
+        await server.proposals.propose(
+            COMPACTION, pb.CompactionRequest(revision=revision).SerializeToString(), as_root=True
+        )
     except RpcError as error:
         log.warning("Failed auto compaction", revision=revision, err=error.message)
     else:

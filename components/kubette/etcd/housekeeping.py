@@ -1,4 +1,6 @@
-"""What needs a clock, but not an exact one: requests and reads whose time is over, progress that waited, streams without a leader."""
+"""What needs a clock, but not an exact one: requests and reads whose time is over, progress that waited, streams
+without a leader.
+"""
 
 import asyncio
 

@@ -105,7 +105,10 @@ def _apply_change(state: State, entry: Entry) -> None:
 
 
 def has_v2_content(data_dir: Path) -> bool:
-    """Whether the newest snapshot has anything in its v2 store beside what etcd keeps there itself. Raises OfflineError."""
+    """Whether the newest snapshot has anything in its v2 store beside what etcd keeps there itself.
+
+    Raises OfflineError.
+    """
     snap_dir = data_dir / "member" / "snap"
     wal_dir = data_dir / "member" / "wal"
     try:
@@ -149,7 +152,9 @@ def write_meta(data_dir: Path, buckets: bbolt.Buckets, meta: Mapping[bytes, byte
 
 
 def v2_nodes(state: State, with_ttl: bool) -> Nodes:
-    """Every node below the root of the users' keys, that one first, by key; those with a time to live only when asked for."""
+    """Every node below the root of the users' keys, that one first, by key; those with a time to live only when asked
+    for.
+    """
     found: Nodes = []
 
     def take(node: dict[str, Any]) -> None:
@@ -191,7 +196,9 @@ def write_pairs(data_dir: Path, state: State, pairs: list[KeyValue]) -> None:
     learners = tuple(each.id for each in members if each.is_learner)
     conf_state = ConfState(voters, learners)
     buckets = snapshotter.capture(state, conf_state).buckets()
-    added = {revision.to_key(revision.pack(pair.mod_revision), tombstone=False): pair.SerializeToString() for pair in pairs}
+    added = {
+        revision.to_key(revision.pack(pair.mod_revision), tombstone=False): pair.SerializeToString() for pair in pairs
+    }
     kept = (each for each in buckets[b"key"] if each[0] not in added)
     buckets[b"key"] = heapq.merge(kept, sorted(added.items()))
     snapshot_files.write_database(data_dir / "member" / "snap" / "db", buckets)

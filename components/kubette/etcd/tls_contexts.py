@@ -1,4 +1,6 @@
-"""TLS of the two sides, clients and members: contexts out of files, certificates made where none are given, and who is let in."""
+"""TLS of the two sides, clients and members: contexts out of files, certificates made where none are given, and who is
+let in.
+"""
 
 import asyncio
 import os
@@ -21,7 +23,10 @@ _LOOKUP_TIMEOUT_S = 5.0
 
 
 def prepare(files: Tls, side: str, data_dir: str, urls: Iterable[str], years: int) -> Tls:
-    """The files to use: those given, or (with --auto-tls) a self-signed pair in the data directory, made once. Raises StartupError."""
+    """The files to use: those given, or (with --auto-tls) a self-signed pair in the data directory, made once.
+
+    Raises StartupError.
+    """
     if bool(files.cert_file) != bool(files.key_file):
         raise StartupError(f"KeyFile and CertFile must both be present[key: {files.key_file}, cert: {files.cert_file}]")
     if not files.auto:
@@ -76,7 +81,11 @@ def server_context(files: Tls) -> ssl.SSLContext | None:
 
 def when_calling(files: Tls) -> Tls:
     """The files with the certificate that this member shows where it is the one who calls."""
-    return replace(files, cert_file=files.client_cert_file, key_file=files.client_key_file) if files.client_cert_file else files
+    return (
+        replace(files, cert_file=files.client_cert_file, key_file=files.client_key_file)
+        if files.client_cert_file
+        else files
+    )
 
 
 def client_context(files: Tls) -> ssl.SSLContext | None:
@@ -92,12 +101,17 @@ def client_context(files: Tls) -> ssl.SSLContext | None:
 
 
 def _call_allowed_only(context: ssl.SSLContext, files: Tls) -> None:
-    """Refuse to dial a peer that may not connect to this member, as upstream does. It would get a connection that way."""
+    """Refuse to dial a peer that may not connect to this member, as upstream does.
+
+    It would get a connection that way.
+    """
 
     class Checked(tls.Connection):
         def do_handshake(self) -> None:
             super().do_handshake()
-            if reason := peer_identity.refusal(self.getpeercert() or {}, (), files.allowed_cns, files.allowed_hostnames, ()):
+            if reason := peer_identity.refusal(
+                self.getpeercert() or {}, (), files.allowed_cns, files.allowed_hostnames, ()
+            ):
                 raise ssl.SSLCertVerificationError(reason)
 
     context.sslobject_class = Checked
@@ -118,7 +132,9 @@ class ClientVerifier:
     @property
     def is_needed(self) -> bool:
         files = self._files
-        return bool(files.cert_file and (files.crl_file or files.allowed_cns or files.allowed_hostnames or self._check_address))
+        return bool(
+            files.cert_file and (files.crl_file or files.allowed_cns or files.allowed_hostnames or self._check_address)
+        )
 
     def _load_revoked(self) -> None:
         """Follow the revocation list. Raises StartupError."""
@@ -150,7 +166,9 @@ class ClientVerifier:
         if not certificate:
             return ""  # none was asked for
         sent = _serials(transport, certificate) if self._revoked else ()
-        reason = peer_identity.refusal(certificate, sent, self._files.allowed_cns, self._files.allowed_hostnames, self._revoked)
+        reason = peer_identity.refusal(
+            certificate, sent, self._files.allowed_cns, self._files.allowed_hostnames, self._revoked
+        )
         if reason or not self._check_address:
             return reason
         remote = _remote(transport)
@@ -160,7 +178,9 @@ class ClientVerifier:
         return "" if verdict else f"x509: certificate is not valid for {remote}"
 
     async def looked_up(self, transport: asyncio.BaseTransport) -> str:
-        """The verdict when only the name service can tell: by the names of the address, or the addresses of the certificate's DNS names."""
+        """The verdict when only the name service can tell: by the names of the address, or the addresses of the
+        certificate's DNS names.
+        """
         certificate = transport.get_extra_info("peercert") or {}
         remote = _remote(transport)
         names = peer_identity.dns_names(certificate)
@@ -176,7 +196,9 @@ class ClientVerifier:
                 continue
             if any(address[0] == remote for *_, address in found):
                 return ""
-        return f'tls: "{remote}" does not match any of DNSNames [{" ".join(repr(each) for each in names)}]'.replace("'", '"')
+        return f'tls: "{remote}" does not match any of DNSNames [{" ".join(repr(each) for each in names)}]'.replace(
+            "'", '"'
+        )
 
     def refuse(self, transport: asyncio.BaseTransport, reason: str) -> None:
         log.warning(f"rejected connection on {self._endpoint} endpoint", remote_addr=_remote(transport), err=reason)
@@ -201,7 +223,10 @@ async def _names_of(address: str) -> list[str]:
 
 
 def tell_failures(context: ssl.SSLContext, endpoint: str) -> None:
-    """Log handshakes that fail: the event loop drops such a connection without a word. (Whose it was the loop does not tell either.)"""
+    """Log handshakes that fail: the event loop drops such a connection without a word.
+
+    (Whose it was the loop does not tell either.)
+    """
 
     class Told(tls.Connection):
         def do_handshake(self) -> None:

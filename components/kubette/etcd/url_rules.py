@@ -1,4 +1,6 @@
-"""Pure: what etcd accepts as the URLs of listeners and members, and its words for what it does not (upstream's `types.NewURLs`)."""
+"""Pure: what etcd accepts as the URLs of listeners and members, and its words for what it does not (upstream's
+`types.NewURLs`).
+"""
 
 from collections.abc import Iterable
 from urllib.parse import urlsplit

@@ -1,6 +1,7 @@
 """Pure: which etcd release this process reports, and as which one a cluster of several works together.
 
-A process runs as a version, as an image's tag says upstream. A cluster works as the oldest release among its members: only what that one knows goes into the log.
+A process runs as a version, as an image's tag says upstream. A cluster works as the oldest release among its members:
+only what that one knows goes into the log.
 """
 
 import re
@@ -37,14 +38,18 @@ def is_version(text: str) -> bool:
 
 
 def is_compatible(server: str, min_cluster: str, own: str) -> bool:
-    """Whether a member of version `server`, which can live with clusters from `min_cluster` on, and we can be in one cluster."""
+    """Whether a member of version `server`, which can live with clusters from `min_cluster` on, and we can be in one
+    cluster.
+    """
     if not is_version(server) or not is_version(min_cluster):
         return False
     return not is_before(server, MIN_CLUSTER_VERSION) and not is_before(own, min_cluster)
 
 
 def decide(current: str, servers: Sequence[str]) -> str:
-    """The version that a cluster at `current` (empty: none yet) should be at; a member that cannot be asked is an empty version."""
+    """The version that a cluster at `current` (empty: none yet) should be at; a member that cannot be asked is an empty
+    version.
+    """
     known = [cluster_version(each) for each in servers if each]
     lowest = min(known, key=_minor)
     if len(known) == len(servers) or (current and is_before(lowest, current)):

@@ -34,7 +34,11 @@ class ZapSink:
         caller = "/".join(name.split(".")[-2:]) + f".py:{sys._getframe(depth).f_lineno}"
         fields = {("error" if key == "err" else key.replace("_", "-")): _value(value) for key, value in pairs.items()}
         if self._form == "json":
-            line = json.dumps({"level": level, "ts": _stamp(), "caller": caller, "msg": message, **fields}, separators=(",", ":"), ensure_ascii=False)
+            line = json.dumps(
+                {"level": level, "ts": _stamp(), "caller": caller, "msg": message, **fields},
+                separators=(",", ":"),
+                ensure_ascii=False,
+            )
         else:
             rest = "\t" + json.dumps(fields, ensure_ascii=False) if fields else ""
             line = f"{_stamp()}\t{level}\t{caller}\t{message}{rest}"
@@ -53,7 +57,11 @@ def _value(value: Any) -> Any:
 def _stamp() -> str:
     now = SYSTEM_CLOCK.wall()
     zone = time.strftime("%z", time.localtime(now))
-    return time.strftime("%Y-%m-%dT%H:%M:%S", time.localtime(now)) + f".{int(now % 1 * 1e6):06d}" + ("Z" if zone == "+0000" else zone)
+    return (
+        time.strftime("%Y-%m-%dT%H:%M:%S", time.localtime(now))
+        + f".{int(now % 1 * 1e6):06d}"
+        + ("Z" if zone == "+0000" else zone)
+    )
 
 
 def install(config: Logging) -> None:
@@ -71,6 +79,8 @@ def install(config: Logging) -> None:
             else:
                 outputs[name] = open(name, "a")  # noqa: SIM115
         except OSError as error:
-            raise StartupError(f'couldn\'t open sink "{name}": open {name}: {(error.strerror or str(error)).lower()}') from error
+            raise StartupError(
+                f'couldn\'t open sink "{name}": open {name}: {(error.strerror or str(error)).lower()}'
+            ) from error
     logs.set_verbosity(DEBUG_VERBOSITY if config.level == "debug" else 0)
     logs.set_sink(ZapSink(config.level, config.format, list(outputs.values())))

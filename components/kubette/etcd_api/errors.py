@@ -63,11 +63,17 @@ LEASE_TTL_TOO_LARGE: Spec = (Code.OUT_OF_RANGE, "etcdserver: too large lease TTL
 WATCH_CANCELED: Spec = (Code.CANCELLED, "etcdserver: watch canceled")
 MEMBER_EXIST: Spec = (Code.FAILED_PRECONDITION, "etcdserver: member ID already exist")
 PEER_URL_EXIST: Spec = (Code.FAILED_PRECONDITION, "etcdserver: Peer URLs already exists")
-MEMBER_NOT_ENOUGH_STARTED: Spec = (Code.FAILED_PRECONDITION, "etcdserver: re-configuration failed due to not enough started members")
+MEMBER_NOT_ENOUGH_STARTED: Spec = (
+    Code.FAILED_PRECONDITION,
+    "etcdserver: re-configuration failed due to not enough started members",
+)
 MEMBER_BAD_URLS: Spec = (Code.INVALID_ARGUMENT, "etcdserver: given member URLs are invalid")
 MEMBER_NOT_FOUND: Spec = (Code.NOT_FOUND, "etcdserver: member not found")
 MEMBER_NOT_LEARNER: Spec = (Code.FAILED_PRECONDITION, "etcdserver: can only promote a learner member")
-LEARNER_NOT_READY: Spec = (Code.FAILED_PRECONDITION, "etcdserver: can only promote a learner member which is in sync with leader")
+LEARNER_NOT_READY: Spec = (
+    Code.FAILED_PRECONDITION,
+    "etcdserver: can only promote a learner member which is in sync with leader",
+)
 TOO_MANY_LEARNERS: Spec = (Code.FAILED_PRECONDITION, "etcdserver: too many learner members in cluster")
 CLUSTER_ID_MISMATCH: Spec = (Code.FAILED_PRECONDITION, "etcdserver: cluster ID mismatch")
 REQUEST_TOO_LARGE: Spec = (Code.INVALID_ARGUMENT, "etcdserver: request is too large")

@@ -1,4 +1,7 @@
-"""The connections to a cluster's endpoints, and which of them is in use. Bodies are raw bytes: messages are made by the callers."""
+"""The connections to a cluster's endpoints, and which of them is in use.
+
+Bodies are raw bytes: messages are made by the callers.
+"""
 
 import asyncio
 import functools
@@ -23,7 +26,10 @@ class Channels:
 
     def __init__(self, endpoints: Sequence[str], ca_file: str = "", cert_file: str = "", key_file: str = "") -> None:
         assert endpoints, "no endpoints"
-        self._channels = [_Channel(one, _context(ca_file, cert_file, key_file) if one.startswith("https://") else None) for one in endpoints]
+        self._channels = [
+            _Channel(one, _context(ca_file, cert_file, key_file) if one.startswith("https://") else None)
+            for one in endpoints
+        ]
         self.current = 0
 
     def __len__(self) -> int:
@@ -39,7 +45,9 @@ class Channels:
         connection = await self._channels[at].connected(min(timeout_s, DIAL_TIMEOUT_S))
         try:
             async with asyncio.timeout(timeout_s):
-                call = await connection.begin(method, request, ("grpc-timeout", f"{math.ceil(timeout_s * 1000)}m"), is_unary=True)
+                call = await connection.begin(
+                    method, request, ("grpc-timeout", f"{math.ceil(timeout_s * 1000)}m"), is_unary=True
+                )
                 try:
                     answer, more = await call.read(), await call.read()
                 finally:
@@ -71,7 +79,8 @@ class _Channel:
 
     async def connected(self, timeout_s: float) -> Connection:
         """Raises a definite EtcdError."""
-        # Before the lock, which lets one waiter through in a turn of the loop: under load a queue at it would never end.
+        # Before the lock, which lets one waiter through in a turn of the loop: under load a queue at it would never
+        # end.
         if self._connection is not None and not self._connection.refusal:
             return self._connection
         async with self._dialling:
@@ -84,7 +93,11 @@ class _Channel:
                     return self._connection
                 except (OSError, ValueError) as error:
                     self._failure, self._failed_at = _words(error), SYSTEM_CLOCK.monotonic()
-            raise EtcdError(Code.UNAVAILABLE, f"connection error: dial {self._url.netloc or self._url.path}: {self._failure}", definite=True)
+            raise EtcdError(
+                Code.UNAVAILABLE,
+                f"connection error: dial {self._url.netloc or self._url.path}: {self._failure}",
+                definite=True,
+            )
 
     async def _dial(self) -> Connection:
         loop = asyncio.get_running_loop()
@@ -93,7 +106,9 @@ class _Channel:
         if url.scheme == "unix":
             _, connection = await loop.create_unix_connection(new, url.netloc + url.path)
         else:
-            _, connection = await loop.create_connection(new, url.hostname or "localhost", url.port or 443, ssl=self._context)
+            _, connection = await loop.create_connection(
+                new, url.hostname or "localhost", url.port or 443, ssl=self._context
+            )
         try:
             # Nothing is asked before the server has spoken: up to then a failure is definite.
             await connection.settled.wait()

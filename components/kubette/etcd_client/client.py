@@ -1,8 +1,9 @@
 """One client for all endpoints of a cluster.
 
-Requests go to the endpoint that answered last; when it cannot be reached, to the next. A read is asked again
-wherever it failed for want of a server; a write only if it surely never left (EtcdError.never_sent). This is the one place that repeats a call:
-for `patience_s` from the first failure, or until the caller's own deadline (`asyncio.timeout`) cancels it.
+Requests go to the endpoint that answered last; when it cannot be reached, to the next. A read is asked again wherever
+it failed for want of a server; a write only if it surely never left (EtcdError.never_sent). This is the one place that
+repeats a call: for `patience_s` from the first failure, or until the caller's own deadline (`asyncio.timeout`) cancels
+it.
 """
 
 import asyncio
@@ -60,7 +61,15 @@ class Client:
     async def __aexit__(self, *_: object) -> None:
         await self.close()
 
-    async def _call(self, method: str, request: Message, response: type[Answer], *, idempotent: bool, patience_s: float | None = None) -> Answer:
+    async def _call(
+        self,
+        method: str,
+        request: Message,
+        response: type[Answer],
+        *,
+        idempotent: bool,
+        patience_s: float | None = None,
+    ) -> Answer:
         """One unary call, tried again wherever that is safe."""
         body = request.SerializeToString()
         failures = 0
@@ -85,11 +94,20 @@ class Client:
                 await asyncio.sleep(_RETRY.delay(failures - len(self._channels)))
 
     async def range(
-        self, key: bytes, range_end: bytes = b"", *, limit: int = 0, revision: int = 0, keys_only: bool = False, patience_s: float | None = None
+        self,
+        key: bytes,
+        range_end: bytes = b"",
+        *,
+        limit: int = 0,
+        revision: int = 0,
+        keys_only: bool = False,
+        patience_s: float | None = None,
     ) -> pb.RangeResponse:
         """A linearizable read."""
         request = pb.RangeRequest(key=key, range_end=range_end, limit=limit, revision=revision, keys_only=keys_only)
-        return await self._call("/etcdserverpb.KV/Range", request, pb.RangeResponse, idempotent=True, patience_s=patience_s)
+        return await self._call(
+            "/etcdserverpb.KV/Range", request, pb.RangeResponse, idempotent=True, patience_s=patience_s
+        )
 
     async def range_as_is(self, key: bytes, range_end: bytes = b"") -> pb.RangeResponse:
         """A serializable read: of whatever revision the member has reached."""
@@ -109,7 +127,9 @@ class Client:
         return await self._call("/etcdserverpb.KV/Txn", request, pb.TxnResponse, idempotent=False)
 
     async def put_if(self, key: bytes, value: bytes, mod_revision: int, *, lease: int = 0) -> pb.TxnResponse:
-        """Put if the key's mod_revision is still this one (0: the key does not exist); otherwise the response carries the key as it is."""
+        """Put if the key's mod_revision is still this one (0: the key does not exist); otherwise the response carries
+        the key as it is.
+        """
         put = pb.PutRequest(key=key, value=value, lease=lease)
         return await self.txn(_guarded(key, mod_revision, pb.RequestOp(request_put=put)))
 
@@ -139,7 +159,12 @@ class Client:
         return await self._call("/etcdserverpb.Lease/LeaseGrant", request, pb.LeaseGrantResponse, idempotent=False)
 
     async def member_list(self) -> pb.MemberListResponse:
-        return await self._call("/etcdserverpb.Cluster/MemberList", pb.MemberListRequest(linearizable=True), pb.MemberListResponse, idempotent=True)
+        return await self._call(
+            "/etcdserverpb.Cluster/MemberList",
+            pb.MemberListRequest(linearizable=True),
+            pb.MemberListResponse,
+            idempotent=True,
+        )
 
     async def member_add(self, peer_urls: Sequence[str], *, is_learner: bool = False) -> pb.MemberAddResponse:
         request = pb.MemberAddRequest(peerURLs=list(peer_urls), isLearner=is_learner)
@@ -147,19 +172,27 @@ class Client:
 
     async def member_promote(self, member_id: int) -> pb.MemberPromoteResponse:
         request = pb.MemberPromoteRequest(ID=member_id)
-        return await self._call("/etcdserverpb.Cluster/MemberPromote", request, pb.MemberPromoteResponse, idempotent=False)
+        return await self._call(
+            "/etcdserverpb.Cluster/MemberPromote", request, pb.MemberPromoteResponse, idempotent=False
+        )
 
     async def member_remove(self, member_id: int) -> pb.MemberRemoveResponse:
         request = pb.MemberRemoveRequest(ID=member_id)
-        return await self._call("/etcdserverpb.Cluster/MemberRemove", request, pb.MemberRemoveResponse, idempotent=False)
+        return await self._call(
+            "/etcdserverpb.Cluster/MemberRemove", request, pb.MemberRemoveResponse, idempotent=False
+        )
 
     async def hash_kv(self, revision: int) -> pb.HashKVResponse:
         """The checksum of all up to that revision, of the endpoint that is in use."""
-        return await self._call("/etcdserverpb.Maintenance/HashKV", pb.HashKVRequest(revision=revision), pb.HashKVResponse, idempotent=True)
+        return await self._call(
+            "/etcdserverpb.Maintenance/HashKV", pb.HashKVRequest(revision=revision), pb.HashKVResponse, idempotent=True
+        )
 
     async def status(self) -> pb.StatusResponse:
         """The status of the endpoint that is in use."""
-        return await self._call("/etcdserverpb.Maintenance/Status", pb.StatusRequest(), pb.StatusResponse, idempotent=True)
+        return await self._call(
+            "/etcdserverpb.Maintenance/Status", pb.StatusRequest(), pb.StatusResponse, idempotent=True
+        )
 
 
 def _guarded(key: bytes, mod_revision: int, operation: pb.RequestOp) -> pb.TxnRequest:

@@ -1,7 +1,8 @@
 """gRPC calls on one HTTP/2 connection (RFC 9113), in the event loop itself.
 
-grpcio hands a stream's messages over from another thread, one in a turn of the loop. A busy API server has few turns, so its watch of etcd fell behind
-for good. Here all that has arrived is read at once, and all requests of a turn leave in one write.
+grpcio hands a stream's messages over from another thread, one in a turn of the loop. A busy API server has few turns,
+so its watch of etcd fell behind for good. Here all that has arrived is read at once, and all requests of a turn leave
+in one write.
 """
 
 import asyncio
@@ -58,7 +59,9 @@ class Call:
         """The next message, without waiting if it is here; None after the last. Raises EtcdError."""
         received = self.received
         while True:
-            if len(received) >= _MESSAGE.size and len(received) >= (end := _MESSAGE.size + _MESSAGE.unpack_from(received)[1]):
+            if len(received) >= _MESSAGE.size and len(received) >= (
+                end := _MESSAGE.size + _MESSAGE.unpack_from(received)[1]
+            ):
                 message = bytes(received[_MESSAGE.size : end])
                 del received[:end]
                 return message
@@ -106,7 +109,14 @@ class Connection(asyncio.Protocol):
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         self._transport = cast(asyncio.Transport, transport)
-        self._send(SETTINGS, 0, 0, _SETTING.pack(HEADER_TABLE_SIZE, 0) + _SETTING.pack(ENABLE_PUSH, 0) + _SETTING.pack(INITIAL_WINDOW_SIZE, WINDOW))
+        self._send(
+            SETTINGS,
+            0,
+            0,
+            _SETTING.pack(HEADER_TABLE_SIZE, 0)
+            + _SETTING.pack(ENABLE_PUSH, 0)
+            + _SETTING.pack(INITIAL_WINDOW_SIZE, WINDOW),
+        )
         self.acknowledge(0, WINDOW)
         self._flush()
         self._keepalive = self._loop.call_later(KEEPALIVE_S, self._check_silence, False)
@@ -138,7 +148,9 @@ class Connection(asyncio.Protocol):
         if is_silent:
             self._send(PING, 0, 0, bytes(8))
         # Twice in a period: a silence is noticed at the second look after it began.
-        self._keepalive = self._loop.call_later(KEEPALIVE_TIMEOUT_S if is_silent else KEEPALIVE_S / 2, self._check_silence, is_silent)
+        self._keepalive = self._loop.call_later(
+            KEEPALIVE_TIMEOUT_S if is_silent else KEEPALIVE_S / 2, self._check_silence, is_silent
+        )
 
     # Calls
 
@@ -154,7 +166,9 @@ class Connection(asyncio.Protocol):
         call = Call(self, self._next_stream, request, is_unary, self._first_window)
         self._next_stream += 2
         self._calls[call.stream] = call
-        block = header_blocks.encode(*self._target, (":path", method), ("content-type", "application/grpc"), ("te", "trailers"), metadata)
+        block = header_blocks.encode(
+            *self._target, (":path", method), ("content-type", "application/grpc"), ("te", "trailers"), metadata
+        )
         self._send(HEADERS, END_HEADERS, call.stream, header_blocks.NO_TABLE + block if call.stream == 1 else block)
         self.send_rest(call)
         return call
@@ -250,7 +264,14 @@ class Connection(asyncio.Protocol):
             self._send_requests()
         elif kind == RST_STREAM and call is not None:
             code = int.from_bytes(payload)
-            self.end(call, EtcdError(Code.UNAVAILABLE, f"stream terminated by RST_STREAM with error code: {code}", definite=code == REFUSED_STREAM))
+            self.end(
+                call,
+                EtcdError(
+                    Code.UNAVAILABLE,
+                    f"stream terminated by RST_STREAM with error code: {code}",
+                    definite=code == REFUSED_STREAM,
+                ),
+            )
         elif kind == SETTINGS and not flags & ACK:
             self._settings(dict(_SETTING.iter_unpack(payload)))
         elif kind == PING and not flags & ACK:

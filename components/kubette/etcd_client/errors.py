@@ -37,7 +37,9 @@ class EtcdError(Exception):
 
 
 class CompactedError(EtcdError):
-    """The revision asked for is gone; `compact_revision` is the oldest that is left (0 when the response did not say)."""
+    """The revision asked for is gone; `compact_revision` is the oldest that is left
+    (0 when the response did not say).
+    """
 
     def __init__(self, compact_revision: int = 0) -> None:
         super().__init__(Code.OUT_OF_RANGE, COMPACTED[1], definite=True)

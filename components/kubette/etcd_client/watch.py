@@ -1,7 +1,8 @@
 """A watch that survives its server.
 
-Counterpart of clientv3's watcher, for one range: the revision after the last event received (or told by a progress notice)
-is where it resumes, at whatever endpoint. Ends only by `CompactedError`, by the server cancelling it, by `on_created` refusing, or by closing it.
+Counterpart of clientv3's watcher, for one range: the revision after the last event received (or told by a progress
+notice) is where it resumes, at whatever endpoint. Ends only by `CompactedError`, by the server cancelling it, by
+`on_created` refusing, or by closing it.
 """
 
 import asyncio
@@ -19,14 +20,19 @@ _METHOD = "/etcdserverpb.Watch/Watch"
 
 
 class Watcher:
-    """`async for response in watcher`: WatchResponses with events, or without (a progress notice). `async with`, or call `close`.
+    """`async for response in watcher`: WatchResponses with events, or without (a progress notice). `async with`, or
+    call `close`.
 
-    `on_created` is called each time a server has made the watch, the first time and after every break, before any event of it is handed on:
-    it may look whether the server's history is still the one that was followed. What it raises ends the watch; EtcdError UNAVAILABLE is a break.
+    `on_created` is called each time a server has made the watch, the first time and after every break, before any event
+    of it is handed on: it may look whether the server's history is still the one that was followed. What it raises ends
+    the watch; EtcdError UNAVAILABLE is a break.
     """
 
     def __init__(
-        self, channels: Channels, request: pb.WatchCreateRequest, on_created: Callable[[pb.WatchResponse], Awaitable[None]] | None = None
+        self,
+        channels: Channels,
+        request: pb.WatchCreateRequest,
+        on_created: Callable[[pb.WatchResponse], Awaitable[None]] | None = None,
     ) -> None:
         self._channels = channels
         self._request = request
@@ -97,13 +103,20 @@ class Watcher:
 
     async def _open(self) -> Call:
         self._endpoint = self._channels.current
-        return await self._channels.stream(self._endpoint, _METHOD, pb.WatchRequest(create_request=self._request).SerializeToString())
+        return await self._channels.stream(
+            self._endpoint, _METHOD, pb.WatchRequest(create_request=self._request).SerializeToString()
+        )
 
     async def _broke(self, failure: EtcdError | None) -> None:
         """The stream ended: go to the next endpoint and pause, or raise if the failure is the response."""
         self.close()
         self._channels.leave(self._endpoint)
-        if failure is not None and failure.code in (Code.UNAUTHENTICATED, Code.PERMISSION_DENIED, Code.UNIMPLEMENTED, Code.INVALID_ARGUMENT):
+        if failure is not None and failure.code in (
+            Code.UNAUTHENTICATED,
+            Code.PERMISSION_DENIED,
+            Code.UNIMPLEMENTED,
+            Code.INVALID_ARGUMENT,
+        ):
             raise failure
         delay = _RESUME.delay(self._failures)
         self._failures += 1

@@ -49,7 +49,16 @@ def _main_v3(words: Sequence[str]) -> int:
     from kubette.etcdctl.cobra import Program
 
     commands = (
-        *(keys.GET, keys.PUT, keys.DEL, txn.TXN, keys.COMPACTION, endpoints.ALARM, endpoints.DEFRAG, endpoints.ENDPOINT),
+        *(
+            keys.GET,
+            keys.PUT,
+            keys.DEL,
+            txn.TXN,
+            keys.COMPACTION,
+            endpoints.ALARM,
+            endpoints.DEFRAG,
+            endpoints.ENDPOINT,
+        ),
         *(
             members.MOVE_LEADER,
             watch.WATCH,
@@ -60,7 +69,16 @@ def _main_v3(words: Sequence[str]) -> int:
             mirror.MAKE_MIRROR,
             migration.MIGRATE,
         ),
-        *(concurrency.LOCK, concurrency.ELECT, auth.AUTH, auth.USER, auth.ROLE, checks.CHECK, completion.command("etcdctl"), downgrade.DOWNGRADE),
+        *(
+            concurrency.LOCK,
+            concurrency.ELECT,
+            auth.AUTH,
+            auth.USER,
+            auth.ROLE,
+            checks.CHECK,
+            completion.command("etcdctl"),
+            downgrade.DOWNGRADE,
+        ),
     )
     return run.run(Program("etcdctl", DESCRIPTION, versions.release(), commands, context.global_flags), words)
 

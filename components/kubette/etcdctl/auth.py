@@ -15,7 +15,11 @@ from kubette.etcdctl.keys import encoded
 from kubette.etcdctl.options import Options
 
 _NO_ROOT_ROLE = "etcdserver: root user does not have root role"
-_PERMISSIONS = {"read": auth_pb2.Permission.READ, "write": auth_pb2.Permission.WRITE, "readwrite": auth_pb2.Permission.READWRITE}
+_PERMISSIONS = {
+    "read": auth_pb2.Permission.READ,
+    "write": auth_pb2.Permission.WRITE,
+    "readwrite": auth_pb2.Permission.READWRITE,
+}
 
 
 # auth
@@ -31,7 +35,9 @@ def _enable(context: Context) -> None:
             raise
         # The user root is there and lacks its role: upstream's client sees to that.
         context.call("Auth/RoleAdd", pb.AuthRoleAddRequest(name="root"), pb.AuthRoleAddResponse)
-        context.call("Auth/UserGrantRole", pb.AuthUserGrantRoleRequest(user="root", role="root"), pb.AuthUserGrantRoleResponse)
+        context.call(
+            "Auth/UserGrantRole", pb.AuthUserGrantRoleRequest(user="root", role="root"), pb.AuthUserGrantRoleResponse
+        )
         context.call("Auth/AuthEnable", pb.AuthEnableRequest(), pb.AuthEnableResponse)
     print("Authentication Enabled")
 
@@ -87,13 +93,19 @@ def _user_add(context: Context) -> None:
                 raise bad_args("empty user name is not allowed")
         else:
             password = _password(context, user)
-    request = pb.AuthUserAddRequest(name=user, password=password, options=auth_pb2.UserAddOptions(no_password=options.no_password))
+    request = pb.AuthUserAddRequest(
+        name=user, password=password, options=auth_pb2.UserAddOptions(no_password=options.no_password)
+    )
     context.show("UserAdd", context.call("Auth/UserAdd", request, pb.AuthUserAddResponse), user=user)
 
 
 def _user_delete(context: Context) -> None:
     (user,) = _needs(context, 1, "user delete command requires user name as its argument")
-    context.show("UserDelete", context.call("Auth/UserDelete", pb.AuthUserDeleteRequest(name=user), pb.AuthUserDeleteResponse), user=user)
+    context.show(
+        "UserDelete",
+        context.call("Auth/UserDelete", pb.AuthUserDeleteRequest(name=user), pb.AuthUserDeleteResponse),
+        user=user,
+    )
 
 
 def _user_get(context: Context) -> None:
@@ -105,7 +117,9 @@ def _user_get(context: Context) -> None:
     print(f"User: {user}")
     for role in answer.roles:
         print()
-        context.show("RoleGet", context.call("Auth/RoleGet", pb.AuthRoleGetRequest(role=role), pb.AuthRoleGetResponse), role=role)
+        context.show(
+            "RoleGet", context.call("Auth/RoleGet", pb.AuthRoleGetRequest(role=role), pb.AuthRoleGetResponse), role=role
+        )
 
 
 def _user_list(context: Context) -> None:
@@ -116,19 +130,28 @@ def _user_list(context: Context) -> None:
 def _user_passwd(context: Context) -> None:
     (user,) = _needs(context, 1, "user passwd command requires user name as its argument")
     request = pb.AuthUserChangePasswordRequest(name=user, password=_password(context, user))
-    context.show("UserChangePassword", context.call("Auth/UserChangePassword", request, pb.AuthUserChangePasswordResponse))
+    context.show(
+        "UserChangePassword", context.call("Auth/UserChangePassword", request, pb.AuthUserChangePasswordResponse)
+    )
 
 
 def _user_grant_role(context: Context) -> None:
     user, role = _needs(context, 2, "user grant command requires user name and role name as its argument")
     request = pb.AuthUserGrantRoleRequest(user=user, role=role)
-    context.show("UserGrantRole", context.call("Auth/UserGrantRole", request, pb.AuthUserGrantRoleResponse), user=user, role=role)
+    context.show(
+        "UserGrantRole", context.call("Auth/UserGrantRole", request, pb.AuthUserGrantRoleResponse), user=user, role=role
+    )
 
 
 def _user_revoke_role(context: Context) -> None:
     user, role = _needs(context, 2, "user revoke-role requires user name and role name as its argument")
     request = pb.AuthUserRevokeRoleRequest(name=user, role=role)
-    context.show("UserRevokeRole", context.call("Auth/UserRevokeRole", request, pb.AuthUserRevokeRoleResponse), user=user, role=role)
+    context.show(
+        "UserRevokeRole",
+        context.call("Auth/UserRevokeRole", request, pb.AuthUserRevokeRoleResponse),
+        user=user,
+        role=role,
+    )
 
 
 # role
@@ -136,17 +159,25 @@ def _user_revoke_role(context: Context) -> None:
 
 def _role_add(context: Context) -> None:
     (role,) = _needs(context, 1, "role add command requires role name as its argument")
-    context.show("RoleAdd", context.call("Auth/RoleAdd", pb.AuthRoleAddRequest(name=role), pb.AuthRoleAddResponse), role=role)
+    context.show(
+        "RoleAdd", context.call("Auth/RoleAdd", pb.AuthRoleAddRequest(name=role), pb.AuthRoleAddResponse), role=role
+    )
 
 
 def _role_delete(context: Context) -> None:
     (role,) = _needs(context, 1, "role delete command requires role name as its argument")
-    context.show("RoleDelete", context.call("Auth/RoleDelete", pb.AuthRoleDeleteRequest(role=role), pb.AuthRoleDeleteResponse), role=role)
+    context.show(
+        "RoleDelete",
+        context.call("Auth/RoleDelete", pb.AuthRoleDeleteRequest(role=role), pb.AuthRoleDeleteResponse),
+        role=role,
+    )
 
 
 def _role_get(context: Context) -> None:
     (role,) = _needs(context, 1, "role get command requires role name as its argument")
-    context.show("RoleGet", context.call("Auth/RoleGet", pb.AuthRoleGetRequest(role=role), pb.AuthRoleGetResponse), role=role)
+    context.show(
+        "RoleGet", context.call("Auth/RoleGet", pb.AuthRoleGetRequest(role=role), pb.AuthRoleGetResponse), role=role
+    )
 
 
 def _role_list(context: Context) -> None:
@@ -164,7 +195,11 @@ def _grant_permission(context: Context) -> None:
     key, range_end = _range(context.options, args[2:])
     permission = auth_pb2.Permission(permType=kind, key=encoded(key), range_end=encoded(range_end))
     request = pb.AuthRoleGrantPermissionRequest(name=args[0], perm=permission)
-    context.show("RoleGrantPermission", context.call("Auth/RoleGrantPermission", request, pb.AuthRoleGrantPermissionResponse), role=args[0])
+    context.show(
+        "RoleGrantPermission",
+        context.call("Auth/RoleGrantPermission", request, pb.AuthRoleGrantPermissionResponse),
+        role=args[0],
+    )
 
 
 def _revoke_permission(context: Context) -> None:
@@ -211,7 +246,11 @@ def _passwd_flags(flags: FlagSet) -> None:
 def _range_flags(verb: str) -> Any:
     def declare(flags: FlagSet) -> None:
         flags.bool("prefix", False, f"{verb} a prefix permission")
-        flags.bool("from-key", False, f"{verb} a permission of keys that are greater than or equal to the given key using byte compare")
+        flags.bool(
+            "from-key",
+            False,
+            f"{verb} a permission of keys that are greater than or equal to the given key using byte compare",
+        )
 
     return declare
 
@@ -252,6 +291,11 @@ ROLE = Command(
             _grant_permission,
             _range_flags("grant"),
         ),
-        Command("revoke-permission <role name> <key> [endkey]", "Revokes a key from a role", _revoke_permission, _range_flags("revoke")),
+        Command(
+            "revoke-permission <role name> <key> [endkey]",
+            "Revokes a key from a role",
+            _revoke_permission,
+            _range_flags("revoke"),
+        ),
     ),
 )

@@ -1,4 +1,6 @@
-"""`check perf|datascale`: puts at a given rate, or a given number of them; what that did to the server, judged by upstream's limits."""
+"""`check perf|datascale`: puts at a given rate, or a given number of them; what that did to the server, judged by
+upstream's limits.
+"""
 
 import itertools
 import random
@@ -54,10 +56,14 @@ def _load(context: Context, table: dict[str, tuple[int, int]]) -> tuple[int, int
 
 
 def _refuse_used(context: Context, prefix: bytes) -> None:
-    found = context.call("KV/Range", pb.RangeRequest(key=prefix, range_end=printers.prefix_end(prefix), limit=1), pb.RangeResponse)
+    found = context.call(
+        "KV/Range", pb.RangeRequest(key=prefix, range_end=printers.prefix_end(prefix), limit=1), pb.RangeResponse
+    )
     if found.kvs:
         text = prefix.decode("utf-8", "surrogateescape")
-        raise CommandError(f"prefix {golang.quote(text)} has keys. Delete with etcdctl del --prefix {text} first", Exit.INVALID_INPUT)
+        raise CommandError(
+            f"prefix {golang.quote(text)} has keys. Delete with etcdctl del --prefix {text} first", Exit.INVALID_INPUT
+        )
 
 
 def _put_all(context: Context, kind: str, prefix: bytes, workers: int, turns: Iterator[None]) -> _Report:
@@ -112,7 +118,9 @@ def _at_rate(per_second: int, seconds: float, tell: Callable[[float], None]) -> 
 
 
 def _interruption() -> threading.Event:
-    """Set by the first SIGINT, after which the keys are still deleted; the next one ends the process, as before 3.5 each does."""
+    """Set by the first SIGINT, after which the keys are still deleted; the next one ends the process, as before 3.5
+    each does.
+    """
     interrupted = threading.Event()
 
     def interrupt(*_: object) -> None:
@@ -134,12 +142,23 @@ def _clean_up(context: Context, prefix: bytes) -> None:
     revision = context.call("KV/DeleteRange", request, pb.DeleteRangeResponse, timeout_s=_LONG_S).header.revision
     if context.options.auto_compact:
         print(f"Compacting with revision {revision}")
-        context.call("KV/Compact", pb.CompactionRequest(revision=revision, physical=True), pb.CompactionResponse, timeout_s=_LONG_S)
+        context.call(
+            "KV/Compact",
+            pb.CompactionRequest(revision=revision, physical=True),
+            pb.CompactionResponse,
+            timeout_s=_LONG_S,
+        )
         print(f"Compacted with revision {revision}")
     if context.options.auto_defrag:
         for endpoint in context.settings.endpoints:
             print(f"Defragmenting {golang.quote(endpoint)}")
-            context.call("Maintenance/Defragment", pb.DefragmentRequest(), pb.DefragmentResponse, timeout_s=_LONG_S, endpoint=endpoint)
+            context.call(
+                "Maintenance/Defragment",
+                pb.DefragmentRequest(),
+                pb.DefragmentResponse,
+                timeout_s=_LONG_S,
+                endpoint=endpoint,
+            )
             print(f"Defragmented {golang.quote(endpoint)}")
 
 
@@ -185,7 +204,10 @@ def _datascale(context: Context) -> None:
     prefix = encoded(str(context.options.prefix))
     _refuse_used(context, prefix)
     before = _resident_bytes(context, "before")
-    print(f"Start data scale check for work load [{limit} key-value pairs, {_PAIR_BYTES} bytes per key-value, {clients} concurrent clients].")
+    print(
+        f"Start data scale check for work load [{limit} key-value pairs, {_PAIR_BYTES} bytes per key-value, {clients} "
+        "concurrent clients]."
+    )
     report = _put_all(context, "datascale", prefix, clients, (None for _ in range(limit)))
     after = _resident_bytes(context, "after")
     _clean_up(context, prefix)
@@ -225,7 +247,11 @@ def _resident_bytes(context: Context, when: str) -> float:
 def _flags(kind: str) -> Callable[[FlagSet], None]:
     def declare(flags: FlagSet) -> None:
         title = "performance" if kind == "perf" else "datascale"
-        flags.string("load", "s", f"The {title} check's workload model. Accepted workloads: s(small), m(medium), l(large), xl(xLarge)")
+        flags.string(
+            "load",
+            "s",
+            f"The {title} check's workload model. Accepted workloads: s(small), m(medium), l(large), xl(xLarge)",
+        )
         flags.string("prefix", f"/etcdctl-check-{kind}/", f"The prefix for writing the {title} check's keys.")
         flags.bool("auto-compact", False, "Compact storage with last revision after test is finished.")
         flags.bool("auto-defrag", False, "Defragment storage after test is finished.")
@@ -243,7 +269,10 @@ CHECK = Command(
             "Check the memory usage of holding data for different workloads on a given server endpoint.",
             _datascale,
             _flags("datascale"),
-            long="If no endpoint is provided, localhost will be used. If multiple endpoints are provided, first endpoint will be used.",
+            long=(
+                "If no endpoint is provided, localhost will be used. If multiple endpoints are provided, first "
+                "endpoint will be used."
+            ),
         ),
     ),
 )

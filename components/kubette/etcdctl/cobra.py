@@ -1,6 +1,7 @@
 """Pure: a tree of commands with flags, found, parsed and explained as upstream's (spf13/cobra) are.
 
-Flags may stand anywhere; a command may be shortened as long as it is not ambiguous; a command without a function of its own shows its help.
+Flags may stand anywhere; a command may be shortened as long as it is not ambiguous; a command without a function of its
+own shows its help.
 """
 
 from collections.abc import Callable, Sequence
@@ -51,7 +52,10 @@ class Invocation:
 
 
 class CommandLineError(Exception):
-    """The command line is wrong. `usage` follows the message on standard output's side of things, `hint` on standard error."""
+    """The command line is wrong.
+
+    `usage` follows the message on standard output's side of things, `hint` on standard error.
+    """
 
     def __init__(self, message: str, usage: str = "", hint: str = "") -> None:
         super().__init__(message)
@@ -70,11 +74,18 @@ class ShowHelp(Exception):
 class Program:
     """The root of the tree with its global flags."""
 
-    def __init__(self, name: str, description: str, version: tuple[str, str], commands: Sequence[Command], global_flags: Flags) -> None:
+    def __init__(
+        self, name: str, description: str, version: tuple[str, str], commands: Sequence[Command], global_flags: Flags
+    ) -> None:
         self.name = name
-        help_long = f"Help provides help for any command in the application.\nSimply type {name} help [path to command] for full details."
+        help_long = (
+            "Help provides help for any command in the application.\n"
+            f"Simply type {name} help [path to command] for full details."
+        )
         self._help = Command("help [command]", "Help about any command", long=help_long)
-        self.root = _as_of(version[1], Command(name, description, commands=(*commands, self._help), inherited=global_flags))
+        self.root = _as_of(
+            version[1], Command(name, description, commands=(*commands, self._help), inherited=global_flags)
+        )
         self._version = version
 
     def parse(self, argv: Sequence[str]) -> Invocation:
@@ -99,7 +110,10 @@ class Program:
             raise CommandLineError(f'unknown command "{options.args[0]}" for "{where}"', usage=self.usage(path))
         if command.run is None:
             if len(path) == 1 and options.args:
-                raise CommandLineError(f'unknown command "{options.args[0]}" for "{self.name}"', hint=f"Run '{self.name} --help' for usage.")
+                raise CommandLineError(
+                    f'unknown command "{options.args[0]}" for "{self.name}"',
+                    hint=f"Run '{self.name} --help' for usage.",
+                )
             raise ShowHelp(self.usage(path))
         return Invocation(command, options, options.args, rest)
 
@@ -163,12 +177,31 @@ class Program:
         title = " ".join(each.name for each in path[1:]) or self.name
         line = " ".join([self.name, *(each.name for each in path[1:-1])])
         use = f"{line} {command.use}" if len(path) > 1 else line
-        lines = ["NAME:", f"\t{title} - {command.short}", "", "USAGE:", f"\t{use}" if command.bare_use else f"\t{use} [flags]", ""]
+        lines = [
+            "NAME:",
+            f"\t{title} - {command.short}",
+            "",
+            "USAGE:",
+            f"\t{use}" if command.bare_use else f"\t{use} [flags]",
+            "",
+        ]
         if len(path) == 1:
             lines += ["VERSION:", f"\t{self._version[0]}", ""]
         if command.commands:
-            listed = sorted(self._leaves(command)) if len(path) == 1 else sorted((each.name, each.short) for each in command.commands)
-            lines += ["API VERSION:", f"\t{self._version[1]}", "", "", "COMMANDS:", *("\t" + each for each in golang.tabbed(listed)), ""]
+            listed = (
+                sorted(self._leaves(command))
+                if len(path) == 1
+                else sorted((each.name, each.short) for each in command.commands)
+            )
+            lines += [
+                "API VERSION:",
+                f"\t{self._version[1]}",
+                "",
+                "",
+                "COMMANDS:",
+                *("\t" + each for each in golang.tabbed(listed)),
+                "",
+            ]
         if command.long:
             lines += ["DESCRIPTION:", *("\t" + each for each in command.long.strip("\n").split("\n")), ""]
         lines += ["OPTIONS:", *_flag_lines(self.own_flags(path), command.name if with_help else ""), ""]
@@ -179,7 +212,9 @@ class Program:
     def _leaves(self, command: Command, prefix: str = "") -> list[tuple[str, str]]:
         found = []
         for each in command.commands:
-            found += self._leaves(each, f"{prefix}{each.name} ") if each.commands else [(prefix + each.name, each.short)]
+            found += (
+                self._leaves(each, f"{prefix}{each.name} ") if each.commands else [(prefix + each.name, each.short)]
+            )
         return found
 
 
@@ -200,7 +235,11 @@ def value_flag(word: str, flags: FlagSet) -> Flag | None:
     if word.startswith("--"):
         known = flags.flags.get(word[2:])
     else:
-        known = next((flag for flag in flags.flags.values() if flag.shorthand == word[1:2]), None) if len(word) == 2 else None
+        known = (
+            next((flag for flag in flags.flags.values() if flag.shorthand == word[1:2]), None)
+            if len(word) == 2
+            else None
+        )
     return known if known is not None and known.kind != "bool" else None
 
 

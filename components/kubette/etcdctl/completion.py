@@ -1,7 +1,8 @@
 """What could stand next on a command line, and the scripts with which shells ask.
 
-A script calls the program itself, as cobra's scripts do: `etcdctl __complete WORDS... WORD` answers a candidate a line (with a description behind
-a tab), then `:` and a directive. The responses are cobra's; the scripts are our own, shorter ones (`shell_scripts`).
+A script calls the program itself, as cobra's scripts do: `etcdctl __complete WORDS... WORD` answers a candidate a line
+(with a description behind a tab), then `:` and a directive. The responses are cobra's; the scripts are our own, shorter
+ones (`shell_scripts`).
 """
 
 import sys
@@ -34,7 +35,9 @@ def answer(program: Program, argv: Sequence[str]) -> None:
     """Print the response to `__complete WORDS...`. Raises CommandLineError when there are no words."""
     question, *words = argv
     if not words:
-        raise CommandLineError("requires at least 1 arg(s), only received 0", usage=program.usage((program.root, _COMPLETE)))
+        raise CommandLineError(
+            "requires at least 1 arg(s), only received 0", usage=program.usage((program.root, _COMPLETE))
+        )
     try:
         found, directive = candidates(program, words[:-1], words[-1])
     except _NothingError as error:
@@ -103,7 +106,9 @@ def _flags(program: Program, path: Sequence[Command], begun: str, changed: set[s
                 yield f"-{flag.shorthand}", flag.help
 
 
-def _words(program: Program, path: Sequence[Command], args: Sequence[str], begun: str) -> tuple[list[Candidate], Directive]:
+def _words(
+    program: Program, path: Sequence[Command], args: Sequence[str], begun: str
+) -> tuple[list[Candidate], Directive]:
     command = path[-1]
     if command.no_args:
         return [], Directive.NoFileComp
@@ -116,7 +121,9 @@ def _words(program: Program, path: Sequence[Command], args: Sequence[str], begun
         command = path[-1]
     elif not command.commands or args:
         return [], Directive.Default
-    return sorted((each.name, each.short) for each in command.commands if each.name.startswith(begun)), Directive.NoFileComp
+    return sorted(
+        (each.name, each.short) for each in command.commands if each.name.startswith(begun)
+    ), Directive.NoFileComp
 
 
 # The commands
@@ -124,7 +131,10 @@ def _words(program: Program, path: Sequence[Command], args: Sequence[str], begun
 _COMPLETE = Command(
     "__complete [command-line]",
     "Request shell completion choices for the specified command-line",
-    long="__complete is a special command that is used by the shell completion logic\nto request completion choices for the specified command-line.",
+    long=(
+        "__complete is a special command that is used by the shell completion logic\n"
+        "to request completion choices for the specified command-line."
+    ),
     bare_use=True,
 )
 

@@ -1,4 +1,5 @@
-"""`lock` and `elect`: keys under a common prefix, each on the lease of a session; the one created first has the lock, or leads.
+"""`lock` and `elect`: keys under a common prefix, each on the lease of a session; the one created first has the lock,
+or leads.
 
 The recipe is upstream's (clientv3/concurrency), so that theirs and ours contend with each other.
 """
@@ -60,7 +61,9 @@ class _Claim:
         put = pb.RequestOp(request_put=pb.PutRequest(key=self.key, value=value, lease=self._session.lease))
         read = pb.RequestOp(request_range=pb.RangeRequest(key=self.key))
         answer = self._call("KV/Txn", pb.TxnRequest(compare=[absent], success=[put], failure=[read]), pb.TxnResponse)
-        return int(answer.header.revision if answer.succeeded else answer.responses[0].response_range.kvs[0].create_revision)
+        return int(
+            answer.header.revision if answer.succeeded else answer.responses[0].response_range.kvs[0].create_revision
+        )
 
     def wait(self) -> int:
         """Until every key made before ours is gone; returns the revision at which that was so."""
@@ -84,7 +87,9 @@ class _Claim:
 
     def give_up(self) -> None:
         """Delete the key, if it is still ours."""
-        ours = pb.Compare(result=pb.Compare.EQUAL, target=pb.Compare.CREATE, key=self.key, create_revision=self.revision)
+        ours = pb.Compare(
+            result=pb.Compare.EQUAL, target=pb.Compare.CREATE, key=self.key, create_revision=self.revision
+        )
         delete = pb.RequestOp(request_delete_range=pb.DeleteRangeRequest(key=self.key))
         self._call("KV/Txn", pb.TxnRequest(compare=[ours], success=[delete]), pb.TxnResponse)
 
@@ -120,7 +125,8 @@ def _raise_when_interrupted() -> None:
 def _acquire(context: Context, name: str, value: bytes, ttl_s: int, expired: str = "") -> tuple[_Session, _Claim, int]:
     """Wait until our key is the first one under the prefix; returns the revision at which it was, too.
 
-    `expired` is the error if the key is gone by then (empty: nobody looks). Whoever fails or is interrupted leaves the queue. Raises CommandError.
+    `expired` is the error if the key is gone by then (empty: nobody looks). Whoever fails or is interrupted leaves the
+    queue. Raises CommandError.
     """
     session = _Session(context.connect(), ttl_s)
     _raise_when_interrupted()
@@ -222,7 +228,10 @@ def _observe(context: Context, prefix: bytes) -> None:
             request = pb.WatchCreateRequest(key=leader.key, start_revision=answer.header.revision + 1)
         else:
             request = pb.WatchCreateRequest(
-                key=prefix, range_end=printers.prefix_end(prefix), start_revision=answer.header.revision + 1, filters=[pb.WatchCreateRequest.NODELETE]
+                key=prefix,
+                range_end=printers.prefix_end(prefix),
+                start_revision=answer.header.revision + 1,
+                filters=[pb.WatchCreateRequest.NODELETE],
             )
         _follow(context, request)
 
@@ -247,4 +256,6 @@ def _elect_flags(flags: FlagSet) -> None:
 
 
 LOCK = Command("lock <lockname> [exec-command arg1 arg2 ...]", "Acquires a named lock", _lock, _lock_flags)
-ELECT = Command("elect <election-name> [proposal]", "Observes and participates in leader election", _elect, _elect_flags)
+ELECT = Command(
+    "elect <election-name> [proposal]", "Observes and participates in leader election", _elect, _elect_flags
+)

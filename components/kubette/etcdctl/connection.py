@@ -1,6 +1,8 @@
-"""The way to a cluster: one channel an endpoint, unary calls that go to the next endpoint when one cannot be reached, streams, and the auth token.
+"""The way to a cluster: one channel an endpoint, unary calls that go to the next endpoint when one cannot be reached,
+streams, and the auth token.
 
-Synchronous, because a command does one thing after the other. grpc is imported by `Connection` alone: half of the commands need no server.
+Synchronous, because a command does one thing after the other. grpc is imported by `Connection` alone: half of the
+commands need no server.
 """
 
 import os
@@ -17,21 +19,30 @@ from kubette.etcd_api import rpc_pb2 as pb
 from kubette.etcdctl.errors import CommandError, Exit, bad_args
 
 PAUSE_S = 0.1  # after every endpoint has refused
-_NEVER_SENT = ("failed to connect to all addresses", "Failed to pick subchannel", "DNS resolution failed", "empty address list")
+_NEVER_SENT = (
+    "failed to connect to all addresses",
+    "Failed to pick subchannel",
+    "DNS resolution failed",
+    "empty address list",
+)
 _SERVER_TEXTS = ("etcdserver: ", "auth: ")
 _STALE_TOKEN = ("etcdserver: invalid auth token", "etcdserver: revision of auth store is old")
 _AUTHENTICATE = "Auth/Authenticate"
 _NO_LEADER = "etcdserver: no leader"
 _BRACKETED_IPV4 = re.compile(r"\[([0-9.]+)\]")
 _NAMES = {"CANCELLED": "Canceled"}
-_TOO_LARGE = re.compile(r".*(Received|Sent)( message larger than max \(\d+ vs\. \d+\)).*")  # said by this side, in Python's words
+# said by this side, in Python's words
+_TOO_LARGE = re.compile(r".*(Received|Sent)( message larger than max \(\d+ vs\. \d+\)).*")
 # Of a setting: what its file must have, how Go calls it, and what it says to the other one of the two.
 _PEM = (
     (
         "cert",
         b"BEGIN CERTIFICATE-----",
         "certificate",
-        "failed to find certificate PEM data in certificate input, but did find a private key; PEM inputs may have been switched",
+        (
+            "failed to find certificate PEM data in certificate input, but did find a private key; PEM inputs may "
+            "have been switched"
+        ),
     ),
     ("key", b"PRIVATE KEY-----", "key", "found a certificate rather than a key in the PEM for the private key"),
 )
@@ -66,12 +77,17 @@ class Settings:
         for path, kind, what, switched in _PEM:
             content = _file(getattr(self, path)) or b""
             if kind not in content:
-                raise bad_args("tls: " + (switched if b"-----BEGIN " in content else f"failed to find any PEM data in {what} input"))
+                raise bad_args(
+                    "tls: "
+                    + (switched if b"-----BEGIN " in content else f"failed to find any PEM data in {what} input")
+                )
         try:
             ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT).load_cert_chain(self.cert, self.key)
         except ssl.SSLError as error:
             raise bad_args(
-                "tls: private key does not match public key" if error.reason == "KEY_VALUES_MISMATCH" else f"tls: {error.reason}"
+                "tls: private key does not match public key"
+                if error.reason == "KEY_VALUES_MISMATCH"
+                else f"tls: {error.reason}"
             ) from None
 
     @property
@@ -86,7 +102,8 @@ class RpcFailure(CommandError):
         known = details.startswith(_SERVER_TEXTS)
         super().__init__(details if known else f"rpc error: code = {status} desc = {details}")
         self.details = details
-        self.ends_streams = status not in ("Unavailable", "Internal") or details == _NO_LEADER  # for good, by clientv3's judgement
+        # for good, by clientv3's judgement
+        self.ends_streams = status not in ("Unavailable", "Internal") or details == _NO_LEADER
         self.unavailable = status == "Unavailable" and not known
         self.never_sent = self.unavailable and any(text in details for text in _NEVER_SENT)
 
@@ -122,8 +139,19 @@ class Connection:
 
     # Calls
 
-    def call(self, method: str, request: Any, response: Callable[..., Any], *, timeout_s: float | None = None, endpoint: str = "") -> Any:
-        """A unary call, at any endpoint or at this one. Raises RpcFailure, CommandError("context deadline exceeded")."""
+    def call(
+        self,
+        method: str,
+        request: Any,
+        response: Callable[..., Any],
+        *,
+        timeout_s: float | None = None,
+        endpoint: str = "",
+    ) -> Any:
+        """A unary call, at any endpoint or at this one.
+
+        Raises RpcFailure, CommandError("context deadline exceeded").
+        """
         timeout_s = self.settings.command_timeout_s if timeout_s is None else timeout_s
         deadline = time.monotonic() + timeout_s
         endpoints = (endpoint,) if endpoint else self.settings.endpoints
@@ -150,7 +178,9 @@ class Connection:
 
     def _unary(self, endpoint: str, method: str, request: Any, response: Callable[..., Any], timeout_s: float) -> Any:
         stub = self._channel(endpoint).unary_unary(
-            f"/{_service(method)}", request_serializer=lambda each: each.SerializeToString(), response_deserializer=_parser(response)
+            f"/{_service(method)}",
+            request_serializer=lambda each: each.SerializeToString(),
+            response_deserializer=_parser(response),
         )
         try:
             answer = stub(request, timeout=timeout_s, metadata=self._metadata())
@@ -159,11 +189,15 @@ class Connection:
         self.is_reached = True
         return answer
 
-    def server_stream(self, method: str, request: Any, response: Callable[..., Any], timeout_s: float | None = None) -> Iterator[Any]:
+    def server_stream(
+        self, method: str, request: Any, response: Callable[..., Any], timeout_s: float | None = None
+    ) -> Iterator[Any]:
         """A call that is answered by many messages, at the first endpoint."""
         self._authenticate(self.settings.command_timeout_s)
         stub = self._channel(self.settings.endpoints[0]).unary_stream(
-            f"/{_service(method)}", request_serializer=lambda each: each.SerializeToString(), response_deserializer=_parser(response)
+            f"/{_service(method)}",
+            request_serializer=lambda each: each.SerializeToString(),
+            response_deserializer=_parser(response),
         )
         try:
             yield from stub(request, timeout=timeout_s, metadata=self._metadata())
@@ -171,18 +205,31 @@ class Connection:
             raise self._failure(error) from error
 
     def stream(
-        self, method: str, requests: Iterator[Any], response: Callable[..., Any], *, timeout_s: float | None = None, require_leader: bool = False
+        self,
+        method: str,
+        requests: Iterator[Any],
+        response: Callable[..., Any],
+        *,
+        timeout_s: float | None = None,
+        require_leader: bool = False,
     ) -> Iterator[Any]:
-        """Messages in both directions, at an endpoint that can be reached. After a failure the next stream tries the next endpoint first.
+        """Messages in both directions, at an endpoint that can be reached. After a failure the next stream tries the
+        next endpoint first.
 
         Raises RpcFailure, CommandError("context deadline exceeded").
         """
         endpoint = self._reachable()
         self._authenticate(self.settings.command_timeout_s)
         stub = self._channel(endpoint).stream_stream(
-            f"/{_service(method)}", request_serializer=lambda each: each.SerializeToString(), response_deserializer=_parser(response)
+            f"/{_service(method)}",
+            request_serializer=lambda each: each.SerializeToString(),
+            response_deserializer=_parser(response),
         )
-        call = stub(requests, timeout=timeout_s, metadata=(*self._metadata(), *((("hasleader", "true"),) if require_leader else ())))
+        call = stub(
+            requests,
+            timeout=timeout_s,
+            metadata=(*self._metadata(), *((("hasleader", "true"),) if require_leader else ())),
+        )
         try:
             yield from call
         except self._grpc.RpcError as error:
@@ -257,7 +304,8 @@ class Connection:
             ("grpc.min_reconnect_backoff_ms", max(100, int(settings.dial_timeout_s * 1000))),
             ("grpc.max_reconnect_backoff_ms", 1000),
         ]
-        # As upstream: an https endpoint is TLS whatever the flags, any other is if a certificate is named; http never is.
+        # As upstream: an https endpoint is TLS whatever the flags, any other is if a certificate is named; http never
+        # is.
         if parts.scheme in ("http", "unix") or (parts.scheme not in ("https", "unixs") and not settings.secure):
             return self._grpc.insecure_channel(target, options=options)
         root = _file(settings.cacert)
@@ -280,7 +328,13 @@ def _parser(response: Callable[..., Any]) -> Callable[[bytes], Any]:
 
 
 def _reads(method: str) -> bool:
-    return method in ("KV/Range", "Cluster/MemberList", "Maintenance/Status", "Lease/LeaseTimeToLive", "Lease/LeaseLeases")
+    return method in (
+        "KV/Range",
+        "Cluster/MemberList",
+        "Maintenance/Status",
+        "Lease/LeaseTimeToLive",
+        "Lease/LeaseLeases",
+    )
 
 
 def without_brackets(endpoint: str) -> str:
@@ -320,7 +374,10 @@ def _whatever_it_shows(host: str, port: int, settings: Settings) -> tuple[bytes,
     names = [host]
     try:
         alternatives = certificate.extensions.get_extension_for_class(x509.SubjectAlternativeName).value
-        names = [*alternatives.get_values_for_type(x509.DNSName), *map(str, alternatives.get_values_for_type(x509.IPAddress))] or names
+        names = [
+            *alternatives.get_values_for_type(x509.DNSName),
+            *map(str, alternatives.get_values_for_type(x509.IPAddress)),
+        ] or names
     except x509.ExtensionNotFound:
         pass
     return ssl.DER_cert_to_PEM_cert(shown).encode(), names[0]
@@ -332,7 +389,9 @@ def all_endpoints(settings: Settings, cluster: bool) -> Sequence[str]:
         return settings.endpoints
     with Connection(replace(settings, user="", password="")) as connection:
         try:
-            found = connection.call("Cluster/MemberList", pb.MemberListRequest(linearizable=True), pb.MemberListResponse)
+            found = connection.call(
+                "Cluster/MemberList", pb.MemberListRequest(linearizable=True), pb.MemberListResponse
+            )
         except CommandError as error:
             raise CommandError(f"failed to fetch endpoints from etcd cluster member list: {error}") from error
     return [url for member in found.members for url in member.clientURLs]

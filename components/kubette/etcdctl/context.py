@@ -29,7 +29,9 @@ def global_flags(flags: FlagSet) -> None:
     if not version.is_before(version.server_version(environment()), "3.6"):
         sent = "client-side request send limit in bytes (if 0, it defaults to 2.0 MiB (2 * 1024 * 1024).)"
         flags.int("max-request-bytes", 0, sent)
-        flags.int("max-recv-bytes", 0, 'client-side response receive limit in bytes (if 0, it defaults to "math.MaxInt32")')
+        flags.int(
+            "max-recv-bytes", 0, 'client-side response receive limit in bytes (if 0, it defaults to "math.MaxInt32")'
+        )
     flags.duration("dial-timeout", 2.0, "dial timeout for client connections")
     flags.duration("command-timeout", 5.0, "timeout for short running command (excluding dial timeout)")
     flags.duration("keepalive-time", 2.0, "keepalive time for client connections")
@@ -42,7 +44,9 @@ def global_flags(flags: FlagSet) -> None:
     flags.string("key", "", "identify secure client using this TLS key file")
     flags.string("cacert", "", "verify certificates of TLS-enabled secure servers using this CA bundle")
     flags.string("user", "", "username[:password] for authentication (prompt if password is not supplied)")
-    flags.string("password", "", "password for authentication (if this option is used, --user option shouldn't include password)")
+    flags.string(
+        "password", "", "password for authentication (if this option is used, --user option shouldn't include password)"
+    )
     flags.string("discovery-srv", "", "domain name to query for SRV records describing cluster endpoints", "d")
     flags.string("discovery-srv-name", "", "service name to query when using DNS discovery")
 
@@ -68,7 +72,13 @@ def apply_environment(flags: FlagSet, options: Options, environment: Mapping[str
             print(f"pkg/flags: unrecognized environment variable {name}={environment[name]}", file=sys.stderr)
     if getattr(options, "debug", False):  # etcdutl has none
         for flag in sorted(flags.flags.values(), key=lambda each: each.name):
-            print(f"{ENVIRONMENT_PREFIX}{flag.name.upper().replace('-', '_')}={_as_go(getattr(options, flag.dest), flag.kind)}", file=sys.stderr)
+            print(
+                (
+                    f"{ENVIRONMENT_PREFIX}{flag.name.upper().replace('-', '_')}"
+                    f"={_as_go(getattr(options, flag.dest), flag.kind)}"
+                ),
+                file=sys.stderr,
+            )
 
 
 def _as_go(value: Any, kind: str) -> str:

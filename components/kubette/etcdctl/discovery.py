@@ -44,9 +44,15 @@ def _lookup(name: str) -> list[tuple[str, int]]:
                 udp.sendto(question.pack(), (server, 53))
                 answer = dnslib.DNSRecord.parse(udp.recv(65535))
             except (OSError, dnslib.DNSError) as error:
-                problem = f"lookup {name} on {server}:53: {'i/o timeout' if isinstance(error, TimeoutError) else str(error).lower()}"
+                problem = (
+                    f"lookup {name} on {server}:53: "
+                    f"{'i/o timeout' if isinstance(error, TimeoutError) else str(error).lower()}"
+                )
                 continue
-        records = sorted((each.rdata for each in answer.rr if each.rtype == dnslib.QTYPE.SRV), key=lambda each: (each.priority, -each.weight))
+        records = sorted(
+            (each.rdata for each in answer.rr if each.rtype == dnslib.QTYPE.SRV),
+            key=lambda each: (each.priority, -each.weight),
+        )
         if records:
             return [(str(each.target), each.port) for each in records]
         break

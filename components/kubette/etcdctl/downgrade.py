@@ -11,7 +11,9 @@ from kubette.etcdctl.errors import bad_args
 def _ask(action: "pb.DowngradeRequest.DowngradeAction") -> Callable[[Context], None]:
     def run(context: Context) -> None:
         version = "" if action == pb.DowngradeRequest.CANCEL else _target(context.args)
-        answer = context.call("Maintenance/Downgrade", pb.DowngradeRequest(action=action, version=version), pb.DowngradeResponse)
+        answer = context.call(
+            "Maintenance/Downgrade", pb.DowngradeRequest(action=action, version=version), pb.DowngradeResponse
+        )
         name = pb.DowngradeRequest.DowngradeAction.Name(action).lower()
         context.show("Downgrade", answer, action=name, version=answer.version)
 
@@ -32,7 +34,11 @@ DOWNGRADE = Command(
     "downgrade <TARGET_VERSION>",
     "Downgrade related commands",
     commands=(
-        Command("validate <TARGET_VERSION>", "Validate downgrade capability before starting downgrade", _ask(pb.DowngradeRequest.VALIDATE)),
+        Command(
+            "validate <TARGET_VERSION>",
+            "Validate downgrade capability before starting downgrade",
+            _ask(pb.DowngradeRequest.VALIDATE),
+        ),
         Command("enable <TARGET_VERSION>", "Start a downgrade action to cluster", _ask(pb.DowngradeRequest.ENABLE)),
         Command("cancel", "Cancel the ongoing downgrade action to cluster", _ask(pb.DowngradeRequest.CANCEL)),
     ),

@@ -22,7 +22,9 @@ def _health(context: Context) -> None:
     style = context.style
     endpoints = all_endpoints(context.settings, context.options.cluster)
     with concurrent.futures.ThreadPoolExecutor(_AT_ONCE) as pool:
-        found = list(pool.map(lambda endpoint: _health_of(Connection(context.settings).only(endpoint), endpoint), endpoints))
+        found = list(
+            pool.map(lambda endpoint: _health_of(Connection(context.settings).only(endpoint), endpoint), endpoints)
+        )
     found.sort(key=lambda each: float(each.pop("seconds")))  # as the responses came in
     if style.format == "simple":
         healthy = sys.stdout if versions.since("3.5") else sys.stderr
@@ -30,7 +32,10 @@ def _health(context: Context) -> None:
             if "error" in each:
                 print(f"{each['endpoint']} is unhealthy: failed to commit proposal: {each['error']}", file=sys.stderr)
             else:
-                print(f"{each['endpoint']} is healthy: successfully committed proposal: took = {each['took']}", file=healthy)
+                print(
+                    f"{each['endpoint']} is healthy: successfully committed proposal: took = {each['took']}",
+                    file=healthy,
+                )
     else:
         context.show("EndpointHealth", found)
     if any("error" in each for each in found):
@@ -50,7 +55,12 @@ def _health_of(connection: Connection, endpoint: str) -> dict[str, Any]:
     if not problem and versions.since("3.5"):
         problem = _active_alarms(connection)
     took = time.monotonic() - start
-    answer: dict[str, Any] = {"endpoint": endpoint, "health": not problem, "took": format_duration(took), "seconds": took}
+    answer: dict[str, Any] = {
+        "endpoint": endpoint,
+        "health": not problem,
+        "took": format_duration(took),
+        "seconds": took,
+    }
     if problem:
         answer["error"] = problem
     return answer
@@ -58,13 +68,17 @@ def _health_of(connection: Connection, endpoint: str) -> dict[str, Any]:
 
 def _active_alarms(connection: Connection) -> str:
     try:
-        alarms = connection.call("Maintenance/Alarm", pb.AlarmRequest(action=pb.AlarmRequest.GET), pb.AlarmResponse).alarms
+        alarms = connection.call(
+            "Maintenance/Alarm", pb.AlarmRequest(action=pb.AlarmRequest.GET), pb.AlarmResponse
+        ).alarms
     except CommandError:
         return "Unable to fetch the alarm list"
     return "Active Alarm(s): " + "".join(f"{pb.AlarmType.Name(each.alarm)} " for each in alarms) if alarms else ""
 
 
-def _each(context: Context, what: str, ask: Callable[[Connection, str], Any]) -> tuple[list[tuple[str, Any]], CommandError | None]:
+def _each(
+    context: Context, what: str, ask: Callable[[Connection, str], Any]
+) -> tuple[list[tuple[str, Any]], CommandError | None]:
     """The responses of all endpoints; failures are told on standard error, the last one is returned."""
     connection = context.connect()
     answers: list[tuple[str, Any]] = []
@@ -82,7 +96,9 @@ def _status(context: Context) -> None:
     answers, last = _each(
         context,
         "status",
-        lambda connection, endpoint: connection.call("Maintenance/Status", pb.StatusRequest(), pb.StatusResponse, endpoint=endpoint),
+        lambda connection, endpoint: connection.call(
+            "Maintenance/Status", pb.StatusRequest(), pb.StatusResponse, endpoint=endpoint
+        ),
     )
     context.show("EndpointStatus", answers, newer=versions.since("3.6"))
     if last is not None:
@@ -92,7 +108,11 @@ def _status(context: Context) -> None:
 def _hash_kv(context: Context) -> None:
     request = pb.HashKVRequest(revision=context.options.rev)
     answers, last = _each(
-        context, "hash", lambda connection, endpoint: connection.call("Maintenance/HashKV", request, pb.HashKVResponse, endpoint=endpoint)
+        context,
+        "hash",
+        lambda connection, endpoint: connection.call(
+            "Maintenance/HashKV", request, pb.HashKVResponse, endpoint=endpoint
+        ),
     )
     context.show("EndpointHashKV", answers, newer=versions.since("3.6"))
     if last is not None:
@@ -128,12 +148,17 @@ def defragment_offline(data_dir: str) -> None:
         except BlockingIOError:
             if not told:
                 path = Path(data_dir) / "member" / "snap" / "db"
-                text = f'waiting for etcd to close and release its lock on "{path}". To defrag a running etcd instance, omit --data-dir.'
+                text = (
+                    f'waiting for etcd to close and release its lock on "{path}". To defrag a running etcd instance, '
+                    "omit --data-dir."
+                )
                 print(text, file=sys.stderr, flush=True)
             told = True
             time.sleep(0.2)
         except (snapshot_files.SnapshotFileError, OSError) as error:
-            why = f"stat {error.filename}: {(error.strerror or '').lower()}" if isinstance(error, OSError) else str(error)
+            why = (
+                f"stat {error.filename}: {(error.strerror or '').lower()}" if isinstance(error, OSError) else str(error)
+            )
             raise CommandError(f"Failed to defragment etcd data[{data_dir}] ({why})") from error
 
 
@@ -142,7 +167,10 @@ def _alarm(name: str) -> Callable[[Context], None]:
         if context.args:
             raise bad_args(f"alarm {name} command accepts no arguments")
         if name == "list":
-            context.show("Alarm", context.call("Maintenance/Alarm", pb.AlarmRequest(action=pb.AlarmRequest.GET), pb.AlarmResponse))
+            context.show(
+                "Alarm",
+                context.call("Maintenance/Alarm", pb.AlarmRequest(action=pb.AlarmRequest.GET), pb.AlarmResponse),
+            )
             return
         # Upstream's client disarms what is there, one by one, and answers all of it.
         found = context.call("Maintenance/Alarm", pb.AlarmRequest(action=pb.AlarmRequest.GET), pb.AlarmResponse)
@@ -168,8 +196,10 @@ def _defrag_flags(flags: FlagSet) -> None:
     flags.string("data-dir", "", "Optional. If present, defragments a data directory not in use by etcd.")
 
 
-_STATUS_LONG = """When --write-out is set to simple, this command prints out comma-separated status lists for each endpoint.
-The items in the lists are endpoint, ID, version, db size, is leader, is learner, raft term, raft index, raft applied index, errors."""
+_STATUS_LONG = """When --write-out is set to simple, this command prints out comma-separated status lists \
+for each endpoint.
+The items in the lists are endpoint, ID, version, db size, is leader, is learner, raft term, raft index, raft applied \
+index, errors."""
 
 ENDPOINT = Command(
     "endpoint <subcommand>",
@@ -177,7 +207,9 @@ ENDPOINT = Command(
     inherited=_cluster_flag,
     commands=(
         Command("health", "Checks the healthiness of endpoints specified in `--endpoints` flag", _health),
-        Command("status", "Prints out the status of endpoints specified in `--endpoints` flag", _status, long=_STATUS_LONG),
+        Command(
+            "status", "Prints out the status of endpoints specified in `--endpoints` flag", _status, long=_STATUS_LONG
+        ),
         Command("hashkv", "Prints the KV history hash for each endpoint in --endpoints", _hash_kv, _hash_flags),
     ),
 )

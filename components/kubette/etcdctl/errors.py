@@ -1,4 +1,6 @@
-"""Pure: how etcdctl fails: a message on standard error and an exit code that says what kind of failure it was (upstream's table)."""
+"""Pure: how etcdctl fails: a message on standard error and an exit code that says what kind of failure it was
+(upstream's table).
+"""
 
 from enum import IntEnum
 

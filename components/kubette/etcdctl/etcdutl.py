@@ -1,4 +1,6 @@
-"""etcdutl: work on etcd's files without a server: `snapshot status|restore`, `hashkv`, `defrag`, `migrate`, `check`, `backup`, `completion`, `version`."""
+"""etcdutl: work on etcd's files without a server: `snapshot status|restore`, `hashkv`, `defrag`, `migrate`, `check`,
+`backup`, `completion`, `version`.
+"""
 
 import sys
 from collections.abc import Sequence
@@ -40,7 +42,11 @@ def _backup(context: Context) -> None:
     wal_dir = Path(options.wal_dir or data_dir / "member" / "wal")
     backup_wal_dir = Path(options.backup_wal_dir or backup_dir / "member" / "wal")
     try:
-        with offline.held(data_dir, wal_dir, lambda database: print(f"waiting to acquire lock on {database}", file=sys.stderr, flush=True)):
+        with offline.held(
+            data_dir,
+            wal_dir,
+            lambda database: print(f"waiting to acquire lock on {database}", file=sys.stderr, flush=True),
+        ):
             backup.backup(data_dir, wal_dir, backup_dir, backup_wal_dir, with_v3=options.with_v3)
     except offline.OfflineError as error:
         raise CommandError(str(error)) from error
@@ -72,7 +78,9 @@ def main(argv: Sequence[str] | None = None) -> int:
     from kubette.etcdctl import completion, run, snapshots, storage, versions
     from kubette.etcdctl.cobra import Program
 
-    snapshot = Command("snapshot <subcommand>", "Manages etcd node snapshots", commands=(snapshots.RESTORE, snapshots.STATUS))
+    snapshot = Command(
+        "snapshot <subcommand>", "Manages etcd node snapshots", commands=(snapshots.RESTORE, snapshots.STATUS)
+    )
     commands = (
         Command(
             "backup",
@@ -91,7 +99,9 @@ def main(argv: Sequence[str] | None = None) -> int:
         versions.ETCDUTL,
     )
     words = sys.argv[1:] if argv is None else list(argv)
-    return endings.run(lambda: run.run(Program("etcdutl", DESCRIPTION, versions.release(), commands, _global_flags), words))
+    return endings.run(
+        lambda: run.run(Program("etcdutl", DESCRIPTION, versions.release(), commands, _global_flags), words)
+    )
 
 
 if __name__ == "__main__":

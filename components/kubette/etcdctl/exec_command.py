@@ -21,4 +21,8 @@ def run(words: Sequence[str], environment: Mapping[str, str]) -> tuple[int, str]
 
 def why_not_begun(words: Sequence[str], error: OSError) -> str:
     path = words[0] if "/" in words[0] else shutil.which(words[0])
-    return f"fork/exec {path}: {(error.strerror or str(error)).lower()}" if path else f'exec: "{words[0]}": executable file not found in $PATH'
+    return (
+        f"fork/exec {path}: {(error.strerror or str(error)).lower()}"
+        if path
+        else f'exec: "{words[0]}": executable file not found in $PATH'
+    )

@@ -120,7 +120,11 @@ def table(header: Sequence[str], rows: Sequence[Sequence[str]]) -> str:
         lengths = [len(line) for row in cells for line in row[column]]
         widths.append(max([len(title), *lengths]))
     rule = "+" + "+".join("-" * (width + 2) for width in widths) + "+"
-    lines = [rule, "|" + "|".join(f" {_centred(title, width)} " for title, width in zip(titles, widths, strict=True)) + "|", rule]
+    lines = [
+        rule,
+        "|" + "|".join(f" {_centred(title, width)} " for title, width in zip(titles, widths, strict=True)) + "|",
+        rule,
+    ]
     for row in cells:
         height = max(len(cell) for cell in row)
         lines += [_row([cell[at] if at < len(cell) else "" for cell in row], widths) for at in range(height)]

@@ -1,4 +1,7 @@
-"""`put`, `get`, `del`, `compaction`: keys and their history. The requests are built apart from being sent, since `txn` needs them too."""
+"""`put`, `get`, `del`, `compaction`: keys and their history.
+
+The requests are built apart from being sent, since `txn` needs them too.
+"""
 
 import sys
 import time
@@ -142,7 +145,10 @@ def get_request(options: Options, args: list[str]) -> pb.RangeRequest:
         serializable=options.consistency == "s",
         keys_only=options.keys_only,
         count_only=count_only,
-        **{name.replace("-rev", "_revision").replace("-", "_"): getattr(options, name.replace("-", "_"), 0) for name in _REVISION_LIMITS},
+        **{
+            name.replace("-rev", "_revision").replace("-", "_"): getattr(options, name.replace("-", "_"), 0)
+            for name in _REVISION_LIMITS
+        },
     )
 
 
@@ -177,14 +183,19 @@ def del_request(options: Options, args: list[str]) -> pb.DeleteRangeRequest:
     key, range_end = _key_range(options, args)
     if len(args) > 1 and not getattr(options, "range", True):
         first, last = map(golang.quote, args)
-        text = f"Warning: Keys between {first} and {last} will be deleted. Please interrupt the command within next 2 seconds to cancel. "
+        text = (
+            f"Warning: Keys between {first} and {last} will be deleted. Please interrupt the command within next 2 "
+            "seconds to cancel. "
+        )
         print(text + "You can provide `--range` flag to avoid the delay.", file=sys.stderr, flush=True)
         time.sleep(_SECOND_THOUGHTS_S)
     return pb.DeleteRangeRequest(key=key, range_end=range_end, prev_kv=options.prev_kv)
 
 
 def _del(context: Context) -> None:
-    context.show("Del", context.call("KV/DeleteRange", del_request(context.options, context.args), pb.DeleteRangeResponse))
+    context.show(
+        "Del", context.call("KV/DeleteRange", del_request(context.options, context.args), pb.DeleteRangeResponse)
+    )
 
 
 # compaction
@@ -201,7 +212,9 @@ def _compaction(context: Context) -> None:
         revision = golang.parse_int(context.args[0])
     except ValueError as error:
         raise CommandError(str(error)) from None
-    context.call("KV/Compact", pb.CompactionRequest(revision=revision, physical=context.options.physical), pb.CompactionResponse)
+    context.call(
+        "KV/Compact", pb.CompactionRequest(revision=revision, physical=context.options.physical), pb.CompactionResponse
+    )
     print("compacted revision", revision)
 
 
@@ -226,8 +239,16 @@ will store the content of the file to <key>.
 """
 
 PUT = Command(
-    "put [options] <key> <value> (<value> can also be given from stdin)", "Puts the given key into the store", _put, put_flags, long=_PUT_LONG
+    "put [options] <key> <value> (<value> can also be given from stdin)",
+    "Puts the given key into the store",
+    _put,
+    put_flags,
+    long=_PUT_LONG,
 )
 GET = Command("get [options] <key> [range_end]", "Gets the key or a range of keys", _get, get_flags)
-DEL = Command("del [options] <key> [range_end]", "Removes the specified key or range of keys [key, range_end)", _del, del_flags)
-COMPACTION = Command("compaction [options] <revision>", "Compacts the event history in etcd", _compaction, _compaction_flags)
+DEL = Command(
+    "del [options] <key> [range_end]", "Removes the specified key or range of keys [key, range_end)", _del, del_flags
+)
+COMPACTION = Command(
+    "compaction [options] <revision>", "Compacts the event history in etcd", _compaction, _compaction_flags
+)

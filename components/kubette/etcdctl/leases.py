@@ -51,11 +51,17 @@ def _time_to_live(context: Context) -> None:
         raise bad_args("lease timetolive command needs lease ID as argument")
     keys = context.options.keys
     request = pb.LeaseTimeToLiveRequest(ID=_lease_id(context.args[0]), keys=keys)
-    context.show("TimeToLive", _or_bad_connection(context, "Lease/LeaseTimeToLive", request, pb.LeaseTimeToLiveResponse), keys=keys)
+    context.show(
+        "TimeToLive",
+        _or_bad_connection(context, "Lease/LeaseTimeToLive", request, pb.LeaseTimeToLiveResponse),
+        keys=keys,
+    )
 
 
 def _list(context: Context) -> None:
-    context.show("Leases", _or_bad_connection(context, "Lease/LeaseLeases", pb.LeaseLeasesRequest(), pb.LeaseLeasesResponse))
+    context.show(
+        "Leases", _or_bad_connection(context, "Lease/LeaseLeases", pb.LeaseLeasesRequest(), pb.LeaseLeasesResponse)
+    )
 
 
 def _or_bad_connection(context: Context, method: str, request: object, response: type) -> object:
@@ -68,15 +74,19 @@ def _or_bad_connection(context: Context, method: str, request: object, response:
 def _renew(connection: Connection, lease: int, timeout_s: float | None = None) -> pb.LeaseKeepAliveResponse:
     """Renew a lease once; its TTL is 0 if it is gone. Raises CommandError."""
     request = iter([pb.LeaseKeepAliveRequest(ID=lease)])
-    for answer in connection.stream("Lease/LeaseKeepAlive", request, pb.LeaseKeepAliveResponse, timeout_s=timeout_s, require_leader=True):
+    for answer in connection.stream(
+        "Lease/LeaseKeepAlive", request, pb.LeaseKeepAliveResponse, timeout_s=timeout_s, require_leader=True
+    ):
         return answer  # type: ignore[no-any-return]
     raise CommandError("EOF")
 
 
 def keep_alive(connection: Connection, lease: int, ttl_s: float = 0.0) -> Iterator[pb.LeaseKeepAliveResponse]:
-    """Renew a lease whenever a third of its time is over; ends when it is gone, or nobody could be told to renew it for all of its time.
+    """Renew a lease whenever a third of its time is over; ends when it is gone, or nobody could be told to renew it for
+    all of its time.
 
-    `ttl_s` is how long it lives now, 0 if that is not known: then the first renewal must succeed. Raises CommandError if it does not.
+    `ttl_s` is how long it lives now, 0 if that is not known: then the first renewal must succeed. Raises CommandError
+    if it does not.
     """
     deadline = time.monotonic() + ttl_s
     while True:

@@ -51,7 +51,11 @@ def _add(context: Context) -> None:
 
 def _remove(context: Context) -> None:
     member = _member_id(context)
-    context.show("MemberRemove", context.call("Cluster/MemberRemove", pb.MemberRemoveRequest(ID=member), pb.MemberRemoveResponse), id=member)
+    context.show(
+        "MemberRemove",
+        context.call("Cluster/MemberRemove", pb.MemberRemoveRequest(ID=member), pb.MemberRemoveResponse),
+        id=member,
+    )
 
 
 def _update(context: Context) -> None:
@@ -64,7 +68,11 @@ def _update(context: Context) -> None:
 
 def _promote(context: Context) -> None:
     member = _member_id(context)
-    context.show("MemberPromote", context.call("Cluster/MemberPromote", pb.MemberPromoteRequest(ID=member), pb.MemberPromoteResponse), id=member)
+    context.show(
+        "MemberPromote",
+        context.call("Cluster/MemberPromote", pb.MemberPromoteRequest(ID=member), pb.MemberPromoteResponse),
+        id=member,
+    )
 
 
 def _list(context: Context) -> None:
@@ -87,10 +95,17 @@ def _move_leader(context: Context) -> None:
     for endpoint in endpoints:
         status = connection.call("Maintenance/Status", pb.StatusRequest(), pb.StatusResponse, endpoint=endpoint)
         if status.header.member_id == status.leader:
-            answer = connection.call("Maintenance/MoveLeader", pb.MoveLeaderRequest(targetID=target), pb.MoveLeaderResponse, endpoint=endpoint)
+            answer = connection.call(
+                "Maintenance/MoveLeader",
+                pb.MoveLeaderRequest(targetID=target),
+                pb.MoveLeaderResponse,
+                endpoint=endpoint,
+            )
             context.show("MoveLeader", answer, leader=status.leader, target=target)
             return
-    hosts = " ".join(each.removeprefix("http://").removeprefix("https://") if "://" not in each else each for each in endpoints)
+    hosts = " ".join(
+        each.removeprefix("http://").removeprefix("https://") if "://" not in each else each for each in endpoints
+    )
     raise CommandError(f"no leader endpoint given at [{hosts}]", 128)
 
 
@@ -108,7 +123,8 @@ def _update_flags(flags: FlagSet) -> None:
     flags.string("peer-urls", "", "comma separated peer URLs for the updated member.")
 
 
-_LIST_LONG = """When --write-out is set to simple, this command prints out comma-separated member lists for each endpoint.
+_LIST_LONG = """When --write-out is set to simple, this command prints out comma-separated member lists \
+for each endpoint.
 The items in the lists are ID, Status, Name, Peer Addrs, Client Addrs, Is Learner."""
 
 MEMBER = Command(
@@ -127,4 +143,6 @@ MEMBER = Command(
         ),
     ),
 )
-MOVE_LEADER = Command("move-leader <transferee-member-id>", "Transfers leadership to another etcd cluster member.", _move_leader)
+MOVE_LEADER = Command(
+    "move-leader <transferee-member-id>", "Transfers leadership to another etcd cluster member.", _move_leader
+)

@@ -1,7 +1,7 @@
 """`migrate`: the keys of a stopped member's v2 store become v3 keys of the same member.
 
-A program of the user's may decide what becomes of them: it reads the nodes, one JSON document after the other, and writes pairs, each a
-`mvccpb.KeyValue` behind its length (8 bytes, little-endian).
+A program of the user's may decide what becomes of them: it reads the nodes, one JSON document after the other, and
+writes pairs, each a `mvccpb.KeyValue` behind its length (8 bytes, little-endian).
 """
 
 import signal
@@ -39,7 +39,11 @@ def _migrate(context: Context) -> None:
             if len(nodes) == 1:
                 print("no v2 keys to migrate")
                 return
-            pairs = _transformed(transformer, b"".join(map(offline.node_json, nodes))) if transformer else offline.as_pairs(nodes)
+            pairs = (
+                _transformed(transformer, b"".join(map(offline.node_json, nodes)))
+                if transformer
+                else offline.as_pairs(nodes)
+            )
             offline.write_pairs(data_dir, state, pairs)
     except offline.OfflineError as error:
         raise CommandError(str(error)) from error

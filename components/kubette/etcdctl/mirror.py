@@ -1,4 +1,6 @@
-"""`make-mirror`: the keys of a prefix copied to another cluster, then every change of them, one transaction a revision."""
+"""`make-mirror`: the keys of a prefix copied to another cluster, then every change of them,
+one transaction a revision.
+"""
 
 import threading
 import time
@@ -37,7 +39,9 @@ class _Mirror:
         while True:
             page = self.source.call(
                 "KV/Range",
-                pb.RangeRequest(key=key, range_end=range_end, limit=_BATCH, revision=revision, serializable=bool(revision)),
+                pb.RangeRequest(
+                    key=key, range_end=range_end, limit=_BATCH, revision=revision, serializable=bool(revision)
+                ),
                 pb.RangeResponse,
             )
             revision = revision or page.header.revision
@@ -60,7 +64,9 @@ class _Mirror:
                 self.total += 1
             for operations in by_revision.values():
                 for at in range(0, len(operations), self.max_operations):
-                    self.target.call("KV/Txn", pb.TxnRequest(success=operations[at : at + self.max_operations]), pb.TxnResponse)
+                    self.target.call(
+                        "KV/Txn", pb.TxnRequest(success=operations[at : at + self.max_operations]), pb.TxnResponse
+                    )
 
     def _operation(self, event: kv_pb2.Event) -> pb.RequestOp:
         key = self.renamed(event.kv.key)
@@ -114,19 +120,27 @@ def _tell(mirror: _Mirror) -> None:
 
 def _flags(flags: FlagSet) -> None:
     flags.string("prefix", "", "Key-value prefix to mirror")
-    flags.string("dest-prefix", "", "destination prefix to mirror a prefix to a different prefix in the destination cluster")
+    flags.string(
+        "dest-prefix", "", "destination prefix to mirror a prefix to a different prefix in the destination cluster"
+    )
     flags.bool("no-dest-prefix", False, "mirror key-values to the root of the destination cluster")
     flags.string("dest-cert", "", "Identify secure client using this TLS certificate file for the destination cluster")
     flags.string("dest-key", "", "Identify secure client using this TLS key file")
     flags.string("dest-cacert", "", "Verify certificates of TLS enabled secure servers using this CA bundle")
     flags.bool("dest-insecure-transport", True, "Disable transport security for client connections")
     if versions.since("3.5"):
-        flags.string("dest-user", "", "Destination username[:password] for authentication (prompt if password is not supplied)")
-        password = "Destination password for authentication (if this option is used, --user option shouldn't include password)"
+        flags.string(
+            "dest-user", "", "Destination username[:password] for authentication (prompt if password is not supplied)"
+        )
+        password = (
+            "Destination password for authentication (if this option is used, --user option shouldn't include password)"
+        )
         flags.string("dest-password", "", password)
     if versions.since("3.6"):
         flags.int("rev", 0, "Specify the kv revision to start to mirror")
         flags.int("max-txn-ops", 128, "Maximum number of operations permitted in a transaction during syncing updates.")
 
 
-MAKE_MIRROR = Command("make-mirror [options] <destination>", "Makes a mirror at the destination etcd cluster", _make_mirror, _flags)
+MAKE_MIRROR = Command(
+    "make-mirror [options] <destination>", "Makes a mirror at the destination etcd cluster", _make_mirror, _flags
+)

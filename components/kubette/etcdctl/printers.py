@@ -1,4 +1,5 @@
-"""Pure: answers as text: `-w simple|json|table|fields|protobuf`. One function a format and kind of answer, named like upstream's printers.
+"""Pure: answers as text: `-w simple|json|table|fields|protobuf`. One function a format and kind of answer, named like
+upstream's printers.
 
 A kind that a format cannot show is an error, as upstream ("table not supported as output format").
 """
@@ -17,7 +18,8 @@ from kubette.etcdctl.errors import CommandError, Exit
 
 FORMATS = ("simple", "json", "table", "fields", "protobuf")
 OPEN_END = b"\0"  # a range_end: everything from the key on
-_NEWER_THAN_CLIENT = frozenset({"storageVersion", "dbSizeQuota", "downgradeInfo", "hash_revision"})  # fields that clients before 3.6 do not know
+# fields that clients before 3.6 do not know
+_NEWER_THAN_CLIENT = frozenset({"storageVersion", "dbSizeQuota", "downgradeInfo", "hash_revision"})
 
 
 @dataclass(frozen=True, slots=True)
@@ -54,11 +56,17 @@ def render(answer: Answer, style: Style) -> bytes:
         if fields is None:
             raise CommandError("fields not supported as output format", Exit.BAD_FEATURE)
         return _lines(fields(answer))
-    return _lines(_SIMPLE[answer.kind](answer, style) if answer.kind in _SIMPLE else [", ".join(row) for row in _TABLES[answer.kind](answer)[1]])
+    return _lines(
+        _SIMPLE[answer.kind](answer, style)
+        if answer.kind in _SIMPLE
+        else [", ".join(row) for row in _TABLES[answer.kind](answer)[1]]
+    )
 
 
 def _lines(lines: Sequence[str | bytes]) -> bytes:
-    return b"".join((line.encode("utf-8", "surrogateescape") if isinstance(line, str) else line) + b"\n" for line in lines)
+    return b"".join(
+        (line.encode("utf-8", "surrogateescape") if isinstance(line, str) else line) + b"\n" for line in lines
+    )
 
 
 def prefix_end(prefix: bytes) -> bytes:
@@ -88,7 +96,9 @@ def _members(answer: Answer) -> tuple[list[str], list[list[str]]]:
 
 
 def _health_table(answer: Answer) -> tuple[list[str], list[list[str]]]:
-    rows = [[each["endpoint"], str(each["health"]).lower(), each["took"], each.get("error", "")] for each in answer.message]
+    rows = [
+        [each["endpoint"], str(each["health"]).lower(), each["took"], each.get("error", "")] for each in answer.message
+    ]
     return ["endpoint", "health", "took", "error"], rows
 
 
@@ -108,7 +118,18 @@ def _status_table(answer: Answer) -> tuple[list[str], list[list[str]]]:
         ]
         for endpoint, status in answer.message
     ]
-    header = ["endpoint", "ID", "version", "db size", "is leader", "is learner", "raft term", "raft index", "raft applied index", "errors"]
+    header = [
+        "endpoint",
+        "ID",
+        "version",
+        "db size",
+        "is leader",
+        "is learner",
+        "raft term",
+        "raft index",
+        "raft applied index",
+        "errors",
+    ]
     if answer.more["newer"]:
         header[3:4] = ["storage version", "db size", "in use", "percentage not in use", "quota"]
         header += ["downgrade target version", "downgrade enabled"]
@@ -127,7 +148,9 @@ def _status_table(answer: Answer) -> tuple[list[str], list[list[str]]]:
 
 def _hash_table(answer: Answer) -> tuple[list[str], list[list[str]]]:
     newer = answer.more["newer"]
-    rows = [[endpoint, str(each.hash), *([str(each.hash_revision)] if newer else [])] for endpoint, each in answer.message]
+    rows = [
+        [endpoint, str(each.hash), *([str(each.hash_revision)] if newer else [])] for endpoint, each in answer.message
+    ]
     return ["endpoint", "hash", *(["hash_revision"] if newer else [])], rows
 
 
@@ -135,12 +158,16 @@ def _db_status_table(answer: Answer) -> tuple[list[str], list[list[str]]]:
     status = answer.message
     newer = answer.more["newer"]
     row = [f"{status.hash:x}", str(status.revision), str(status.total_keys), golang.humanize_bytes(status.total_bytes)]
-    return ["hash", "revision", "total keys", "total size", *(["version"] if newer else [])], [[*row, *([status.version] if newer else [])]]
+    return ["hash", "revision", "total keys", "total size", *(["version"] if newer else [])], [
+        [*row, *([status.version] if newer else [])]
+    ]
 
 
 def _db_hash_table(answer: Answer) -> tuple[list[str], list[list[str]]]:
     found = answer.message
-    return ["hash", "hash revision", "compact revision"], [[str(found.hash), str(found.revision), str(found.compact_revision)]]
+    return ["hash", "hash revision", "compact revision"], [
+        [str(found.hash), str(found.revision), str(found.compact_revision)]
+    ]
 
 
 _TABLES: dict[str, Callable[[Answer], tuple[list[str], list[list[str]]]]] = {
@@ -266,20 +293,30 @@ def _said(text: str) -> Callable[[Answer, Style], list[str | bytes]]:
 _SIMPLE: dict[str, Callable[[Answer, Style], list[str | bytes]]] = {
     "Del": lambda answer, style: [str(answer.message.deleted), *_pairs(answer.message.prev_kvs, style)],
     "Get": lambda answer, style: _pairs(answer.message.kvs, style),
-    "Put": lambda answer, style: ["OK", *(_pair(answer.message.prev_kv, style) if answer.message.HasField("prev_kv") else [])],
+    "Put": lambda answer, style: [
+        "OK",
+        *(_pair(answer.message.prev_kv, style) if answer.message.HasField("prev_kv") else []),
+    ],
     "Txn": _simple_txn,
     "Watch": _simple_watch,
     "Grant": lambda answer, style: [f"lease {lease_id(answer.message.ID)} granted with TTL({answer.message.TTL}s)"],
     "Revoke": lambda answer, style: [f"lease {lease_id(answer.more['id'])} revoked"],
-    "KeepAlive": lambda answer, style: [f"lease {lease_id(answer.message.ID)} keepalived with TTL({answer.message.TTL})"],
+    "KeepAlive": lambda answer, style: [
+        f"lease {lease_id(answer.message.ID)} keepalived with TTL({answer.message.TTL})"
+    ],
     "TimeToLive": _simple_time_to_live,
-    "Leases": lambda answer, style: [f"found {len(answer.message.leases)} leases", *(lease_id(each.ID) for each in answer.message.leases)],
+    "Leases": lambda answer, style: [
+        f"found {len(answer.message.leases)} leases",
+        *(lease_id(each.ID) for each in answer.message.leases),
+    ],
     "Alarm": _simple_alarm,
     "MemberAdd": _member_changed("added to"),
     "MemberRemove": _member_changed("removed from"),
     "MemberUpdate": _member_changed("updated in"),
     "MemberPromote": _member_changed("promoted in"),
-    "MoveLeader": lambda answer, style: [f"Leadership transferred from {answer.more['leader']:x} to {answer.more['target']:x}"],
+    "MoveLeader": lambda answer, style: [
+        f"Leadership transferred from {answer.more['leader']:x} to {answer.more['target']:x}"
+    ],
     "RoleAdd": _said("Role {role} created"),
     "RoleGet": _simple_role,
     "RoleList": lambda answer, style: list(answer.message.roles),
@@ -287,7 +324,10 @@ _SIMPLE: dict[str, Callable[[Answer, Style], list[str | bytes]]] = {
     "RoleGrantPermission": _said("Role {role} updated"),
     "RoleRevokePermission": _simple_revoked,
     "UserAdd": _said("User {user} created"),
-    "UserGet": lambda answer, style: [f"User: {answer.more['user']}", "Roles:" + "".join(f" {role}" for role in answer.message.roles)],
+    "UserGet": lambda answer, style: [
+        f"User: {answer.more['user']}",
+        "Roles:" + "".join(f" {role}" for role in answer.message.roles),
+    ],
     "UserList": lambda answer, style: list(answer.message.users),
     "UserChangePassword": _said("Password updated"),
     "UserGrantRole": _said("Role {role} is granted to user {user}"),
@@ -344,7 +384,11 @@ def _txn_fields(answer: Answer) -> list[str | bytes]:
     lines = [*_header_fields(answer.message.header), f'"Succeeded" : {str(answer.message.succeeded).lower()}']
     for each in answer.message.responses:
         kind = each.WhichOneof("response")
-        lines += _FIELDS[_TXN_KINDS[kind]](Answer("", getattr(each, kind))) if kind in _TXN_KINDS else [f'"Unknown" : {golang.quote(str(each))}']
+        lines += (
+            _FIELDS[_TXN_KINDS[kind]](Answer("", getattr(each, kind)))
+            if kind in _TXN_KINDS
+            else [f'"Unknown" : {golang.quote(str(each))}']
+        )
     return lines
 
 
@@ -392,7 +436,11 @@ def _status_fields(answer: Answer) -> list[str | bytes]:
         lines += [*_header_fields(status.header), f'"Version" : {golang.quote(status.version)}']
         lines += [f'"StorageVersion" : {golang.quote(status.storageVersion)}'] if newer else []
         lines += [f'"DBSize" : {status.dbSize}', *([f'"DBSizeInUse" : {status.dbSizeInUse}'] if newer else [])]
-        lines += [f'"Leader" : {status.leader}', f'"IsLearner" : {str(status.isLearner).lower()}', f'"RaftIndex" : {status.raftIndex}']
+        lines += [
+            f'"Leader" : {status.leader}',
+            f'"IsLearner" : {str(status.isLearner).lower()}',
+            f'"RaftIndex" : {status.raftIndex}',
+        ]
         lines += [f'"RaftTerm" : {status.raftTerm}', f'"RaftAppliedIndex" : {status.raftAppliedIndex}']
         lines += [f'"Errors" : [{" ".join(status.errors)}]', f'"Endpoint" : {golang.quote(endpoint)}']
         if newer:
@@ -432,13 +480,25 @@ def _only_header(answer: Answer) -> list[str | bytes]:
 
 def _db_status_fields(answer: Answer) -> list[str | bytes]:
     status = answer.message
-    lines: list[str | bytes] = [f'"Hash" : {status.hash}', f'"Revision" : {status.revision}', f'"Keys" : {status.total_keys}']
-    return [*lines, f'"Size" : {status.total_bytes}', *([f'"Version" : {status.version}'] if answer.more["newer"] else [])]
+    lines: list[str | bytes] = [
+        f'"Hash" : {status.hash}',
+        f'"Revision" : {status.revision}',
+        f'"Keys" : {status.total_keys}',
+    ]
+    return [
+        *lines,
+        f'"Size" : {status.total_bytes}',
+        *([f'"Version" : {status.version}'] if answer.more["newer"] else []),
+    ]
 
 
 def _db_hash_fields(answer: Answer) -> list[str | bytes]:
     found = answer.message
-    return [f'"Hash" : {found.hash}', f'"Hash revision" : {found.revision}', f'"Compact revision" : {found.compact_revision}']
+    return [
+        f'"Hash" : {found.hash}',
+        f'"Hash revision" : {found.revision}',
+        f'"Compact revision" : {found.compact_revision}',
+    ]
 
 
 _FIELDS: dict[str, Callable[[Answer], list[str | bytes]]] = {
@@ -460,7 +520,10 @@ _FIELDS: dict[str, Callable[[Answer], list[str | bytes]]] = {
     "DBStatus": _db_status_fields,
     "DBHashKV": _db_hash_fields,
     "RoleGet": _role_fields,
-    "RoleList": lambda answer: [*_only_header(answer), '"Roles" :' + "".join(f" {golang.quote(role)}" for role in answer.message.roles)],
+    "RoleList": lambda answer: [
+        *_only_header(answer),
+        '"Roles" :' + "".join(f" {golang.quote(role)}" for role in answer.message.roles),
+    ],
     **dict.fromkeys(("RoleAdd", "RoleDelete", "RoleGrantPermission", "RoleRevokePermission"), _only_header),
     **dict.fromkeys(("UserAdd", "UserChangePassword", "UserGrantRole", "UserRevokeRole", "UserDelete"), _only_header),
 }
@@ -478,7 +541,9 @@ def _json(answer: Answer) -> bytes:
 
 
 def message_json(message: Any, newer: bool = False) -> dict[str, Any]:
-    """As Go's encoding/json writes a generated message: zero values are left out, bytes are base64, enums numbers, a oneof wrapped."""
+    """As Go's encoding/json writes a generated message: zero values are left out, bytes are base64, enums numbers, a
+    oneof wrapped.
+    """
     document: dict[str, Any] = {}
     for each in message.DESCRIPTOR.fields:
         if each.name in _NEWER_THAN_CLIENT and not newer:
@@ -569,5 +634,7 @@ def _protobuf(answer: Answer) -> bytes:
     if answer.kind == "Watch":
         response = answer.message
         fields = {"header": response.header, "events": response.events, "compact_revision": response.compact_revision}
-        return bytes(pb.WatchResponse(**fields, canceled=response.canceled, created=response.created).SerializeToString())
+        return bytes(
+            pb.WatchResponse(**fields, canceled=response.canceled, created=response.created).SerializeToString()
+        )
     return bytes(answer.message.SerializeToString())

@@ -46,12 +46,16 @@ def _change(data_dir: Path, target: tuple[int, int], force: bool) -> None:
     try:
         current = storage_version.of(meta)
     except storage_version.StorageVersionError as error:
-        log_line("failed to detect storage version. Please make sure you are using data dir from etcd v3.5 and older", "error")
+        log_line(
+            "failed to detect storage version. Please make sure you are using data dir from etcd v3.5 and older",
+            "error",
+        )
         raise CommandError(str(error)) from None
     if current == target:
         log_line("storage version up-to-date", **{"storage-version": storage_version.text(target)})
         return
-    offline.read(data_dir, data_dir / "member" / "wal")  # a log that cannot be read would not go on in another release either
+    # a log that cannot be read would not go on in another release either
+    offline.read(data_dir, data_dir / "member" / "wal")
     major, minor = map(int, versions.release()[1].split("."))
     try:
         storage_version.check(current, target, (major, minor))

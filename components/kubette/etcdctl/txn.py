@@ -1,4 +1,6 @@
-"""`txn`: comparisons, requests if they hold, requests if they do not; each part lines of text ended by an empty line."""
+"""`txn`: comparisons, requests if they hold, requests if they do not;
+each part lines of text ended by an empty line.
+"""
 
 import re
 import sys

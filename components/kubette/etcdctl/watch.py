@@ -1,4 +1,7 @@
-"""`watch`: events of a key or a range until interrupted; each may run a command. Interactive: many watches, and progress requests, as lines."""
+"""`watch`: events of a key or a range until interrupted; each may run a command.
+
+Interactive: many watches, and progress requests, as lines.
+"""
 
 import os
 import sys
@@ -39,7 +42,10 @@ def _flags(flags: FlagSet) -> None:
 
 
 def wanted(options: Options, words: Sequence[str], args: Sequence[str], env_key: str, env_range: str) -> Wanted:
-    """What the words after `watch` ask for. `words` are as typed (with `--`), `args` those that are no flags. Raises CommandError."""
+    """What the words after `watch` ask for.
+
+    `words` are as typed (with `--`), `args` those that are no flags. Raises CommandError.
+    """
     command: tuple[str, ...] = ()
     keys = list(args)
     if "--" in words:
@@ -62,7 +68,9 @@ def wanted(options: Options, words: Sequence[str], args: Sequence[str], env_key:
     if options.prefix:
         key, range_end = (key, printers.prefix_end(key)) if key else (b"\0", printers.OPEN_END)
     progress = getattr(options, "progress_notify", False)  # which a 3.4 client does not ask for
-    request = pb.WatchCreateRequest(key=key, range_end=range_end, start_revision=options.rev, prev_kv=options.prev_kv, progress_notify=progress)
+    request = pb.WatchCreateRequest(
+        key=key, range_end=range_end, start_revision=options.rev, prev_kv=options.prev_kv, progress_notify=progress
+    )
     return Wanted(request, command)
 
 
@@ -205,5 +213,8 @@ def _line(words: list[str], env_key: str, env_range: str) -> Wanted:
 
 
 WATCH = Command(
-    "watch [options] [key or prefix] [range_end] [--] [exec-command arg1 arg2 ...]", "Watches events stream on keys or prefixes", _watch, _flags
+    "watch [options] [key or prefix] [range_end] [--] [exec-command arg1 arg2 ...]",
+    "Watches events stream on keys or prefixes",
+    _watch,
+    _flags,
 )

@@ -17,7 +17,10 @@ _EVERY_WATCH = -1  # of a stream: whom a response to a progress request is for
 
 
 class Watches:
-    """All watches of one stream, numbered as they are added. One thread iterates over what they are told, any other may add more."""
+    """All watches of one stream, numbered as they are added.
+
+    One thread iterates over what they are told, any other may add more.
+    """
 
     def __init__(self, connection: Connection, *, require_leader: bool = False) -> None:
         self._connection = connection
@@ -49,12 +52,17 @@ class Watches:
         self._requests.put(pb.WatchRequest(progress_request=pb.WatchProgressRequest()))
 
     def __iter__(self) -> Iterator[pb.WatchResponse]:
-        """What the watches are told; `watch_id` is a watch's number. Raises CommandError if no endpoint was ever reached, or no other stream would do."""
+        """What the watches are told; `watch_id` is a watch's number.
+
+        Raises CommandError if no endpoint was ever reached, or no other stream would do.
+        """
         while True:
             requests = self._requests
             try:
                 sent = iter(requests.get, None)
-                for response in self._connection.stream("Watch/Watch", sent, pb.WatchResponse, require_leader=self._require_leader):
+                for response in self._connection.stream(
+                    "Watch/Watch", sent, pb.WatchResponse, require_leader=self._require_leader
+                ):
                     yield from self._addressed(response)
                 return
             except CommandError as error:

@@ -1,7 +1,8 @@
 """`kubette-init`: PID 1 of a machine.
 
-The contract with who powers the machine is `kubette.machines.power`: SIGRTMIN+4 and SIGTERM ask for power off, SIGRTMIN+5 and SIGINT for a reboot, SIGRTMIN+3 for a halt; PID 1 then
-stops its units within SHUTDOWN_S and exits with 0 (off) or 133 (boot again). PID 1 never ends otherwise: what fails in it is logged, and it goes on.
+The contract with who powers the machine is `kubette.machines.power`: SIGRTMIN+4 and SIGTERM ask for power off,
+SIGRTMIN+5 and SIGINT for a reboot, SIGRTMIN+3 for a halt; PID 1 then stops its units within SHUTDOWN_S and exits with 0
+(off) or 133 (boot again). PID 1 never ends otherwise: what fails in it is logged, and it goes on.
 """
 
 import asyncio
@@ -37,7 +38,10 @@ INHERITED_PREFIX = "KUBETTE_"
 
 
 def main(argv: Sequence[str] | None = None, ready: Callable[[], None] = lambda: None) -> int:
-    """Be init until the machine goes down. `ready` is called when `systemctl` and whoever has the power switch are answered."""
+    """Be init until the machine goes down.
+
+    `ready` is called when `systemctl` and whoever has the power switch are answered.
+    """
     words = sys.argv[1:] if argv is None else list(argv)
     if words:
         print(f"kubette-init: unknown argument {words[0]}", file=sys.stderr)
@@ -80,7 +84,11 @@ async def _run(ready: Callable[[], None]) -> int:
 
 def base_environment() -> dict[str, str]:
     """What every service's environment starts from."""
-    inherited = {name: value for name, value in os.environ.items() if name in INHERITED_VARIABLES or name.startswith(INHERITED_PREFIX)}
+    inherited = {
+        name: value
+        for name, value in os.environ.items()
+        if name in INHERITED_VARIABLES or name.startswith(INHERITED_PREFIX)
+    }
     return {"PATH": os.environ.get("PATH", spawn.DEFAULT_PATH), "LANG": "C.UTF-8", **inherited}
 
 

@@ -1,15 +1,21 @@
 """Pure: the units init has without a file.
 
-The host's /usr/lib/systemd/system is not read: its services are the host's business (and may need hardware, D-Bus or the host's own
-daemons). What unit files of packages rely on are systemd's passive targets; they are written down here. A file of the same name in one of
-the searched directories (see `loader`) replaces the text.
+The host's /usr/lib/systemd/system is not read: its services are the host's business (and may need hardware, D-Bus or
+the host's own daemons). What unit files of packages rely on are systemd's passive targets; they are written down here.
+A file of the same name in one of the searched directories (see `loader`) replaces the text.
 """
 
 _TARGETS = {
     "default.target": ("Multi-User System", "Requires=multi-user.target\nAfter=multi-user.target\nAllowIsolate=yes"),
     "multi-user.target": ("Multi-User System", "Requires=basic.target\nAfter=basic.target\nAllowIsolate=yes"),
-    "graphical.target": ("Graphical Interface", "Requires=multi-user.target\nAfter=multi-user.target\nAllowIsolate=yes"),
-    "basic.target": ("Basic System", "Requires=sysinit.target\nAfter=sysinit.target\nWants=sockets.target timers.target paths.target slices.target"),
+    "graphical.target": (
+        "Graphical Interface",
+        "Requires=multi-user.target\nAfter=multi-user.target\nAllowIsolate=yes",
+    ),
+    "basic.target": (
+        "Basic System",
+        "Requires=sysinit.target\nAfter=sysinit.target\nWants=sockets.target timers.target paths.target slices.target",
+    ),
     "sysinit.target": ("System Initialization", "Wants=local-fs.target swap.target\nAfter=local-fs.target swap.target"),
     "sockets.target": ("Socket Units", ""),
     "timers.target": ("Timer Units", ""),

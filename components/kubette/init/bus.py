@@ -1,4 +1,7 @@
-"""Calls from commands to init: one request, one answer, over the control socket. Blocking, since a command has nothing else to do (and starts faster without asyncio)."""
+"""Calls from commands to init: one request, one answer, over the control socket.
+
+Blocking, since a command has nothing else to do (and starts faster without asyncio).
+"""
 
 import json
 import socket

@@ -1,4 +1,6 @@
-"""Pure: what `journalctl -x` adds to init's own messages: what happened, in a sentence, and where to look (journald's message catalog)."""
+"""Pure: what `journalctl -x` adds to init's own messages: what happened, in a sentence, and where to look (journald's
+message catalog).
+"""
 
 import re
 
@@ -6,7 +8,11 @@ from kubette.init.journal_text import Record
 
 # Message → (subject, explanation); `{0}` is the unit.
 _ENTRIES = (
-    (r"Starting (\S+?)(?: - .*)?\.\.\.", "A start job for unit {0} has begun execution", "A start job for unit {0} has begun execution."),
+    (
+        r"Starting (\S+?)(?: - .*)?\.\.\.",
+        "A start job for unit {0} has begun execution",
+        "A start job for unit {0} has begun execution.",
+    ),
     (
         r"(?:Started|Finished|Reached target) (\S+?)(?: - .*)?\.",
         "A start job for unit {0} has finished successfully",
@@ -15,22 +21,47 @@ _ENTRIES = (
     (
         r"Failed to start (\S+?)(?: - .*)?\.",
         "A start job for unit {0} has failed",
-        "A start job for unit {0} has finished with a failure. The lines above it say why; 'systemctl status {0}' shows the result.",
+        (
+            "A start job for unit {0} has finished with a failure. The lines above it say why; 'systemctl status {0}' "
+            "shows the result."
+        ),
     ),
-    (r"Stopping (\S+?)(?: - .*)?\.\.\.", "A stop job for unit {0} has begun execution", "A stop job for unit {0} has begun execution."),
-    (r"Stopped (?:target )?(\S+?)(?: - .*)?\.", "A stop job for unit {0} has finished", "A stop job for unit {0} has finished."),
-    (r"(\S+): (?:Main|Control) process exited, (code=\S+, status=\S+)", "Unit process exited", "A process belonging to unit {0} has exited: {1}."),
-    (r"(\S+): Failed with result '([^']*)'\.", "Unit failed", "The unit {0} has entered the 'failed' state with result '{1}'."),
+    (
+        r"Stopping (\S+?)(?: - .*)?\.\.\.",
+        "A stop job for unit {0} has begun execution",
+        "A stop job for unit {0} has begun execution.",
+    ),
+    (
+        r"Stopped (?:target )?(\S+?)(?: - .*)?\.",
+        "A stop job for unit {0} has finished",
+        "A stop job for unit {0} has finished.",
+    ),
+    (
+        r"(\S+): (?:Main|Control) process exited, (code=\S+, status=\S+)",
+        "Unit process exited",
+        "A process belonging to unit {0} has exited: {1}.",
+    ),
+    (
+        r"(\S+): Failed with result '([^']*)'\.",
+        "Unit failed",
+        "The unit {0} has entered the 'failed' state with result '{1}'.",
+    ),
     (r"(\S+): Deactivated successfully\.", "Unit succeeded", "The unit {0} has successfully entered the 'dead' state."),
     (
         r"(\S+): Scheduled restart job, restart counter is at (\d+)\.",
         "Automatic restarting of a unit has been scheduled",
-        "Automatic restarting of the unit {0} has been scheduled, as the result for the configured Restart= setting; it is restart number {1}.",
+        (
+            "Automatic restarting of the unit {0} has been scheduled, as the result for the configured Restart= "
+            "setting; it is restart number {1}."
+        ),
     ),
     (
         r"(\S+): Start request repeated too quickly\.",
         "Start limit of a unit reached",
-        "Unit {0} was started more often than StartLimitBurst= allows within StartLimitIntervalSec=. 'systemctl reset-failed {0}' lifts the block.",
+        (
+            "Unit {0} was started more often than StartLimitBurst= allows within StartLimitIntervalSec=. 'systemctl "
+            "reset-failed {0}' lifts the block."
+        ),
     ),
     (
         r"(\S+): Failed at step (\S+) spawning (\S+)",
@@ -48,5 +79,10 @@ def explain(record: Record) -> list[str]:
         match = re.fullmatch(pattern, record.message)
         if match:
             words = match.groups()
-            return [f"░░ Subject: {subject.format(*words)}", "░░ Defined-By: kubette-init", "░░", f"░░ {text.format(*words)}"]
+            return [
+                f"░░ Subject: {subject.format(*words)}",
+                "░░ Defined-By: kubette-init",
+                "░░",
+                f"░░ {text.format(*words)}",
+            ]
     return []

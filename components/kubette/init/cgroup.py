@@ -1,7 +1,7 @@
 """A unit's cgroup: the one mark of its processes that they cannot shed.
 
-Used where the machine's /sys/fs/cgroup is cgroup v2 and ours to write; elsewhere `processes` finds a unit's processes by their other marks.
-Beside hierarchies of version 1 it is /sys/fs/cgroup/unified, as with systemd.
+Used where the machine's /sys/fs/cgroup is cgroup v2 and ours to write; elsewhere `processes` finds a unit's processes
+by their other marks. Beside hierarchies of version 1 it is /sys/fs/cgroup/unified, as with systemd.
 """
 
 import contextlib
@@ -83,7 +83,10 @@ class Limiter:
 
 def without_controller(keys: Iterable[str], tree: control_groups.Tree) -> list[str]:
     lacking = {key: SETTINGS[key].controller for key in keys if SETTINGS[key].controller not in tree.controllers}
-    return [f"{key}= has no effect on this machine, which has no {controller} controller." for key, controller in lacking.items()]
+    return [
+        f"{key}= has no effect on this machine, which has no {controller} controller."
+        for key, controller in lacking.items()
+    ]
 
 
 @dataclass(frozen=True, slots=True)

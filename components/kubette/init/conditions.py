@@ -47,7 +47,9 @@ _TESTS: dict[str, Callable[[str], bool]] = {
     "Host": lambda name: fnmatch.fnmatch(os.uname().nodename, name),
     "User": lambda name: name in ("root", "0", "@system"),
     "Virtualization": _virtualization,
-    "Architecture": lambda name: name in ({"x86_64": "x86-64", "aarch64": "arm64"}.get(os.uname().machine, os.uname().machine), "native"),
+    "Architecture": lambda name: (
+        name in ({"x86_64": "x86-64", "aarch64": "arm64"}.get(os.uname().machine, os.uname().machine), "native")
+    ),
     "KernelCommandLine": _kernel_command_line,
     "Capability": lambda name: True,  # root of its machine has them all
     "FirstBoot": lambda text: text in ("no", "false", "0"),

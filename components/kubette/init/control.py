@@ -1,7 +1,8 @@
 """The control socket: `/run/systemd/private`, one JSON object a line (ARCHITECTURE.md, "init's control socket").
 
-`METHODS` is the whole interface. Calls of one connection run side by side (a `StartUnit` that waits does not hold up a `ListUnits`); events are queued a connection, and one that
-does not read its events is cut off at QUEUE_BYTES_MAX. The socket is root's (0600), as systemd's own.
+`METHODS` is the whole interface. Calls of one connection run side by side (a `StartUnit` that waits does not hold up a
+`ListUnits`); events are queued a connection, and one that does not read its events is cut off at QUEUE_BYTES_MAX. The
+socket is root's (0600), as systemd's own.
 """
 
 import asyncio
@@ -75,12 +76,18 @@ class Connection:
             answer["error"] = {"name": error.name, "message": error.message}
         except (KeyError, TypeError, ValueError, AttributeError) as error:
             text = f"missing parameter {error}" if isinstance(error, KeyError) else str(error)
-            answer["error"] = {"name": "org.freedesktop.DBus.Error.InvalidArgs", "message": f"Invalid arguments: {text}"}
+            answer["error"] = {
+                "name": "org.freedesktop.DBus.Error.InvalidArgs",
+                "message": f"Invalid arguments: {text}",
+            }
         except asyncio.CancelledError:
             raise
         except Exception as error:  # the top of a task of PID 1
             log.error("Method failed", err=error, line=line[:200].decode(errors="replace"))
-            answer["error"] = {"name": "org.freedesktop.DBus.Error.Failed", "message": f"{type(error).__name__}: {error}"}
+            answer["error"] = {
+                "name": "org.freedesktop.DBus.Error.Failed",
+                "message": f"{type(error).__name__}: {error}",
+            }
         finally:
             self._calls -= 1
         self.send(answer)
@@ -91,7 +98,9 @@ class Connection:
         if transport.is_closing():
             return
         if transport.get_write_buffer_size() > QUEUE_BYTES_MAX:
-            log.warning("Cut off a client of the control socket that does not read", bytes=transport.get_write_buffer_size())
+            log.warning(
+                "Cut off a client of the control socket that does not read", bytes=transport.get_write_buffer_size()
+            )
             transport.abort()
             return
         self._writer.write(json.dumps(message).encode() + b"\n")
@@ -108,7 +117,9 @@ class Connection:
         self.send({"event": event, "params": properties.of_unit(self.manager, unit)})
 
     async def inhibit(self, params: dict[str, Any]) -> None:
-        """Hear of a shutdown before it begins, and delay it until the connection is closed, as with the descriptor of a logind inhibitor."""
+        """Hear of a shutdown before it begins, and delay it until the connection is closed, as with the descriptor of a
+        logind inhibitor.
+        """
         told = functools.partial(self.send, {"event": "PrepareForShutdown", "params": {}})
         inhibitor = Inhibitor(str(params["who"]), float(params["delay"]), told)
         self.manager.inhibitors.append(inhibitor)
@@ -163,7 +174,11 @@ def _runner(manager: Manager, name: str) -> ServiceRunner:
 
 
 async def _job(connection: Connection, params: dict[str, Any], job_type: str) -> dict[str, Any]:
-    """Run a job to its end. Returns `{"job": "done" | "skipped"}`; any other outcome is an error `…JobFailed`, `…JobTimeout`, `…JobDependency`, `…JobCanceled`."""
+    """Run a job to its end.
+
+    Returns `{"job": "done" | "skipped"}`; any other outcome is an error `…JobFailed`, `…JobTimeout`, `…JobDependency`,
+    `…JobCanceled`.
+    """
     name = _name(params)
     manager = connection.manager
     if "@." in name:
@@ -173,7 +188,10 @@ async def _job(connection: Connection, params: dict[str, Any], job_type: str) ->
     unit = manager.unit(name)
     by_hand = {START: unit.loaded.unit.refuse_manual_start, STOP: unit.loaded.unit.refuse_manual_stop}
     if by_hand.get(job_type):
-        text = f"Operation refused, unit {name} may be requested by dependency only (it is configured to refuse manual start/stop)."
+        text = (
+            f"Operation refused, unit {name} may be requested by dependency only (it is configured to refuse "
+            "manual start/stop)."
+        )
         raise MethodError("OnlyByDependency", text)
     outcome = await manager.run_job(name, job_type, params.get("wait", True))
     if outcome not in ("done", "skipped"):
@@ -230,7 +248,9 @@ async def _reload(connection: Connection, params: dict[str, Any]) -> Any:
 
 async def _reload_or_restart(connection: Connection, params: dict[str, Any]) -> Any:
     runner = connection.manager.unit(_name(params)).runner
-    can_reload = runner is not None and bool(runner.spec.commands.get("ExecReload")) and connection.manager.is_up(_name(params))
+    can_reload = (
+        runner is not None and bool(runner.spec.commands.get("ExecReload")) and connection.manager.is_up(_name(params))
+    )
     return await _job(connection, params, RELOAD if can_reload else RESTART)
 
 
@@ -248,7 +268,9 @@ async def _kill(connection: Connection, params: dict[str, Any]) -> Any:
         number = settings_reader.signal_number(number)
     whom = params.get("whom", "all")
     if not isinstance(number, int) or not 0 < number <= signal.SIGRTMAX or whom not in ("main", "control", "all"):
-        raise MethodError("org.freedesktop.DBus.Error.InvalidArgs", f"Signal number or whom is invalid: {params.get('signal')} {whom}")
+        raise MethodError(
+            "org.freedesktop.DBus.Error.InvalidArgs", f"Signal number or whom is invalid: {params.get('signal')} {whom}"
+        )
     if whom == "main" and not runner.main_pid:
         raise MethodError("NoSuchProcess", "No main process to kill")
     if whom == "all":
@@ -278,7 +300,8 @@ async def _rotate_journal(connection: Connection, params: dict[str, Any]) -> Any
 
 async def _reset_failed(connection: Connection, params: dict[str, Any]) -> Any:
     manager = connection.manager
-    for name in [_name(params)] if "name" in params else list(manager.units):  # without a name also what was only started often
+    # without a name also what was only started often
+    for name in [_name(params)] if "name" in params else list(manager.units):
         manager.reset_failed(name)
     return {}
 
@@ -319,18 +342,27 @@ async def _daemon_reload(connection: Connection, params: dict[str, Any]) -> Any:
 async def _list_units(connection: Connection, params: dict[str, Any]) -> Any:
     patterns = params.get("patterns") or ["*"]
     manager = connection.manager
-    chosen = [unit for name, unit in sorted(manager.units.items()) if any(fnmatch.fnmatchcase(name, pattern) for pattern in patterns)]
+    chosen = [
+        unit
+        for name, unit in sorted(manager.units.items())
+        if any(fnmatch.fnmatchcase(name, pattern) for pattern in patterns)
+    ]
     return [properties.of_unit(manager, unit) for unit in chosen]
 
 
 async def _list_unit_files(connection: Connection, params: dict[str, Any]) -> Any:
     manager = connection.manager
     found = {name: str(path) for name, path in manager.loader.all_files().items()}
-    return [{"name": name, "path": path, "state": install.state(manager.loader, name)} for name, path in sorted(found.items())]
+    return [
+        {"name": name, "path": path, "state": install.state(manager.loader, name)}
+        for name, path in sorted(found.items())
+    ]
 
 
 async def _get_unit(connection: Connection, params: dict[str, Any]) -> Any:
-    """Properties of a unit; one that does not exist has LoadState not-found (and is no error, as in `systemctl show`)."""
+    """Properties of a unit; one that does not exist has LoadState not-found
+    (and is no error, as in `systemctl show`).
+    """
     return properties.details(connection.manager, connection.manager.unit(_name(params)))
 
 
@@ -342,7 +374,10 @@ async def _get_unit_by_pid(connection: Connection, params: dict[str, Any]) -> An
 
 
 async def _start_transient(connection: Connection, params: dict[str, Any]) -> Any:
-    """Make and start a unit; returns its properties. When the start fails the error is that of StartUnit, and the unit stays listed."""
+    """Make and start a unit; returns its properties.
+
+    When the start fails the error is that of StartUnit, and the unit stays listed.
+    """
     manager = connection.manager
     name = _name(params)
     if manager.going_down:
@@ -358,7 +393,9 @@ async def _reopen_log(connection: Connection, params: dict[str, Any]) -> Any:
     try:
         _runner(connection.manager, _name(params)).reopen_log()
     except OSError as error:
-        raise MethodError("org.freedesktop.DBus.Error.FileNotFound", f"Failed to reopen the log of {params['name']}: {error}") from None
+        raise MethodError(
+            "org.freedesktop.DBus.Error.FileNotFound", f"Failed to reopen the log of {params['name']}: {error}"
+        ) from None
     return {}
 
 
@@ -369,7 +406,9 @@ async def _write_input(connection: Connection, params: dict[str, Any]) -> Any:
     try:
         await runner.input.write(base64.b64decode(params["data"]))
     except OSError as error:
-        raise MethodError("org.freedesktop.DBus.Error.IOError", f"Failed to write the input of {params['name']}: {error}") from None
+        raise MethodError(
+            "org.freedesktop.DBus.Error.IOError", f"Failed to write the input of {params['name']}: {error}"
+        ) from None
     if params.get("eof"):
         runner.input.close()
     return {}
@@ -384,16 +423,26 @@ async def _resize(connection: Connection, params: dict[str, Any]) -> Any:
 async def _system_state(connection: Connection, params: dict[str, Any]) -> Any:
     manager = connection.manager
     failed = sum(1 for unit in manager.units.values() if unit.active_state == "failed")
-    return {"SystemState": manager.system_state(), "NFailedUnits": failed, "Default": manager.loader.resolve("default.target")}
+    return {
+        "SystemState": manager.system_state(),
+        "NFailedUnits": failed,
+        "Default": manager.loader.resolve("default.target"),
+    }
 
 
 async def _list_jobs(connection: Connection, params: dict[str, Any]) -> Any:
-    return [{"unit": job.unit, "type": job.type, "state": "running" if job.running else "waiting"} for job in connection.manager.jobs()]
+    return [
+        {"unit": job.unit, "type": job.type, "state": "running" if job.running else "waiting"}
+        for job in connection.manager.jobs()
+    ]
 
 
 async def _list_timers(connection: Connection, params: dict[str, Any]) -> Any:
     timers = [(unit, unit.timer) for _, unit in sorted(connection.manager.units.items()) if unit.timer is not None]
-    return [{"name": unit.name, "unit": timer.spec.unit, "next": timer.next, "last": timer.last, "active": unit.reached} for unit, timer in timers]
+    return [
+        {"name": unit.name, "unit": timer.spec.unit, "next": timer.next, "last": timer.last, "active": unit.reached}
+        for unit, timer in timers
+    ]
 
 
 async def _set_environment(connection: Connection, params: dict[str, Any]) -> Any:

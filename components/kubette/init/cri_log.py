@@ -1,6 +1,7 @@
 """Pure: the container log format of CRI: `2006-01-02T15:04:05.999999999Z stdout F line`.
 
-A line longer than 16 KiB is cut into parts, all but the last tagged `P`; so is output without a newline at its end (as containerd does).
+A line longer than 16 KiB is cut into parts, all but the last tagged `P`; so is output without a newline at its end (as
+containerd does).
 """
 
 import datetime

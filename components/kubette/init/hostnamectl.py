@@ -1,6 +1,7 @@
 """`hostnamectl`: the machine's names and what it is (hostnamectl(1)).
 
-The real one asks a service of its own; here the command reads and writes the files itself: /etc/hostname, /etc/machine-info.
+The real one asks a service of its own; here the command reads and writes the files itself: /etc/hostname,
+/etc/machine-info.
 """
 
 import json
@@ -155,7 +156,13 @@ def _status(which: set[str], form: str) -> int:
     static = hostname.of_file(_read(_STATIC))
     pretty = info.get("PRETTY_HOSTNAME", "")
     if which:
-        print(next(text for kind, text in (("static", static), ("pretty", pretty), ("transient", current), ("current", current)) if kind in which))
+        print(
+            next(
+                text
+                for kind, text in (("static", static), ("pretty", pretty), ("transient", current), ("current", current))
+                if kind in which
+            )
+        )
         return 0
     if form != "off":
         described = {

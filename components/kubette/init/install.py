@@ -1,4 +1,6 @@
-"""`systemctl enable`, `disable`, `mask`, `unmask`: the symbolic links in /etc/systemd/system that [Install] asks for."""
+"""`systemctl enable`, `disable`, `mask`, `unmask`:
+the symbolic links in /etc/systemd/system that [Install] asks for.
+"""
 
 import os
 from collections.abc import Sequence
@@ -42,13 +44,21 @@ def enable(loader: Loader, names: Sequence[str], directory: str = CONFIG_DIRECTO
         seen.add(name)
         loaded = loader.load(name)
         if loaded.load_state == "not-found" and loader.find_fragment(name) is None:
-            raise InstallError("org.freedesktop.systemd1.NoSuchUnit", f"Failed to enable unit: Unit file {name} does not exist.")
+            raise InstallError(
+                "org.freedesktop.systemd1.NoSuchUnit", f"Failed to enable unit: Unit file {name} does not exist."
+            )
         if loaded.load_state == "masked":
-            raise InstallError("org.freedesktop.systemd1.UnitMasked", f"Failed to enable unit: Unit file {loaded.fragment_path} is masked.")
+            raise InstallError(
+                "org.freedesktop.systemd1.UnitMasked",
+                f"Failed to enable unit: Unit file {loaded.fragment_path} is masked.",
+            )
         target_name = name
         if "@." in name:
             if not loaded.unit.default_instance:
-                raise InstallError("org.freedesktop.DBus.Error.InvalidArgs", f"Failed to enable unit: Unit name {name} is missing the instance name.")
+                raise InstallError(
+                    "org.freedesktop.DBus.Error.InvalidArgs",
+                    f"Failed to enable unit: Unit name {name} is missing the instance name.",
+                )
             target_name = name.replace("@.", f"@{loaded.unit.default_instance}.")
         links = wanted_links(target_name, loaded.unit, loaded.fragment_path, directory)
         carries = carries or bool(links) or bool(loaded.unit.also)
@@ -64,7 +74,9 @@ def _symlink(link: Path, target: str) -> Change | None:
     if link.is_symlink():
         link.unlink()
     elif link.exists():
-        raise InstallError("org.freedesktop.DBus.Error.FileExists", f"Failed to enable unit: File {link} already exists.")
+        raise InstallError(
+            "org.freedesktop.DBus.Error.FileExists", f"Failed to enable unit: File {link} already exists."
+        )
     link.symlink_to(target)
     return ("symlink", str(link), target)
 
@@ -75,10 +87,16 @@ def disable(loader: Loader, names: Sequence[str], directory: str = CONFIG_DIRECT
     for name in names:
         fragment = loader.find_fragment(name)
         if fragment is None:
-            raise InstallError("org.freedesktop.systemd1.NoSuchUnit", f"Failed to disable unit: Unit file {name} does not exist.")
+            raise InstallError(
+                "org.freedesktop.systemd1.NoSuchUnit", f"Failed to disable unit: Unit file {name} does not exist."
+            )
         base = Path(directory)
         candidates = [*base.glob(f"*.wants/{name}"), *base.glob(f"*.requires/{name}")]
-        candidates += [path for path in base.glob("*") if path.is_symlink() and path.name != name and os.path.basename(os.readlink(path)) == name]
+        candidates += [
+            path
+            for path in base.glob("*")
+            if path.is_symlink() and path.name != name and os.path.basename(os.readlink(path)) == name
+        ]
         for path in sorted(candidates):
             if path.is_symlink():
                 path.unlink()
@@ -98,7 +116,9 @@ def mask(names: Sequence[str], directory: str = CONFIG_DIRECTORY) -> list[Change
         if path.is_symlink() and os.readlink(path) == "/dev/null":
             continue
         if path.exists() and not path.is_symlink():
-            raise InstallError("org.freedesktop.DBus.Error.FileExists", f"Failed to mask unit: File {path} already exists.")
+            raise InstallError(
+                "org.freedesktop.DBus.Error.FileExists", f"Failed to mask unit: File {path} already exists."
+            )
         path.unlink(missing_ok=True)
         path.parent.mkdir(parents=True, exist_ok=True)
         path.symlink_to("/dev/null")

@@ -1,7 +1,9 @@
-"""The journal on disk: append-only files of JSON lines in /var/log/journal, written by PID 1 alone and read by everyone.
+"""The journal on disk: append-only files of JSON lines in /var/log/journal, written by PID 1 alone and read by
+everyone.
 
-`system.jsonl` is the active file; at FILE_BYTES_MAX it becomes `system@<number>.jsonl` and the oldest beyond FILES_MAX are deleted. A record is one write(2) in
-append mode, so a reader sees whole lines or the beginning of the last one. Not synced: a power cut may lose the last seconds of log, as with journald.
+`system.jsonl` is the active file; at FILE_BYTES_MAX it becomes `system@<number>.jsonl` and the oldest beyond FILES_MAX
+are deleted. A record is one write(2) in append mode, so a reader sees whole lines or the beginning of the last one. Not
+synced: a power cut may lose the last seconds of log, as with journald.
 """
 
 import os
@@ -35,7 +37,9 @@ class Journal:
 
     def write(self, unit: str, identifier: str, pid: int, priority: int, message: str) -> None:
         """Append one record, stamped now."""
-        record = Record(int(self._clock.wall() * 1e6), self.boot_id, self.hostname, unit, identifier, pid, priority, message)
+        record = Record(
+            int(self._clock.wall() * 1e6), self.boot_id, self.hostname, unit, identifier, pid, priority, message
+        )
         line = record.encode()
         try:
             if self._fd < 0 or self._size + len(line) > FILE_BYTES_MAX:

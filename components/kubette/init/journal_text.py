@@ -12,7 +12,8 @@ from typing import Any
 PRIORITIES = ("emerg", "alert", "crit", "err", "warning", "notice", "info", "debug")
 MESSAGE_BYTES_MAX = 48 * 1024  # journald's LineMax
 OUTPUT_MODES = (
-    "short", "short-full", "short-iso", "short-iso-precise", "short-precise", "short-unix", "cat", "json", "json-pretty", "json-seq", "json-sse", "with-unit", "verbose",
+    "short", "short-full", "short-iso", "short-iso-precise", "short-precise", "short-unix", "cat", "json",
+    "json-pretty", "json-seq", "json-sse", "with-unit", "verbose",
 )  # fmt: skip
 
 
@@ -35,12 +36,23 @@ class Record:
 
     def encode(self) -> bytes:
         """The stored form: a JSON array, one a line."""
-        row = [self.time_us, self.boot_id, self.hostname, self.unit, self.identifier, self.pid, self.priority, self.message]
+        row = [
+            self.time_us,
+            self.boot_id,
+            self.hostname,
+            self.unit,
+            self.identifier,
+            self.pid,
+            self.priority,
+            self.message,
+        ]
         return json.dumps(row, ensure_ascii=False, separators=(",", ":")).encode(errors="replace") + b"\n"
 
     @property
     def cursor(self) -> str:
-        """Its place, in the parts of journald's cursors that need no numbering: boot, time, and a sum of the content."""
+        """Its place, in the parts of journald's cursors that need no numbering:
+        boot, time, and a sum of the content.
+        """
         return f"b={self.boot_id};t={self.time_us:x};x={zlib.crc32(self.encode()):x}"
 
     def fields(self) -> dict[str, str]:
@@ -70,7 +82,10 @@ def decode(row: Any) -> Record | None:
 
 
 def seek(records: list[Record], cursor: str, after: bool) -> list[Record]:
-    """The records from a cursor on, or `after` it; by its time where its own record is not among them. Raises TimeError."""
+    """The records from a cursor on, or `after` it; by its time where its own record is not among them.
+
+    Raises TimeError.
+    """
     found = re.search(r"(?:^|;)t=([0-9a-f]+)(?:;|$)", cursor)
     if found is None:
         raise TimeError("Failed to seek to cursor: Invalid argument")
@@ -127,13 +142,17 @@ def render(record: Record, mode: str, zone: datetime.tzinfo | None = None, only:
     """One record in an output mode, without the final newline; `only` these fields where fields are shown."""
     if mode == "cat":
         return record.message
-    fields = {name: value for name, value in record.fields().items() if not only or name in only or name.startswith("__")}
+    fields = {
+        name: value for name, value in record.fields().items() if not only or name in only or name.startswith("__")
+    }
     if mode.startswith("json"):
         text = json.dumps(fields, ensure_ascii=False, indent="\t" if mode == "json-pretty" else None)
         return {"json-sse": f"data: {text}\n", "json-seq": f"\x1e{text}"}.get(mode, text)
     if mode == "verbose":
         when = _moment(record, zone).strftime("%a %Y-%m-%d %H:%M:%S.%f %Z")
-        return "\n".join([when, *(f"    {name}={value}" for name, value in sorted(fields.items()) if not name.startswith("__"))])
+        return "\n".join(
+            [when, *(f"    {name}={value}" for name, value in sorted(fields.items()) if not name.startswith("__"))]
+        )
     name = record.unit if mode == "with-unit" and record.unit else record.identifier
     head = f"{stamp(record, mode, zone)} {record.hostname} {name}[{record.pid}]: "
     # Further lines of a message are indented to its beginning, as journalctl does.
@@ -166,7 +185,8 @@ def parse_priority(text: str) -> frozenset[int]:
     low, dots, high = text.partition("..")
     try:
         levels = [
-            int(word) if word.isdigit() else PRIORITIES.index({"error": "err", "warn": "warning"}.get(word, word)) for word in (low, high or low)
+            int(word) if word.isdigit() else PRIORITIES.index({"error": "err", "warn": "warning"}.get(word, word))
+            for word in (low, high or low)
         ]
     except ValueError:
         raise ValueError(f"Unknown log level {text}") from None
@@ -179,15 +199,32 @@ _RELATIVE = re.compile(r"(?P<sign>[-+])?(?P<span>.*?)(?P<ago>\s+ago)?$")
 
 
 def parse_time(text: str, now: datetime.datetime, spans: Mapping[str, float]) -> int:
-    """A timestamp of systemd.time(7) in microseconds: `2012-10-30 18:17:16`, `18:17`, `today`, `-5min`, `1h ago`, `@1395716396`. Raises TimeError."""
+    """A timestamp of systemd.time(7) in microseconds: `2012-10-30 18:17:16`, `18:17`, `today`, `-5min`, `1h ago`,
+    `@1395716396`.
+
+    Raises TimeError.
+    """
     body = text.strip()
     midnight = now.replace(hour=0, minute=0, second=0, microsecond=0)
-    words = {"now": now, "today": midnight, "yesterday": midnight - datetime.timedelta(days=1), "tomorrow": midnight + datetime.timedelta(days=1)}
+    words = {
+        "now": now,
+        "today": midnight,
+        "yesterday": midnight - datetime.timedelta(days=1),
+        "tomorrow": midnight + datetime.timedelta(days=1),
+    }
     if body in words:
         return int(words[body].timestamp() * 1e6)
     if re.fullmatch(r"@\d{1,13}(\.\d+)?", body):
         return int(float(body[1:]) * 1e6)
-    for form in ("%Y-%m-%d %H:%M:%S.%f", "%Y-%m-%d %H:%M:%S", "%Y-%m-%dT%H:%M:%S", "%Y-%m-%d %H:%M", "%Y-%m-%d", "%H:%M:%S", "%H:%M"):
+    for form in (
+        "%Y-%m-%d %H:%M:%S.%f",
+        "%Y-%m-%d %H:%M:%S",
+        "%Y-%m-%dT%H:%M:%S",
+        "%Y-%m-%d %H:%M",
+        "%Y-%m-%d",
+        "%H:%M:%S",
+        "%H:%M",
+    ):
         try:
             moment = datetime.datetime.strptime(body, form)
         except ValueError:
@@ -220,7 +257,8 @@ def list_boots(boots: Iterable[tuple[str, int, int]], zone: datetime.tzinfo | No
     lines = [f"{'IDX':>3} {'BOOT ID':<32} {'FIRST ENTRY':<27} LAST ENTRY"] if rows else []
     for index, (boot_id, first_us, last_us) in enumerate(rows, 1 - len(rows)):
         times = [
-            datetime.datetime.fromtimestamp(us // 1_000_000, zone).astimezone(zone).strftime("%a %Y-%m-%d %H:%M:%S %Z") for us in (first_us, last_us)
+            datetime.datetime.fromtimestamp(us // 1_000_000, zone).astimezone(zone).strftime("%a %Y-%m-%d %H:%M:%S %Z")
+            for us in (first_us, last_us)
         ]
         lines.append(f"{index:>3} {boot_id} {times[0]:<27} {times[1]}")
     return lines

@@ -18,22 +18,72 @@ from kubette.init.systemctl_options import mangle
 from kubette.stdx.clock import SYSTEM_CLOCK, utc_now
 
 _DEFAULT_FOLLOW_LINES = 10
-# name → (takes a value, attribute); a value written `?` is optional and must be attached or follow as a word that is not an option.
+# name → (takes a value, attribute); a value written `?` is optional and must be attached or follow as a word that is
+# not an option.
 _OPTIONS = {
-    "-u": ("value", "unit"), "--unit": ("value", "unit"), "-t": ("value", "identifier"), "--identifier": ("value", "identifier"),
-    "-f": ("", "follow"), "--follow": ("", "follow"), "-n": ("?", "lines"), "--lines": ("?", "lines"), "-b": ("?", "boot"), "--boot": ("?", "boot"),
-    "-S": ("value", "since"), "--since": ("value", "since"), "-U": ("value", "until"), "--until": ("value", "until"), "-o": ("value", "output"), "--output": ("value", "output"),
-    "-p": ("value", "priority"), "--priority": ("value", "priority"), "-g": ("value", "grep"), "--grep": ("value", "grep"), "-r": ("", "reverse"), "--reverse": ("", "reverse"),
-    "-e": ("", "end"), "--pager-end": ("", "end"), "-x": ("", "catalog"), "--catalog": ("", "catalog"), "-a": ("", "all"), "--all": ("", "all"), "-q": ("", "quiet"), "--quiet": ("", "quiet"),
-    "--no-pager": ("", "no_pager"), "--no-tail": ("", "no_tail"), "--no-hostname": ("", "no_hostname"), "--utc": ("", "utc"), "--list-boots": ("", "list_boots"), "--disk-usage": ("", "disk_usage"),
-    "-D": ("value", "directory"), "--directory": ("value", "directory"), "-k": ("", "dmesg"), "--dmesg": ("", "dmesg"), "-l": ("", "full"), "--full": ("", "full"),
-    "-F": ("value", "field"), "--field": ("value", "field"), "-N": ("", "fields"), "--fields": ("", "fields"), "--output-fields": ("value", "output_fields"),
-    "--vacuum-size": ("value", "vacuum_size"), "--vacuum-time": ("value", "vacuum_time"), "--vacuum-files": ("value", "vacuum_files"),
-    "-c": ("value", "cursor"), "--cursor": ("value", "cursor"), "--after-cursor": ("value", "after_cursor"), "--cursor-file": ("value", "cursor_file"),
-    "--show-cursor": ("", "show_cursor"), "--rotate": ("", "rotate"),
+    "-u": ("value", "unit"),
+    "--unit": ("value", "unit"),
+    "-t": ("value", "identifier"),
+    "--identifier": ("value", "identifier"),
+    "-f": ("", "follow"),
+    "--follow": ("", "follow"),
+    "-n": ("?", "lines"),
+    "--lines": ("?", "lines"),
+    "-b": ("?", "boot"),
+    "--boot": ("?", "boot"),
+    "-S": ("value", "since"),
+    "--since": ("value", "since"),
+    "-U": ("value", "until"),
+    "--until": ("value", "until"),
+    "-o": ("value", "output"),
+    "--output": ("value", "output"),
+    "-p": ("value", "priority"),
+    "--priority": ("value", "priority"),
+    "-g": ("value", "grep"),
+    "--grep": ("value", "grep"),
+    "-r": ("", "reverse"),
+    "--reverse": ("", "reverse"),
+    "-e": ("", "end"),
+    "--pager-end": ("", "end"),
+    "-x": ("", "catalog"),
+    "--catalog": ("", "catalog"),
+    "-a": ("", "all"),
+    "--all": ("", "all"),
+    "-q": ("", "quiet"),
+    "--quiet": ("", "quiet"),
+    "--no-pager": ("", "no_pager"),
+    "--no-tail": ("", "no_tail"),
+    "--no-hostname": ("", "no_hostname"),
+    "--utc": ("", "utc"),
+    "--list-boots": ("", "list_boots"),
+    "--disk-usage": ("", "disk_usage"),
+    "-D": ("value", "directory"),
+    "--directory": ("value", "directory"),
+    "-k": ("", "dmesg"),
+    "--dmesg": ("", "dmesg"),
+    "-l": ("", "full"),
+    "--full": ("", "full"),
+    "-F": ("value", "field"),
+    "--field": ("value", "field"),
+    "-N": ("", "fields"),
+    "--fields": ("", "fields"),
+    "--output-fields": ("value", "output_fields"),
+    "--vacuum-size": ("value", "vacuum_size"),
+    "--vacuum-time": ("value", "vacuum_time"),
+    "--vacuum-files": ("value", "vacuum_files"),
+    "-c": ("value", "cursor"),
+    "--cursor": ("value", "cursor"),
+    "--after-cursor": ("value", "after_cursor"),
+    "--cursor-file": ("value", "cursor_file"),
+    "--show-cursor": ("", "show_cursor"),
+    "--rotate": ("", "rotate"),
     # One journal, in which every line is at once.
-    "-m": ("", "merge"), "--merge": ("", "merge"), "--system": ("", "system"), "--sync": ("", "sync"), "--flush": ("", "sync"),
-}  # fmt: skip
+    "-m": ("", "merge"),
+    "--merge": ("", "merge"),
+    "--system": ("", "system"),
+    "--sync": ("", "sync"),
+    "--flush": ("", "sync"),
+}
 
 
 class UsageError(Exception):
@@ -41,7 +91,10 @@ class UsageError(Exception):
 
 
 def parse_options(argv: Sequence[str]) -> tuple[dict[str, list[str]], list[str]]:
-    """Options by attribute, and FIELD=value matches. Short options may be bundled (`-xeu kubelet`). Raises UsageError."""
+    """Options by attribute, and FIELD=value matches.
+
+    Short options may be bundled (`-xeu kubelet`). Raises UsageError.
+    """
     found: dict[str, list[str]] = {}
     matches: list[str] = []
     rest = list(argv)
@@ -60,7 +113,11 @@ def parse_options(argv: Sequence[str]) -> tuple[dict[str, list[str]], list[str]]
             matches.append(word)
             continue
         if name not in _OPTIONS:
-            raise UsageError(f"journalctl: unrecognized option '{name}'" if word.startswith("--") else f"journalctl: invalid option -- '{name[1:]}'")
+            raise UsageError(
+                f"journalctl: unrecognized option '{name}'"
+                if word.startswith("--")
+                else f"journalctl: invalid option -- '{name[1:]}'"
+            )
         kind, attribute = _OPTIONS[name]
         if kind == "value" and not has_value:
             if not rest:
@@ -104,7 +161,9 @@ def _run(options: dict[str, list[str]], matches: list[str]) -> int:
     directory = options.get("directory", [journal.DIRECTORY])[-1]
     zone = datetime.UTC if "utc" in options else None
     if "dmesg" in options:
-        raise UsageError("journalctl: a machine has no kernel log of its own: its kernel is the host's (run dmesg there)")
+        raise UsageError(
+            "journalctl: a machine has no kernel log of its own: its kernel is the host's (run dmesg there)"
+        )
     mode = options.get("output", ["short"])[-1]
     if mode not in journal_text.OUTPUT_MODES:
         raise UsageError(f"Unknown output format '{mode}'.")
@@ -127,7 +186,15 @@ def _run(options: dict[str, list[str]], matches: list[str]) -> int:
     if "field" in options or "fields" in options:
         found = [record.fields() for record in journal.read(accept, directory)]
         wanted = options.get("field", [""])[-1]
-        print("\n".join(sorted({each[wanted] for each in found if wanted in each} if wanted else {name for each in found for name in each})))
+        print(
+            "\n".join(
+                sorted(
+                    {each[wanted] for each in found if wanted in each}
+                    if wanted
+                    else {name for each in found for name in each}
+                )
+            )
+        )
         return 0
     only = frozenset(name for each in options.get("output_fields", []) for name in each.split(","))
     return _show(options, accept, directory, Look(mode, zone, "no_hostname" in options, "catalog" in options, only))
@@ -160,7 +227,11 @@ def _select(options: dict[str, list[str]], accept: Filter, directory: str) -> tu
     cursor = _cursor(options)
     is_reversed = "reverse" in options
     count = _count(options, "follow" in options and not cursor)
-    read = list(journal.read(accept, directory)) if count is None or cursor else journal.tail(accept, count or 1, directory)
+    read = (
+        list(journal.read(accept, directory))
+        if count is None or cursor
+        else journal.tail(accept, count or 1, directory)
+    )
     records = read
     if cursor and is_reversed:
         records = read[: len(read) - len(journal_text.seek(read, cursor, after="cursor" in options))]
@@ -211,7 +282,9 @@ def _vacuum(wishes: dict[str, str], directory: str) -> int:
     try:
         size_max = _bytes(wishes["vacuum_size"]) if "vacuum_size" in wishes else size
         files_max = int(wishes.get("vacuum_files", len(archived) + 1))
-        oldest = SYSTEM_CLOCK.wall() - unit_file.parse_time_span(wishes["vacuum_time"]) if "vacuum_time" in wishes else 0.0
+        oldest = (
+            SYSTEM_CLOCK.wall() - unit_file.parse_time_span(wishes["vacuum_time"]) if "vacuum_time" in wishes else 0.0
+        )
     except ValueError:
         raise UsageError(f"Failed to parse vacuum limit: {' '.join(wishes.values())}") from None
     freed = 0
@@ -222,7 +295,10 @@ def _vacuum(wishes: dict[str, str], directory: str) -> int:
         path.unlink()
         freed += status.st_size
         print(f"Deleted archived journal {path} ({status_text.format_bytes(status.st_size)}).", file=sys.stderr)
-    print(f"Vacuuming done, freed {status_text.format_bytes(freed)} of archived journals from {directory}.", file=sys.stderr)
+    print(
+        f"Vacuuming done, freed {status_text.format_bytes(freed)} of archived journals from {directory}.",
+        file=sys.stderr,
+    )
     return 0
 
 
@@ -259,7 +335,11 @@ def _filter(options: dict[str, list[str]], matches: list[str], directory: str) -
         fields.append((name, value))
     try:
         priorities = journal_text.parse_priority(options["priority"][-1]) if "priority" in options else frozenset[int]()
-        pattern = re.compile(options["grep"][-1], re.IGNORECASE if options["grep"][-1].islower() else 0) if "grep" in options else None
+        pattern = (
+            re.compile(options["grep"][-1], re.IGNORECASE if options["grep"][-1].islower() else 0)
+            if "grep" in options
+            else None
+        )
     except (ValueError, re.error) as error:
         raise UsageError(str(error)) from None
     return Filter(
@@ -331,14 +411,18 @@ _IN_MOVED_TO = 0x80
 
 
 class Follower:
-    """New records as they are written: inotify on the journal's directory, made before the first reading so that nothing is missed."""
+    """New records as they are written: inotify on the journal's directory, made before the first reading so that
+    nothing is missed.
+    """
 
     def __init__(self, directory: str) -> None:
         self._directory = directory
         Path(directory).mkdir(parents=True, exist_ok=True)
         libc = ctypes.CDLL(None, use_errno=True)
         self._fd = libc.inotify_init1(os.O_CLOEXEC)
-        watch = libc.inotify_add_watch(self._fd, os.fsencode(directory), _IN_MODIFY | _IN_CREATE | _IN_MOVED_TO | _IN_MOVED_FROM)
+        watch = libc.inotify_add_watch(
+            self._fd, os.fsencode(directory), _IN_MODIFY | _IN_CREATE | _IN_MOVED_TO | _IN_MOVED_FROM
+        )
         if self._fd < 0 or watch < 0:
             raise UsageError(f"Failed to watch {directory}: {os.strerror(ctypes.get_errno())}")
 

@@ -1,8 +1,10 @@
-"""Where units come from: fragments, drop-ins, aliases, masks, templates and `.wants` directories (systemd.unit(5), "Unit File Load Path").
+"""Where units come from: fragments, drop-ins, aliases, masks, templates and `.wants` directories (systemd.unit(5),
+"Unit File Load Path").
 
-Searched are /etc, /run and /usr/local/lib, in systemd's order of precedence. /usr is a view of the host's, and the host's services are its own
-business; but on a machine a copy of our `systemd/` directory is bound over /usr/lib/systemd/system (machines/root_tree.py). So that directory counts exactly when it is
-a mount of its own, which a host's never is.
+Searched are /etc, /run and /usr/local/lib, in systemd's order of precedence. /usr is a view of the host's, and the
+host's services are its own business; but on a machine a copy of our `systemd/` directory is bound over
+/usr/lib/systemd/system (machines/root_tree.py). So that directory counts exactly when it is a mount of its own, which a
+host's never is.
 """
 
 import os
@@ -16,13 +18,16 @@ from kubette.init.service_spec import ServiceSpec, UnitSpec
 from kubette.init.timer_spec import TimerSpec
 from kubette.stdx import boot_id, saved_text
 
-CONTROL_DIRECTORIES = ("/etc/systemd/system.control", "/run/systemd/system.control")  # of `systemctl set-property`, and with --runtime
+# of `systemctl set-property`, and with --runtime
+CONTROL_DIRECTORIES = ("/etc/systemd/system.control", "/run/systemd/system.control")
 SEARCH_PATH = ("/etc/systemd/system", "/run/systemd/system", "/usr/local/lib/systemd/system")
 VENDOR_DIRECTORY = "/usr/lib/systemd/system"
 # Where `systemctl enable` links to, and transient units would be.
 CONFIG_DIRECTORY, RUNTIME_DIRECTORY = SEARCH_PATH[:2]
 UNIT_SUFFIXES = ("service", "target", "scope", "slice", "timer")
-NAME_PATTERN = re.compile(r"[A-Za-z0-9:_.\\@-]{1,250}\.(service|target|scope|slice|socket|timer|mount|path|device|swap|automount)")
+NAME_PATTERN = re.compile(
+    r"[A-Za-z0-9:_.\\@-]{1,250}\.(service|target|scope|slice|socket|timer|mount|path|device|swap|automount)"
+)
 UNIT_FILE_BYTES_MAX = 1 << 20
 
 
@@ -80,11 +85,14 @@ class Loader:
         return name
 
     def drop_ins(self, name: str) -> list[Path]:
-        """The `.conf` files of `name.d/` in all directories, sorted by file name; the same name in a higher directory wins."""
+        """The `.conf` files of `name.d/` in all directories, sorted by file name; the same name in a higher directory
+        wins.
+        """
         stem, _, suffix = name.rpartition(".")
         template = unit_file.template_of(name)
         dashes = [index for index, letter in enumerate(stem) if letter == "-" and 0 < index < len(stem) - 1]
-        prefixes = [f"{stem[: index + 1]}.{suffix}.d" for index in reversed(dashes)]  # foo-bar.service has those of foo-.service
+        # foo-bar.service has those of foo-.service
+        prefixes = [f"{stem[: index + 1]}.{suffix}.d" for index in reversed(dashes)]
         folders = [f"{name}.d", *([f"{template}.d"] if template else []), *prefixes, f"{suffix}.d"]
         chosen: dict[str, Path] = {}
         for folder in folders:
@@ -113,7 +121,9 @@ class Loader:
         builtin = builtin_units.text(name)
         if fragment is None and builtin is None:
             if name.endswith(".slice"):
-                return LoadedUnit(name, "loaded", UnitSpec(name, f"Slice {name.removesuffix('.slice').replace('-', '/')}"))
+                return LoadedUnit(
+                    name, "loaded", UnitSpec(name, f"Slice {name.removesuffix('.slice').replace('-', '/')}")
+                )
             return LoadedUnit(name, "not-found", nothing)
         if fragment is not None and (os.path.realpath(fragment) == "/dev/null" or _is_empty(fragment)):
             return LoadedUnit(name, "masked", nothing, fragment_path=str(fragment))
@@ -123,14 +133,21 @@ class Loader:
             for path in paths:
                 parsed.extend(unit_file.parse(_read(path), str(path)))
         except OSError as error:
-            return LoadedUnit(name, "error", nothing, fragment_path=str(fragment or ""), error=f"{error.strerror}: {error.filename}")
+            return LoadedUnit(
+                name, "error", nothing, fragment_path=str(fragment or ""), error=f"{error.strerror}: {error.filename}"
+            )
         except saved_text.TextError as error:
             return LoadedUnit(name, "error", nothing, fragment_path=str(fragment or ""), error=str(error))
         stamps = tuple((str(path), path.stat().st_mtime_ns) for path in paths)
         return self._interpret(name, parsed, fragment, tuple(str(p) for p in paths if p != fragment), stamps)
 
     def _interpret(
-        self, name: str, parsed: unit_file.UnitFile, fragment: Path | None, drop_ins: tuple[str, ...], stamps: tuple[tuple[str, int], ...]
+        self,
+        name: str,
+        parsed: unit_file.UnitFile,
+        fragment: Path | None,
+        drop_ins: tuple[str, ...],
+        stamps: tuple[tuple[str, int], ...],
     ) -> LoadedUnit:
         values = specifiers(name)
         for index, entry in enumerate(parsed.assignments):
@@ -170,7 +187,10 @@ class Loader:
         if loaded.load_state != "loaded" or (not loaded.stamps and not loaded.fragment_path):
             return False
         fragment = self.find_fragment(loaded.name)
-        return str(fragment or "") != loaded.fragment_path or tuple(str(path) for path in self.drop_ins(loaded.name)) != loaded.drop_in_paths
+        return (
+            str(fragment or "") != loaded.fragment_path
+            or tuple(str(path) for path in self.drop_ins(loaded.name)) != loaded.drop_in_paths
+        )
 
     def all_files(self) -> dict[str, Path]:
         """Every unit file by name, templates included; the highest directory wins."""

@@ -1,7 +1,8 @@
 """The manager: PID 1's table of units and queue of jobs (systemd's manager.c and job.c).
 
-A request becomes a transaction (`unit_graph.plan`), a transaction becomes jobs, one a unit; a job runs when those it must wait for are finished, and is finished when its
-unit's state says so. Everything happens in callbacks of one loop: no state is ever seen half changed.
+A request becomes a transaction (`unit_graph.plan`), a transaction becomes jobs, one a unit; a job runs when those it
+must wait for are finished, and is finished when its unit's state says so. Everything happens in callbacks of one loop:
+no state is ever seen half changed.
 """
 
 import asyncio
@@ -62,7 +63,9 @@ class Job:
 
 @dataclass(frozen=True, slots=True, eq=False)
 class Inhibitor:
-    """Somebody who delays a shutdown for at most `delay_s` (logind's inhibitor of the mode `delay`); `tell` says that one begins."""
+    """Somebody who delays a shutdown for at most `delay_s` (logind's inhibitor of the mode `delay`); `tell` says that
+    one begins.
+    """
 
     who: str
     delay_s: float
@@ -72,7 +75,14 @@ class Inhibitor:
 class Manager:
     """See the module. Methods named like systemd's D-Bus methods are called by the control socket's table."""
 
-    def __init__(self, clock: Clock, journal: Journal, loader: Loader, cgroup_root: Path | None, known_programs: Mapping[str, str]) -> None:
+    def __init__(
+        self,
+        clock: Clock,
+        journal: Journal,
+        loader: Loader,
+        cgroup_root: Path | None,
+        known_programs: Mapping[str, str],
+    ) -> None:
         self.clock = clock
         self.journal = journal
         self.loader = loader
@@ -107,7 +117,8 @@ class Manager:
             self._aliases[name] = true_name
             return self.unit(true_name)
         unit = Unit(name, self.loader.load(name))
-        if unit.loaded.load_state in ("loaded", "bad-setting") and len(self.units) < UNITS_MAX and "@." not in name:  # a template is no unit
+        # a template is no unit
+        if unit.loaded.load_state in ("loaded", "bad-setting") and len(self.units) < UNITS_MAX and "@." not in name:
             self._set_loaded(unit, unit.loaded)
             self.units[name] = unit
         return unit
@@ -255,7 +266,13 @@ class Manager:
             for other in self._graph().before_it(name):
                 # Order holds against jobs of earlier requests as well.
                 earlier = self._jobs.get(other)
-                if earlier is not None and earlier is not job and other not in made and job.type != STOP and earlier.running:
+                if (
+                    earlier is not None
+                    and earlier is not job
+                    and other not in made
+                    and job.type != STOP
+                    and earlier.running
+                ):
                     job.waits.add(earlier)
             for other in transaction.needs.get(name, ()):
                 if other in made:
@@ -264,7 +281,9 @@ class Manager:
         return made[transaction.anchor]
 
     def _schedule(self) -> None:
-        """Run what can run, in the next turn of the loop (a finished job may have been finished from inside a state change)."""
+        """Run what can run, in the next turn of the loop (a finished job may have been finished from inside a state
+        change).
+        """
         if not self._scheduled:
             self._scheduled = True
             asyncio.get_running_loop().call_soon(self._run_ready)
@@ -303,7 +322,9 @@ class Manager:
                 unit.timer.stop()
                 self.journal.manager(unit_events.INFO, f"{unit.name}: Deactivated successfully.", unit.name)
             kind = "target " if unit.name.endswith(".target") else ""
-            self.journal.manager(unit_events.INFO, f"Stopped {kind}{unit.name} - {unit.loaded.unit.description}.", unit.name)
+            self.journal.manager(
+                unit_events.INFO, f"Stopped {kind}{unit.name} - {unit.loaded.unit.description}.", unit.name
+            )
             self.changed(unit.name)
 
     def _start(self, unit: Unit, job: Job) -> None:
@@ -317,7 +338,9 @@ class Manager:
             if unmet.is_assert:
                 self.journal.manager(unit_events.WARNING, f"{title} failed an assertion check ({unmet}).", unit.name)
             else:
-                self.journal.manager(unit_events.INFO, f"{title} was skipped because of an unmet condition check ({unmet}).", unit.name)
+                self.journal.manager(
+                    unit_events.INFO, f"{title} was skipped because of an unmet condition check ({unmet}).", unit.name
+                )
             if machine is not None and machine.state is unit_state.SubState.AUTO_RESTART:
                 assert unit.runner is not None
                 unit.runner.handle(unit_events.StopRequested())
@@ -387,7 +410,9 @@ class Manager:
         return unit.runner is not None and unit.runner.has_pending_events
 
     def _after_end(self, unit: Unit) -> None:
-        """What follows from a unit's end: those bound to it stop, OnFailure starts, a collected transient unit is forgotten."""
+        """What follows from a unit's end: those bound to it stop, OnFailure starts, a collected transient unit is
+        forgotten.
+        """
         if self.going_down:
             return
         self._refresh_timers(unit.name)
@@ -400,7 +425,9 @@ class Manager:
                 try:
                     self.enqueue(other, START)
                 except MethodError as error:
-                    self.journal.manager(unit_events.WARNING, f"{unit.name}: Failed to enqueue OnFailure= job: {error}", unit.name)
+                    self.journal.manager(
+                        unit_events.WARNING, f"{unit.name}: Failed to enqueue OnFailure= job: {error}", unit.name
+                    )
 
     def adopt(self, pid: int, runner: ServiceRunner) -> None:
         self._owners[pid] = runner
@@ -435,7 +462,9 @@ class Manager:
             return
         machine = unit.runner.machine
         machine.n_restarts += 1
-        self.journal.manager(unit_events.INFO, f"{name}: Scheduled restart job, restart counter is at {machine.n_restarts}.", name)
+        self.journal.manager(
+            unit_events.INFO, f"{name}: Scheduled restart job, restart counter is at {machine.n_restarts}.", name
+        )
         try:
             self.enqueue(name, START, automatic=True)
         except MethodError as error:
@@ -510,7 +539,10 @@ class Manager:
         except UnitFileError as error:
             raise MethodError("org.freedesktop.DBus.Error.InvalidArgs", f"{name}: {error}") from None
         if service.warnings:
-            raise MethodError("org.freedesktop.DBus.Error.PropertyReadOnly", f"Cannot set property, or unknown property: {service.warnings[0]}")
+            raise MethodError(
+                "org.freedesktop.DBus.Error.PropertyReadOnly",
+                f"Cannot set property, or unknown property: {service.warnings[0]}",
+            )
         loaded = LoadedUnit(name, "loaded", spec, service)
         unit = Unit(name, loaded, ServiceRunner(self, name, loaded, service), transient=True)
         self.units[name] = unit
@@ -558,8 +590,9 @@ class Manager:
         return "degraded" if any(unit.active_state == "failed" for unit in self.units.values()) else "running"
 
     def begin_shutdown(self, verb: str, force: bool = False) -> None:
-        """Stop everything in reverse order; `wait_down` answers when that is done, or its time is over (with `force` at once). Who wanted to be told
-        before has its time first."""
+        """Stop everything in reverse order; `wait_down` answers when that is done, or its time is over (with `force` at
+        once). Who wanted to be told before has its time first.
+        """
         if self.going_down:
             return
         if self.inhibitors and not force:
@@ -567,7 +600,9 @@ class Manager:
                 self._preparing = verb
                 longest_s = max(one.delay_s for one in self.inhibitors)
                 names = ", ".join(one.who for one in self.inhibitors)
-                self.journal.manager(unit_events.INFO, f"Delaying {verb} for up to {longest_s:g}s: {names} has work to finish.")
+                self.journal.manager(
+                    unit_events.INFO, f"Delaying {verb} for up to {longest_s:g}s: {names} has work to finish."
+                )
                 for one in list(self.inhibitors):
                     one.tell()
                 asyncio.get_running_loop().call_later(longest_s, self._stop_waiting)

@@ -33,13 +33,17 @@ class NotifySocket:
         asyncio.get_running_loop().add_reader(self._socket, self._readable)
 
     def drain(self) -> None:
-        """Take what has been sent: called before exits are told, so that READY=1 of a process that has ended since still counts."""
+        """Take what has been sent: called before exits are told, so that READY=1 of a process that has ended since
+        still counts.
+        """
         while self._readable():
             continue
 
     def _readable(self) -> bool:
         try:
-            data, ancillary, _, _ = self._socket.recvmsg(MESSAGE_BYTES_MAX, socket.CMSG_SPACE(_CREDENTIALS.size) + socket.CMSG_SPACE(64))
+            data, ancillary, _, _ = self._socket.recvmsg(
+                MESSAGE_BYTES_MAX, socket.CMSG_SPACE(_CREDENTIALS.size) + socket.CMSG_SPACE(64)
+            )
         except BlockingIOError:
             return False
         except OSError as error:

@@ -1,7 +1,9 @@
-"""`reboot`, `poweroff`, `halt` and `shutdown`: the old commands that systemd's systemctl answers to as well (halt(8), shutdown(8)).
+"""`reboot`, `poweroff`, `halt` and `shutdown`: the old commands that systemd's systemctl answers to as well (halt(8),
+shutdown(8)).
 
-A shutdown that is put off is a transient unit that sleeps, so that it outlives the shell it was typed in; `shutdown -c` stops it.
-Machines have no logins to write to or to record: the options about walls and wtmp records are those that ask for none.
+A shutdown that is put off is a transient unit that sleeps, so that it outlives the shell it was typed in; `shutdown -c`
+stops it. Machines have no logins to write to or to record: the options about walls and wtmp records are those that ask
+for none.
 """
 
 import getopt
@@ -71,7 +73,9 @@ def _options(name: str, argv: Sequence[str], short: str, long: Sequence[str]) ->
         found, words = getopt.gnu_getopt(list(argv), short, list(long))
     except getopt.GetoptError as error:
         raise UsageError(
-            f"{name}: unrecognized option '--{error.opt}'" if len(error.opt) > 1 else f"{name}: invalid option -- '{error.opt}'"
+            f"{name}: unrecognized option '--{error.opt}'"
+            if len(error.opt) > 1
+            else f"{name}: invalid option -- '{error.opt}'"
         ) from None
     return {option.lstrip("-") for option, _ in found}, words
 

@@ -1,8 +1,9 @@
 """Finding the processes of a unit without a cgroup.
 
-A process belongs to a unit when it is one the unit started, a descendant of one, in a session one of them led (a child left behind by its parent stays in its session),
-in the private mount namespace of the main process (everything inside a container), or carries the unit's INVOCATION_ID in its environment (a daemon that forked twice
-and made its own session keeps it). One pass over /proc answers for a unit; it is done when a unit stops, not while it runs.
+A process belongs to a unit when it is one the unit started, a descendant of one, in a session one of them led (a child
+left behind by its parent stays in its session), in the private mount namespace of the main process (everything inside a
+container), or carries the unit's INVOCATION_ID in its environment (a daemon that forked twice and made its own session
+keeps it). One pass over /proc answers for a unit; it is done when a unit stops, not while it runs.
 """
 
 import os
@@ -21,7 +22,10 @@ class Process:
 
 @dataclass(frozen=True, slots=True)
 class Marks:
-    """What is known of a unit's processes. `pids` are those init forked for it; `mount_namespace` is 0 unless private."""
+    """What is known of a unit's processes.
+
+    `pids` are those init forked for it; `mount_namespace` is 0 unless private.
+    """
 
     pids: frozenset[int]
     invocation_id: str
@@ -37,7 +41,9 @@ def read(pid: int) -> Process | None:
         return None
     head, _, rest = content.rpartition(b")")
     fields = rest.split()
-    return Process(pid, head.partition(b"(")[2].decode(errors="replace"), fields[0].decode(), int(fields[1]), int(fields[3]))
+    return Process(
+        pid, head.partition(b"(")[2].decode(errors="replace"), fields[0].decode(), int(fields[1]), int(fields[3])
+    )
 
 
 def is_alive(pid: int) -> bool:
@@ -100,7 +106,11 @@ def members(marks: Marks, foreign: Collection[int]) -> list[int]:
     def _marked(process: Process) -> bool:
         if process.session in marks.pids and process.session not in foreign:
             return True
-        if marks.mount_namespace and marks.mount_namespace != own_namespace and mount_namespace(process.pid) == marks.mount_namespace:
+        if (
+            marks.mount_namespace
+            and marks.mount_namespace != own_namespace
+            and mount_namespace(process.pid) == marks.mount_namespace
+        ):
             return True
         return environment_value(process.pid, "INVOCATION_ID") == marks.invocation_id
 

@@ -1,4 +1,6 @@
-"""Which executables are programs of ours, and so can be started warm: forked from init, which has their imports, instead of executed."""
+"""Which executables are programs of ours, and so can be started warm: forked from init, which has their imports,
+instead of executed.
+"""
 
 import os
 from collections.abc import Mapping

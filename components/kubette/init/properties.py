@@ -1,4 +1,7 @@
-"""A unit as `GetUnit` and the events show it: systemd's property names. Times are Unix seconds (float), 0 when it has not happened."""
+"""A unit as `GetUnit` and the events show it: systemd's property names.
+
+Times are Unix seconds (float), 0 when it has not happened.
+"""
 
 import os
 from typing import Any
@@ -53,7 +56,11 @@ def of_unit(manager: Manager, unit: Unit) -> dict[str, Any]:
             "Slice": runner.spec.slice,
         }
     if unit.timer is not None:
-        properties |= {"Unit": unit.timer.spec.unit, "NextElapseUSecRealtime": unit.timer.next or 0.0, "LastTriggerUSec": unit.timer.last}
+        properties |= {
+            "Unit": unit.timer.spec.unit,
+            "NextElapseUSecRealtime": unit.timer.next or 0.0,
+            "LastTriggerUSec": unit.timer.last,
+        }
     return properties
 
 
@@ -98,7 +105,10 @@ def details(manager: Manager, unit: Unit) -> dict[str, Any]:
         "CPUUsageNSec": int(sum(_cpu_s(pid) for pid in pids) * 1e9),
     }
     for key, commands in service.commands.items():
-        properties[key] = [{"path": command.path, "argv": list(command.argv), "ignore_errors": command.ignore_failure} for command in commands]
+        properties[key] = [
+            {"path": command.path, "argv": list(command.argv), "ignore_errors": command.ignore_failure}
+            for command in commands
+        ]
     return properties
 
 

@@ -1,4 +1,6 @@
-"""Pure: the settings of systemd.resource-control(5) that this init applies, for unit files and for `systemctl set-property`."""
+"""Pure: the settings of systemd.resource-control(5) that this init applies, for unit files and for
+`systemctl set-property`.
+"""
 
 import re
 from collections.abc import Callable
@@ -37,7 +39,9 @@ def _bytes(text: str) -> Amount:
 
 
 def _limit(absolute: Callable[[str], Amount]) -> Callable[[str], Amount]:
-    return lambda text: Amount() if text == "infinity" else _percent(text, 100) if text.endswith("%") else absolute(text)
+    return lambda text: (
+        Amount() if text == "infinity" else _percent(text, 100) if text.endswith("%") else absolute(text)
+    )
 
 
 @dataclass(frozen=True, slots=True)

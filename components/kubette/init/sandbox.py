@@ -1,6 +1,8 @@
-"""Carries a service's sandbox out: a mount namespace of its own, made by the process that is about to become the service.
+"""Carries a service's sandbox out: a mount namespace of its own, made by the process that is about to become the
+service.
 
-What is mounted read-only stays so for whatever is mounted below it; paths that may be written are mounted once more on themselves.
+What is mounted read-only stays so for whatever is mounted below it; paths that may be written are mounted once more on
+themselves.
 """
 
 import ctypes
@@ -35,7 +37,11 @@ def enter(sandbox: Sandbox, private: str) -> None:
             raise OSError(ctypes.get_errno(), os.strerror(ctypes.get_errno()), "mount namespace")
         _mount("none", "/", _REC | _SLAVE)
         # Sources are what they were before anything lay over them.
-        sources = {bind: os.open(bind.source, os.O_PATH) for bind in sandbox.binds if not bind.optional or os.path.exists(bind.source)}
+        sources = {
+            bind: os.open(bind.source, os.O_PATH)
+            for bind in sandbox.binds
+            if not bind.optional or os.path.exists(bind.source)
+        }
         if sandbox.private_tmp:
             for directory in TEMPORARY:
                 _mount(f"{directory}/{private}/tmp", directory, _BIND)

@@ -1,4 +1,6 @@
-"""Pure: what of the machine's files a service sees and may write (systemd.exec(5), "Sandboxing"), as far as mounts can say it."""
+"""Pure: what of the machine's files a service sees and may write (systemd.exec(5), "Sandboxing"), as far as mounts can
+say it.
+"""
 
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
@@ -9,8 +11,19 @@ from kubette.init.settings_reader import Reader
 _HOMES = ("/home", "/root", "/run/user")
 _SYSTEM = {"no": (), "yes": ("/usr", "/boot", "/efi"), "full": ("/usr", "/boot", "/efi", "/etc"), "strict": ("/",)}
 KEYS = frozenset(
-    {"PrivateTmp", "ProtectSystem", "ProtectHome", "ReadOnlyPaths", "ReadWritePaths", "InaccessiblePaths", "BindPaths", "BindReadOnlyPaths", "TemporaryFileSystem", "NoNewPrivileges"}
-)  # fmt: skip
+    {
+        "PrivateTmp",
+        "ProtectSystem",
+        "ProtectHome",
+        "ReadOnlyPaths",
+        "ReadWritePaths",
+        "InaccessiblePaths",
+        "BindPaths",
+        "BindReadOnlyPaths",
+        "TemporaryFileSystem",
+        "NoNewPrivileges",
+    }
+)
 
 
 @dataclass(frozen=True, slots=True)
@@ -58,7 +71,11 @@ def read(reader: Reader, specifiers: Mapping[str, str]) -> Sandbox:
         empty=(*(path.partition(":")[0] for path in paths("TemporaryFileSystem")), *(homes if home == "tmpfs" else ())),
         binds=(*_binds(paths("BindPaths"), read_only=False), *_binds(paths("BindReadOnlyPaths"), read_only=True)),
         hidden=(*paths("InaccessiblePaths"), *(homes if home == "yes" else ())),
-        read_only=(*(f"-{path}" for path in _SYSTEM[system]), *paths("ReadOnlyPaths"), *(homes if home == "read-only" else ())),
+        read_only=(
+            *(f"-{path}" for path in _SYSTEM[system]),
+            *paths("ReadOnlyPaths"),
+            *(homes if home == "read-only" else ()),
+        ),
         read_write=paths("ReadWritePaths"),
     )
 

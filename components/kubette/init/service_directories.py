@@ -1,4 +1,6 @@
-"""The directories that a service asks for: RuntimeDirectory=, StateDirectory= and their like (systemd.exec(5), "Sandboxing")."""
+"""The directories that a service asks for: RuntimeDirectory=, StateDirectory= and their like (systemd.exec(5),
+"Sandboxing").
+"""
 
 import os
 import shutil
@@ -25,7 +27,10 @@ _VARIABLES = {
 
 
 def environment(spec: ServiceSpec) -> dict[str, str]:
-    return {_VARIABLES[kind]: ":".join(f"{_BASES[kind]}/{name}" for name in names) for kind, names in spec.directories.items()}
+    return {
+        _VARIABLES[kind]: ":".join(f"{_BASES[kind]}/{name}" for name in names)
+        for kind, names in spec.directories.items()
+    }
 
 
 def prepare(spec: ServiceSpec, bases: Mapping[str, str] = _BASES) -> None:
@@ -51,7 +56,9 @@ def _give(path: Path, uid: int, gid: int) -> None:
 
 
 def remove(spec: ServiceSpec, will_run_again: bool) -> None:
-    """What the end of a run leaves of its runtime directories: nothing, unless RuntimeDirectoryPreserve= says otherwise."""
+    """What the end of a run leaves of its runtime directories: nothing, unless RuntimeDirectoryPreserve= says
+    otherwise.
+    """
     if spec.preserve_runtime_directory == "yes" or (spec.preserve_runtime_directory == "restart" and will_run_again):
         return
     for name in spec.directories.get("RuntimeDirectory", ()):
@@ -59,7 +66,10 @@ def remove(spec: ServiceSpec, will_run_again: bool) -> None:
 
 
 def clean(spec: ServiceSpec, what: Sequence[str]) -> bool:
-    """Remove those of some kinds (`cache`, `state`, …, `all`); returns whether the service has any of them. Raises ValueError, OSError."""
+    """Remove those of some kinds (`cache`, `state`, …, `all`); returns whether the service has any of them.
+
+    Raises ValueError, OSError.
+    """
     kinds = [kind for word in what for kind in (_BASES if word == "all" else [f"{word.capitalize()}Directory"])]
     if not _BASES.keys() >= set(kinds):
         raise ValueError(f"Invalid resource type: {','.join(what)}")

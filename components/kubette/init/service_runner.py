@@ -1,6 +1,7 @@
 """Carries out what a service's state machine wants: forks, kills, timers, streams; and tells it what became of them.
 
-One runner a service. It owns the service's descriptors and knows its processes; the machine (`unit_state`) owns every decision.
+One runner a service. It owns the service's descriptors and knows its processes; the machine (`unit_state`) owns every
+decision.
 """
 
 import asyncio
@@ -193,7 +194,11 @@ class ServiceRunner:
             if self._begins_run(key, index):
                 self._begin_run()
             environment = self._environment(which, key)
-            words = unit_file.expand_environment(command.argv, environment) if command.expand_environment else list(command.argv)
+            words = (
+                unit_file.expand_environment(command.argv, environment)
+                if command.expand_environment
+                else list(command.argv)
+            )
             program = self._resolve(command.path, environment)
             request = self._request(which, program, tuple(words), environment, command.full_privileges, opened)
             pid, report = spawn.spawn(request)
@@ -218,7 +223,9 @@ class ServiceRunner:
 
     def _begins_run(self, key: str, index: int) -> bool:
         """Whether this is the first command of a run."""
-        return index == 0 and key == next(each for each in ("ExecCondition", "ExecStartPre", "ExecStart") if self.spec.commands[each])
+        return index == 0 and key == next(
+            each for each in ("ExecCondition", "ExecStartPre", "ExecStart") if self.spec.commands[each]
+        )
 
     def _begin_run(self) -> None:
         """A new run of the service: its own invocation id, its directories, its group."""
@@ -266,7 +273,11 @@ class ServiceRunner:
             if self.exec_info.code:
                 status = self.exec_info.status
                 environment["EXIT_CODE"] = self.exec_info.code
-                environment["EXIT_STATUS"] = str(status) if self.exec_info.code == "exited" else exit_status.SIGNAL_NAMES.get(status, str(status))
+                environment["EXIT_STATUS"] = (
+                    str(status)
+                    if self.exec_info.code == "exited"
+                    else exit_status.SIGNAL_NAMES.get(status, str(status))
+                )
         environment |= dict(self.spec.environment)
         for path in self.spec.environment_files:
             environment |= _read_environment_file(path)
@@ -286,7 +297,13 @@ class ServiceRunner:
         return program
 
     def _request(
-        self, which: str, program: str, argv: tuple[str, ...], environment: dict[str, str], full_privileges: bool, opened: list[int]
+        self,
+        which: str,
+        program: str,
+        argv: tuple[str, ...],
+        environment: dict[str, str],
+        full_privileges: bool,
+        opened: list[int],
     ) -> spawn.Request:
         spec = self.spec
         stdin, stdout, stderr = self._stdio(os.path.basename(program), opened)
@@ -343,7 +360,9 @@ class ServiceRunner:
         error_kind = self.spec.standard_error
         if error_kind == "inherit" and not self.spec.standard_output.startswith("cri:"):
             return stdin, stdout, stdout
-        stderr = self._output("stderr", self.spec.standard_output if error_kind == "inherit" else error_kind, identifier, null, opened)
+        stderr = self._output(
+            "stderr", self.spec.standard_output if error_kind == "inherit" else error_kind, identifier, null, opened
+        )
         return stdin, stdout, stderr
 
     def _stdio_terminal(self, identifier: str, opened: list[int]) -> tuple[int, int, int]:
@@ -422,7 +441,9 @@ class ServiceRunner:
         if content:
             report = json.loads(content)
             self._host.journal.manager(unit_events.ERR, f"{self.name}: {report['text']}", self.name)
-            self._host.journal.manager(unit_events.ERR, f"{self.name}: Failed at step {report['step']} spawning {path}", self.name)
+            self._host.journal.manager(
+                unit_events.ERR, f"{self.name}: Failed at step {report['step']} spawning {path}", self.name
+            )
         elif which == MAIN and self.spec.type == "exec":
             self.handle(unit_events.Ready())
 
@@ -482,11 +503,19 @@ class ServiceRunner:
                 asyncio.get_running_loop().call_later(PID_FILE_RETRY_S, self._find_main, tries - 1)
                 return
             reason = error.strerror if isinstance(error, OSError) else "no process id in it"
-            self.handle(unit_events.SpawnFailed(CONTROL, f"Can't open PID file {self.spec.pid_file} (yet?) after start: {reason}"))
+            self.handle(
+                unit_events.SpawnFailed(
+                    CONTROL, f"Can't open PID file {self.spec.pid_file} (yet?) after start: {reason}"
+                )
+            )
             return
         past = None if processes.is_alive(pid) else self._host.take_exit(pid)
         if past is None and not processes.is_alive(pid) and processes.read(pid) is None:
-            self.handle(unit_events.SpawnFailed(CONTROL, f"PID {pid} read from file {self.spec.pid_file} does not exist or is a zombie."))
+            self.handle(
+                unit_events.SpawnFailed(
+                    CONTROL, f"PID {pid} read from file {self.spec.pid_file} does not exist or is a zombie."
+                )
+            )
             return
         self._host.adopt(pid, self)
         self._forked.add(pid)
@@ -510,8 +539,11 @@ class ServiceRunner:
         """The living processes of the unit."""
         if self._group is not None:
             alive = [pid for pid in self._group.pids() if processes.is_alive(pid)]
-            # A container leaves the group when its runtime moves it to one with limits; its first process is still ours.
-            known = [pid for pid in (self.main_pid, self.control_pid) if pid and pid not in alive and processes.is_alive(pid)]
+            # A container leaves the group when its runtime moves it to one with limits; its first process is still
+            # ours.
+            known = [
+                pid for pid in (self.main_pid, self.control_pid) if pid and pid not in alive and processes.is_alive(pid)
+            ]
             if not known:
                 return alive
         marks = processes.Marks(frozenset(self._forked), self.invocation_id, self._namespace)
@@ -579,8 +611,12 @@ class ServiceRunner:
         self.main_pid = self.control_pid = 0
         if self.spec.sandbox.private_tmp and self.invocation_id:
             for parent in sandbox.TEMPORARY:
-                shutil.rmtree(Path(parent, sandbox.private_directory(self.name, self.invocation_id)), ignore_errors=True)
-        service_directories.remove(self.spec, self.machine.state is SubState.AUTO_RESTART or self._host.will_start_again(self.name))
+                shutil.rmtree(
+                    Path(parent, sandbox.private_directory(self.name, self.invocation_id)), ignore_errors=True
+                )
+        service_directories.remove(
+            self.spec, self.machine.state is SubState.AUTO_RESTART or self._host.will_start_again(self.name)
+        )
 
     def close(self) -> None:
         """The unit is forgotten: nobody reads its output any more."""
@@ -595,7 +631,9 @@ class ServiceRunner:
         """WATCHDOG=1."""
         self._cancel_watchdog()
         if self.spec.watchdog_s:
-            self._watchdog = asyncio.get_running_loop().call_later(self.spec.watchdog_s, self.handle, unit_events.WatchdogExpired())
+            self._watchdog = asyncio.get_running_loop().call_later(
+                self.spec.watchdog_s, self.handle, unit_events.WatchdogExpired()
+            )
 
     def _cancel_watchdog(self) -> None:
         if self._watchdog is not None:

@@ -1,7 +1,8 @@
 """Pure: what a unit's settings mean: `UnitFile` in, one frozen value out.
 
-Covers [Unit] for every kind of unit and [Service] for services (and for transient scopes, which are run as services). A setting that
-systemd knows and init does not apply (`without_effect`) is named in `warnings`, so that nobody relies on a sandbox that is not there.
+Covers [Unit] for every kind of unit and [Service] for services (and for transient scopes, which are run as services). A
+setting that systemd knows and init does not apply (`without_effect`) is named in `warnings`, so that nobody relies on a
+sandbox that is not there.
 """
 
 import re
@@ -27,33 +28,89 @@ KILL_MODES = ("control-group", "mixed", "process", "none")
 EXEC_KEYS = ("ExecCondition", "ExecStartPre", "ExecStart", "ExecStartPost", "ExecReload", "ExecStop", "ExecStopPost")
 
 DEPENDENCY_KEYS = (
-    "Requires", "Requisite", "Wants", "BindsTo", "PartOf", "Upholds", "Conflicts", "Before", "After", "OnFailure", "OnSuccess", "PropagatesStopTo",
+    "Requires", "Requisite", "Wants", "BindsTo", "PartOf", "Upholds", "Conflicts", "Before", "After", "OnFailure",
+    "OnSuccess", "PropagatesStopTo",
 )  # fmt: skip
 CONDITION_KEYS = (
-    "PathExists", "PathExistsGlob", "PathIsDirectory", "PathIsSymbolicLink", "PathIsReadWrite", "DirectoryNotEmpty", "FileNotEmpty",
-    "FileIsExecutable", "Environment", "Host", "User", "Virtualization", "Architecture", "KernelCommandLine", "Capability", "FirstBoot",
+    "PathExists", "PathExistsGlob", "PathIsDirectory", "PathIsSymbolicLink", "PathIsReadWrite", "DirectoryNotEmpty",
+    "FileNotEmpty", "FileIsExecutable", "Environment", "Host", "User", "Virtualization", "Architecture",
+    "KernelCommandLine", "Capability", "FirstBoot",
 )  # fmt: skip
 _UNIT_KEYS = {
-    "AllowIsolate", "IgnoreOnIsolate", "Description", "Documentation", "DefaultDependencies", "RefuseManualStart", "RefuseManualStop", "StartLimitBurst", "StartLimitIntervalSec", "StartLimitInterval",
-    "SourcePath", "RequiresMountsFor",
-    *DEPENDENCY_KEYS, *(f"Condition{key}" for key in CONDITION_KEYS), *(f"Assert{key}" for key in CONDITION_KEYS),
+    "AllowIsolate", "IgnoreOnIsolate", "Description", "Documentation", "DefaultDependencies", "RefuseManualStart",
+    "RefuseManualStop", "StartLimitBurst", "StartLimitIntervalSec", "StartLimitInterval", "SourcePath",
+    "RequiresMountsFor", *DEPENDENCY_KEYS, *(f"Condition{key}" for key in CONDITION_KEYS),
+    *(f"Assert{key}" for key in CONDITION_KEYS),
 }  # fmt: skip
 _INSTALL_KEYS = {"WantedBy", "RequiredBy", "Alias", "Also", "DefaultInstance"}
 _SERVICE_KEYS = {
-    "Type", "RemainAfterExit", "GuessMainPID", "PIDFile", "NotifyAccess", "Restart", "RestartSec", "TimeoutStartSec", "TimeoutStopSec", "TimeoutSec", "RuntimeMaxSec",
-    "SuccessExitStatus", "RestartPreventExitStatus", "RestartForceExitStatus", "StartLimitBurst", "StartLimitInterval", "WatchdogSec", "KillMode", "KillSignal", "FinalKillSignal",
-    "SendSIGKILL", "SendSIGHUP", "Environment", "EnvironmentFile", "PassEnvironment", "UnsetEnvironment", "WorkingDirectory", "User", "Group", "SupplementaryGroups", "UMask", "Nice",
-    "OOMScoreAdjust", "StandardInput", "StandardOutput", "StandardError", "SyslogIdentifier", "SyslogLevel", "RuntimeDirectory", "RuntimeDirectoryMode",
-    "RuntimeDirectoryPreserve", "StateDirectory", "StateDirectoryMode", "LogsDirectory", "LogsDirectoryMode", "CacheDirectory", "CacheDirectoryMode",
-    "ConfigurationDirectory", "ConfigurationDirectoryMode", "Slice", "IgnoreSIGPIPE", "CPUAffinity",
+    "Type",
+    "RemainAfterExit",
+    "GuessMainPID",
+    "PIDFile",
+    "NotifyAccess",
+    "Restart",
+    "RestartSec",
+    "TimeoutStartSec",
+    "TimeoutStopSec",
+    "TimeoutSec",
+    "RuntimeMaxSec",
+    "SuccessExitStatus",
+    "RestartPreventExitStatus",
+    "RestartForceExitStatus",
+    "StartLimitBurst",
+    "StartLimitInterval",
+    "WatchdogSec",
+    "KillMode",
+    "KillSignal",
+    "FinalKillSignal",
+    "SendSIGKILL",
+    "SendSIGHUP",
+    "Environment",
+    "EnvironmentFile",
+    "PassEnvironment",
+    "UnsetEnvironment",
+    "WorkingDirectory",
+    "User",
+    "Group",
+    "SupplementaryGroups",
+    "UMask",
+    "Nice",
+    "OOMScoreAdjust",
+    "StandardInput",
+    "StandardOutput",
+    "StandardError",
+    "SyslogIdentifier",
+    "SyslogLevel",
+    "RuntimeDirectory",
+    "RuntimeDirectoryMode",
+    "RuntimeDirectoryPreserve",
+    "StateDirectory",
+    "StateDirectoryMode",
+    "LogsDirectory",
+    "LogsDirectoryMode",
+    "CacheDirectory",
+    "CacheDirectoryMode",
+    "ConfigurationDirectory",
+    "ConfigurationDirectoryMode",
+    "Slice",
+    "IgnoreSIGPIPE",
+    "CPUAffinity",
     # Delegation and accounting say nothing that init would do differently.
-    "Delegate", "CPUAccounting", "MemoryAccounting", "TasksAccounting", "IOAccounting", "OOMPolicy",
-    *EXEC_KEYS, *SETTINGS,
-}  # fmt: skip
+    "Delegate",
+    "CPUAccounting",
+    "MemoryAccounting",
+    "TasksAccounting",
+    "IOAccounting",
+    "OOMPolicy",
+    *EXEC_KEYS,
+    *SETTINGS,
+}
 LIMIT_KEYS = {
-    "LimitCPU": "RLIMIT_CPU", "LimitFSIZE": "RLIMIT_FSIZE", "LimitDATA": "RLIMIT_DATA", "LimitSTACK": "RLIMIT_STACK", "LimitCORE": "RLIMIT_CORE",
-    "LimitNOFILE": "RLIMIT_NOFILE", "LimitAS": "RLIMIT_AS", "LimitNPROC": "RLIMIT_NPROC", "LimitMEMLOCK": "RLIMIT_MEMLOCK",
-    "LimitMSGQUEUE": "RLIMIT_MSGQUEUE", "LimitNICE": "RLIMIT_NICE", "LimitRSS": "RLIMIT_RSS", "LimitRTPRIO": "RLIMIT_RTPRIO", "LimitRTTIME": "RLIMIT_RTTIME",
+    "LimitCPU": "RLIMIT_CPU", "LimitFSIZE": "RLIMIT_FSIZE", "LimitDATA": "RLIMIT_DATA", "LimitSTACK": "RLIMIT_STACK",
+    "LimitCORE": "RLIMIT_CORE", "LimitNOFILE": "RLIMIT_NOFILE", "LimitAS": "RLIMIT_AS", "LimitNPROC": "RLIMIT_NPROC",
+    "LimitMEMLOCK": "RLIMIT_MEMLOCK", "LimitMSGQUEUE": "RLIMIT_MSGQUEUE", "LimitNICE": "RLIMIT_NICE",
+    "LimitRSS": "RLIMIT_RSS", "LimitRTPRIO": "RLIMIT_RTPRIO", "LimitRTTIME": "RLIMIT_RTTIME",
     "LimitSIGPENDING": "RLIMIT_SIGPENDING",
 }  # fmt: skip
 
@@ -158,10 +215,16 @@ def unit_spec(name: str, unit: unit_file.UnitFile) -> UnitSpec:
     dependencies: dict[str, tuple[str, ...]] = {key: tuple(reader.words(key)) for key in DEPENDENCY_KEYS}
     if reader.boolean("DefaultDependencies", True):
         _add_default_dependencies(name, suffix, dependencies)
-    limit_section = "Service" if unit.values("Service", "StartLimitBurst") or unit.values("Service", "StartLimitInterval") else "Unit"
+    limit_section = (
+        "Service"
+        if unit.values("Service", "StartLimitBurst") or unit.values("Service", "StartLimitInterval")
+        else "Unit"
+    )
     limits = Reader(unit, limit_section)
     interval = limits.span("StartLimitIntervalSec", limits.span("StartLimitInterval", DEFAULT_START_LIMIT_INTERVAL_S))
-    burst = limits.value("StartLimitBurst", int, DEFAULT_START_LIMIT_BURST, "Failed to parse unsigned value, ignoring: {}")
+    burst = limits.value(
+        "StartLimitBurst", int, DEFAULT_START_LIMIT_BURST, "Failed to parse unsigned value, ignoring: {}"
+    )
     install = Reader(unit, "Install")
     reader.note_unknown(_UNIT_KEYS, without_effect.UNIT)
     install.note_unknown(_INSTALL_KEYS)
@@ -182,7 +245,13 @@ def unit_spec(name: str, unit: unit_file.UnitFile) -> UnitSpec:
         refuse_manual_stop=reader.boolean("RefuseManualStop", False),
         allow_isolate=reader.boolean("AllowIsolate", False),
         ignore_on_isolate=reader.boolean("IgnoreOnIsolate", False),
-        warnings=(*unit.warnings, *_unknown_sections(unit, suffix), *reader.warnings, *limits.warnings, *install.warnings),
+        warnings=(
+            *unit.warnings,
+            *_unknown_sections(unit, suffix),
+            *reader.warnings,
+            *limits.warnings,
+            *install.warnings,
+        ),
     )
 
 
@@ -242,18 +311,27 @@ def service_spec(unit: unit_file.UnitFile, specifiers: Mapping[str, str]) -> Ser
     default_type = "simple" if commands["ExecStart"] else "oneshot"
     kind = reader.choice("Type", (*SERVICE_TYPES, "dbus"), default_type, "service type")
     if kind == "dbus":
-        reader.warnings.append("Type=dbus: there is no message bus on this machine, the service counts as started when it runs.")
+        reader.warnings.append(
+            "Type=dbus: there is no message bus on this machine, the service counts as started when it runs."
+        )
         kind = "simple"
     remain = reader.boolean("RemainAfterExit", False)
     if not commands["ExecStart"] and not commands["ExecStop"]:
         raise UnitFileError("Service has no ExecStart=, ExecStop=, or SuccessAction=. Refusing.")
     if kind != "oneshot" and not commands["ExecStart"]:
-        raise UnitFileError("Service has no ExecStart= setting, which is only allowed for Type=oneshot services. Refusing.")
+        raise UnitFileError(
+            "Service has no ExecStart= setting, which is only allowed for Type=oneshot services. Refusing."
+        )
     if kind != "oneshot" and len(commands["ExecStart"]) > 1:
-        raise UnitFileError("Service has more than one ExecStart= setting, which is only allowed for Type=oneshot services. Refusing.")
+        raise UnitFileError(
+            "Service has more than one ExecStart= setting, which is only allowed for Type=oneshot services. Refusing."
+        )
     restart = reader.choice("Restart", RESTART_MODES, "no", "service restart specifier")
     if kind == "oneshot" and restart in ("always", "on-success"):
-        raise UnitFileError("Service has Restart= set to either always or on-success, which isn't allowed for Type=oneshot services. Refusing.")
+        raise UnitFileError(
+            "Service has Restart= set to either always or on-success, which isn't allowed for Type=oneshot "
+            "services. Refusing."
+        )
     both = reader.span("TimeoutSec", -1.0, "Failed to parse TimeoutSec= parameter, ignoring: {}")
     start_default = unit_file.INFINITY if kind == "oneshot" else DEFAULT_TIMEOUT_START_S
     directories, modes = _directories(reader, specifiers)
@@ -269,10 +347,18 @@ def service_spec(unit: unit_file.UnitFile, specifiers: Mapping[str, str]) -> Ser
         restart=restart,
         restart_s=reader.span("RestartSec", DEFAULT_RESTART_S),
         timeout_start_s=_unlimited(
-            reader.span("TimeoutStartSec", both if both >= 0 else start_default, "Failed to parse TimeoutStartSec= parameter, ignoring: {}")
+            reader.span(
+                "TimeoutStartSec",
+                both if both >= 0 else start_default,
+                "Failed to parse TimeoutStartSec= parameter, ignoring: {}",
+            )
         ),
         timeout_stop_s=_unlimited(
-            reader.span("TimeoutStopSec", both if both >= 0 else DEFAULT_TIMEOUT_STOP_S, "Failed to parse time value, ignoring: {}")
+            reader.span(
+                "TimeoutStopSec",
+                both if both >= 0 else DEFAULT_TIMEOUT_STOP_S,
+                "Failed to parse time value, ignoring: {}",
+            )
         ),
         runtime_max_s=_unlimited(reader.span("RuntimeMaxSec", unit_file.INFINITY)),
         watchdog_s=watchdog_s,
@@ -293,14 +379,25 @@ def service_spec(unit: unit_file.UnitFile, specifiers: Mapping[str, str]) -> Ser
         group=unit_file.expand_specifiers(unit.value("Service", "Group"), specifiers),
         supplementary_groups=tuple(reader.words("SupplementaryGroups")),
         umask=reader.mode("UMask", 0o022),
-        nice=reader.value("Nice", _between(-20, 19), 0, "Failed to parse nice priority '{}', ignoring: Invalid argument"),
+        nice=reader.value(
+            "Nice", _between(-20, 19), 0, "Failed to parse nice priority '{}', ignoring: Invalid argument"
+        ),
         oom_score_adjust=reader.value(
-            "OOMScoreAdjust", _between(-1000, 1000), None, "Failed to parse the OOM score adjust value '{}', ignoring: Invalid argument"
+            "OOMScoreAdjust",
+            _between(-1000, 1000),
+            None,
+            "Failed to parse the OOM score adjust value '{}', ignoring: Invalid argument",
         ),
         limits=_limits(reader),
-        standard_input=reader.value("StandardInput", _stream(_INPUTS, specifiers), "null", "Failed to parse input specifier, ignoring: {}"),
-        standard_output=reader.value("StandardOutput", _stream(_OUTPUTS, specifiers), "journal", "Failed to parse output specifier, ignoring: {}"),
-        standard_error=reader.value("StandardError", _stream(_OUTPUTS, specifiers), "inherit", "Failed to parse output specifier, ignoring: {}"),
+        standard_input=reader.value(
+            "StandardInput", _stream(_INPUTS, specifiers), "null", "Failed to parse input specifier, ignoring: {}"
+        ),
+        standard_output=reader.value(
+            "StandardOutput", _stream(_OUTPUTS, specifiers), "journal", "Failed to parse output specifier, ignoring: {}"
+        ),
+        standard_error=reader.value(
+            "StandardError", _stream(_OUTPUTS, specifiers), "inherit", "Failed to parse output specifier, ignoring: {}"
+        ),
         syslog_identifier=unit_file.expand_specifiers(unit.value("Service", "SyslogIdentifier"), specifiers),
         syslog_level=reader.value("SyslogLevel", _SYSLOG_LEVELS.index, 6, "Failed to parse log level, ignoring: {}"),
         directories=directories,
@@ -319,7 +416,10 @@ def service_spec(unit: unit_file.UnitFile, specifiers: Mapping[str, str]) -> Ser
 
 def _resources(reader: Reader) -> dict[str, Amount]:
     """Those that limit something."""
-    read = {key: reader.value(key, one.parse, Amount(), f"Invalid {one.meaning} '{{}}', ignoring: Invalid argument") for key, one in SETTINGS.items()}
+    read = {
+        key: reader.value(key, one.parse, Amount(), f"Invalid {one.meaning} '{{}}', ignoring: Invalid argument")
+        for key, one in SETTINGS.items()
+    }
     return {key: amount for key, amount in read.items() if amount != Amount()}
 
 
@@ -407,7 +507,9 @@ def _commands(reader: Reader, key: str, specifiers: Mapping[str, str]) -> tuple[
         for command in commands:
             expanded = tuple(unit_file.expand_specifiers(word, specifiers) for word in command.argv)
             path = unit_file.expand_specifiers(command.path, specifiers)
-            found.append(ExecCommand(expanded, path, command.ignore_failure, command.expand_environment, command.full_privileges))
+            found.append(
+                ExecCommand(expanded, path, command.ignore_failure, command.expand_environment, command.full_privileges)
+            )
     return tuple(found)
 
 
@@ -438,7 +540,10 @@ def _limits(reader: Reader) -> dict[str, tuple[int, int]]:
         soft, _, hard = text.partition(":")
         return _limit(soft), _limit(hard or soft)
 
-    read = {name: reader.value(key, parse, None, "Failed to parse resource value, ignoring: {}") for key, name in LIMIT_KEYS.items()}
+    read = {
+        name: reader.value(key, parse, None, "Failed to parse resource value, ignoring: {}")
+        for key, name in LIMIT_KEYS.items()
+    }
     return {name: value for name, value in read.items() if value is not None}
 
 

@@ -1,5 +1,6 @@
-"""Pure: typed reading of one section of a unit. A value that makes no sense is passed over, with systemd's words and the place where it stands;
-what was assigned before it stays in force."""
+"""Pure: typed reading of one section of a unit. A value that makes no sense is passed over, with systemd's words and
+the place where it stands; what was assigned before it stays in force.
+"""
 
 import re
 import signal
@@ -128,9 +129,10 @@ class Reader:
 
 # systemd.exec(5), "Process Exit Codes", as far as they have names of their own: C's, sysexits.h's.
 EXIT_STATUSES = {
-    "SUCCESS": 0, "FAILURE": 1, "INVALIDARGUMENT": 2, "NOTIMPLEMENTED": 3, "NOPERMISSION": 4, "NOTINSTALLED": 5, "NOTCONFIGURED": 6, "NOTRUNNING": 7,
-    "USAGE": 64, "DATAERR": 65, "NOINPUT": 66, "NOUSER": 67, "NOHOST": 68, "UNAVAILABLE": 69, "SOFTWARE": 70, "OSERR": 71, "OSFILE": 72, "CANTCREAT": 73,
-    "IOERR": 74, "TEMPFAIL": 75, "PROTOCOL": 76, "NOPERM": 77, "CONFIG": 78,
+    "SUCCESS": 0, "FAILURE": 1, "INVALIDARGUMENT": 2, "NOTIMPLEMENTED": 3, "NOPERMISSION": 4, "NOTINSTALLED": 5,
+    "NOTCONFIGURED": 6, "NOTRUNNING": 7, "USAGE": 64, "DATAERR": 65, "NOINPUT": 66, "NOUSER": 67, "NOHOST": 68,
+    "UNAVAILABLE": 69, "SOFTWARE": 70, "OSERR": 71, "OSFILE": 72, "CANTCREAT": 73, "IOERR": 74, "TEMPFAIL": 75,
+    "PROTOCOL": 76, "NOPERM": 77, "CONFIG": 78,
 }  # fmt: skip
 
 

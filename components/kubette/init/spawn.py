@@ -1,11 +1,13 @@
-"""Making a process of a unit: fork, then either exec or, for one of our own programs, a call of its `main` (a warm start).
+"""Making a process of a unit: fork, then either exec or, for one of our own programs, a call of its `main` (a warm
+start).
 
-init forks out of its running event loop. The child never returns into it: it leaves the loop's descriptors closed and its objects untouched
-(`gc.freeze`), puts signals, session, descriptors, limits, user and directories in order, and ends by exec or `os._exit`. All signals are blocked across
-the fork, so that no signal meant for the child wakes the parent's loop through the shared wake-up socket.
+init forks out of its running event loop. The child never returns into it: it leaves the loop's descriptors closed and
+its objects untouched (`gc.freeze`), puts signals, session, descriptors, limits, user and directories in order, and ends
+by exec or `os._exit`. All signals are blocked across the fork, so that no signal meant for the child wakes the parent's
+loop through the shared wake-up socket.
 
-What goes wrong before the program runs is reported through a close-on-exec pipe as one JSON object (`step`, `text`) and by systemd's exit statuses 200-242; an end of file
-without a report means that the program is running.
+What goes wrong before the program runs is reported through a close-on-exec pipe as one JSON object (`step`, `text`) and
+by systemd's exit statuses 200-242; an end of file without a report means that the program is running.
 """
 
 import ctypes
@@ -66,7 +68,10 @@ class _StepFailed(Exception):
 
 
 def spawn(request: Request) -> tuple[int, int]:
-    """Fork. Returns the child's pid and the read end of its report pipe. Raises OSError when there can be no process."""
+    """Fork. Returns the child's pid and the read end of its report pipe.
+
+    Raises OSError when there can be no process.
+    """
     report_read, report_write = os.pipe2(os.O_CLOEXEC | os.O_NONBLOCK)
     os.set_blocking(report_write, True)
     sys.stdout.flush()
@@ -89,7 +94,8 @@ def spawn(request: Request) -> tuple[int, int]:
 def _child(request: Request, report: int) -> NoReturn:
     status = 1
     try:
-        # Nothing of the parent's may ever be finalised here: a socket object that dies would close a descriptor that is ours by then.
+        # Nothing of the parent's may ever be finalised here: a socket object that dies would close a descriptor that is
+        # ours by then.
         gc.freeze()
         try:
             _prepare(request, report)
@@ -138,13 +144,17 @@ def _prepare(request: Request, report: int) -> None:
         try:
             sandbox.enter(request.sandbox, request.private_directory)
         except OSError as error:
-            raise _StepFailed("NAMESPACE", 226, f"Failed to set up mount namespacing: {error.filename}: {error.strerror}") from None
+            raise _StepFailed(
+                "NAMESPACE", 226, f"Failed to set up mount namespacing: {error.filename}: {error.strerror}"
+            ) from None
     _become_user(request)
     try:
         os.chdir(request.working_directory)
     except OSError as error:
         if not request.working_directory_optional:
-            raise _StepFailed("CHDIR", 200, f"Changing to the requested working directory failed: {error.strerror}") from None
+            raise _StepFailed(
+                "CHDIR", 200, f"Changing to the requested working directory failed: {error.strerror}"
+            ) from None
         os.chdir("/")
 
 
@@ -157,7 +167,8 @@ def _set_limits(request: Request) -> None:
         try:
             resource.setrlimit(kind, (soft, hard))
         except (OSError, ValueError):
-            # Without privilege the hard limit cannot be raised; systemd, too, then takes what it can get (setrlimit_closest).
+            # Without privilege the hard limit cannot be raised; systemd, too, then takes what it can get
+            # (setrlimit_closest).
             closest = current if current != resource.RLIM_INFINITY and (soft == -1 or soft > current) else soft
             try:
                 resource.setrlimit(kind, (closest, current))
@@ -167,7 +178,9 @@ def _set_limits(request: Request) -> None:
         try:
             os.setpriority(os.PRIO_PROCESS, 0, request.nice)
         except OSError as error:
-            raise _StepFailed("NICE", 201, f"Failed to set up process scheduling priority (nice level): {error.strerror}") from None
+            raise _StepFailed(
+                "NICE", 201, f"Failed to set up process scheduling priority (nice level): {error.strerror}"
+            ) from None
     if request.cpus:
         try:
             os.sched_setaffinity(0, request.cpus)
@@ -199,7 +212,12 @@ def _become_user(request: Request) -> None:
         raise _StepFailed("GROUP", 216, "Failed to determine supplementary groups: No such process") from None
     if not accounts.is_mapped(account, gid):
         # The service runs as root, and says so.
-        os.write(2, f"<4>User {request.user or 'root'} is not mapped in this machine's user namespace, running as root\n".encode())
+        os.write(
+            2,
+            (
+                f"<4>User {request.user or 'root'} is not mapped in this machine's user namespace, running as root\n"
+            ).encode(),
+        )
         return
     try:
         os.setgroups(sorted({*os.getgrouplist(account.pw_name, gid), *extra}))
@@ -207,7 +225,8 @@ def _become_user(request: Request) -> None:
         os.setresuid(account.pw_uid, account.pw_uid, account.pw_uid)
     except OSError as error:
         raise _StepFailed("USER", 217, f"Failed to change to user {request.user}: {error.strerror}") from None
-    # As an exec would. A program that is started warm would else be closed, in /proc and to debuggers, even to root of an ordinary user's machines.
+    # As an exec would. A program that is started warm would else be closed, in /proc and to debuggers, even to root of
+    # an ordinary user's machines.
     ctypes.CDLL(None).prctl(_PR_SET_DUMPABLE, 1, 0, 0, 0)
 
 
@@ -236,8 +255,12 @@ def _run_warm(request: Request, report: int) -> int:
     os.environ.update(request.environment)
     sys.argv = [request.program, *request.argv[1:]]
     sys.stdin = io.TextIOWrapper(io.BufferedReader(io.FileIO(0, "r", closefd=False)), "utf-8", "surrogateescape")
-    sys.stdout = io.TextIOWrapper(io.BufferedWriter(io.FileIO(1, "w", closefd=False)), "utf-8", "surrogateescape", line_buffering=os.isatty(1))
-    sys.stderr = io.TextIOWrapper(io.BufferedWriter(io.FileIO(2, "w", closefd=False)), "utf-8", "backslashreplace", line_buffering=True)
+    sys.stdout = io.TextIOWrapper(
+        io.BufferedWriter(io.FileIO(1, "w", closefd=False)), "utf-8", "surrogateescape", line_buffering=os.isatty(1)
+    )
+    sys.stderr = io.TextIOWrapper(
+        io.BufferedWriter(io.FileIO(2, "w", closefd=False)), "utf-8", "backslashreplace", line_buffering=True
+    )
     module, _, function = request.entry_point.partition(":")
     try:
         main = getattr(importlib.import_module(module), function)

@@ -34,7 +34,12 @@ def format_cpu(nanoseconds: int) -> str:
     return (f"{hours}h " if hours else "") + (f"{minutes}min " if minutes or hours else "") + text
 
 
-_SPANS = ((365.25 * 86400, "y", "years"), (30.44 * 86400, "month", "months"), (7 * 86400, "w", "weeks"), (86400, "day", "days"))
+_SPANS = (
+    (365.25 * 86400, "y", "years"),
+    (30.44 * 86400, "month", "months"),
+    (7 * 86400, "w", "weeks"),
+    (86400, "day", "days"),
+)
 
 
 def format_ago(seconds: float) -> str:
@@ -63,7 +68,12 @@ def _color(text: str, code: str, colored: bool) -> str:
 
 
 def status(
-    unit: Mapping[str, Any], logs: Sequence[str], now: float, zone: datetime.tzinfo | None = None, colored: bool = False, full: bool = False
+    unit: Mapping[str, Any],
+    logs: Sequence[str],
+    now: float,
+    zone: datetime.tzinfo | None = None,
+    colored: bool = False,
+    full: bool = False,
 ) -> str:
     """`systemctl status` of one unit; `full` does not cut long command lines."""
     state = unit["ActiveState"]
@@ -99,7 +109,11 @@ def _loaded(unit: Mapping[str, Any]) -> str:
     if unit["Transient"]:
         return "loaded (transient)"
     if not path:
-        return f"{state} (built-in; static)" if unit["UnitFileState"] in ("static", "") else f"{state} (built-in; {unit['UnitFileState']})"
+        return (
+            f"{state} (built-in; static)"
+            if unit["UnitFileState"] in ("static", "")
+            else f"{state} (built-in; {unit['UnitFileState']})"
+        )
     file_state = unit["UnitFileState"]
     preset = f"; preset: {unit['UnitFilePreset']}" if file_state in ("enabled", "disabled") else ""
     return f"{state} ({path}{'; ' + file_state if file_state else ''}{preset})"
@@ -122,7 +136,9 @@ def _active(unit: Mapping[str, Any], now: float, zone: datetime.tzinfo | None, c
     state = unit["ActiveState"]
     sub = unit["SubState"]
     result = unit.get("Result", "success")
-    inside = f" (Result: {result})" if state == "failed" or (state == "activating" and result != "success") else f" ({sub})"
+    inside = (
+        f" (Result: {result})" if state == "failed" or (state == "activating" and result != "success") else f" ({sub})"
+    )
     if state == "activating" and result != "success":
         inside = f" ({sub}) (Result: {result})"
     text = _color(state + (inside if state != "inactive" else " (dead)"), color, colored)
@@ -148,7 +164,9 @@ def _service_lines(unit: Mapping[str, Any], full: bool) -> list[str]:
         ending = exit_status.describe_status(unit["ExecMainCode"], unit["ExecMainStatus"])
         label = "status" if unit["ExecMainCode"] == "exited" else "signal"
         ending = ending if label == "status" else ending.partition("/")[2]
-        lines.append(f"    Process: {unit['ExecMainPID']} {_exec_start(unit)} (code={unit['ExecMainCode']}, {label}={ending})")
+        lines.append(
+            f"    Process: {unit['ExecMainPID']} {_exec_start(unit)} (code={unit['ExecMainCode']}, {label}={ending})"
+        )
         lines.append(f"   Main PID: {unit['ExecMainPID']} (code={unit['ExecMainCode']}, {label}={ending})")
     if unit["ControlPID"]:
         lines.append(f"Cntrl PID: {unit['ControlPID']} ({_program(commands.get(unit['ControlPID'], ''))})".rjust(12))
@@ -180,10 +198,15 @@ def _exec_start(unit: Mapping[str, Any]) -> str:
 def table(rows: Sequence[Sequence[str]], headings: Sequence[str]) -> list[str]:
     """Columns, left-aligned, the last not padded."""
     widths = [max(len(row[column]) for row in [headings, *rows]) for column in range(len(headings))]
-    return [" ".join(cell.ljust(width) for cell, width in zip(row, widths, strict=True)).rstrip() for row in [headings, *rows]]
+    return [
+        " ".join(cell.ljust(width) for cell, width in zip(row, widths, strict=True)).rstrip()
+        for row in [headings, *rows]
+    ]
 
 
-def list_timers(timers: Sequence[Mapping[str, Any]], now: float, show_all: bool, legend: bool, zone: datetime.tzinfo | None = None) -> str:
+def list_timers(
+    timers: Sequence[Mapping[str, Any]], now: float, show_all: bool, legend: bool, zone: datetime.tzinfo | None = None
+) -> str:
     """`systemctl list-timers`: what is due first stands first."""
     rows = []
     for each in sorted(timers, key=lambda one: (one["next"] or float("inf"), one["name"])):
@@ -191,7 +214,14 @@ def list_timers(timers: Sequence[Mapping[str, Any]], now: float, show_all: bool,
         last = each["last"]
         left = format_ago(due - now).replace(" ago", " left") if due else "n/a"
         rows.append(
-            (format_time(due or 0.0, zone), left, format_time(last, zone), format_ago(now - last) if last else "n/a", each["name"], each["unit"])
+            (
+                format_time(due or 0.0, zone),
+                left,
+                format_time(last, zone),
+                format_ago(now - last) if last else "n/a",
+                each["name"],
+                each["unit"],
+            )
         )
     lines = table(rows, ("NEXT", "LEFT", "LAST", "PASSED", "UNIT", "ACTIVATES")) if rows else [""]
     if not legend:
@@ -206,7 +236,9 @@ def list_timers(timers: Sequence[Mapping[str, Any]], now: float, show_all: bool,
     ).lstrip("\n")
 
 
-def list_units(units: Sequence[Mapping[str, Any]], show_all: bool, legend: bool, plain: bool, by_state: bool = False) -> str:
+def list_units(
+    units: Sequence[Mapping[str, Any]], show_all: bool, legend: bool, plain: bool, by_state: bool = False
+) -> str:
     """`systemctl list-units`; `by_state` when only units of some states were asked for."""
     rows = []
     for unit in units:
@@ -247,7 +279,10 @@ def _value(name: str, value: Any) -> str:
         return {"exited": "1", "killed": "2", "dumped": "3"}.get(value, "0")
     if name.startswith("Exec") and isinstance(value, list):
         return " ".join(
-            f"{{ path={entry['path']} ; argv[]={' '.join(entry['argv'])} ; ignore_errors={'yes' if entry['ignore_errors'] else 'no'} }}"
+            (
+                f"{{ path={entry['path']} ; argv[]={' '.join(entry['argv'])} ; "
+                f"ignore_errors={'yes' if entry['ignore_errors'] else 'no'} }}"
+            )
             for entry in value
         )
     return " ".join(str(item) for item in value) if isinstance(value, list) else str(value)

@@ -3,7 +3,8 @@
     process ──pipe──► Reader ──► Sink: journal lines, or a CRI log file
                             └──► whoever is attached
 
-A reader takes at most one chunk a turn of the loop, so that one chatty unit does not starve the others; the pipe pushes back on its writer.
+A reader takes at most one chunk a turn of the loop, so that one chatty unit does not starve the others; the pipe pushes
+back on its writer.
 """
 
 import asyncio
@@ -99,7 +100,9 @@ class CriLogSink:
 class Reader:
     """One read end. `ended` is called once, at the end of the file or at `close`."""
 
-    def __init__(self, fd: int, stream: str, sink: Sink, tap: Callable[[str, bytes], None], ended: Callable[["Reader"], None]) -> None:
+    def __init__(
+        self, fd: int, stream: str, sink: Sink, tap: Callable[[str, bytes], None], ended: Callable[["Reader"], None]
+    ) -> None:
         self.stream = stream
         self.fd = fd
         self.sink = sink

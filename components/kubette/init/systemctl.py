@@ -1,6 +1,7 @@
 """`systemctl`: asks init over its control socket, and prints as systemd's does (systemctl(1)).
 
-Exit codes: 0; 1 a request failed; 3 a unit is not active (`status`, `is-active`); 4 there is no such unit; 5 it is not loaded (`stop`).
+Exit codes: 0; 1 a request failed; 3 a unit is not active (`status`, `is-active`); 4 there is no such unit; 5 it is not
+loaded (`stop`).
 """
 
 import os
@@ -43,9 +44,15 @@ def main(argv: Sequence[str] | None = None) -> int:
         command, names = (options.words[0], options.words[1:]) if options.words else ("list-units", [])
         if command not in COMMANDS:
             raise UsageError(f"Unknown command verb {command}.")
-        for attribute, commands in (("runtime", ("edit", "mask", "unmask", "set-property")), ("drop_in", ("edit",)), ("what", ("clean",))):
+        for attribute, commands in (
+            ("runtime", ("edit", "mask", "unmask", "set-property")),
+            ("drop_in", ("edit",)),
+            ("what", ("clean",)),
+        ):
             if options.has(attribute) and command not in commands:
-                raise UsageError(f"systemctl: option '--{attribute.replace('_', '-')}' has no meaning for {command} here")
+                raise UsageError(
+                    f"systemctl: option '--{attribute.replace('_', '-')}' has no meaning for {command} here"
+                )
         if options.has("force") and command not in (*_POWER, "edit"):
             raise UsageError(f"systemctl: option '--force' has no meaning for {command} here")
         return COMMANDS[command](Bus(), names, options)
@@ -66,7 +73,10 @@ def main(argv: Sequence[str] | None = None) -> int:
 
 def _warn_changed(name: str) -> None:
     print(
-        f"Warning: The unit file, source configuration file or drop-ins of {name} changed on disk. Run 'systemctl daemon-reload' to reload units.",
+        (
+            f"Warning: The unit file, source configuration file or drop-ins of {name} changed on disk. Run 'systemctl "
+            "daemon-reload' to reload units."
+        ),
         file=sys.stderr,
     )
 
@@ -75,7 +85,11 @@ def _expand(bus: Bus, names: Sequence[str]) -> list[str]:
     """Patterns stand for the loaded units they match."""
     found: list[str] = []
     for name in names:
-        found.extend([unit["Id"] for unit in bus.call("ListUnits", patterns=[name])] if any(mark in name for mark in "*?[") else [name])
+        found.extend(
+            [unit["Id"] for unit in bus.call("ListUnits", patterns=[name])]
+            if any(mark in name for mark in "*?[")
+            else [name]
+        )
     return found
 
 
@@ -104,7 +118,9 @@ def _job(method: str, verb: str, **more: str) -> Callable[[Bus, list[str], Optio
 def _isolate(bus: Bus, names: list[str], options: Options) -> int:
     if len(names) > 1:
         raise UsageError("Too many arguments.")
-    return _job("StartUnit", "start", mode="isolate")(bus, [name if "." in name else f"{name}.target" for name in names], options)
+    return _job("StartUnit", "start", mode="isolate")(
+        bus, [name if "." in name else f"{name}.target" for name in names], options
+    )
 
 
 def _enter(target: str) -> Callable[[Bus, list[str], Options], int]:
@@ -144,12 +160,16 @@ def _reenable(bus: Bus, names: list[str], options: Options) -> int:
 
 def _mask(bus: Bus, names: list[str], options: Options) -> int:
     units = need(names)
-    unit_file_commands.print_changes(bus.call("MaskUnitFiles", names=units, runtime=options.has("runtime"))["changes"], options.has("quiet"))
+    unit_file_commands.print_changes(
+        bus.call("MaskUnitFiles", names=units, runtime=options.has("runtime"))["changes"], options.has("quiet")
+    )
     return _job("StopUnit", "stop")(bus, units, options) if options.has("now") else 0
 
 
 def _unmask(bus: Bus, names: list[str], options: Options) -> int:
-    unit_file_commands.print_changes(bus.call("UnmaskUnitFiles", names=need(names), runtime=options.has("runtime"))["changes"], options.has("quiet"))
+    unit_file_commands.print_changes(
+        bus.call("UnmaskUnitFiles", names=need(names), runtime=options.has("runtime"))["changes"], options.has("quiet")
+    )
     return 0
 
 
@@ -220,7 +240,15 @@ def _status(bus: Bus, names: list[str], options: Options) -> int:
         shown += 1
         if unit["NeedDaemonReload"]:
             _warn_changed(name)
-        print(status_text.status(unit, _log_lines(unit, lines, mode), SYSTEM_CLOCK.wall(), colored=sys.stdout.isatty(), full=options.has("full")))
+        print(
+            status_text.status(
+                unit,
+                _log_lines(unit, lines, mode),
+                SYSTEM_CLOCK.wall(),
+                colored=sys.stdout.isatty(),
+                full=options.has("full"),
+            )
+        )
         if unit["ActiveState"] not in ("active", "reloading"):
             code = code or 3
     return code
@@ -237,7 +265,10 @@ def _name_of(bus: Bus, name: str) -> str:
 def _machine_status(bus: Bus) -> int:
     state = bus.call("GetSystemState")
     units = bus.call("ListUnits")
-    print(f"● {os.uname().nodename}\n    State: {state['SystemState']}\n    Units: {len(units)} loaded\n   Failed: {state['NFailedUnits']} units")
+    print(
+        f"● {os.uname().nodename}\n    State: {state['SystemState']}\n    Units: {len(units)} loaded\n"
+        f"   Failed: {state['NFailedUnits']} units"
+    )
     for unit in units:
         if unit.get("MainPID"):
             print(f"           ├─{unit['Id']}\n           │ └─{unit['MainPID']}")
@@ -290,7 +321,11 @@ def _list_units(bus: Bus, names: list[str], options: Options) -> int:
         units = [unit for unit in units if {unit["ActiveState"], unit["SubState"], unit["LoadState"]} & set(states)]
     elif not options.has("all") and not names:
         units = [unit for unit in units if unit["ActiveState"] != "inactive"]
-    print(status_text.list_units(units, options.has("all"), not options.has("no_legend"), options.has("plain"), bool(states)))
+    print(
+        status_text.list_units(
+            units, options.has("all"), not options.has("no_legend"), options.has("plain"), bool(states)
+        )
+    )
     return 0
 
 
@@ -329,7 +364,11 @@ def _list_none(kind: str) -> Callable[[Bus, list[str], Options], int]:
 def _list_timers(bus: Bus, names: list[str], options: Options) -> int:
     import fnmatch
 
-    timers = [each for each in bus.call("ListTimers") if not names or any(fnmatch.fnmatchcase(each["name"], name) for name in names)]
+    timers = [
+        each
+        for each in bus.call("ListTimers")
+        if not names or any(fnmatch.fnmatchcase(each["name"], name) for name in names)
+    ]
     shown = [each for each in timers if each["active"] or options.has("all")]
     print(status_text.list_timers(shown, SYSTEM_CLOCK.wall(), options.has("all"), not options.has("no_legend")))
     return 0

@@ -2,7 +2,19 @@
 
 from collections.abc import Sequence
 
-_SUFFIXES = (".service", ".target", ".scope", ".slice", ".socket", ".timer", ".mount", ".path", ".device", ".swap", ".automount")
+_SUFFIXES = (
+    ".service",
+    ".target",
+    ".scope",
+    ".slice",
+    ".socket",
+    ".timer",
+    ".mount",
+    ".path",
+    ".device",
+    ".swap",
+    ".automount",
+)
 # Options: name → (takes a value, attribute).
 _OPTIONS = {
     "--now": (False, "now"),

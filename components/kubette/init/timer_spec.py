@@ -57,7 +57,8 @@ def read(name: str, unit: unit_file.UnitFile, specifiers: Mapping[str, str]) -> 
     known = {"OnCalendar", *SPANS, "Unit", "Persistent", "RandomizedDelaySec", "RemainAfterElapse", "AccuracySec"}
     reader.note_unknown(known, _WITHOUT_EFFECT)
     return TimerSpec(
-        unit=unit_file.expand_specifiers(unit.value("Timer", "Unit"), specifiers) or f"{name.rpartition('.')[0]}.service",
+        unit=unit_file.expand_specifiers(unit.value("Timer", "Unit"), specifiers)
+        or f"{name.rpartition('.')[0]}.service",
         calendars=tuple(calendars),
         spans=tuple(spans),
         is_persistent=reader.boolean("Persistent", False),

@@ -18,7 +18,9 @@ SLEEP_S_MAX = 60.0  # the clock may be set meanwhile
 
 
 class Timer:
-    """`trigger` starts the unit; `times_of_unit` answers when it last began and ended (0 for never); `booted` is when the machine started."""
+    """`trigger` starts the unit; `times_of_unit` answers when it last began and ended (0 for never); `booted` is when
+    the machine started.
+    """
 
     def __init__(
         self,
@@ -42,7 +44,9 @@ class Timer:
 
     @property
     def sub_state(self) -> str:
-        return "waiting" if self.next is not None else "running" if self._times_of_unit(self.spec.unit)[2] else "elapsed"
+        return (
+            "waiting" if self.next is not None else "running" if self._times_of_unit(self.spec.unit)[2] else "elapsed"
+        )
 
     def start(self) -> None:
         self._started = self._clock.wall()

@@ -21,7 +21,9 @@ class Timestamps:
 
 @dataclass(slots=True)
 class Unit:
-    """Services have a runner, timers a timer; targets and slices are active or not, and that is all there is to them."""
+    """Services have a runner, timers a timer; targets and slices are active or not,
+    and that is all there is to them.
+    """
 
     name: str
     loaded: LoadedUnit
@@ -85,5 +87,9 @@ class Unit:
         if state in ("active", "reloading"):
             return "done"
         if machine.state is unit_state.SubState.AUTO_RESTART or state in ("inactive", "failed"):
-            return "done" if (machine.started and machine.result == "success") or machine.result == unit_state.SKIPPED else "failed"
+            return (
+                "done"
+                if (machine.started and machine.result == "success") or machine.result == unit_state.SKIPPED
+                else "failed"
+            )
         return ""

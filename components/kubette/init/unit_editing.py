@@ -1,6 +1,7 @@
 """`systemctl edit` and `systemctl revert`: what an administrator changes in units that others brought (systemctl(1)).
 
-An editor gets a file of its own with the present text to look at; what it leaves between the marks is installed, nothing when it is empty.
+An editor gets a file of its own with the present text to look at; what it leaves between the marks is installed,
+nothing when it is empty.
 """
 
 import os
@@ -60,15 +61,24 @@ def edit(command: Sequence[str], target: Path, text: str) -> str:
 
 
 def change(name: str, paths: Sequence[str], full: bool, runtime: bool = False, drop_in: str = DROP_IN) -> Path:
-    """Have one unit edited; `paths` are its files, the fragment first. Returns what was written. Raises EditError, OSError."""
+    """Have one unit edited; `paths` are its files, the fragment first.
+
+    Returns what was written. Raises EditError, OSError.
+    """
     directory = Path(RUNTIME_DIRECTORY if runtime else CONFIG_DIRECTORY)
-    target = directory / name if full else directory / f"{name}.d" / (drop_in if drop_in.endswith(".conf") else f"{drop_in}.conf")
+    target = (
+        directory / name
+        if full
+        else directory / f"{name}.d" / (drop_in if drop_in.endswith(".conf") else f"{drop_in}.conf")
+    )
     texts = [(path, saved_text.decode(Path(path).read_bytes())) for path in paths if Path(path).exists()]
     present = dict(texts).get(str(target), "")
     if full:
         made = edit(editor(), target, present or (texts[0][1] if texts else "")).rstrip() + "\n"
     else:
-        made = wanted(edit(editor(), target, draft(target, present, [each for each in texts if each[0] != str(target)])))
+        made = wanted(
+            edit(editor(), target, draft(target, present, [each for each in texts if each[0] != str(target)]))
+        )
     if not made.strip():
         raise EditError(f'Editing "{target}" canceled: temporary file is empty.')
     target.parent.mkdir(parents=True, exist_ok=True)
@@ -87,7 +97,8 @@ def set_properties(name: str, assignments: Sequence[str], runtime: bool) -> list
             raise EditError(f"Not an assignment: {assignment}")
         if key not in SETTINGS:
             raise EditError(
-                f"Failed to set unit properties on {name}: Cannot set property {key}, or unknown property. There are {', '.join(SETTINGS)}."
+                f"Failed to set unit properties on {name}: Cannot set property {key}, or unknown property. There are "
+                f"{', '.join(SETTINGS)}."
             )
         try:
             if value:
@@ -98,7 +109,8 @@ def set_properties(name: str, assignments: Sequence[str], runtime: bool) -> list
     folder = Path(CONTROL_DIRECTORIES[runtime], f"{name}.d")
     folder.mkdir(parents=True, exist_ok=True)
     for key, value in values.items():
-        # A file of /etc hides one of the same name in /run, but what was set last has to hold: until the next boot it stands behind it.
+        # A file of /etc hides one of the same name in /run, but what was set last has to hold: until the next boot it
+        # stands behind it.
         lasting = Path(CONTROL_DIRECTORIES[0], folder.name, f"50-{key}.conf")
         overriding = Path(CONTROL_DIRECTORIES[1], folder.name, f"51-{key}.conf")
         overriding.unlink(missing_ok=True)
@@ -108,7 +120,9 @@ def set_properties(name: str, assignments: Sequence[str], runtime: bool) -> list
 
 
 def revert(
-    name: str, directories: Sequence[str] = (CONFIG_DIRECTORY, RUNTIME_DIRECTORY, *CONTROL_DIRECTORIES), vendor: str = VENDOR_DIRECTORY
+    name: str,
+    directories: Sequence[str] = (CONFIG_DIRECTORY, RUNTIME_DIRECTORY, *CONTROL_DIRECTORIES),
+    vendor: str = VENDOR_DIRECTORY,
 ) -> list[str]:
     """Take away the drop-ins of a unit, its mask, and a file that stands before the vendor's; returns what is gone."""
     gone = []

@@ -23,7 +23,9 @@ class ReloadRequested:
 
 @dataclass(frozen=True, slots=True)
 class Exited:
-    """The main or the control process ended: code is `exited`, `killed` or `dumped`, status the exit code or the signal."""
+    """The main or the control process ended: code is `exited`, `killed` or `dumped`, status the exit code or the
+    signal.
+    """
 
     which: str
     code: str
@@ -32,7 +34,9 @@ class Exited:
 
 @dataclass(frozen=True, slots=True)
 class SpawnFailed:
-    """The process could not be made (no memory, no such user …); a failing exec is an `Exited` with status 2xx instead."""
+    """The process could not be made (no memory, no such user …);
+    a failing exec is an `Exited` with status 2xx instead.
+    """
 
     which: str
     text: str
@@ -45,7 +49,9 @@ class Ready:
 
 @dataclass(frozen=True, slots=True)
 class MainFound:
-    """A forking service's main process is known and alive (PIDFile, or a guess); `alive` False: it left nothing to follow."""
+    """A forking service's main process is known and alive (PIDFile, or a guess); `alive` False: it left nothing to
+    follow.
+    """
 
     alive: bool = True
 
@@ -92,7 +98,9 @@ class FindMain:
 
 @dataclass(frozen=True, slots=True)
 class Kill:
-    """Send `signal` to `to` (main and control process, or all of the unit), and report Gone when nothing of `until` is left."""
+    """Send `signal` to `to` (main and control process, or all of the unit), and report Gone when nothing of `until` is
+    left.
+    """
 
     signal: int
     to: str
@@ -122,7 +130,19 @@ class RestartJob:
     """auto-restart's pause is over: enqueue a start (so that dependencies and order apply)."""
 
 
-Event = StartRequested | StopRequested | ReloadRequested | Exited | SpawnFailed | Ready | MainFound | Stopping | Timeout | Gone | WatchdogExpired
+Event = (
+    StartRequested
+    | StopRequested
+    | ReloadRequested
+    | Exited
+    | SpawnFailed
+    | Ready
+    | MainFound
+    | Stopping
+    | Timeout
+    | Gone
+    | WatchdogExpired
+)
 Action = Spawn | FindMain | Kill | SetTimer | Log | Release | RestartJob
 
 ERR = 3

@@ -1,8 +1,9 @@
 """Pure: the syntax of unit files (systemd.syntax(7), systemd.unit(5), the command lines of systemd.service(5)).
 
-A unit is read from one fragment and any number of drop-ins; assignments simply follow one another. `UnitFile` keeps them in order and
-answers two questions: the `value` of a setting that is given once (the last assignment wins) and the `values` of a list (assignments append, an empty one resets).
-What a key means is `service_spec`'s business, which file is read is `unit_load`'s.
+A unit is read from one fragment and any number of drop-ins; assignments simply follow one another. `UnitFile` keeps
+them in order and answers two questions: the `value` of a setting that is given once (the last assignment wins) and the
+`values` of a list (assignments append, an empty one resets). What a key means is `service_spec`'s business, which file
+is read is `unit_load`'s.
 """
 
 import re
@@ -10,7 +11,19 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 
 WHITESPACE = " \t\n\r"
-_ESCAPES = {"a": "\a", "b": "\b", "f": "\f", "n": "\n", "r": "\r", "t": "\t", "v": "\v", "\\": "\\", '"': '"', "'": "'", "s": " "}
+_ESCAPES = {
+    "a": "\a",
+    "b": "\b",
+    "f": "\f",
+    "n": "\n",
+    "r": "\r",
+    "t": "\t",
+    "v": "\v",
+    "\\": "\\",
+    '"': '"',
+    "'": "'",
+    "s": " ",
+}
 
 
 class UnitFileError(ValueError):
@@ -30,7 +43,9 @@ class Assignment:
 
 @dataclass(slots=True)
 class UnitFile:
-    """All assignments of one unit, fragment first, then drop-ins; and what was wrong with the text (systemd warns and goes on)."""
+    """All assignments of one unit, fragment first, then drop-ins; and what was wrong with the text (systemd warns and
+    goes on).
+    """
 
     assignments: list[Assignment] = field(default_factory=list)
     warnings: list[str] = field(default_factory=list)
@@ -111,7 +126,12 @@ def _unescape(text: str, at: int) -> tuple[str, int]:
     letter = text[at : at + 1]
     if letter in _ESCAPES and letter:
         return _ESCAPES[letter], at + 1
-    for pattern, base in ((r"x([0-9a-fA-F]{2})", 16), (r"([0-7]{3})", 8), (r"u([0-9a-fA-F]{4})", 16), (r"U([0-9a-fA-F]{8})", 16)):
+    for pattern, base in (
+        (r"x([0-9a-fA-F]{2})", 16),
+        (r"([0-7]{3})", 8),
+        (r"u([0-9a-fA-F]{4})", 16),
+        (r"U([0-9a-fA-F]{8})", 16),
+    ):
         match = re.compile(pattern).match(text, at)
         if match and int(match[1], base) <= 0x10FFFF:
             return chr(int(match[1], base)), match.end()
@@ -208,7 +228,9 @@ _VARIABLE = re.compile(r"\$\$|\$\{([A-Za-z_][A-Za-z0-9_]*)\}|\$([A-Za-z_][A-Za-z
 
 
 def expand_environment(words: Iterable[str], environment: Mapping[str, str]) -> list[str]:
-    """`${A}` anywhere is the value, `$A` as a whole word is the value split into words (none when unset), `$$` is a dollar sign."""
+    """`${A}` anywhere is the value, `$A` as a whole word is the value split into words (none when unset), `$$` is a
+    dollar sign.
+    """
 
     def substitute(match: re.Match[str]) -> str:
         if match[0] == "$$":
@@ -307,7 +329,9 @@ def parse_boolean(text: str) -> bool:
 
 
 def parse_environment_file(text: str) -> dict[str, str]:
-    """An EnvironmentFile: `A=b` lines, shell-like quotes, comments, continuations; what is not an assignment is ignored."""
+    """An EnvironmentFile: `A=b` lines, shell-like quotes, comments, continuations; what is not an assignment is
+    ignored.
+    """
     variables: dict[str, str] = {}
     pending = ""
     for raw in text.split("\n"):

@@ -1,6 +1,7 @@
 """systemctl's commands that change unit files by hand: edit, set-property, revert, link, add-wants, add-requires.
 
-Every call of systemctl imports this: paths are texts here, because pathlib would be a good part of the time that it takes to start.
+Every call of systemctl imports this: paths are texts here, because pathlib would be a good part of the time that it
+takes to start.
 """
 
 import os
@@ -24,11 +25,16 @@ def edit(bus: Bus, names: list[str], options: Options) -> int:
     for name in need(names):
         unit = bus.call("GetUnit", name=name)
         if unit["LoadState"] == "not-found" and not options.has("force"):
-            print(f"No files found for {name}.\nRun 'systemctl edit --force --full {name}' to create a new unit.", file=sys.stderr)
+            print(
+                f"No files found for {name}.\nRun 'systemctl edit --force --full {name}' to create a new unit.",
+                file=sys.stderr,
+            )
             return 1
         paths = [path for path in (unit["FragmentPath"], *unit["DropInPaths"]) if path]
         try:
-            unit_editing.change(name, paths, options.has("full"), options.has("runtime"), options.last("drop_in", unit_editing.DROP_IN))
+            unit_editing.change(
+                name, paths, options.has("full"), options.has("runtime"), options.last("drop_in", unit_editing.DROP_IN)
+            )
         except (unit_editing.EditError, OSError, ValueError) as error:
             print(error, file=sys.stderr)
             return 1
@@ -46,7 +52,11 @@ def set_property(bus: Bus, names: list[str], options: Options) -> int:
     unit = bus.call("GetUnit", name=mangle(names[0]))
     name = unit["Id"]
     if unit["LoadState"] != "loaded" or not name.endswith(".service") or unit["Transient"]:
-        why = f"Unit {name} not found." if unit["LoadState"] == "not-found" else "Only services with a unit file have limits on this machine."
+        why = (
+            f"Unit {name} not found."
+            if unit["LoadState"] == "not-found"
+            else "Only services with a unit file have limits on this machine."
+        )
         print(f"Failed to set unit properties on {name}: {why}", file=sys.stderr)
         return 1
     try:
@@ -114,7 +124,10 @@ def _linked(path: str, target: str, options: Options) -> bool:
         return True
     if os.path.lexists(path):
         print(
-            f"Failed to link unit: File '{path}' already exists{' and is a symlink to ' + os.readlink(path) if os.path.islink(path) else ''}.",
+            (
+                f"Failed to link unit: File '{path}' already "
+                f"exists{' and is a symlink to ' + os.readlink(path) if os.path.islink(path) else ''}."
+            ),
             file=sys.stderr,
         )
         return False

@@ -1,9 +1,10 @@
 """Pure: which jobs a request means, and in what order (systemd's transactions).
 
-`plan` turns "start kubelet.service" into a `Transaction`: one job a unit, pulled in along Requires/Wants/BindsTo (start) or against them
-(stop), with conflicting units stopped; and for each job the jobs it must wait for, from After/Before. Requirement and order are independent, as in systemd:
-`Requires` without `After` starts both at once. Order among jobs: a start waits for the starts and stops ordered before it; stops run in reverse order.
-A cycle is broken by dropping jobs that are only wanted; a cycle of required jobs is refused.
+`plan` turns "start kubelet.service" into a `Transaction`: one job a unit, pulled in along Requires/Wants/BindsTo
+(start) or against them (stop), with conflicting units stopped; and for each job the jobs it must wait for, from
+After/Before. Requirement and order are independent, as in systemd: `Requires` without `After` starts both at once.
+Order among jobs: a start waits for the starts and stops ordered before it; stops run in reverse order. A cycle is
+broken by dropping jobs that are only wanted; a cycle of required jobs is refused.
 
 Names are walked in sorted or declared order, never by a set's, so that one request always gives one plan.
 """
@@ -35,7 +36,9 @@ class TransactionError(Exception):
 
 @dataclass(slots=True)
 class Transaction:
-    """`jobs[unit]` is what happens to it; `waits[unit]` whose jobs come first; `needs[unit]` whose success it depends on."""
+    """`jobs[unit]` is what happens to it; `waits[unit]` whose jobs come first; `needs[unit]` whose success it depends
+    on.
+    """
 
     anchor: str
     jobs: dict[str, str] = field(default_factory=dict)
@@ -45,7 +48,10 @@ class Transaction:
 
     def describe(self) -> str:
         """One line a job, for tests and for people."""
-        lines = [f"{job} {name}" + (f" after {' '.join(self.waits[name])}" if self.waits.get(name) else "") for name, job in self.jobs.items()]
+        lines = [
+            f"{job} {name}" + (f" after {' '.join(self.waits[name])}" if self.waits.get(name) else "")
+            for name, job in self.jobs.items()
+        ]
         return "\n".join(lines)
 
 
@@ -112,7 +118,10 @@ def _pull_stop(graph: Graph, transaction: Transaction, name: str, active: Callab
 
 
 def _pull_isolate(graph: Graph, transaction: Transaction, anchor: str, active: Callable[[str], bool]) -> None:
-    """Start all that the anchor would start on an empty machine, and stop the rest. Scopes stay, and with them containers."""
+    """Start all that the anchor would start on an empty machine, and stop the rest.
+
+    Scopes stay, and with them containers.
+    """
     if not graph.loaded()[anchor].allow_isolate:
         raise TransactionError("NoIsolation", "Operation refused, unit may not be isolated.")
     _pull_start(graph, transaction, anchor, START, lambda _: False)
@@ -132,7 +141,10 @@ def _pull_start(graph: Graph, transaction: Transaction, anchor: str, job: str, a
                 raise TransactionError("NoSuchUnit", f"Unit {name} not found.")
             continue
         if transaction.jobs.get(name) == STOP:
-            raise TransactionError("TransactionJobsConflicting", f"Transaction for {anchor}/{job} is destructive ({name} has 'stop' job queued).")
+            raise TransactionError(
+                "TransactionJobsConflicting",
+                f"Transaction for {anchor}/{job} is destructive ({name} has 'stop' job queued).",
+            )
         if required_by:
             transaction.needs[required_by] = tuple(dict.fromkeys((*transaction.needs.get(required_by, ()), name)))
         if name in transaction.jobs or (active(name) and name != anchor):
@@ -197,11 +209,14 @@ def _order(graph: Graph, transaction: Transaction) -> None:
         droppable = [name for name in transaction.jobs if name in cycle and name not in required]
         if not droppable:
             raise TransactionError(
-                "TransactionOrderIsCyclic", f"Transaction order is cyclic. See system logs for details. ({' → '.join([*cycle, cycle[0]])})"
+                "TransactionOrderIsCyclic",
+                f"Transaction order is cyclic. See system logs for details. ({' → '.join([*cycle, cycle[0]])})",
             )
         victim = droppable[-1]
         transaction.messages.append(f"{cycle[0]}: Found ordering cycle on {cycle[-1]}/start")
-        transaction.messages.append(f"{cycle[0]}: Job {victim}/start deleted to break ordering cycle starting with {cycle[0]}/start")
+        transaction.messages.append(
+            f"{cycle[0]}: Job {victim}/start deleted to break ordering cycle starting with {cycle[0]}/start"
+        )
         del transaction.jobs[victim]
 
 

@@ -1,12 +1,13 @@
 """Pure: the life of a service as a state machine (systemd's service.c), and its rules for restarts and start limits.
 
-`ServiceMachine.step(event, now)` changes the state and returns the actions the manager must carry out, in order. The machine forks nothing
-and knows no process id: `MAIN` is the service's main process, `CONTROL` the one ExecStartPre/StartPost/Stop/StopPost/Reload command that runs,
-and a forking service's launcher. Who is alive is told to it: `Spawned` processes later bring an `Exited`, and a `Kill` is followed by
-`Gone` as soon as nothing is left of what it waits for (at once, if there was nothing).
+`ServiceMachine.step(event, now)` changes the state and returns the actions the manager must carry out, in order. The
+machine forks nothing and knows no process id: `MAIN` is the service's main process, `CONTROL` the one
+ExecStartPre/StartPost/Stop/StopPost/Reload command that runs, and a forking service's launcher. Who is alive is told to
+it: `Spawned` processes later bring an `Exited`, and a `Kill` is followed by `Gone` as soon as nothing is left of what
+it waits for (at once, if there was nothing).
 
-What may happen in a state is `HANDLERS`, one row a state; any other event there is ignored. `ACTIVE_STATE` maps the states to the six that
-`systemctl is-active` shows.
+What may happen in a state is `HANDLERS`, one row a state; any other event there is ignored. `ACTIVE_STATE` maps the
+states to the six that `systemctl is-active` shows.
 """
 
 from collections.abc import Callable
@@ -90,10 +91,13 @@ ACTIVE_STATE = {
 CLEAN_SIGNALS = frozenset({1, 2, 13, 15})
 
 # Which results bring a service back, by Restart= (the table of systemd.service(5)). `success` is a clean exit.
-SKIPPED = "exec-condition"  # the result of a run that ExecCondition= did not want: no failure, and nothing to begin again
+# the result of a run that ExecCondition= did not want: no failure, and nothing to begin again
+SKIPPED = "exec-condition"
 RESTART_ON = {
     "no": frozenset[str](),
-    "always": frozenset({"success", "exit-code", "signal", "core-dump", "timeout", "watchdog", "protocol", "resources"}),
+    "always": frozenset(
+        {"success", "exit-code", "signal", "core-dump", "timeout", "watchdog", "protocol", "resources"}
+    ),
     "on-success": frozenset({"success"}),
     "on-failure": frozenset({"exit-code", "signal", "core-dump", "timeout", "watchdog", "protocol", "resources"}),
     "on-abnormal": frozenset({"signal", "core-dump", "timeout", "watchdog"}),
@@ -157,7 +161,9 @@ class ServiceMachine:
         return self._started
 
     def adopt(self, unit: UnitSpec, spec: ServiceSpec) -> None:
-        """The unit file changed (daemon-reload): the new settings count from now on; the state and the start counter stay."""
+        """The unit file changed (daemon-reload): the new settings count from now on; the state and the start counter
+        stay.
+        """
         self.unit = unit
         self.spec = spec
         self.limit.burst = unit.start_limit_burst
@@ -217,7 +223,13 @@ class ServiceMachine:
         if result == "success":
             return None
         priority = NOTICE if event.code == "exited" else WARNING
-        return Log(priority, f"{self.unit.name}: {what} exited, code={event.code}, status={exit_status.describe_status(event.code, event.status)}")
+        return Log(
+            priority,
+            (
+                f"{self.unit.name}: {what} exited, code={event.code}, "
+                f"status={exit_status.describe_status(event.code, event.status)}"
+            ),
+        )
 
     def _note(self, result: str) -> None:
         """The first failure names the result of the whole run."""
@@ -252,7 +264,11 @@ class ServiceMachine:
         self._main_exit = None
         self.main_alive = False
         actions: list[Action] = [SetTimer(self.spec.timeout_start_s)]
-        if self.spec.type in ("oneshot", "forking", "notify") or self.spec.commands.get("ExecCondition") or self.spec.commands.get("ExecStartPre"):
+        if (
+            self.spec.type in ("oneshot", "forking", "notify")
+            or self.spec.commands.get("ExecCondition")
+            or self.spec.commands.get("ExecStartPre")
+        ):
             actions.append(Log(INFO, f"Starting {self._title()}..."))
         spawn = self._run_next(CONTROL, "ExecCondition", 0)
         if spawn is not None:
@@ -288,7 +304,9 @@ class ServiceMachine:
         return self._enter_running("success", started=True)
 
     def _title(self) -> str:
-        return self.unit.name if self.unit.description == self.unit.name else f"{self.unit.name} - {self.unit.description}"
+        return (
+            self.unit.name if self.unit.description == self.unit.name else f"{self.unit.name} - {self.unit.description}"
+        )
 
     def _enter_running(self, result: str, started: bool = False) -> list[Action]:
         self._note(result)
@@ -399,7 +417,9 @@ class ServiceMachine:
             return []
         result = self.judge(event, self._ignores_failure())
         if result != "success":
-            return self._enter_kill(SubState.STOP_SIGTERM, SKIPPED if event.code == "exited" and event.status < 255 else result)
+            return self._enter_kill(
+                SubState.STOP_SIGTERM, SKIPPED if event.code == "exited" and event.status < 255 else result
+            )
         return self._run_next(CONTROL, "ExecCondition", self._index + 1) or self._enter_start_pre()
 
     def _start_pre_exited(self, event: Exited, now: float) -> list[Action]:
@@ -428,7 +448,11 @@ class ServiceMachine:
     def _spawn_failed(self, event: SpawnFailed, now: float) -> list[Action]:
         if event.which == MAIN:
             self.main_alive = False
-        result = "protocol" if self.state is SubState.START and self.spec.type == "forking" and "PID" in event.text else "resources"
+        result = (
+            "protocol"
+            if self.state is SubState.START and self.spec.type == "forking" and "PID" in event.text
+            else "resources"
+        )
         log = Log(WARNING, f"{self.unit.name}: {event.text}")
         if self.state in (SubState.STOP_POST, SubState.STOP):
             return [log, *self._enter_kill(SubState.FINAL_SIGTERM, result)]
@@ -491,12 +515,19 @@ class ServiceMachine:
             if more:
                 return more
         # A failing reload leaves the service running (systemd: only the reload job fails).
-        log = Log(INFO, f"Reloaded {self._title()}.") if self._reload_result == "success" else Log(ERR, f"Reload failed for {self._title()}.")
+        log = (
+            Log(INFO, f"Reloaded {self._title()}.")
+            if self._reload_result == "success"
+            else Log(ERR, f"Reload failed for {self._title()}.")
+        )
         return [*self._enter_running("success"), log]
 
     def _reload_timeout(self, event: Timeout, now: float) -> list[Action]:
         self._reload_result = "timeout"
-        return [Log(WARNING, f"{self.unit.name}: Reload operation timed out. Killing reload process."), *self._enter_running("success")]
+        return [
+            Log(WARNING, f"{self.unit.name}: Reload operation timed out. Killing reload process."),
+            *self._enter_running("success"),
+        ]
 
     @property
     def reload_result(self) -> str:
@@ -572,7 +603,11 @@ class ServiceMachine:
 Handler = Callable[[ServiceMachine, Any, float], list[Action]]
 _M = ServiceMachine
 _KILLING: dict[type, Handler] = {Exited: _M._killed_exited, StopRequested: _M._stop_stopping}
-_ACTIVATING: dict[type, Handler] = {StopRequested: _M._stop_before_running, SpawnFailed: _M._spawn_failed, Timeout: _M._start_timeout}
+_ACTIVATING: dict[type, Handler] = {
+    StopRequested: _M._stop_before_running,
+    SpawnFailed: _M._spawn_failed,
+    Timeout: _M._start_timeout,
+}
 
 # The table: what can happen in each state. What is not here is ignored there.
 HANDLERS: dict[SubState, dict[type, Handler]] = {
@@ -594,7 +629,12 @@ HANDLERS: dict[SubState, dict[type, Handler]] = {
     },
     SubState.EXITED: {StopRequested: _M._stop_running, ReloadRequested: _M._reload},
     SubState.RELOAD: {StopRequested: _M._stop_running, Exited: _M._reload_exited, Timeout: _M._reload_timeout},
-    SubState.STOP: {StopRequested: _M._stop_stopping, Exited: _M._stop_exited, Timeout: _M._stop_timeout, SpawnFailed: _M._spawn_failed},
+    SubState.STOP: {
+        StopRequested: _M._stop_stopping,
+        Exited: _M._stop_exited,
+        Timeout: _M._stop_timeout,
+        SpawnFailed: _M._spawn_failed,
+    },
     SubState.STOP_SIGTERM: {**_KILLING, Timeout: _M._sigterm_timeout, Gone: _M._stopped},
     SubState.STOP_SIGKILL: {**_KILLING, Timeout: _M._sigkill_timeout, Gone: _M._stopped},
     SubState.STOP_POST: {

@@ -29,14 +29,22 @@ from kubette.kube_apiserver.admission.pod_tolerations import PodTolerationRestri
 from kubette.kube_apiserver.admission.pods import DefaultTolerationSeconds, Priority, ServiceAccount
 from kubette.kube_apiserver.admission.resource_quota import ResourceQuota
 from kubette.kube_apiserver.admission.runtime_class import RuntimeClass
-from kubette.kube_apiserver.admission.storage_objects import DefaultStorageClass, PersistentVolumeClaimResize, StorageObjectInUseProtection
+from kubette.kube_apiserver.admission.storage_objects import (
+    DefaultStorageClass,
+    PersistentVolumeClaimResize,
+    StorageObjectInUseProtection,
+)
 from kubette.kube_apiserver.admission.topology_labels import PodTopologyLabels
 from kubette.kube_apiserver.auth.interfaces import Authorizer
 from kubette.kube_apiserver.auth.rbac import Rbac
 from kubette.kube_apiserver.catalogue.live import Catalogue
 from kubette.kube_apiserver.extensions.policies.params import ParamAccess
 from kubette.kube_apiserver.extensions.policies.plugins import MutatingAdmissionPolicy, ValidatingAdmissionPolicy
-from kubette.kube_apiserver.extensions.webhooks.admission import Means, MutatingAdmissionWebhook, ValidatingAdmissionWebhook
+from kubette.kube_apiserver.extensions.webhooks.admission import (
+    Means,
+    MutatingAdmissionWebhook,
+    ValidatingAdmissionWebhook,
+)
 from kubette.kube_apiserver.extensions.webhooks.client import WebhookClient
 from kubette.kube_apiserver.extensions.webhooks.image_policy import ImagePolicyWebhook
 from kubette.kube_apiserver.extensions.webhooks.metrics import Metrics
@@ -48,12 +56,25 @@ log = logs.logger(__name__)
 
 OFF_BY_DEFAULT = frozenset(
     {
-        *("AlwaysAdmit", "AlwaysDeny", "AlwaysPullImages", "DenyServiceExternalIPs", "EventRateLimit", "ExtendedResourceToleration"),
-        *("LimitPodHardAntiAffinityTopology", "NamespaceExists", "NodeRestriction", "OwnerReferencesPermissionEnforcement"),
+        *(
+            "AlwaysAdmit",
+            "AlwaysDeny",
+            "AlwaysPullImages",
+            "DenyServiceExternalIPs",
+            "EventRateLimit",
+            "ExtendedResourceToleration",
+        ),
+        *(
+            "LimitPodHardAntiAffinityTopology",
+            "NamespaceExists",
+            "NodeRestriction",
+            "OwnerReferencesPermissionEnforcement",
+        ),
         *("ImagePolicyWebhook", "NamespaceAutoProvision", "PodNodeSelector", "PodTolerationRestriction"),
     }
 )
-# Alpha until v1.13: it held back objects that an InitializerConfiguration named, and there are none. The units of older clusters have it.
+# Alpha until v1.13: it held back objects that an InitializerConfiguration named, and there are none. The units of older
+# clusters have it.
 REMOVED = frozenset({"Initializers"})
 # On by default upstream, and in many command lines. What they are about, an object of these kinds, cannot be made here.
 WITHOUT_KINDS = {
@@ -78,7 +99,10 @@ def build(
     catalogue: Catalogue,
     ensure: Ensure,
 ) -> Chain:
-    """The chain that the flags ask for. Raises StartupError for an unknown name, and for a configuration that cannot be used."""
+    """The chain that the flags ask for.
+
+    Raises StartupError for an unknown name, and for a configuration that cannot be used.
+    """
     documents = configuration.read(options.admission_control_config_file)
     means = Means(lister, authorizer, webhooks, Metrics(registry), SYSTEM_CLOCK)
     # In upstream's recommended order.
@@ -93,7 +117,9 @@ def build(
         "NodeRestriction": lambda: NodeRestriction(lister),
         "TaintNodesByCondition": TaintNodesByCondition,
         "AlwaysPullImages": optional.AlwaysPullImages,
-        "ImagePolicyWebhook": lambda: ImagePolicyWebhook(documents.get("ImagePolicyWebhook"), webhooks.connections, SYSTEM_CLOCK),
+        "ImagePolicyWebhook": lambda: ImagePolicyWebhook(
+            documents.get("ImagePolicyWebhook"), webhooks.connections, SYSTEM_CLOCK
+        ),
         "PodSecurity": lambda: PodSecurity(lister, release_minor, documents.get("PodSecurity"), registry),
         "PodNodeSelector": lambda: optional.PodNodeSelector(lister, documents.get("PodNodeSelector")),
         "Priority": lambda: Priority(lister),
@@ -105,7 +131,9 @@ def build(
         "ExtendedResourceToleration": optional.ExtendedResourceToleration,
         "DefaultStorageClass": lambda: DefaultStorageClass(lister),
         "StorageObjectInUseProtection": StorageObjectInUseProtection,
-        "OwnerReferencesPermissionEnforcement": lambda: OwnerReferencesPermissionEnforcement(authorizer, lambda: catalogue.current.table.kinds),
+        "OwnerReferencesPermissionEnforcement": lambda: OwnerReferencesPermissionEnforcement(
+            authorizer, lambda: catalogue.current.table.kinds
+        ),
         "PersistentVolumeClaimResize": lambda: PersistentVolumeClaimResize(lister),
         "RuntimeClass": lambda: RuntimeClass(lister),
         "CertificateApproval": lambda: CertificateApproval(authorizer),
@@ -119,7 +147,9 @@ def build(
         "MutatingAdmissionPolicy": lambda: MutatingAdmissionPolicy(catalogue, lister, authorizer, registry),
         "MutatingAdmissionWebhook": lambda: MutatingAdmissionWebhook(means, documents.get("MutatingAdmissionWebhook")),
         "ValidatingAdmissionPolicy": lambda: ValidatingAdmissionPolicy(catalogue, lister, authorizer, registry),
-        "ValidatingAdmissionWebhook": lambda: ValidatingAdmissionWebhook(means, documents.get("ValidatingAdmissionWebhook")),
+        "ValidatingAdmissionWebhook": lambda: ValidatingAdmissionWebhook(
+            means, documents.get("ValidatingAdmissionWebhook")
+        ),
         "ResourceQuota": lambda: ResourceQuota(lister, writer, documents.get("ResourceQuota")),
         "AlwaysDeny": optional.AlwaysDeny,
     }
@@ -134,7 +164,8 @@ def build(
         ParamAccess(catalogue, lister, authorizer),
         *(make() for name, make in known.items() if name not in off),
     ]
-    # Not an option upstream either: where RBAC decides, nobody may grant more than he has. Before the quota, which takes what it allows.
+    # Not an option upstream either: where RBAC decides, nobody may grant more than he has. Before the quota, which
+    # takes what it allows.
     return Chain([EscalationCheck(rbac, authorizer), *chain] if rbac is not None else chain)
 
 
@@ -142,7 +173,10 @@ def _switched_off(known: Collection[str], enable: Sequence[str], disable: Sequen
     for flag, names in (("enable", enable), ("disable", disable)):
         for name in names:
             if name in REMOVED:
-                log.warning(f"{name} admission controller is deprecated. Please remove this controller from your configuration files and scripts.")
+                log.warning(
+                    f"{name} admission controller is deprecated. Please remove this controller from your configuration "
+                    "files and scripts."
+                )
             elif name in WITHOUT_KINDS:
                 log.info("Admission plugin has nothing to do", plugin=name, notServed=WITHOUT_KINDS[name])
             elif name not in known:

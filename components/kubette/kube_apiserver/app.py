@@ -1,7 +1,7 @@
 """Wiring: builds every part of the server from its options and runs it until the process is told to stop.
 
-Order of a start: etcd's revision (a server without etcd does not start), listen, post-start hooks, ready. Order of a stop: not ready, out of
-the endpoints of `kubernetes`, --shutdown-delay-duration, watches end, connections close.
+Order of a start: etcd's revision (a server without etcd does not start), listen, post-start hooks, ready. Order of a
+stop: not ready, out of the endpoints of `kubernetes`, --shutdown-delay-duration, watches end, connections close.
 """
 
 import asyncio
@@ -77,10 +77,15 @@ class App:
     def __init__(self, cfg: Config) -> None:
         self.config = cfg
         options = cfg.options
-        # A request waits for an etcd that is away until its own deadline ends it; what is no request waits as long as one may.
+        # A request waits for an etcd that is away until its own deadline ends it; what is no request waits as long as
+        # one may.
         patience_s = options.request_timeout or float("inf")
         self.client = Client(
-            options.etcd_servers, ca_file=options.etcd_cafile, cert_file=options.etcd_certfile, key_file=options.etcd_keyfile, patience_s=patience_s
+            options.etcd_servers,
+            ca_file=options.etcd_cafile,
+            cert_file=options.etcd_certfile,
+            key_file=options.etcd_keyfile,
+            patience_s=patience_s,
         )
         self.clock = SYSTEM_CLOCK
         registry = metrics.Registry()
@@ -97,8 +102,21 @@ class App:
         def store_of(kind: kinds.Kind) -> Store:
             resource = GroupResource(kind.group, kind.resource)
             at_rest = self.at_rest
-            sealed = SealedValues(self.client, at_rest, resource) if at_rest is not None and at_rest.concerns(resource) else None
-            return Store(kind, options.etcd_prefix, self.client, self.feed, leases, self.clock, options.default_watch_cache_size, sealed)
+            sealed = (
+                SealedValues(self.client, at_rest, resource)
+                if at_rest is not None and at_rest.concerns(resource)
+                else None
+            )
+            return Store(
+                kind,
+                options.etcd_prefix,
+                self.client,
+                self.feed,
+                leases,
+                self.clock,
+                options.default_watch_cache_size,
+                sealed,
+            )
 
         definitions = built_in.definitions(kinds.KindTable(minor), schemas, store_of, cfg.disabled_group_versions)
         catalogue = Catalogue(minor, schemas, f"{cfg.advertise_address}:{options.secure_port}", definitions)
@@ -137,10 +155,14 @@ class App:
         prefix = options.etcd_prefix.rstrip("/")
         ranges = ServiceRanges(options.service_cluster_ip_range, lister)
         addresses = Addresses(self.client, prefix, ranges, self.core.now, self.core.new_uid, self.core.rng)
-        self.allocators = self.core.allocators = ServiceAllocators(addresses, NodePorts(self.client, prefix, cfg.node_ports, self.core.rng))
+        self.allocators = self.core.allocators = ServiceAllocators(
+            addresses, NodePorts(self.client, prefix, cfg.node_ports, self.core.rng)
+        )
         self.repair = Repair(self.core, self.allocators)
         defined = catalogue.current.by_group(serving.GROUP, serving.RESOURCE)
-        custom = serving.Serving(catalogue, defined.store, store_of, self.webhooks) if defined and defined.store else None
+        custom = (
+            serving.Serving(catalogue, defined.store, store_of, self.webhooks) if defined and defined.store else None
+        )
         self.custom_resources = controller.Controller(self.core, custom) if custom else None
         self.post_start = PostStart(self.core, self.client, cfg)
         self._stopping = False
@@ -152,7 +174,9 @@ class App:
         pages = {"/.well-known/openid-configuration": self._openid, "/openid/v1/jwks": self._jwks}
         backends = Backends(resolver, options.proxy_client_cert_file, options.proxy_client_key_file)
         self.aggregator = Aggregator(self.core, backends)
-        proxy = Proxy(self.aggregator, backends, self.core.rng, rejects_redirects=options.aggregator_reject_forwarding_redirect)
+        proxy = Proxy(
+            self.aggregator, backends, self.core.rng, rejects_redirects=options.aggregator_reject_forwarding_redirect
+        )
         others = NonResources(self.core, health, pages, proxy)
         seats = options.max_requests_inflight + options.max_mutating_requests_inflight
         self.gate = Gate(seats, registry) if options.enable_priority_and_fairness and seats else None
@@ -207,12 +231,23 @@ class App:
                 work = compactor.Compactor(self.client, options.etcd_compaction_interval)
                 scope.start(guard(work.run, lambda error: log.error("Failed to compact etcd", err=error)), "compactor")
             if self.custom_resources is not None:
-                following = guard(self.custom_resources.run, lambda error: log.error("Failed to follow custom resource definitions", err=error))
+                following = guard(
+                    self.custom_resources.run,
+                    lambda error: log.error("Failed to follow custom resource definitions", err=error),
+                )
                 scope.start(following, "custom-resources")
             scope.start(self.aggregator.run(), "aggregator")
-            fairness = guard(lambda: flow_controller.run(self.core, self.gate), lambda error: log.error("Failed to follow flow schemas", err=error))
+            fairness = guard(
+                lambda: flow_controller.run(self.core, self.gate),
+                lambda error: log.error("Failed to follow flow schemas", err=error),
+            )
             scope.start(fairness, "priority-and-fairness")
-            scope.start(guard(self.repair.run, lambda error: log.error("Failed to repair the allocations of services", err=error)), "service-repair")
+            scope.start(
+                guard(
+                    self.repair.run, lambda error: log.error("Failed to repair the allocations of services", err=error)
+                ),
+                "service-repair",
+            )
             self.post_start.start(scope, options.secure_port)
             log.info("Serving securely", address=f"{options.bind_address}:{options.secure_port}")
             try:
@@ -232,7 +267,9 @@ class App:
                 return
             except EtcdError as error:
                 if self.clock.monotonic() > deadline:
-                    raise StartupError(f"Unable to create storage backend: context deadline exceeded: {error}") from error
+                    raise StartupError(
+                        f"Unable to create storage backend: context deadline exceeded: {error}"
+                    ) from error
                 await asyncio.sleep(0.1)
 
     def _tls(self) -> tuple[Any, tls.ReloadingPair]:
@@ -240,10 +277,25 @@ class App:
         cert = options.tls_cert_file
         key = options.tls_private_key_file
         if not cert:
-            hosts = [self.config.advertise_address, "127.0.0.1", "localhost", "kubernetes", "kubernetes.default", "kubernetes.default.svc"]
+            hosts = [
+                self.config.advertise_address,
+                "127.0.0.1",
+                "localhost",
+                "kubernetes",
+                "kubernetes.default",
+                "kubernetes.default.svc",
+            ]
             hosts.append(str(self.config.service_range.network_address + 1))
-            cert, key = serving_cert.ensure(options.cert_dir, [*hosts, *([options.external_hostname] if options.external_hostname else [])])
-        context = tls.server_context(cert, key, options.client_ca_file, min_version=options.tls_min_version, cipher_suites=options.tls_cipher_suites)
+            cert, key = serving_cert.ensure(
+                options.cert_dir, [*hosts, *([options.external_hostname] if options.external_hostname else [])]
+            )
+        context = tls.server_context(
+            cert,
+            key,
+            options.client_ca_file,
+            min_version=options.tls_min_version,
+            cipher_suites=options.tls_cipher_suites,
+        )
         # A client whose certificate has expired is told 401, not cut off: the authenticator looks at the time.
         context.verify_flags |= tls.NO_CHECK_TIME
         if options.requestheader_client_ca_file:
@@ -261,7 +313,9 @@ class App:
 
     def _listening(self, context: Any) -> contextlib.AbstractAsyncContextManager[int]:
         options = self.config.options
-        runner = web.ServerRunner(web.Server(self.server.handle, handler_cancellation=True, **http_server.OPTIONS), shutdown_timeout=1.0)
+        runner = web.ServerRunner(
+            web.Server(self.server.handle, handler_cancellation=True, **http_server.OPTIONS), shutdown_timeout=1.0
+        )
         return http_server.running(runner, options.bind_address, options.secure_port, context)
 
     async def _stop(self) -> None:

@@ -1,7 +1,8 @@
-"""Keeps etcd's history short: every --etcd-compaction-interval, one server compacts up to where the history stood an interval ago.
+"""Keeps etcd's history short: every --etcd-compaction-interval, one server compacts up to where the history stood an
+interval ago.
 
-The servers agree by a compare-and-swap on the version of the key `compact_rev_key` (upstream's etcd3 compactor), so with three servers it still
-happens once an interval.
+The servers agree by a compare-and-swap on the version of the key `compact_rev_key` (upstream's etcd3 compactor), so
+with three servers it still happens once an interval.
 """
 
 import asyncio
@@ -29,7 +30,9 @@ class Compactor:
             await self.tick()
 
     async def begin(self) -> None:
-        """Upstream spends its first round on this, so that the history grows without end while no server lives for two."""
+        """Upstream spends its first round on this,
+        so that the history grows without end while no server lives for two.
+        """
         answer = await self._client.range(KEY)
         self._version, self._revision = int(answer.kvs[0].version) if answer.kvs else 0, int(answer.header.revision)
 

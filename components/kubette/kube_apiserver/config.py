@@ -31,9 +31,13 @@ def flag_set() -> flags.FlagSet:
 
 def _removed(known: flags.FlagSet) -> None:
     """What the units of older clusters have. Neither switch had an effect any more when upstream took it away."""
-    known.rename("experimental-encryption-provider-config", "encryption-provider-config", "use --encryption-provider-config.")
+    known.rename(
+        "experimental-encryption-provider-config", "encryption-provider-config", "use --encryption-provider-config."
+    )
     known.remove("enable-swagger-ui", "swagger 1.2 support has been removed")
-    known.remove("kubelet-https", "API Server connections to kubelets always use https. This flag will be removed in 1.22.")
+    known.remove(
+        "kubelet-https", "API Server connections to kubelets always use https. This flag will be removed in 1.22."
+    )
 
 
 @dataclass(slots=True)
@@ -53,18 +57,32 @@ def load(options: Options) -> Config:
     if not options.etcd_servers:
         faults.append("--etcd-servers must be specified")
     if options.storage_backend != "etcd3":
-        faults.append(f"--storage-backend invalid, allowed values: etcd3. If not specified, it will default to 'etcd3': {options.storage_backend}")
+        faults.append(
+            "--storage-backend invalid, allowed values: etcd3. If not specified, it will default to 'etcd3': "
+            f"{options.storage_backend}"
+        )
     if options.encryption_provider_config_automatic_reload and not options.encryption_provider_config:
         faults.append("--encryption-provider-config-automatic-reload must be set with --encryption-provider-config")
     if not 0 <= options.secure_port <= 65535:
-        faults.append(f"--secure-port {options.secure_port} must be between 1 and 65535, inclusive. It cannot be turned off with 0")
+        faults.append(
+            f"--secure-port {options.secure_port} must be between 1 and 65535, inclusive. It cannot be "
+            "turned off with 0"
+        )
     modes = options.authorization_mode
     types = options.kubelet_preferred_address_types
     faults += [f'authorization-mode "{mode}" is not a valid mode' for mode in modes if mode not in AUTHORIZATION_MODES]
-    faults += [f'authorization-mode "{mode}" has been specified more than once' for mode in dict.fromkeys(modes) if modes.count(mode) > 1]
-    faults += [f'--kubelet-preferred-address-types contains unknown type "{one}"' for one in types if one not in ADDRESS_TYPES]
+    faults += [
+        f'authorization-mode "{mode}" has been specified more than once'
+        for mode in dict.fromkeys(modes)
+        if modes.count(mode) > 1
+    ]
+    faults += [
+        f'--kubelet-preferred-address-types contains unknown type "{one}"' for one in types if one not in ADDRESS_TYPES
+    ]
     if options.endpoint_reconciler_type not in ("lease", "none"):
-        faults.append(f'--endpoint-reconciler-type must be one of [lease none], got "{options.endpoint_reconciler_type}"')
+        faults.append(
+            f'--endpoint-reconciler-type must be one of [lease none], got "{options.endpoint_reconciler_type}"'
+        )
     if options.apiserver_count <= 0:
         faults.append(f"--apiserver-count should be a positive number, but value '{options.apiserver_count}' provided")
     if bool(options.tls_cert_file) != bool(options.tls_private_key_file):
@@ -89,14 +107,27 @@ def load(options: Options) -> Config:
     service_range = _network(options.service_cluster_ip_range, faults)
     node_ports = _port_range(options.service_node_port_range, faults)
     disabled = _runtime_config(options.runtime_config, faults)
-    for name in ("etcd_cafile", "etcd_certfile", "etcd_keyfile", "client_ca_file", "token_auth_file", "kubelet_certificate_authority"):
+    for name in (
+        "etcd_cafile",
+        "etcd_certfile",
+        "etcd_keyfile",
+        "client_ca_file",
+        "token_auth_file",
+        "kubelet_certificate_authority",
+    ):
         path = getattr(options, name)
         if path and not Path(path).is_file():
             faults.append(f"open {path}: no such file or directory")
     if faults:
         raise run.StartupError(faults[0] if len(faults) == 1 else "[" + ", ".join(faults) + "]")
     assert service_range is not None
-    return Config(options, options.advertise_address or _default_address(options.bind_address), service_range, node_ports, disabled)
+    return Config(
+        options,
+        options.advertise_address or _default_address(options.bind_address),
+        service_range,
+        node_ports,
+        disabled,
+    )
 
 
 def _network(text: str, faults: list[str]) -> ipaddress.IPv4Network | ipaddress.IPv6Network | None:
@@ -119,7 +150,10 @@ def _port_range(text: str, faults: list[str]) -> range:
 
 
 def _runtime_config(given: dict[str, str], faults: list[str]) -> frozenset[str]:
-    """The group-versions that are switched off. Only stable ones are served, so `api/all`, `api/beta` … switch nothing on."""
+    """The group-versions that are switched off.
+
+    Only stable ones are served, so `api/all`, `api/beta` … switch nothing on.
+    """
     disabled: set[str] = set()
     for name, value in given.items():
         try:
@@ -137,7 +171,9 @@ def _runtime_config(given: dict[str, str], faults: list[str]) -> frozenset[str]:
 
 
 def _default_address(bind_address: str) -> str:
-    """The address others reach this machine at: the bind address unless it is a loopback one, or the one the default route leaves from."""
+    """The address others reach this machine at: the bind address unless it is a loopback one, or the one the default
+    route leaves from.
+    """
     if bind_address not in ("", "0.0.0.0", "::", "::1") and not bind_address.startswith("127."):
         return bind_address
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as probe:

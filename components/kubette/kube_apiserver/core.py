@@ -1,4 +1,7 @@
-"""What the handlers share: the catalogue, the admission chain, the authorizer, the clock. Built in `app.py`, read everywhere."""
+"""What the handlers share: the catalogue, the admission chain, the authorizer, the clock.
+
+Built in `app.py`, read everywhere.
+"""
 
 import asyncio
 import random

@@ -1,4 +1,6 @@
-"""Pure: versions that are still served and on their way out: what clients are warned of (upstream's APILifecycleDeprecated)."""
+"""Pure: versions that are still served and on their way out: what clients are warned of (upstream's
+APILifecycleDeprecated).
+"""
 
 from kubette.api.kinds import Kind
 from kubette.apimachinery.gvk import GroupVersionKind

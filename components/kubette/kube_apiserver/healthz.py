@@ -16,7 +16,9 @@ class Health:
     `not_of_life` names checks whose failure no restart of the server would mend: /livez does not have them.
     """
 
-    def __init__(self, checks: Mapping[str, Check], readiness: Mapping[str, Check], not_of_life: Collection[str] = ()) -> None:
+    def __init__(
+        self, checks: Mapping[str, Check], readiness: Mapping[str, Check], not_of_life: Collection[str] = ()
+    ) -> None:
         self.slis = Slis(SYSTEM_CLOCK.wall())
         self._checks = dict(checks)
         self._readiness = dict(readiness)
@@ -43,7 +45,9 @@ class Health:
             lines.append(f"[+]{check} ok\n" if reason is None else f"[-]{check} failed: reason withheld\n")
         unknown = sorted(excluded - set(checks))
         if unknown:
-            lines.append(f"warn: some health checks cannot be excluded: no matches for {', '.join(map(repr, unknown))}\n")
+            lines.append(
+                f"warn: some health checks cannot be excluded: no matches for {', '.join(map(repr, unknown))}\n"
+            )
         if failed:
             return answer.text("".join(lines) + f"{endpoint} check failed\n", 500)
         return answer.text("".join(lines) + f"{endpoint} check passed\n" if "verbose" in query else "ok")

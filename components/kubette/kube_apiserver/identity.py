@@ -10,7 +10,16 @@ from kubette.component_base import logs
 from kubette.component_base.metrics import Histogram
 from kubette.component_base.run import StartupError
 from kubette.kube_apiserver.auth import authenticators, legacy_tokens, rbac
-from kubette.kube_apiserver.auth.interfaces import NO_OPINION, Authenticator, Authorizer, AuthzAttributes, Credentials, Decision, UserInfo, Verdict
+from kubette.kube_apiserver.auth.interfaces import (
+    NO_OPINION,
+    Authenticator,
+    Authorizer,
+    AuthzAttributes,
+    Credentials,
+    Decision,
+    UserInfo,
+    Verdict,
+)
 from kubette.kube_apiserver.auth.node import NodeAuthorizer
 from kubette.kube_apiserver.auth.service_account_tokens import ServiceAccountToken, TokenIssuer
 from kubette.kube_apiserver.filters.answer import Answer
@@ -31,7 +40,9 @@ class Identity:
     issuer: TokenIssuer | None
     audiences: tuple[str, ...]
 
-    async def authenticate_token(self, request: Credentials, audiences: Sequence[str]) -> tuple[UserInfo | None, list[str]]:
+    async def authenticate_token(
+        self, request: Credentials, audiences: Sequence[str]
+    ) -> tuple[UserInfo | None, list[str]]:
         """Who a token belongs to, and which of the audiences it is meant for (TokenReview).
 
         A token that knows no audiences is the API server's own, and good for its audiences alone.
@@ -39,7 +50,11 @@ class Identity:
         token = authenticators.bearer_token(request)
         if self.tokens is not None and token.count(".") == 2:
             user = await self.tokens.authenticate_token(token, audiences)
-            return (authenticators.with_authenticated_group(user), self.tokens.audiences_of(token, audiences)) if user is not None else (None, [])
+            return (
+                (authenticators.with_authenticated_group(user), self.tokens.audiences_of(token, audiences))
+                if user is not None
+                else (None, [])
+            )
         shared = [a for a in audiences if a in self.audiences]
         return (await self.authenticator.authenticate(request), shared) if shared or not self.audiences else (None, [])
 
@@ -56,7 +71,10 @@ class Identity:
         return Answer(orjson.dumps(body))
 
     def jwks(self) -> Answer:
-        return Answer(orjson.dumps(self.tokens.jwks() if self.tokens is not None else {"keys": []}), content_type="application/jwk-set+json")
+        return Answer(
+            orjson.dumps(self.tokens.jwks() if self.tokens is not None else {"keys": []}),
+            content_type="application/jwk-set+json",
+        )
 
 
 class UnionAuthorizer:
@@ -91,7 +109,9 @@ def build(options: Options, lister: Lister, lifetimes: Histogram | None = None) 
             )
         )
     if options.client_ca_file:
-        known.append(authenticators.ClientCertificate(authenticators.CertificateAuthority(options.client_ca_file, lifetimes)))
+        known.append(
+            authenticators.ClientCertificate(authenticators.CertificateAuthority(options.client_ca_file, lifetimes))
+        )
     if options.token_auth_file:
         known.append(authenticators.TokenFile(options.token_auth_file))
     audiences = tuple(options.api_audiences or options.service_account_issuer or [legacy_tokens.ISSUER])
@@ -100,7 +120,9 @@ def build(options: Options, lister: Lister, lifetimes: Histogram | None = None) 
         if not (options.service_account_issuer or options.warnings):
             raise StartupError("--service-account-issuer is a required flag")
         key_files = options.service_account_key_file or [options.service_account_signing_key_file]
-        tokens = ServiceAccountToken(options.service_account_issuer, key_files, audiences, lister, options.service_account_lookup)
+        tokens = ServiceAccountToken(
+            options.service_account_issuer, key_files, audiences, lister, options.service_account_lookup
+        )
         known.append(tokens)
     if options.service_account_issuer and options.service_account_signing_key_file:
         extended = audiences if options.service_account_extend_token_expiration else ()
@@ -108,7 +130,8 @@ def build(options: Options, lister: Lister, lifetimes: Histogram | None = None) 
     elif options.warnings:
         # Deprecated flags: the unit is that of an older cluster, from before the API server issued tokens.
         log.warning(
-            "Service account tokens are not issued", reason="--service-account-signing-key-file and --service-account-issuer are required flags"
+            "Service account tokens are not issued",
+            reason="--service-account-signing-key-file and --service-account-issuer are required flags",
         )
     if options.enable_bootstrap_token_auth:
         known.append(authenticators.BootstrapToken(lister))

@@ -4,7 +4,8 @@ from typing import Any, Protocol
 
 
 class Lister(Protocol):
-    """Read access to what is stored, from the watch cache (a moment old at most). The objects are shared: copy before change.
+    """Read access to what is stored, from the watch cache (a moment old at most). The objects are shared: copy before
+    change.
 
     `version` changes whenever any object of the resource does: what is derived from a list can be kept until then.
     """

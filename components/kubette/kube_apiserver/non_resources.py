@@ -23,7 +23,9 @@ JSON_INDENTED = orjson.OPT_INDENT_2
 class Delegate(Protocol):
     """Who answers for group-versions that are not ours (the aggregator)."""
 
-    async def forward(self, request: web.BaseRequest, group: str, version: str, user: UserInfo) -> Answer | web.StreamResponse: ...
+    async def forward(
+        self, request: web.BaseRequest, group: str, version: str, user: UserInfo
+    ) -> Answer | web.StreamResponse: ...
 
 
 class NonResources:
@@ -60,7 +62,9 @@ class NonResources:
         page = self._pages.get(path)
         return await page(request) if page is not None else answer.text(NO_PAGE, 404)
 
-    async def unknown_resource(self, request: web.BaseRequest, info: RequestInfo, user: UserInfo) -> Answer | web.StreamResponse:
+    async def unknown_resource(
+        self, request: web.BaseRequest, info: RequestInfo, user: UserInfo
+    ) -> Answer | web.StreamResponse:
         """A resource that is not ours: another server's, or nobody's."""
         if self._core.resources.remote(info.group, info.version) is not None:
             return await self._delegate.forward(request, info.group, info.version, user)
@@ -75,14 +79,26 @@ class NonResources:
             if group:
                 out.append(f"/apis/{group}")
                 out += [f"/apis/{group}/{one}" for one in versions]
-        out += ["/healthz", "/livez", "/metrics", slis.PATH, "/openapi/v2", "/openapi/v3", "/openid/v1/jwks", "/readyz", "/version"]
+        out += [
+            "/healthz",
+            "/livez",
+            "/metrics",
+            slis.PATH,
+            "/openapi/v2",
+            "/openapi/v3",
+            "/openid/v1/jwks",
+            "/readyz",
+            "/version",
+        ]
         return sorted(out)
 
     def _discover(self, request: web.BaseRequest, path: str) -> Answer:
         found = self._core.resources.discovery.document(path, request.headers.get("Accept", ""))
         if found is None:
             _, root, *rest = path.split("/")
-            if root == "apis" and not any(kind.group in rest[:1] and not kind.is_custom for kind in self._core.resources.table.kinds):
+            if root == "apis" and not any(
+                kind.group in rest[:1] and not kind.is_custom for kind in self._core.resources.table.kinds
+            ):
                 return answer.text(NO_PAGE, 404)
             raise status.path_not_found()
         headers = {"Vary": "Accept"}
@@ -107,7 +123,8 @@ class NonResources:
             raise status.path_not_found()
         headers = {"ETag": found.etag, "Vary": "Accept-Encoding,Accept"}
         if "hash" in request.query:
-            headers["Cache-Control"] = "public, immutable"  # the index names the hash, so the document behind it never changes
+            # the index names the hash, so the document behind it never changes
+            headers["Cache-Control"] = "public, immutable"
         if request.headers.get("If-None-Match") == found.etag:
             return Answer(b"", 304, found.content_type, headers)
         if "gzip" in request.headers.get("Accept-Encoding", ""):

@@ -21,7 +21,10 @@ _VERBS = {"POST": "create", "GET": "get", "HEAD": "get", "PUT": "update", "PATCH
 
 @dataclass(frozen=True, slots=True)
 class RequestInfo:
-    """`path` is the decoded path. `tail` is what follows a proxy subresource, as it was sent, with its leading slash."""
+    """`path` is the decoded path.
+
+    `tail` is what follows a proxy subresource, as it was sent, with its leading slash.
+    """
 
     is_resource: bool
     path: str
@@ -37,7 +40,9 @@ class RequestInfo:
 
 
 def is_true(text: str | None) -> bool:
-    """A boolean query parameter as upstream's conversion reads it: absent, "false" and "0" are false, all else is true."""
+    """A boolean query parameter as upstream's conversion reads it:
+    absent, "false" and "0" are false, all else is true.
+    """
     return text is not None and text.lower() not in ("false", "0")
 
 
@@ -90,7 +95,8 @@ def _collection_verb(verb: str, name: str, query: Mapping[str, str]) -> str:
         return verb if name else "deletecollection"
     if not name:
         return "watch" if is_true(query.get("watch")) else "list"
-    # A get of one name with ?watch is a watch only with a field selector naming it; upstream treats ?watch on a name as get.
+    # A get of one name with ?watch is a watch only with a field selector naming it; upstream treats ?watch on a name as
+    # get.
     return verb
 
 

@@ -1,4 +1,6 @@
-"""What `/metrics` tells of requests and objects, under the names, labels and buckets that upstream's dashboards and alerts ask for."""
+"""What `/metrics` tells of requests and objects, under the names, labels and buckets that upstream's dashboards and
+alerts ask for.
+"""
 
 from collections.abc import Iterator, Mapping
 
@@ -56,19 +58,27 @@ class RequestMetrics:
             ("verb", "dry_run", *_WHAT, "code"),
         )
         self._terminations = registry.counter(
-            "apiserver_request_terminations_total", "[ALPHA] Number of requests which apiserver terminated in self-defense.", ("verb", *_WHAT, "code")
+            "apiserver_request_terminations_total",
+            "[ALPHA] Number of requests which apiserver terminated in self-defense.",
+            ("verb", *_WHAT, "code"),
         )
         self._durations = [
             registry.histogram(name, help_text, ("verb", *_WHAT), buckets)
             for name, help_text, buckets in (
                 (
                     "apiserver_request_duration_seconds",
-                    "[STABLE] Response latency distribution in seconds for each verb, group, version, resource and scope.",
+                    (
+                        "[STABLE] Response latency distribution in seconds for each verb, group, version, "
+                        "resource and scope."
+                    ),
                     _BUCKETS,
                 ),
                 (
                     "apiserver_request_sli_duration_seconds",
-                    "[ALPHA] Response latency distribution (not counting webhook duration and priority & fairness queue wait times) in seconds.",
+                    (
+                        "[ALPHA] Response latency distribution (not counting webhook duration and priority & fairness "
+                        "queue wait times) in seconds."
+                    ),
                     _SLI_BUCKETS,
                 ),
             )
@@ -79,7 +89,9 @@ class RequestMetrics:
                 "[STABLE] Number of stored objects at the time of last check split by kind.",
                 ("resource",),
                 "gauge",
-                lambda: {(f"{resource}.{group}" if group else resource,): count for group, resource, count in self._objects()},
+                lambda: {
+                    (f"{resource}.{group}" if group else resource,): count for group, resource, count in self._objects()
+                },
             )
         )
         registry.add(
@@ -104,7 +116,9 @@ class RequestMetrics:
     def observe(self, info: RequestInfo, request: web.BaseRequest, code: int, seconds: float, queued_s: float) -> None:
         verb = info.verb.upper() if info.is_resource else request.method
         verb = _VERBS.get(verb, verb)
-        scope = "" if not info.is_resource else "resource" if info.name else "namespace" if info.namespace else "cluster"
+        scope = (
+            "" if not info.is_resource else "resource" if info.name else "namespace" if info.namespace else "cluster"
+        )
         is_known = self._catalogue.current.find(info.group, info.version, info.resource) is not None
         resource, subresource = (info.resource, info.subresource) if is_known else ("", "")
         what = (info.group, info.version, resource, subresource, scope, "apiserver")

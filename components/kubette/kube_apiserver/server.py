@@ -1,7 +1,8 @@
 """One handler for every request: what upstream's chain of filters does, in one readable function.
 
-A router of hundreds of routes is not needed: the path says what is asked for (`request_info`), a table says how it is done. The order is
-upstream's: request info, deadline, authentication, impersonation, limits, authorization, verb; every failure becomes a Status.
+A router of hundreds of routes is not needed: the path says what is asked for (`request_info`), a table says how it is
+done. The order is upstream's: request info, deadline, authentication, impersonation, limits, authorization, verb; every
+failure becomes a Status.
 """
 
 import asyncio
@@ -85,10 +86,14 @@ class Server:
         metrics = core.metrics
         self._metrics = RequestMetrics(metrics, core.catalogue)
         metrics.function(
-            "apiserver_longrunning_requests", "[STABLE] Requests that are long-running.", lambda: sum(self._long_running.by_user.values())
+            "apiserver_longrunning_requests",
+            "[STABLE] Requests that are long-running.",
+            lambda: sum(self._long_running.by_user.values()),
         )
         self._current = metrics.gauge(
-            "apiserver_current_inflight_requests", "[STABLE] Maximal number of currently used inflight request limit.", ("request_kind",)
+            "apiserver_current_inflight_requests",
+            "[STABLE] Maximal number of currently used inflight request limit.",
+            ("request_kind",),
         )
 
     async def handle(self, request: web.BaseRequest) -> web.StreamResponse:
@@ -109,14 +114,18 @@ class Server:
             audit.of(request).completed()
             raise
         except ConnectionError:
-            # The client is gone while it was written to. Its reader sees that a moment later and would cancel us: the same end, not a failure to log.
+            # The client is gone while it was written to. Its reader sees that a moment later and would cancel us: the
+            # same end, not a failure to log.
             audit.of(request).completed()
             raise asyncio.CancelledError from None
         except Exception as error:
-            # A bug: the client gets a Status, the log where it happened, the server lives (upstream's WithPanicRecovery).
+            # A bug: the client gets a Status, the log where it happened, the server lives (upstream's
+            # WithPanicRecovery).
             log.error("Recovered from a panic", err=error, method=request.method, path=info.path)
             traceback.print_exception(error)
-            result = answer.error(ApiError(500, "InternalError", "This request caused apiserver to panic. Look in the logs for details."))
+            result = answer.error(
+                ApiError(500, "InternalError", "This request caused apiserver to panic. Look in the logs for details.")
+            )
             audit.of(request).panicked(error)
         code = result.status
         trail = audit.of(request)
@@ -129,10 +138,14 @@ class Server:
             # What has a form of its own (keys, OpenAPI) keeps it.
             if (code >= 400 or info.path.startswith("/api")) and answer.is_read_by_people(request):
                 result = answer.indented(result)
-            return answer.response(result, request, audit_id, warnings, is_compressed=core.features["APIResponseCompression"])
+            return answer.response(
+                result, request, audit_id, warnings, is_compressed=core.features["APIResponseCompression"]
+            )
         return result
 
-    async def _serve(self, request: web.BaseRequest, info: RequestInfo, audit_id: str, warnings: list[str]) -> Answer | web.StreamResponse:
+    async def _serve(
+        self, request: web.BaseRequest, info: RequestInfo, audit_id: str, warnings: list[str]
+    ) -> Answer | web.StreamResponse:
         core = self._core
         long_running = is_long_running(info)
         received = core.clock.wall()
@@ -140,7 +153,9 @@ class Server:
         try:
             user = await authentication.authenticate(self._authenticator, request)
         except ApiError as error:
-            core.auditor.begin(request, attributes(request, info, NOBODY), audit_id, received, True, is_known=False).unauthenticated(request, error)
+            core.auditor.begin(
+                request, attributes(request, info, NOBODY), audit_id, received, True, is_known=False
+            ).unauthenticated(request, error)
             raise
         attrs = attributes(request, info, user)
         trail = core.auditor.begin(request, attrs, audit_id, received, long_running)
@@ -160,12 +175,16 @@ class Server:
             async with asyncio.timeout(deadline_s), self._seat(request, attrs, deadline_s):
                 return await self._authorized(request, info, attrs, audit_id, warnings)
         except TimeoutError:
-            raise status.timeout("request did not complete within requested timeout - context deadline exceeded") from None
+            raise status.timeout(
+                "request did not complete within requested timeout - context deadline exceeded"
+            ) from None
         finally:
             core.requests_under_way -= 1
 
     @contextlib.asynccontextmanager
-    async def _seat(self, request: web.BaseRequest, attrs: AuthzAttributes, deadline_s: float | None) -> AsyncIterator[None]:
+    async def _seat(
+        self, request: web.BaseRequest, attrs: AuthzAttributes, deadline_s: float | None
+    ) -> AsyncIterator[None]:
         """Leave to work, from priority and fairness or else by plain counting. Raises TooManyRequests."""
         gate = self._gate
         mutating = request.method not in READ_METHODS
@@ -185,7 +204,10 @@ class Server:
                 gate.leave(kind)
 
     def _deadline_of(self, query: Mapping[str, str]) -> float | None:
-        """--request-timeout, or less if the client says so (`?timeout=5s`, kubectl's --request-timeout). Raises BadRequest."""
+        """--request-timeout, or less if the client says so (`?timeout=5s`, kubectl's --request-timeout).
+
+        Raises BadRequest.
+        """
         asked = query.get("timeout")
         if not asked:
             return self._deadline_s or None
@@ -211,7 +233,8 @@ class Server:
             try:
                 await self._custom.catch_up()
             except Unreadable:
-                # Definitions whose key is lost must not take discovery, and so kubectl, from those who come to repair it.
+                # Definitions whose key is lost must not take discovery, and so kubectl, from those who come to repair
+                # it.
                 if info.is_resource:
                     raise
         if not info.is_resource:
@@ -223,19 +246,26 @@ class Server:
         if resource.deprecation:
             warnings.append(resource.deprecation)
         transforms = info.verb in ("get", "list", "watch", "create", "update", "patch")
-        form = negotiation.negotiate(request.headers.get("Accept", ""), transforms, resource.kind.is_custom, has_table(info, resource))
+        form = negotiation.negotiate(
+            request.headers.get("Accept", ""), transforms, resource.kind.is_custom, has_table(info, resource)
+        )
         call = Call(core, request, info, user, resource, audit_id, request.query, form, warnings, trail)
         return await handler(call)
 
     def _may_be_behind(self, info: RequestInfo, custom: Serving) -> bool:
-        """Whether the response might deny a custom resource that exists: one established through another server a moment ago, or before this one started.
+        """Whether the response might deny a custom resource that exists: one established through another server a
+        moment ago, or before this one started.
 
         The garbage collector would take that for the absence of its objects.
         """
         if not info.is_resource:
             return not custom.has_synced and info.path.startswith(("/apis", "/openapi"))
         served = self._core.resources
-        return "." in info.group and served.find(info.group, info.version, info.resource) is None and served.remote(info.group, info.version) is None
+        return (
+            "." in info.group
+            and served.find(info.group, info.version, info.resource) is None
+            and served.remote(info.group, info.version) is None
+        )
 
     def _handler(self, info: RequestInfo, resource: Definition) -> Handler:
         """Raises NotFound or MethodNotAllowed."""
@@ -246,14 +276,20 @@ class Server:
             # Else a role in one namespace would reach the status and the proxy of every node.
             if bool(info.namespace) != kind.namespaced and kind.resource != "namespaces":
                 raise status.path_not_found()
-            found = self._subresources.get((kind.resource, info.subresource, verb)) or self._subresources.get(("", info.subresource, verb))
+            found = self._subresources.get((kind.resource, info.subresource, verb)) or self._subresources.get(
+                ("", info.subresource, verb)
+            )
             row = kind.subresource(info.subresource)
             if row is None or row.since > resource.minor:
                 raise status.not_found(kind.group_resource, info.name) if kind.is_custom else status.path_not_found()
             if found is None or verb not in row.verbs:
                 raise status.method_not_allowed()
             return found
-        if bool(info.namespace) != kind.namespaced and info.verb not in ("list", "watch", "deletecollection") and kind.resource != "namespaces":
+        if (
+            bool(info.namespace) != kind.namespaced
+            and info.verb not in ("list", "watch", "deletecollection")
+            and kind.resource != "namespaces"
+        ):
             # A cluster-scoped kind inside a namespace, or a namespaced object without one, is no path at all.
             raise status.path_not_found()
         if info.namespace and not kind.namespaced and kind.resource != "namespaces":
@@ -269,7 +305,10 @@ class Server:
 
 
 def _as_text(request: web.BaseRequest) -> web.BaseRequest:
-    """With U+FFFD for bytes of its head that are no UTF-8. They could not be written to the audit log, and a request would go unrecorded."""
+    """With U+FFFD for bytes of its head that are no UTF-8.
+
+    They could not be written to the audit log, and a request would go unrecorded.
+    """
     if request.path_qs.isascii() and all(name.isascii() and value.isascii() for name, value in request.headers.items()):
         return request
 
@@ -284,7 +323,16 @@ def attributes(request: web.BaseRequest, info: RequestInfo, user: UserInfo) -> A
     """What the request asks for, as authorizers and the audit policy see it."""
     name = request_info.authorized_name(info, request.query)
     return AuthzAttributes(
-        user, info.verb, info.group, info.version, info.resource, info.subresource, info.namespace, name, info.path, info.is_resource
+        user,
+        info.verb,
+        info.group,
+        info.version,
+        info.resource,
+        info.subresource,
+        info.namespace,
+        name,
+        info.path,
+        info.is_resource,
     )
 
 

@@ -1,4 +1,6 @@
-"""The certificate of a server that was given none: self-signed, kept in --cert-dir (upstream's MaybeDefaultWithSelfSignedCerts)."""
+"""The certificate of a server that was given none: self-signed, kept in --cert-dir (upstream's
+MaybeDefaultWithSelfSignedCerts).
+"""
 
 from collections.abc import Sequence
 from pathlib import Path
@@ -22,5 +24,7 @@ def ensure(cert_dir: str, hosts: Sequence[str]) -> tuple[str, str]:
             files.write_atomic(key, key_pem, 0o600)
             files.write_atomic(cert, certificate_pem, 0o644)
         except OSError as error:
-            raise StartupError(f"error creating self-signed certificates: {error.strerror}: {error.filename}") from error
+            raise StartupError(
+                f"error creating self-signed certificates: {error.strerror}: {error.filename}"
+            ) from error
     return str(cert), str(key)

@@ -43,7 +43,11 @@ async def serve(options: Options) -> None:
 
 
 async def run_controllers(
-    options: Options, chosen: Sequence[controllers.Entry], client: Client, registry: metrics.Registry, features: FeatureGates
+    options: Options,
+    chosen: Sequence[controllers.Entry],
+    client: Client,
+    registry: metrics.Registry,
+    features: FeatureGates,
 ) -> None:
     """Start all controllers side by side on shared informers, until cancelled or one of them fails."""
     async with contextlib.AsyncExitStack() as stack:
@@ -69,7 +73,9 @@ async def _clients(stack: contextlib.AsyncExitStack, options: Options, client: C
     if not options.use_service_account_credentials:
         return lambda account: client
     # Without our client certificate: it would win over the token.
-    bare = dataclasses.replace(client.config, cert_file="", key_file="", cert_data="", key_data="", token="", token_file="")
+    bare = dataclasses.replace(
+        client.config, cert_file="", key_file="", cert_data="", key_data="", token="", token_file=""
+    )
     shared = await stack.enter_async_context(Client(bare, USER_AGENT, field_manager="kube-controller-manager"))
     made: dict[str, Client] = {}
 

@@ -16,8 +16,9 @@ def flag_set() -> FlagSet:
     flags = option.flag_set(
         Options,
         "kube-controller-manager",
-        "The Kubernetes controller manager is a daemon that embeds the core control loops shipped with Kubernetes: each watches the shared state"
-        " of the cluster through the apiserver and makes changes attempting to move the current state towards the desired state.",
+        "The Kubernetes controller manager is a daemon that embeds the core control loops shipped with Kubernetes: "
+        "each watches the shared state of the cluster through the apiserver and makes changes attempting to move the "
+        "current state towards the desired state.",
     )
     flags.set_default("secure-port", PORT)
     flags.set_default("leader-elect-resource-name", "kube-controller-manager")
@@ -47,8 +48,16 @@ def validate(options: Options) -> list[controllers.Entry]:
     if bool(options.tls_cert_file) != bool(options.tls_private_key_file):
         raise StartupError("both --tls-cert-file and --tls-private-key-file must be given")
     if bool(options.cluster_signing_cert_file) != bool(options.cluster_signing_key_file):
-        raise StartupError("cannot specify one of --cluster-signing-cert-file and --cluster-signing-key-file without the other")
-    for name in ("root-ca-file", "service-account-private-key-file", "cluster-signing-cert-file", "cluster-signing-key-file", "client-ca-file"):
+        raise StartupError(
+            "cannot specify one of --cluster-signing-cert-file and --cluster-signing-key-file without the other"
+        )
+    for name in (
+        "root-ca-file",
+        "service-account-private-key-file",
+        "cluster-signing-cert-file",
+        "cluster-signing-key-file",
+        "client-ca-file",
+    ):
         _readable(name, getattr(options, name.replace("-", "_")))
     minor = version.major_minor()[1]
     chosen = [e for e in chosen if e.since <= minor]
@@ -73,7 +82,9 @@ def _readable(flag: str, path: str) -> None:
         with open(path, "rb"):
             pass
     except OSError as error:
-        raise StartupError(f"error reading file for --{flag}: open {path}: {(error.strerror or str(error)).lower()}") from error
+        raise StartupError(
+            f"error reading file for --{flag}: open {path}: {(error.strerror or str(error)).lower()}"
+        ) from error
 
 
 def _at_least_one(options: Options, names: Sequence[str]) -> None:

@@ -22,7 +22,10 @@ from kubette.stdx.tasks import Scope
 
 @dataclass(slots=True)
 class Context:
-    """One for the process. `client_of` answers the client of a controller's service account, `root` is the process's own."""
+    """One for the process.
+
+    `client_of` answers the client of a controller's service account, `root` is the process's own.
+    """
 
     options: Options
     root: Client
@@ -44,7 +47,9 @@ class Context:
             self.scope.start(self._served_kinds.run(), "served kinds")
         return self._served_kinds
 
-    def informer(self, resource: Resource, indexers: dict[str, IndexFunction] | None = None, **selection: Any) -> Informer:
+    def informer(
+        self, resource: Resource, indexers: dict[str, IndexFunction] | None = None, **selection: Any
+    ) -> Informer:
         return self.informers.informer(resource, indexers=indexers, **selection)
 
     def recorder(self, component: str, client: Client) -> Recorder:
@@ -58,4 +63,6 @@ class Context:
     def controller(self, name: str, reconcile: Reconcile, caches: Iterable[Informer], workers: int = 5) -> Controller:
         if self._queues is None:
             self._queues = QueueMetrics(self.registry, self.clock.monotonic)
-        return Controller(name, reconcile, caches, workers, clock=self.clock, metrics=self._queues, on_cluster_time=True)
+        return Controller(
+            name, reconcile, caches, workers, clock=self.clock, metrics=self._queues, on_cluster_time=True
+        )

@@ -1,7 +1,8 @@
-"""Pure: the table of all controllers: name, the alias older manifests use, where its class is, whether it runs by default.
+"""Pure: the table of all controllers: name, the alias older manifests use, where its class is, whether it runs by
+default.
 
-A class is imported only when its controller runs. The names are upstream's (`kube-controller-manager --help`), v1.28 and later; the
-aliases are those of before.
+A class is imported only when its controller runs. The names are upstream's (`kube-controller-manager --help`), v1.28
+and later; the aliases are those of before.
 """
 
 from collections.abc import Sequence
@@ -12,7 +13,11 @@ _HERE = "kubette.kube_controller_manager"
 
 @dataclass(frozen=True, slots=True)
 class Entry:
-    """One controller. `target` is `module:Class`, a class made from a Context with an async `run`; `since` the minor release that has its kind."""
+    """One controller.
+
+    `target` is `module:Class`, a class made from a Context with an async `run`; `since` the minor release that has its
+    kind.
+    """
 
     name: str
     alias: str
@@ -34,11 +39,15 @@ CONTROLLERS = (
         "legacy_token_cleaner.controller",
         "LegacyTokenCleaner",
     ),
-    _entry("root-ca-certificate-publisher-controller", "root-ca-cert-publisher", "root_ca.controller", "RootCAPublisher"),
+    _entry(
+        "root-ca-certificate-publisher-controller", "root-ca-cert-publisher", "root_ca.controller", "RootCAPublisher"
+    ),
     _entry("node-ipam-controller", "nodeipam", "node_ipam.controller", "NodeIPAMController"),
     _entry("node-lifecycle-controller", "nodelifecycle", "node_lifecycle.controller", "NodeLifecycleController"),
     _entry("ttl-controller", "ttl", "ttl.controller", "TTLController"),
-    _entry("taint-eviction-controller", "taint-eviction-controller", "taint_eviction.controller", "TaintEvictionController"),
+    _entry(
+        "taint-eviction-controller", "taint-eviction-controller", "taint_eviction.controller", "TaintEvictionController"
+    ),
     _entry("certificatesigningrequest-approving-controller", "csrapproving", "certificates.approver", "CSRApprover"),
     _entry("certificatesigningrequest-signing-controller", "csrsigning", "certificates.signer", "CSRSigner"),
     _entry("certificatesigningrequest-cleaner-controller", "csrcleaner", "certificates.cleaner", "CSRCleaner"),
@@ -46,11 +55,27 @@ CONTROLLERS = (
     _entry("token-cleaner-controller", "tokencleaner", "bootstrap.cleaner", "TokenCleaner", False),
     _entry("endpoints-controller", "endpoint", "endpoints.controller", "EndpointsController"),
     _entry("endpointslice-controller", "endpointslice", "endpointslice.controller", "EndpointSliceController"),
-    _entry("endpointslice-mirroring-controller", "endpointslicemirroring", "endpointslice_mirroring.controller", "EndpointSliceMirroringController"),
-    _entry("service-cidr-controller", "service-cidr-controller", "service_cidr.controller", "ServiceCIDRController", since=33),
+    _entry(
+        "endpointslice-mirroring-controller",
+        "endpointslicemirroring",
+        "endpointslice_mirroring.controller",
+        "EndpointSliceMirroringController",
+    ),
+    _entry(
+        "service-cidr-controller",
+        "service-cidr-controller",
+        "service_cidr.controller",
+        "ServiceCIDRController",
+        since=33,
+    ),
     _entry("deployment-controller", "deployment", "deployment.controller", "DeploymentController"),
     _entry("replicaset-controller", "replicaset", "replicaset.controller", "ReplicaSetController"),
-    _entry("replicationcontroller-controller", "replicationcontroller", "replicaset.controller", "ReplicationControllerController"),
+    _entry(
+        "replicationcontroller-controller",
+        "replicationcontroller",
+        "replicaset.controller",
+        "ReplicationControllerController",
+    ),
     _entry("daemonset-controller", "daemonset", "daemonset.controller", "DaemonSetController"),
     _entry("statefulset-controller", "statefulset", "statefulset.controller", "StatefulSetController"),
     _entry("job-controller", "job", "job.controller", "JobController"),
@@ -59,12 +84,36 @@ CONTROLLERS = (
     _entry("garbage-collector-controller", "garbagecollector", "garbage_collector.controller", "GarbageCollector"),
     _entry("namespace-controller", "namespace", "namespace.controller", "NamespaceController"),
     _entry("pod-garbage-collector-controller", "podgc", "podgc.controller", "PodGCController"),
-    _entry("persistentvolume-binder-controller", "persistentvolume-binder", "persistent_volumes.controller", "PersistentVolumeBinder"),
-    _entry("persistentvolumeclaim-protection-controller", "pvc-protection", "persistent_volumes.protection", "ClaimProtection"),
-    _entry("persistentvolume-protection-controller", "pv-protection", "persistent_volumes.protection", "VolumeProtection"),
-    _entry("persistentvolume-attach-detach-controller", "attachdetach", "attach_detach.controller", "AttachDetachController"),
-    _entry("persistentvolume-expander-controller", "persistentvolume-expander", "volume_expand.controller", "VolumeExpandController"),
-    _entry("ephemeral-volume-controller", "ephemeral-volume", "ephemeral_volume.controller", "EphemeralVolumeController"),
+    _entry(
+        "persistentvolume-binder-controller",
+        "persistentvolume-binder",
+        "persistent_volumes.controller",
+        "PersistentVolumeBinder",
+    ),
+    _entry(
+        "persistentvolumeclaim-protection-controller",
+        "pvc-protection",
+        "persistent_volumes.protection",
+        "ClaimProtection",
+    ),
+    _entry(
+        "persistentvolume-protection-controller", "pv-protection", "persistent_volumes.protection", "VolumeProtection"
+    ),
+    _entry(
+        "persistentvolume-attach-detach-controller",
+        "attachdetach",
+        "attach_detach.controller",
+        "AttachDetachController",
+    ),
+    _entry(
+        "persistentvolume-expander-controller",
+        "persistentvolume-expander",
+        "volume_expand.controller",
+        "VolumeExpandController",
+    ),
+    _entry(
+        "ephemeral-volume-controller", "ephemeral-volume", "ephemeral_volume.controller", "EphemeralVolumeController"
+    ),
     _entry(
         "volumeattributesclass-protection-controller",
         "volumeattributesclass-protection-controller",
@@ -72,7 +121,12 @@ CONTROLLERS = (
         "VolumeAttributesClassProtection",
         since=34,
     ),
-    _entry("horizontal-pod-autoscaler-controller", "horizontalpodautoscaling", "horizontal.controller", "HorizontalController"),
+    _entry(
+        "horizontal-pod-autoscaler-controller",
+        "horizontalpodautoscaling",
+        "horizontal.controller",
+        "HorizontalController",
+    ),
     _entry("disruption-controller", "disruption", "disruption.controller", "DisruptionController"),
     _entry("resourcequota-controller", "resourcequota", "resource_quota.controller", "ResourceQuotaController"),
     _entry(
@@ -81,7 +135,12 @@ CONTROLLERS = (
         "admission_policy_status.controller",
         "PolicyStatusController",
     ),
-    _entry("clusterrole-aggregation-controller", "clusterrole-aggregation", "clusterrole_aggregation.controller", "ClusterRoleAggregationController"),
+    _entry(
+        "clusterrole-aggregation-controller",
+        "clusterrole-aggregation",
+        "clusterrole_aggregation.controller",
+        "ClusterRoleAggregationController",
+    ),
 )
 
 
@@ -90,7 +149,10 @@ class UnknownController(ValueError):
 
 
 def selected(flag: Sequence[str], table: Sequence[Entry] = CONTROLLERS) -> list[Entry]:
-    """What `--controllers` means: `*` all that are on by default, `foo` that one, `-foo` not that one. Raises UnknownController."""
+    """What `--controllers` means: `*` all that are on by default, `foo` that one, `-foo` not that one.
+
+    Raises UnknownController.
+    """
     names = {e.name: e.name for e in table} | {e.alias: e.name for e in table}
     on: set[str] = set()
     off: set[str] = set()

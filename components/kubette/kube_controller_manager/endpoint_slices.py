@@ -1,4 +1,6 @@
-"""Pure: what all EndpointSlices have in common, whoever manages them, and what is to be written so that they are as they should be."""
+"""Pure: what all EndpointSlices have in common, whoever manages them, and what is to be written so that they are as
+they should be.
+"""
 
 from collections.abc import Sequence
 from dataclasses import dataclass, field
@@ -23,11 +25,16 @@ class Changes:
 
 def ports_key(ports: Sequence[Object] | None) -> bytes:
     """The same for slices that serve the same ports: they form a group."""
-    found = sorted((p.get("name") or "", p.get("port") or 0, p.get("protocol") or "TCP", p.get("appProtocol") or "") for p in ports or ())
+    found = sorted(
+        (p.get("name") or "", p.get("port") or 0, p.get("protocol") or "TCP", p.get("appProtocol") or "")
+        for p in ports or ()
+    )
     return orjson.dumps(found)
 
 
-def new_slice(owner: Object, owner_kind: str, address_type: str, endpoints: list[Object], ports: list[Object], metadata: Object) -> Object:
+def new_slice(
+    owner: Object, owner_kind: str, address_type: str, endpoints: list[Object], ports: list[Object], metadata: Object
+) -> Object:
     """A slice for the service of the owner's name; `metadata` has its labels and annotations."""
     metadata = {
         "generateName": meta.name(owner)[:57] + "-",

@@ -1,7 +1,7 @@
 """Pure: what a controller has asked for and not yet seen in its cache (controller_utils.go's ControllerExpectations).
 
-A cache lags behind our own writes. Until every creation and deletion that a controller asked for has shown up, it must not count its
-children again, or it would create too many. Expectations expire, so that a lost event only delays.
+A cache lags behind our own writes. Until every creation and deletion that a controller asked for has shown up, it must
+not count its children again, or it would create too many. Expectations expire, so that a lost event only delays.
 """
 
 from dataclasses import dataclass, field

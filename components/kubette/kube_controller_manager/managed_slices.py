@@ -1,4 +1,6 @@
-"""The EndpointSlices that one controller keeps for each service: found by the label of who manages them, written as a plan says."""
+"""The EndpointSlices that one controller keeps for each service: found by the label of who manages them, written as a
+plan says.
+"""
 
 from collections.abc import Callable
 
@@ -46,7 +48,11 @@ class ManagedSlices:
         return self.cache.store.by_index(self._manager, key)
 
     def are_behind(self, key: str) -> bool:
-        """Whether the cache lacks what we made. The event of the slice brings the caller back; should it have been deleted unseen, a look after UNSEEN_RETRY_S does."""
+        """Whether the cache lacks what we made.
+
+        The event of the slice brings the caller back; should it have been deleted unseen, a look after UNSEEN_RETRY_S
+        does.
+        """
         return bool(self._unseen.pop(key, None))
 
     def forget(self, key: str) -> None:
@@ -62,7 +68,9 @@ class ManagedSlices:
             await self._client.update(resources.ENDPOINTSLICES, one)
         for one in changes.delete:
             try:
-                await self._client.delete(resources.ENDPOINTSLICES, meta.namespace(one), meta.name(one), uid=meta.uid(one))
+                await self._client.delete(
+                    resources.ENDPOINTSLICES, meta.namespace(one), meta.name(one), uid=meta.uid(one)
+                )
             except status.ApiError as error:
                 if not status.is_not_found(error):
                     raise

@@ -30,7 +30,9 @@ def with_status(obj: Object, new_status: Object) -> Object:
 
 
 def set_condition(conditions: list[Object], new: Object) -> list[Object]:
-    """The list with `new` in it: an equal (type, status, reason) keeps the old entry, an equal status its transition time."""
+    """The list with `new` in it: an equal (type, status, reason) keeps the old entry, an equal status its transition
+    time.
+    """
     kept = []
     for old in conditions:
         if old["type"] != new["type"]:
@@ -51,7 +53,10 @@ def find_condition(conditions: list[Object], type: str) -> Object | None:
 
 
 def is_same_status(one: Any, other: Any) -> bool:
-    """Compare two statuses. The API server adds and drops fields that are null, empty or zero, so such a field equals an absent one."""
+    """Compare two statuses.
+
+    The API server adds and drops fields that are null, empty or zero, so such a field equals an absent one.
+    """
     if isinstance(one, dict) and isinstance(other, dict):
         return all(is_same_status(one.get(key), other.get(key)) for key in one.keys() | other.keys())
     if isinstance(one, list) and isinstance(other, list):

@@ -13,7 +13,9 @@ def _workers(default: int, what: str) -> int:
 def _add_grace_period(flags: FlagSet, name: str) -> None:
     # 40 s until v1.31, 50 s from v1.32 on (kubernetes/kubernetes#126287): five missed kubelet status updates.
     default_s = 50.0 if version.major_minor() >= (1, 32) else 40.0
-    flags.duration(name, default_s, "Amount of time which we allow running Node to be unresponsive before marking it unhealthy.")
+    flags.duration(
+        name, default_s, "Amount of time which we allow running Node to be unresponsive before marking it unhealthy."
+    )
 
 
 class Options(ElectedOptions):
@@ -22,30 +24,49 @@ class Options(ElectedOptions):
     # `config.flag_set` adds the names of the controllers to the help.
     controllers: list[str] = option.strings(
         ["*"],
-        "A list of controllers to enable. '*' enables all on-by-default controllers, 'foo' enables the controller named 'foo',"
-        " '-foo' disables the controller named 'foo'.",
+        "A list of controllers to enable. '*' enables all on-by-default controllers, 'foo' enables the controller "
+        "named 'foo', '-foo' disables the controller named 'foo'.",
     )
-    use_service_account_credentials: bool = option.boolean(help="If true, use individual service account credentials for each controller.")
+    use_service_account_credentials: bool = option.boolean(
+        help="If true, use individual service account credentials for each controller."
+    )
     cluster_name: str = option.string("kubernetes", "The instance prefix for the cluster.")
     root_ca_file: str = option.string(
-        help="If set, this root certificate authority is published as kube-root-ca.crt and put into service account's token secrets."
+        help=(
+            "If set, this root certificate authority is published as kube-root-ca.crt and put into service "
+            "account's token secrets."
+        )
     )
     service_account_private_key_file: str = option.string(
         help="Filename containing a PEM-encoded private RSA or ECDSA key used to sign service account tokens."
     )
     terminated_pod_gc_threshold: int = option.integer(
-        12500, "Number of terminated pods that can exist before the garbage collector starts deleting them. <= 0 disables it."
+        12500,
+        "Number of terminated pods that can exist before the garbage collector starts deleting them. <= 0 disables it.",
     )
     legacy_service_account_token_clean_up_period: float = option.duration(
-        8760 * 3600.0, "The period of time since the last usage of an legacy service account token before it can be deleted."
+        8760 * 3600.0,
+        "The period of time since the last usage of an legacy service account token before it can be deleted.",
     )
-    enable_garbage_collector: bool = option.boolean(True, "Enables the generic garbage collector. MUST be synced with the kube-apiserver's flag.")
+    enable_garbage_collector: bool = option.boolean(
+        True, "Enables the generic garbage collector. MUST be synced with the kube-apiserver's flag."
+    )
     namespace_sync_period: float = option.duration(300.0, "The period for syncing namespace life-cycle updates")
-    resource_quota_sync_period: float = option.duration(300.0, "The period for syncing quota usage status in the system")
-    pvclaimbinder_sync_period: float = option.duration(15.0, "The period for syncing persistent volumes and persistent volume claims")
-    horizontal_pod_autoscaler_sync_period: float = option.duration(15.0, "The period for syncing the number of pods in horizontal pod autoscaler.")
+    resource_quota_sync_period: float = option.duration(
+        300.0, "The period for syncing quota usage status in the system"
+    )
+    pvclaimbinder_sync_period: float = option.duration(
+        15.0, "The period for syncing persistent volumes and persistent volume claims"
+    )
+    horizontal_pod_autoscaler_sync_period: float = option.duration(
+        15.0, "The period for syncing the number of pods in horizontal pod autoscaler."
+    )
     horizontal_pod_autoscaler_downscale_stabilization: float = option.duration(
-        300.0, "The period for which autoscaler will look backwards and not scale down below any recommendation it made during that period."
+        300.0,
+        (
+            "The period for which autoscaler will look backwards and not scale down below any recommendation it made "
+            "during that period."
+        ),
     )
     horizontal_pod_autoscaler_cpu_initialization_period: float = option.duration(
         300.0, "The period after pod start when CPU samples might be skipped."
@@ -54,7 +75,11 @@ class Options(ElectedOptions):
         30.0, "The period after pod start during which readiness changes will be treated as initial readiness."
     )
     horizontal_pod_autoscaler_tolerance: float = option.number(
-        0.1, "The minimum change (from 1.0) in the desired-to-actual metrics ratio for the horizontal pod autoscaler to consider scaling."
+        0.1,
+        (
+            "The minimum change (from 1.0) in the desired-to-actual metrics ratio for the horizontal pod autoscaler to "
+            "consider scaling."
+        ),
     )
 
     # Workers
@@ -74,20 +99,34 @@ class Options(ElectedOptions):
     concurrent_resource_quota_syncs: int = _workers(5, "resource quotas")
     concurrent_ttl_after_finished_syncs: int = _workers(5, "ttl-after-finished-controller workers")
     mirroring_concurrent_service_endpoint_syncs: int = option.integer(
-        5, "The number of service endpoint syncing operations that will be done concurrently by the endpointslice-mirroring-controller."
+        5,
+        (
+            "The number of service endpoint syncing operations that will be done concurrently by the "
+            "endpointslice-mirroring-controller."
+        ),
     )
     mirroring_max_endpoints_per_subset: int = option.integer(
         1000, "The maximum number of endpoints that will be mirrored from one subset of an Endpoints object."
     )
-    max_endpoints_per_slice: int = option.integer(100, "The maximum number of endpoints that will be added to an EndpointSlice.")
+    max_endpoints_per_slice: int = option.integer(
+        100, "The maximum number of endpoints that will be added to an EndpointSlice."
+    )
 
     # Nodes
     allocate_node_cidrs: bool = option.boolean(False, "Should CIDRs for Pods be allocated.")
     cluster_cidr: str = option.string(help="CIDR Range for Pods in cluster. Requires --allocate-node-cidrs to be true")
-    service_cluster_ip_range: str = option.string(help="CIDR Range for Services in cluster. Requires --allocate-node-cidrs to be true")
-    node_cidr_mask_size: int = option.integer(0, "Mask size for node cidr in cluster. Default is 24 for IPv4 and 64 for IPv6.")
-    node_cidr_mask_size_ipv4: int = option.integer(0, "Mask size for IPv4 node cidr in dual-stack cluster. Default is 24.")
-    node_cidr_mask_size_ipv6: int = option.integer(0, "Mask size for IPv6 node cidr in dual-stack cluster. Default is 64.")
+    service_cluster_ip_range: str = option.string(
+        help="CIDR Range for Services in cluster. Requires --allocate-node-cidrs to be true"
+    )
+    node_cidr_mask_size: int = option.integer(
+        0, "Mask size for node cidr in cluster. Default is 24 for IPv4 and 64 for IPv6."
+    )
+    node_cidr_mask_size_ipv4: int = option.integer(
+        0, "Mask size for IPv4 node cidr in dual-stack cluster. Default is 24."
+    )
+    node_cidr_mask_size_ipv6: int = option.integer(
+        0, "Mask size for IPv6 node cidr in dual-stack cluster. Default is 64."
+    )
     node_monitor_period: float = option.duration(5.0, "The period for syncing NodeStatus.")
     node_monitor_grace_period: float = option.added_by(_add_grace_period)
     node_startup_grace_period: float = option.duration(
@@ -96,8 +135,12 @@ class Options(ElectedOptions):
     node_eviction_rate: float = option.number(
         0.1, "Number of nodes per second on which pods are deleted in case of node failure when a zone is healthy."
     )
-    secondary_node_eviction_rate: float = option.number(0.01, "Number of nodes per second on which pods are deleted when a zone is unhealthy.")
-    large_cluster_size_threshold: int = option.integer(50, "Number of nodes from which the cluster is treated as large for the eviction logic.")
+    secondary_node_eviction_rate: float = option.number(
+        0.01, "Number of nodes per second on which pods are deleted when a zone is unhealthy."
+    )
+    large_cluster_size_threshold: int = option.integer(
+        50, "Number of nodes from which the cluster is treated as large for the eviction logic."
+    )
     unhealthy_zone_threshold: float = option.number(
         0.55, "Fraction of Nodes in a zone which needs to be not Ready (minimum 3) for zone to be treated as unhealthy."
     )
@@ -106,8 +149,12 @@ class Options(ElectedOptions):
     cluster_signing_cert_file: str = option.string(
         help="Filename containing a PEM-encoded X509 CA certificate used to issue cluster-scoped certificates."
     )
-    cluster_signing_key_file: str = option.string(help="Filename containing a PEM-encoded private key used to sign cluster-scoped certificates.")
-    cluster_signing_duration: float = option.duration(8760 * 3600.0, "The max length of duration signed certificates will be given.")
+    cluster_signing_key_file: str = option.string(
+        help="Filename containing a PEM-encoded private key used to sign cluster-scoped certificates."
+    )
+    cluster_signing_duration: float = option.duration(
+        8760 * 3600.0, "The max length of duration signed certificates will be given."
+    )
 
     # Upstream has removed these. `address` belonged to a port without TLS.
     address: str = option.string("0.0.0.0")

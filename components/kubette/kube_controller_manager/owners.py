@@ -1,4 +1,6 @@
-"""Finding the controller object that a change of a pod or revision concerns (resolveControllerRef, GetPodJobs and their like)."""
+"""Finding the controller object that a change of a pod or revision concerns (resolveControllerRef, GetPodJobs and their
+like).
+"""
 
 from collections.abc import Iterable
 

@@ -1,7 +1,8 @@
 """Pure: which children a controller owns, should adopt, or must release (controller_ref_manager.go).
 
-A child with another controller is never touched. An orphan that matches is adopted unless one of the two is going away; an owned child
-that no longer matches is released. Ownership is by uid: an owner recreated under the same name inherits nothing by name.
+A child with another controller is never touched. An orphan that matches is adopted unless one of the two is going away;
+an owned child that no longer matches is released. Ownership is by uid: an owner recreated under the same name inherits
+nothing by name.
 """
 
 from collections.abc import Iterable
@@ -41,9 +42,14 @@ def claim(owner: Object, selector: Selector, candidates: Iterable[Object]) -> Cl
     return claims
 
 
-def adoption_patch(owner: Object, api_version: str, kind: str, child: Object, finalizers: tuple[str, ...] = ()) -> Object:
+def adoption_patch(
+    owner: Object, api_version: str, kind: str, child: Object, finalizers: tuple[str, ...] = ()
+) -> Object:
     """A strategic merge patch that makes `owner` the controller, valid only for this very child."""
-    metadata: Object = {"ownerReferences": [meta.controller_reference(owner, api_version, kind)], "uid": meta.uid(child)}
+    metadata: Object = {
+        "ownerReferences": [meta.controller_reference(owner, api_version, kind)],
+        "uid": meta.uid(child),
+    }
     if finalizers:
         metadata["finalizers"] = list(finalizers)
     return {"metadata": metadata}

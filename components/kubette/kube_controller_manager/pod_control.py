@@ -13,12 +13,16 @@ from kubette.client.resources import Resource
 from kubette.client.rest import FAILURES, Client, PatchType
 from kubette.kube_controller_manager import ownership
 
-# Of one controller. Each holds a connection; a burst of 500 would only stand in the API server's way, and in that of the other controllers.
+# Of one controller. Each holds a connection; a burst of 500 would only stand in the API server's way, and in that of
+# the other controllers.
 WRITES_MAX = 32
 
 
 def settling_s(pods: int) -> float:
-    """How long an owner collects news of its pods before it looks. Each look reads all of them, so a large one looks less often."""
+    """How long an owner collects news of its pods before it looks.
+
+    Each look reads all of them, so a large one looks less often.
+    """
     return pods // 100 * 0.03
 
 
@@ -74,8 +78,9 @@ async def claim(
 ) -> list[Object]:
     """The owner's children among the candidates, after adopting orphans and releasing what no longer matches.
 
-    Before the first adoption the owner is read from the server: a cached owner may have been deleted (and recreated) meanwhile.
-    Then NotYetError is raised, because a sync without the orphans would replace them. `finalizers` come and go with the ownership.
+    Before the first adoption the owner is read from the server: a cached owner may have been deleted (and recreated)
+    meanwhile. Then NotYetError is raised, because a sync without the orphans would replace them. `finalizers` come and
+    go with the ownership.
     """
     claims = ownership.claim(owner, selector, candidates)
     owned = list(claims.owned)
@@ -93,7 +98,9 @@ async def claim(
         for child in claims.adopt:
             patch = ownership.adoption_patch(owner, owner_resource.api_version, owner_resource.kind, child, finalizers)
             try:
-                owned.append(await client.patch(resource, meta.namespace(child), meta.name(child), patch, PatchType.STRATEGIC))
+                owned.append(
+                    await client.patch(resource, meta.namespace(child), meta.name(child), patch, PatchType.STRATEGIC)
+                )
             except status.ApiError as error:
                 if not status.is_not_found(error):
                     raise

@@ -1,4 +1,6 @@
-"""Pure: what every workload controller asks of pods: active, ready, available, and which to delete first (controller_utils.go)."""
+"""Pure: what every workload controller asks of pods: active, ready, available, and which to delete first
+(controller_utils.go).
+"""
 
 from collections.abc import Iterable
 from typing import Any
@@ -77,7 +79,9 @@ def deletion_cost(pod: Object) -> int:
 
 
 def deletion_rank(pod: Object, pods_on_node: int, now: float) -> tuple[Any, ...]:
-    """Sort key, the first goes first: unassigned, pending, not ready, cheap, on a crowded node, ready for a short time, restarting, young."""
+    """Sort key, the first goes first: unassigned, pending, not ready, cheap, on a crowded node, ready for a short time,
+    restarting, young.
+    """
     since = ready_since(pod)
     created = meta.creation_timestamp(pod)
     return (
@@ -95,7 +99,10 @@ def deletion_rank(pod: Object, pods_on_node: int, now: float) -> tuple[Any, ...]
 
 
 def progress_rank(pod: Object) -> tuple[Any, ...]:
-    """The sort key by which a Job deletes pods. Unlike `deletion_rank`, it knows no cost and no crowding, and compares exact times."""
+    """The sort key by which a Job deletes pods.
+
+    Unlike `deletion_rank`, it knows no cost and no crowding, and compares exact times.
+    """
     created = meta.creation_timestamp(pod)
     return (
         bool(spec(pod).get("nodeName")),
@@ -109,7 +116,8 @@ def progress_rank(pod: Object) -> tuple[Any, ...]:
 
 
 def _age_rank(moment: float | None, now: float) -> float:
-    """Times compare by order of magnitude of their age, so that deletions are not biased to one batch (LogarithmicScaleDown).
+    """Times compare by order of magnitude of their age, so that deletions are not biased to one batch
+    (LogarithmicScaleDown).
 
     Older is smaller; unknown counts as just now.
     """
@@ -122,7 +130,10 @@ def _age_rank(moment: float | None, now: float) -> float:
 def from_template(template: Object, owner_reference: Object, name_prefix: str) -> Object:
     """The pod a template makes for its controller; the API server completes the name."""
     metadata = template.get("metadata") or {}
-    pod_metadata: Object = {"generateName": name_prefix if len(name_prefix) <= 253 else name_prefix[:253], "ownerReferences": [owner_reference]}
+    pod_metadata: Object = {
+        "generateName": name_prefix if len(name_prefix) <= 253 else name_prefix[:253],
+        "ownerReferences": [owner_reference],
+    }
     for field in ("labels", "annotations"):
         if metadata.get(field):
             pod_metadata[field] = dict(metadata[field])

@@ -10,7 +10,9 @@ from kubette.client.rest import Client
 from kubette.kube_controller_manager import objects, revisions
 
 
-async def current_revision(client: Client, resource: Resource, owner: Object, data: Object, known: Sequence[Object]) -> Object:
+async def current_revision(
+    client: Client, resource: Resource, owner: Object, data: Object, known: Sequence[Object]
+) -> Object:
     """Return the revision of `data`: an equal one, which is renumbered if it is not the newest, or a new one."""
     number = revisions.next_number(known)
     equal = revisions.find_equal(known, data)
@@ -41,7 +43,9 @@ async def current_revision(client: Client, resource: Resource, owner: Object, da
 async def forget(client: Client, doomed: Sequence[Object]) -> None:
     for revision in doomed:
         try:
-            await client.delete(resources.CONTROLLERREVISIONS, meta.namespace(revision), meta.name(revision), uid=meta.uid(revision))
+            await client.delete(
+                resources.CONTROLLERREVISIONS, meta.namespace(revision), meta.name(revision), uid=meta.uid(revision)
+            )
         except status.ApiError as error:
             if not status.is_not_found(error):
                 raise

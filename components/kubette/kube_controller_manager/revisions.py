@@ -19,7 +19,10 @@ _ZEROS: Object = {"metadata": {}, "resources": {}, "preference": {}, "divisor": 
 
 
 def canonical(data: Any) -> Any:
-    """As upstream's controllers write it. They compare bytes: a revision that is spelt otherwise is another one to them, and they replace its pods."""
+    """As upstream's controllers write it.
+
+    They compare bytes: a revision that is spelt otherwise is another one to them, and they replace its pods.
+    """
     if isinstance(data, list):
         return [canonical(item) for item in data]
     if not isinstance(data, dict):
@@ -31,7 +34,10 @@ def canonical(data: Any) -> Any:
 
 
 def without_unset(data: Any) -> Any:
-    """Drop the fields that say nothing. Earlier versions of kubette stored revisions without them, and those must still match their templates."""
+    """Drop the fields that say nothing.
+
+    Earlier versions of kubette stored revisions without them, and those must still match their templates.
+    """
     if isinstance(data, list):
         return [without_unset(item) for item in data]
     if not isinstance(data, dict):
@@ -61,7 +67,13 @@ def hash_data(data: Object, collision_count: int | None) -> str:
 
 
 def new_revision(
-    owner: Object, api_version: str, kind: str, data: Object, number: int, labels: dict[str, str], collision_count: int | None
+    owner: Object,
+    api_version: str,
+    kind: str,
+    data: Object,
+    number: int,
+    labels: dict[str, str],
+    collision_count: int | None,
 ) -> Object:
     """A revision named after its content."""
     hash_value = hash_data(data, collision_count)
@@ -74,7 +86,13 @@ def new_revision(
     }
     if meta.annotations(owner):
         metadata["annotations"] = meta.annotations(owner)
-    return {"apiVersion": "apps/v1", "kind": "ControllerRevision", "metadata": metadata, "data": canonical(data), "revision": number}
+    return {
+        "apiVersion": "apps/v1",
+        "kind": "ControllerRevision",
+        "metadata": metadata,
+        "data": canonical(data),
+        "revision": number,
+    }
 
 
 def hash_of(revision: Object) -> str:

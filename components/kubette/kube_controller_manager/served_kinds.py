@@ -1,4 +1,5 @@
-"""Which kinds the server has, for the controllers that deal with any: asked once for all, and again when a definition or an APIService changes.
+"""Which kinds the server has, for the controllers that deal with any: asked once for all, and again when a definition
+or an APIService changes.
 
 Upstream's controllers each ask every 30 s, and do not know a new kind until then.
 """

@@ -1,4 +1,5 @@
-"""A controller's own identity: a token for its service account in kube-system, asked for by TokenRequest and renewed in time.
+"""A controller's own identity: a token for its service account in kube-system, asked for by TokenRequest and renewed in
+time.
 
 This is upstream's dynamic client builder, what --use-service-account-credentials switches on.
 """
@@ -40,7 +41,11 @@ class ServiceAccountTokens:
         return self._token
 
     async def _renew(self) -> None:
-        body: dict[str, Any] = {"apiVersion": "authentication.k8s.io/v1", "kind": "TokenRequest", "spec": {"expirationSeconds": EXPIRATION_S}}
+        body: dict[str, Any] = {
+            "apiVersion": "authentication.k8s.io/v1",
+            "kind": "TokenRequest",
+            "spec": {"expirationSeconds": EXPIRATION_S},
+        }
         try:
             answer = await self._request(body)
         except status.ApiError as error:
@@ -53,11 +58,18 @@ class ServiceAccountTokens:
         self._renew_at = self._clock.monotonic() + life_s * RENEW_AFTER
 
     async def _request(self, body: dict[str, Any]) -> dict[str, Any]:
-        return await self._root.create(resources.SERVICEACCOUNTS, NAMESPACE, body, name=self._account, subresource="token")
+        return await self._root.create(
+            resources.SERVICEACCOUNTS, NAMESPACE, body, name=self._account, subresource="token"
+        )
 
     async def _ensure_account(self) -> None:
-        """The account, and its namespace when a new cluster's has not been made yet (creating that needs rights we may not have)."""
-        for resource, namespace, name in ((resources.NAMESPACES, "", NAMESPACE), (resources.SERVICEACCOUNTS, NAMESPACE, self._account)):
+        """The account, and its namespace when a new cluster's has not been made yet (creating that needs rights we may
+        not have).
+        """
+        for resource, namespace, name in (
+            (resources.NAMESPACES, "", NAMESPACE),
+            (resources.SERVICEACCOUNTS, NAMESPACE, self._account),
+        ):
             try:
                 await self._root.get(resource, namespace, name)
                 continue

@@ -47,7 +47,10 @@ def target_port(service_port: Object, pod: Object) -> int | None:
     if isinstance(target, int):
         return target
     protocol = service_port.get("protocol", "TCP")
-    containers = [*(spec(pod).get("containers") or ()), *(c for c in spec(pod).get("initContainers") or () if c.get("restartPolicy") == "Always")]
+    containers = [
+        *(spec(pod).get("containers") or ()),
+        *(c for c in spec(pod).get("initContainers") or () if c.get("restartPolicy") == "Always"),
+    ]
     for container in containers:
         for port in container.get("ports") or ():
             if port.get("name") == target and port.get("protocol", "TCP") == protocol:
@@ -62,7 +65,11 @@ def ports(service: Object, pod: Object) -> list[Object]:
         number = target_port(service_port, pod)
         if number is None:
             continue
-        port: Object = {"name": service_port.get("name") or "", "port": number, "protocol": service_port.get("protocol", "TCP")}
+        port: Object = {
+            "name": service_port.get("name") or "",
+            "port": number,
+            "protocol": service_port.get("protocol", "TCP"),
+        }
         if service_port.get("appProtocol"):
             port["appProtocol"] = service_port["appProtocol"]
         found.append(port)
@@ -71,7 +78,11 @@ def ports(service: Object, pod: Object) -> list[Object]:
 
 def hostname(service: Object, pod: Object) -> str:
     """The name a pod of a headless service has in DNS."""
-    if spec(pod).get("hostname") and spec(pod).get("subdomain") == meta.name(service) and meta.namespace(pod) == meta.namespace(service):
+    if (
+        spec(pod).get("hostname")
+        and spec(pod).get("subdomain") == meta.name(service)
+        and meta.namespace(pod) == meta.namespace(service)
+    ):
         return str(spec(pod)["hostname"])
     return ""
 

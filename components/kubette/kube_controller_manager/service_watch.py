@@ -39,5 +39,7 @@ class ServiceWatch:
     def members(self, service: Object, include_terminating: bool) -> list[Object]:
         """The service's pods that have an address, in a stable order."""
         candidates = self.pods.store.by_index(NAMESPACE, meta.namespace(service))
-        found = [p for p in candidates if service_pods.selects(service, p) and service_pods.belongs(p, include_terminating)]
+        found = [
+            p for p in candidates if service_pods.selects(service, p) and service_pods.belongs(p, include_terminating)
+        ]
         return sorted(found, key=meta.name)

@@ -48,7 +48,9 @@ async def serve(options: config.Options) -> None:
             client_config = kubeconfig.load(settings.kubeconfig)
         except kubeconfig.KubeconfigError as error:
             raise StartupError(str(error)) from error
-        client = await stack.enter_async_context(Client(client_config, "kube-proxy", field_manager="kube-proxy").measured(RequestMetrics(registry)))
+        client = await stack.enter_async_context(
+            Client(client_config, "kube-proxy", field_manager="kube-proxy").measured(RequestMetrics(registry))
+        )
         proxier = Proxier(client, backend, settings, SYSTEM_CLOCK, registry)
         mode = type(backend).__name__.lower()
         for failure, address, app in (
@@ -63,7 +65,11 @@ async def serve(options: config.Options) -> None:
 
 
 async def _serve(app: web.Application, host: str, port: int, failure: str) -> None:
-    """Serve for ever. A port that somebody has is waited for, as upstream does: without rules services do not answer, without this port nobody looks after them."""
+    """Serve for ever.
+
+    A port that somebody has is waited for, as upstream does: without rules services do not answer, without this port
+    nobody looks after them.
+    """
     while True:
         try:
             async with http_server.serving(app, host, port):
@@ -78,7 +84,10 @@ async def _backend(settings: Config, scope: Scope, registry: metrics.Registry) -
     with_iptables = Iptables(settings.cluster_cidr, settings.masquerade_all, registry, settings.localhost_node_ports)
     with_nftables = Nftables(settings.cluster_cidr, settings.masquerade_all)
     chosen: Backend = Userspace(scope)
-    for mode, backend, refusal in (("iptables", with_iptables, iptables.refusal), ("nftables", with_nftables, _nftables_refusal)):
+    for mode, backend, refusal in (
+        ("iptables", with_iptables, iptables.refusal),
+        ("nftables", with_nftables, _nftables_refusal),
+    ):
         if settings.mode in ("", mode):
             reason = await refusal()
             if not reason:
@@ -101,7 +110,8 @@ async def _nftables_refusal() -> str:
 
 def _health(proxier: Proxier, settings: Config, registry: metrics.Registry) -> web.Application:
     asked = {
-        each: registry.counter(f"kubeproxy_proxy_{each}_total", f"Cumulative proxy {each} HTTP status", ("code",)) for each in ("healthz", "livez")
+        each: registry.counter(f"kubeproxy_proxy_{each}_total", f"Cumulative proxy {each} HTTP status", ("code",))
+        for each in ("healthz", "livez")
     }
 
     async def healthz(_: web.Request) -> web.Response:
@@ -117,7 +127,9 @@ def _health(proxier: Proxier, settings: Config, registry: metrics.Registry) -> w
         now = timestamps.format_time(SYSTEM_CLOCK.wall())
         asked["livez"].inc("200" if healthy else "503")
         return web.Response(
-            status=200 if healthy else 503, text=json.dumps({"lastUpdated": now, "currentTime": now}), content_type="application/json"
+            status=200 if healthy else 503,
+            text=json.dumps({"lastUpdated": now, "currentTime": now}),
+            content_type="application/json",
         )
 
     app = web.Application()
@@ -128,7 +140,9 @@ def _health(proxier: Proxier, settings: Config, registry: metrics.Registry) -> w
 
 def _metrics(registry: metrics.Registry, mode: str, backend: Backend) -> web.Application:
     async def show(_: web.Request) -> web.Response:
-        return web.Response(text=registry.render(), headers={"Content-Type": "text/plain; version=0.0.4; charset=utf-8"})
+        return web.Response(
+            text=registry.render(), headers={"Content-Type": "text/plain; version=0.0.4; charset=utf-8"}
+        )
 
     async def proxy_mode(_: web.Request) -> web.Response:
         return web.Response(text=mode)

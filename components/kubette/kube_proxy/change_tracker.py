@@ -1,4 +1,6 @@
-"""Pure: Services and EndpointSlices as the ports to be proxied (upstream: pkg/proxy/servicechangetracker.go, endpointschangetracker.go, topology.go)."""
+"""Pure: Services and EndpointSlices as the ports to be proxied (upstream: pkg/proxy/servicechangetracker.go,
+endpointschangetracker.go, topology.go).
+"""
 
 import ipaddress
 from collections.abc import Iterable, Sequence
@@ -79,7 +81,9 @@ def usable(endpoints: Iterable[Endpoint]) -> tuple[Endpoint, ...]:
 
 
 def near(endpoints: Sequence[Endpoint], here: tuple[str, str]) -> Sequence[Endpoint]:
-    """Those that are meant for this node, else those for this zone; all of them unless every ready one says whom it is for."""
+    """Those that are meant for this node, else those for this zone; all of them unless every ready one says whom it is
+    for.
+    """
     ready = [e for e in endpoints if e.ready]
     for own, hints in zip(here, zip(*(e.hints for e in ready), strict=True), strict=False):
         if all(hints) and any(own in each for each in hints):
@@ -94,8 +98,13 @@ def is_proxied(service: Object) -> bool:
     return spec.get("type") != "ExternalName" and spec.get("clusterIP") not in (None, "", "None")
 
 
-def service_ports(services: Iterable[Object], slices: Sequence[Object], node: str, here: tuple[str, str] = ("", "")) -> list[ServicePort]:
-    """Every port to be proxied on `node`, sorted by name so that equal clusters give equal rules. `here` is the node and the zone whose hints count."""
+def service_ports(
+    services: Iterable[Object], slices: Sequence[Object], node: str, here: tuple[str, str] = ("", "")
+) -> list[ServicePort]:
+    """Every port to be proxied on `node`, sorted by name so that equal clusters give equal rules.
+
+    `here` is the node and the zone whose hints count.
+    """
     by_service: dict[tuple[str, str], list[Object]] = {}
     for each in slices:
         name = get_in(each["metadata"], "labels", SERVICE_NAME)
@@ -110,7 +119,9 @@ def service_ports(services: Iterable[Object], slices: Sequence[Object], node: st
     return sorted(found, key=lambda p: (p.namespace, p.name, p.port_name, p.protocol))
 
 
-def _service_port(service: Object, port: Object, slices: Sequence[Object], node: str, here: tuple[str, str]) -> ServicePort:
+def _service_port(
+    service: Object, port: Object, slices: Sequence[Object], node: str, here: tuple[str, str]
+) -> ServicePort:
     spec = service["spec"]
     metadata = service["metadata"]
     endpoints = [e for each in slices for e in _endpoints(each, port, node)]
@@ -154,7 +165,15 @@ def _endpoints(each: Object, port: Object, node: str) -> Iterable[Endpoint]:
         zones = tuple(each["name"] for each in hints.get("forZones") or ())
         for number in numbers:
             for address in endpoint.get("addresses") or ():
-                yield Endpoint(address, number, ready, serving, bool(conditions.get("terminating")), endpoint.get("nodeName") == node, (nodes, zones))
+                yield Endpoint(
+                    address,
+                    number,
+                    ready,
+                    serving,
+                    bool(conditions.get("terminating")),
+                    endpoint.get("nodeName") == node,
+                    (nodes, zones),
+                )
 
 
 def _protocol(port: Object) -> str:

@@ -18,33 +18,72 @@ _MODES = ("", "iptables", "nftables", "userspace")
 
 log = logs.logger(__name__)
 
-# Upstream's fields. Most files have them all, and in most of them nothing. One that means something here, or in another mode, may have any value; of one that does not
-# the values are named that change nothing: another is taken too, with a line in the log.
+# Upstream's fields. Most files have them all, and in most of them nothing. One that means something here, or in another
+# mode, may have any value; of one that does not the values are named that change nothing: another is taken too, with a
+# line in the log.
 _ANY = None
 _NOTHING = (None, "", 0, "0s", False)
 _FIELDS: dict[str, Any] = {
     **dict.fromkeys(
-        ("apiVersion", "kind", "clusterCIDR", "healthzBindAddress", "metricsBindAddress", "mode", "hostnameOverride", "featureGates"), _ANY
+        (
+            "apiVersion",
+            "kind",
+            "clusterCIDR",
+            "healthzBindAddress",
+            "metricsBindAddress",
+            "mode",
+            "hostnameOverride",
+            "featureGates",
+        ),
+        _ANY,
     ),
     "bindAddress": ("", "0.0.0.0"),
     "bindAddressHardFail": _NOTHING,
-    "clientConnection": {"kubeconfig": _ANY, **dict.fromkeys(("acceptContentTypes", "burst", "contentType", "qps"), _NOTHING)},
+    "clientConnection": {
+        "kubeconfig": _ANY,
+        **dict.fromkeys(("acceptContentTypes", "burst", "contentType", "qps"), _NOTHING),
+    },
     "configSyncPeriod": (*_NOTHING, "15m0s", "15m"),
-    "conntrack": {**dict.fromkeys(("maxPerCore", "min", "tcpBeLiberal"), _NOTHING), **{timeout.field: _ANY for timeout in conntrack.TIMEOUTS}},
+    "conntrack": {
+        **dict.fromkeys(("maxPerCore", "min", "tcpBeLiberal"), _NOTHING),
+        **{timeout.field: _ANY for timeout in conntrack.TIMEOUTS},
+    },
     "detectLocal": dict.fromkeys(("bridgeInterface", "interfaceNamePrefix"), _NOTHING),
     "detectLocalMode": ("", "ClusterCIDR"),
     "enableProfiling": _NOTHING,
-    "iptables": {**dict.fromkeys(("masqueradeAll", "minSyncPeriod", "syncPeriod"), _ANY), "localhostNodePorts": _ANY, "masqueradeBit": (None, 14)},
+    "iptables": {
+        **dict.fromkeys(("masqueradeAll", "minSyncPeriod", "syncPeriod"), _ANY),
+        "localhostNodePorts": _ANY,
+        "masqueradeBit": (None, 14),
+    },
     "ipvs": dict.fromkeys(
-        ("excludeCIDRs", "minSyncPeriod", "scheduler", "strictARP", "syncPeriod", "tcpFinTimeout", "tcpTimeout", "udpTimeout"), _ANY
+        (
+            "excludeCIDRs",
+            "minSyncPeriod",
+            "scheduler",
+            "strictARP",
+            "syncPeriod",
+            "tcpFinTimeout",
+            "tcpTimeout",
+            "udpTimeout",
+        ),
+        _ANY,
     ),
-    "logging": {"flushFrequency": _ANY, "format": ("", "text"), "options": _ANY, "verbosity": _ANY, "vmodule": _NOTHING},
+    "logging": {
+        "flushFrequency": _ANY,
+        "format": ("", "text"),
+        "options": _ANY,
+        "verbosity": _ANY,
+        "vmodule": _NOTHING,
+    },
     "nftables": dict.fromkeys(("masqueradeAll", "masqueradeBit", "minSyncPeriod", "syncPeriod"), _ANY),
     "nodePortAddresses": _ANY,
     "oomScoreAdj": (None, -999),
     "portRange": _NOTHING,
     "showHiddenMetricsForVersion": _NOTHING,
-    "winkernel": dict.fromkeys(("enableDSR", "forwardHealthCheckVip", "networkName", "rootHnsEndpointName", "sourceVip"), _ANY),
+    "winkernel": dict.fromkeys(
+        ("enableDSR", "forwardHealthCheckVip", "networkName", "rootHnsEndpointName", "sourceVip"), _ANY
+    ),
 }
 
 
@@ -73,22 +112,36 @@ class Options(ComponentOptions):
 
     config: str = option.string(help="The path to the configuration file.")
     kubeconfig: str = option.string(help="Path to kubeconfig file with authorization information.")
-    hostname_override: str = option.string(help="If non-empty, will be used as the name of the Node that kube-proxy is running on.")
-    proxy_mode: str = option.string(help="Which proxy mode to use: 'iptables', 'nftables' or 'userspace'; the first where it works.")
+    hostname_override: str = option.string(
+        help="If non-empty, will be used as the name of the Node that kube-proxy is running on."
+    )
+    proxy_mode: str = option.string(
+        help="Which proxy mode to use: 'iptables', 'nftables' or 'userspace'; the first where it works."
+    )
     cluster_cidr: str = option.string(help="The CIDR range of the pods in the cluster.")
-    healthz_bind_address: str = option.string("0.0.0.0:10256", "The IP address and port for the health check server to serve on.")
-    metrics_bind_address: str = option.string("127.0.0.1:10249", "The IP address and port for the metrics server to serve on.")
-    nodeport_addresses: list[str] = option.strings([], "CIDR ranges of the node's addresses on which node ports answer, or 'primary'. If unset: all.")
+    healthz_bind_address: str = option.string(
+        "0.0.0.0:10256", "The IP address and port for the health check server to serve on."
+    )
+    metrics_bind_address: str = option.string(
+        "127.0.0.1:10249", "The IP address and port for the metrics server to serve on."
+    )
+    nodeport_addresses: list[str] = option.strings(
+        [], "CIDR ranges of the node's addresses on which node ports answer, or 'primary'. If unset: all."
+    )
     masquerade_all: bool = option.boolean(help="SNAT all traffic sent via Service cluster IPs.")
     iptables_min_sync_period: float = option.duration(1.0, "The minimum period between iptables rule resyncs.")
-    iptables_sync_period: float = option.duration(30.0, "How often a failed or waiting sync is reported as unhealthy (twice this).")
+    iptables_sync_period: float = option.duration(
+        30.0, "How often a failed or waiting sync is reported as unhealthy (twice this)."
+    )
     cleanup: bool = option.boolean(help="If true cleanup iptables rules and exit.")
 
 
 def flag_set() -> FlagSet:
     flags = option.flag_set(Options, "kube-proxy", "The Kubernetes network proxy runs on each node.")
     for timeout in conntrack.TIMEOUTS:
-        flags.duration(timeout.flag, timeout.default_s, f"The value of the sysctl {timeout.sysctl}; 0 leaves it as it is.")
+        flags.duration(
+            timeout.flag, timeout.default_s, f"The value of the sysctl {timeout.sysctl}; 0 leaves it as it is."
+        )
     return flags
 
 
@@ -109,10 +162,15 @@ def load(options: Options) -> Config:
     if verbosity := get_in(document, "logging", "verbosity"):
         logs.set_verbosity(int(verbosity))
     if mode == "ipvs":
-        log.warning("Can't use the ipvs proxier, using the best-available one", reason="it is not part of this kube-proxy")
+        log.warning(
+            "Can't use the ipvs proxier, using the best-available one", reason="it is not part of this kube-proxy"
+        )
         mode = ""
     if mode not in _MODES:
-        text = "must be iptables, ipvs, nftables, userspace or blank (blank means the best-available proxy [currently iptables])"
+        text = (
+            "must be iptables, ipvs, nftables, userspace or blank (blank means the best-available proxy "
+            "[currently iptables])"
+        )
         raise StartupError(f'failed validate: KubeProxyConfiguration.Mode.ProxyMode: Invalid value: "{mode}": {text}')
     addresses = document.get("nodePortAddresses") or list(options.nodeport_addresses)
     if not isinstance(addresses, list) or not all(isinstance(each, str) for each in addresses):
@@ -146,7 +204,9 @@ def _conntrack_timeouts(section: dict[str, Any], options: Options) -> dict[str, 
     for timeout in conntrack.TIMEOUTS:
         text = section.get(timeout.field)
         try:
-            seconds[timeout.sysctl] = getattr(options, timeout.flag.replace("-", "_")) if text is None else parse_duration(str(text))
+            seconds[timeout.sysctl] = (
+                getattr(options, timeout.flag.replace("-", "_")) if text is None else parse_duration(str(text))
+            )
         except ValueError as error:
             raise StartupError(f"failed complete: failed to decode: conntrack.{timeout.field}: {error}") from None
     return seconds

@@ -1,4 +1,7 @@
-"""The timeouts of connection tracking, which kube-proxy sets at its start. They belong to the machine's network namespace."""
+"""The timeouts of connection tracking, which kube-proxy sets at its start.
+
+They belong to the machine's network namespace.
+"""
 
 from collections.abc import Mapping
 from dataclasses import dataclass
@@ -18,7 +21,9 @@ class Timeout:
 
 
 TIMEOUTS = (
-    Timeout("tcpEstablishedTimeout", "conntrack-tcp-timeout-established", "nf_conntrack_tcp_timeout_established", 24 * 3600),
+    Timeout(
+        "tcpEstablishedTimeout", "conntrack-tcp-timeout-established", "nf_conntrack_tcp_timeout_established", 24 * 3600
+    ),
     Timeout("tcpCloseWaitTimeout", "conntrack-tcp-timeout-close-wait", "nf_conntrack_tcp_timeout_close_wait", 3600),
     Timeout("udpTimeout", "conntrack-udp-timeout", "nf_conntrack_udp_timeout", 0),
     Timeout("udpStreamTimeout", "conntrack-udp-timeout-stream", "nf_conntrack_udp_timeout_stream", 0),

@@ -1,4 +1,6 @@
-"""The health checks of Services with `externalTrafficPolicy: Local`: on their port load balancers learn whether this node has endpoints (upstream: pkg/proxy/healthcheck)."""
+"""The health checks of Services with `externalTrafficPolicy: Local`: on their port load balancers learn whether this
+node has endpoints (upstream: pkg/proxy/healthcheck).
+"""
 
 import json
 from collections.abc import Callable, Sequence
@@ -25,8 +27,15 @@ class HealthChecks:
         self._endpoints: dict[Name, int] = {}
 
     async def apply(self, ports: Sequence[ServicePort], node_port_ips: tuple[str, ...] = EVERY) -> None:
-        wanted = {((port.namespace, port.name), address, port.health_port) for port in ports if port.health_port for address in node_port_ips}
-        self._endpoints = {(port.namespace, port.name): len({e.address for e in port.local_endpoints if e.ready}) for port in ports}
+        wanted = {
+            ((port.namespace, port.name), address, port.health_port)
+            for port in ports
+            if port.health_port
+            for address in node_port_ips
+        }
+        self._endpoints = {
+            (port.namespace, port.name): len({e.address for e in port.local_endpoints if e.ready}) for port in ports
+        }
         for gone in self._servers.keys() - wanted:
             await self._servers.pop(gone).aclose()
         for new in sorted(wanted - self._servers.keys()):
@@ -44,10 +53,17 @@ class HealthChecks:
         async def answer(_: web.Request) -> web.Response:
             count = self._endpoints.get(name, 0)
             is_healthy = self._is_healthy()
-            body = {"service": {"namespace": name[0], "name": name[1]}, "localEndpoints": count, "serviceProxyHealthy": is_healthy}
+            body = {
+                "service": {"namespace": name[0], "name": name[1]},
+                "localEndpoints": count,
+                "serviceProxyHealthy": is_healthy,
+            }
             headers = {"X-Content-Type-Options": "nosniff", "X-Load-Balancing-Endpoint-Weight": str(count)}
             return web.Response(
-                status=200 if count and is_healthy else 503, text=json.dumps(body, indent=1), content_type="application/json", headers=headers
+                status=200 if count and is_healthy else 503,
+                text=json.dumps(body, indent=1),
+                content_type="application/json",
+                headers=headers,
             )
 
         app = web.Application()

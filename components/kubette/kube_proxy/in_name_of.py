@@ -1,7 +1,9 @@
-"""Sockets that speak in the name of a client: what is relayed to a pod comes from the pod that asked, as iptables would have it, and network policies judge the true pair.
+"""Sockets that speak in the name of a client: what is relayed to a pod comes from the pod that asked, as iptables would
+have it, and network policies judge the true pair.
 
-A socket may have an address that is not this machine's (IP_TRANSPARENT). The answers to that address must come here and not to its owner: the kernel marks the connection when
-it begins and the packets that belong to it, and a rule routes marked ones to this machine. Needs nf_tables; without it relays speak in their own name.
+A socket may have an address that is not this machine's (IP_TRANSPARENT). The answers to that address must come here and
+not to its owner: the kernel marks the connection when it begins and the packets that belong to it, and a rule routes
+marked ones to this machine. Needs nf_tables; without it relays speak in their own name.
 """
 
 import errno

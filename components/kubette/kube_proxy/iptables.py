@@ -1,4 +1,6 @@
-"""The iptables back-end: writes rules with `iptables-restore`, keeps the jumps into them, forgets UDP flows whose endpoint is gone."""
+"""The iptables back-end: writes rules with `iptables-restore`, keeps the jumps into them, forgets UDP flows whose
+endpoint is gone.
+"""
 
 import asyncio
 import os
@@ -18,7 +20,10 @@ _LOCK_WAIT = ("-w", "5")  # another process may hold the xtables lock
 
 
 async def _run(*command: str, text: str = "") -> tuple[int, str, str]:
-    """(exit code, output, errors). The input is a file in memory: a program that ends without reading it breaks no pipe."""
+    """(exit code, output, errors).
+
+    The input is a file in memory: a program that ends without reading it breaks no pipe.
+    """
     pipe = asyncio.subprocess.PIPE
     fd = descriptors.memory_file("rules")
     try:
@@ -33,7 +38,10 @@ async def _run(*command: str, text: str = "") -> tuple[int, str, str]:
 
 
 async def refusal() -> str:
-    """Why rules cannot be written here, nothing if they can. The programs may be there and the kernel refuse them, or parts of what we write: so a few rules are written."""
+    """Why rules cannot be written here, nothing if they can.
+
+    The programs may be there and the kernel refuse them, or parts of what we write: so a few rules are written.
+    """
     missing = [program for program in ("iptables-restore", "iptables-save") if not shutil.which(program)]
     if missing:
         return f"{missing[0]} is not on this machine"
@@ -50,16 +58,22 @@ async def refusal() -> str:
 class Iptables:
     """Rules as last written, so that an unchanged world costs nothing."""
 
-    def __init__(self, cluster_cidr: str, masquerade_all: bool, registry: Registry, localhost_node_ports: bool = True) -> None:
+    def __init__(
+        self, cluster_cidr: str, masquerade_all: bool, registry: Registry, localhost_node_ports: bool = True
+    ) -> None:
         self._cluster_cidr = cluster_cidr
         self._masquerade_all = masquerade_all
         self._localhost_node_ports = localhost_node_ports
         self._written = ""
         self._flows = UdpFlows()
         self._rules = registry.gauge(
-            "kubeproxy_sync_proxy_rules_iptables_total", "Total number of iptables rules owned by kube-proxy", ("ip_family", "table")
+            "kubeproxy_sync_proxy_rules_iptables_total",
+            "Total number of iptables rules owned by kube-proxy",
+            ("ip_family", "table"),
         )
-        self._failures = registry.counter("kubeproxy_sync_proxy_rules_iptables_restore_failures_total", "Cumulative proxy iptables restore failures")
+        self._failures = registry.counter(
+            "kubeproxy_sync_proxy_rules_iptables_restore_failures_total", "Cumulative proxy iptables restore failures"
+        )
 
     async def prepare(self) -> None:
         """Make the chains and the jumps into them; existing rules of an earlier run keep working meanwhile."""
@@ -70,13 +84,17 @@ class Iptables:
         if self._localhost_node_ports:
             localhost_node_ports.allow()
 
-    async def apply(self, ports: Sequence[ServicePort], pod_network: str = "", node_port_ips: tuple[str, ...] = EVERY) -> None:
+    async def apply(
+        self, ports: Sequence[ServicePort], pod_network: str = "", node_port_ips: tuple[str, ...] = EVERY
+    ) -> None:
         """Raises RuntimeError with the program's words; the caller tries again."""
         text = rules.render(ports, self._cluster_cidr, masquerade_all=self._masquerade_all, node_port_ips=node_port_ips)
         if text == self._written:
             return
         stale = await self._our_chains()
-        text_now = rules.render(ports, self._cluster_cidr, stale, masquerade_all=self._masquerade_all, node_port_ips=node_port_ips)
+        text_now = rules.render(
+            ports, self._cluster_cidr, stale, masquerade_all=self._masquerade_all, node_port_ips=node_port_ips
+        )
         code, _, err = await _run("iptables-restore", *_LOCK_WAIT, "--noflush", text=text_now)
         if code:
             self._failures.inc()
@@ -89,7 +107,9 @@ class Iptables:
     async def _our_chains(self) -> list[str]:
         _, saved, _ = await _run("iptables-save", "-t", "nat")
         names = (line[1:].split()[0] for line in saved.splitlines() if line.startswith(":KUBE-"))
-        return [name for name in names if name.startswith(("KUBE-SVC-", "KUBE-SVL-", "KUBE-EXT-", "KUBE-SEP-", "KUBE-FW-"))]
+        return [
+            name for name in names if name.startswith(("KUBE-SVC-", "KUBE-SVL-", "KUBE-EXT-", "KUBE-SEP-", "KUBE-FW-"))
+        ]
 
     async def cleanup(self) -> None:
         """Take every rule and chain of ours away."""
@@ -102,5 +122,7 @@ class Iptables:
         for table in ("filter", "nat"):
             _, saved, _ = await _run("iptables-save", "-t", table)
             chains = [line[1:].split()[0] for line in saved.splitlines() if line.startswith(":KUBE-")]
-            text = "\n".join([f"*{table}", *(f":{c} - [0:0]" for c in chains), *(f"-X {c}" for c in chains), "COMMIT", ""])
+            text = "\n".join(
+                [f"*{table}", *(f":{c} - [0:0]" for c in chains), *(f"-X {c}" for c in chains), "COMMIT", ""]
+            )
             await _run("iptables-restore", *_LOCK_WAIT, "--noflush", text=text)

@@ -1,4 +1,6 @@
-"""Node ports on 127.0.0.1: the kernel lets a packet from there leave the machine, to a pod, only where it is told to."""
+"""Node ports on 127.0.0.1: the kernel lets a packet from there leave the machine, to a pod,
+only where it is told to.
+"""
 
 from pathlib import Path
 

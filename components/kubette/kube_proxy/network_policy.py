@@ -1,8 +1,8 @@
 """Pure: what NetworkPolicies let pass, for each pod of one node, as ranges of addresses and ports.
 
-The API's definition, turned round: it says for a policy which pods it isolates and what it allows; the packet filter asks for a pod who may reach it
-and whom it may reach. A pod that no policy selects in a direction is free in it; for one that is selected, what its policies allow adds up.
-Names of ports are those of the pod that is talked to.
+The API's definition, turned round: it says for a policy which pods it isolates and what it allows; the packet filter
+asks for a pod who may reach it and whom it may reach. A pod that no policy selects in a direction is free in it; for
+one that is selected, what its policies allow adds up. Names of ports are those of the pod that is talked to.
 """
 
 import ipaddress
@@ -57,21 +57,34 @@ class _Pod:
 
 
 def slim_pod(pod: Object) -> Object:
-    """What policies look at, so that a cache of all pods stays small, and equal where nothing of interest has changed."""
+    """What policies look at, so that a cache of all pods stays small,
+    and equal where nothing of interest has changed.
+    """
     metadata = pod["metadata"]
     spec = pod.get("spec") or {}
     status = pod.get("status") or {}
-    containers = [*(spec.get("containers") or ()), *(c for c in spec.get("initContainers") or () if c.get("restartPolicy") == "Always")]
+    containers = [
+        *(spec.get("containers") or ()),
+        *(c for c in spec.get("initContainers") or () if c.get("restartPolicy") == "Always"),
+    ]
     ports = [port for container in containers for port in container.get("ports") or () if port.get("name")]
     return {
-        "metadata": {key: metadata[key] for key in ("name", "namespace", "uid", "resourceVersion", "labels") if key in metadata},
-        "spec": {"nodeName": spec.get("nodeName", ""), "hostNetwork": bool(spec.get("hostNetwork")), "containers": [{"ports": ports}]},
+        "metadata": {
+            key: metadata[key] for key in ("name", "namespace", "uid", "resourceVersion", "labels") if key in metadata
+        },
+        "spec": {
+            "nodeName": spec.get("nodeName", ""),
+            "hostNetwork": bool(spec.get("hostNetwork")),
+            "containers": [{"ports": ports}],
+        },
         "status": {"phase": status.get("phase", ""), "podIPs": status.get("podIPs") or []},
     }
 
 
 def _pods(pods: Iterable[Object]) -> list[_Pod]:
-    """Pods with a place in the network of pods: those of the host's network are the node's traffic, those that have ended gave their address back."""
+    """Pods with a place in the network of pods: those of the host's network are the node's traffic, those that have
+    ended gave their address back.
+    """
     found = []
     for pod in map(slim_pod, pods):
         spec = pod["spec"]
@@ -80,14 +93,18 @@ def _pods(pods: Iterable[Object]) -> list[_Pod]:
         if spec["hostNetwork"] or status["phase"] in ("Succeeded", "Failed"):
             continue
         address = next((each["ip"] for each in status["podIPs"] if "." in each.get("ip", "")), "")
-        ports = tuple((p["name"], p.get("protocol") or "TCP", p["containerPort"]) for p in spec["containers"][0]["ports"])
+        ports = tuple(
+            (p["name"], p.get("protocol") or "TCP", p["containerPort"]) for p in spec["containers"][0]["ports"]
+        )
         found.append(_Pod(metadata["namespace"], metadata.get("labels") or {}, spec["nodeName"], address, ports))
     return found
 
 
 def compile_rules(policies: Iterable[Object], pods: Iterable[Object], namespaces: Iterable[Object], node: str) -> Rules:
     """The rules of the pods of `node`."""
-    world = _World(list(policies), _pods(pods), {n["metadata"]["name"]: n["metadata"].get("labels") or {} for n in namespaces})
+    world = _World(
+        list(policies), _pods(pods), {n["metadata"]["name"]: n["metadata"].get("labels") or {} for n in namespaces}
+    )
     local = [pod for pod in world.pods if pod.node == node and pod.address]
     ingress = {}
     egress = {}
@@ -102,7 +119,9 @@ def compile_rules(policies: Iterable[Object], pods: Iterable[Object], namespaces
 def compile_readable(
     policies: Sequence[Object], pods: Sequence[Object], namespaces: Sequence[Object], node: str
 ) -> tuple[Rules, list[tuple[Object, Exception]]]:
-    """The rules of all policies that mean something, and the others with what is wrong: one must not be in the way of the rest."""
+    """The rules of all policies that mean something, and the others with what is wrong: one must not be in the way of
+    the rest.
+    """
     try:
         return compile_rules(policies, pods, namespaces, node), []
     except _UNREADABLE:
@@ -121,7 +140,11 @@ def is_isolated(pod: Object, policies: Iterable[Object]) -> bool:
     """Whether any policy selects it."""
     labels = pod["metadata"].get("labels") or {}
     namespace = pod["metadata"]["namespace"]
-    selectors = [get_in(policy, "spec", "podSelector") or {} for policy in policies if policy["metadata"]["namespace"] == namespace]
+    selectors = [
+        get_in(policy, "spec", "podSelector") or {}
+        for policy in policies
+        if policy["metadata"]["namespace"] == namespace
+    ]
     try:
         return any(from_label_selector(selector).matches(labels) for selector in selectors)
     except _UNREADABLE:
@@ -158,7 +181,9 @@ class _World:
                     peers = self._peers(rule.get("from" if direction == "Ingress" else "to"), namespace)
                     for ports, these in self._ports(rule.get("ports"), peers, direction, pod):
                         ranges.setdefault(ports, []).extend(these)
-            self._known[key] = tuple(sorted(Allowance(*ports, merge(these)) for ports, these in ranges.items() if these))
+            self._known[key] = tuple(
+                sorted(Allowance(*ports, merge(these)) for ports, these in ranges.items() if these)
+            )
         return self._known[key]
 
     def _peers(self, peers: Sequence[Object] | None, namespace: str) -> tuple[Range, ...]:
@@ -169,7 +194,9 @@ class _World:
             if block := peer.get("ipBlock"):
                 found += _block(block)
                 continue
-            of_namespace = from_label_selector(peer["namespaceSelector"]) if peer.get("namespaceSelector") is not None else None
+            of_namespace = (
+                from_label_selector(peer["namespaceSelector"]) if peer.get("namespaceSelector") is not None else None
+            )
             of_pod = from_label_selector(peer["podSelector"]) if peer.get("podSelector") is not None else Selector()
             found += [
                 (pod.number, pod.number)
@@ -179,7 +206,11 @@ class _World:
         return merge(found)
 
     def _is_there(self, own: str, selector: Selector | None, policy_namespace: str) -> bool:
-        return own == policy_namespace if selector is None else own in self._namespaces and selector.matches(self._namespaces[own])
+        return (
+            own == policy_namespace
+            if selector is None
+            else own in self._namespaces and selector.matches(self._namespaces[own])
+        )
 
     def _ports(
         self, ports: Sequence[Object] | None, peers: tuple[Range, ...], direction: str, pod: _Pod

@@ -1,7 +1,9 @@
-"""The nftables back-end: Services as rules of the kernel's packet filter, written by netlink, so that no program is needed (upstream: pkg/proxy/nftables).
+"""The nftables back-end: Services as rules of the kernel's packet filter, written by netlink, so that no program is
+needed (upstream: pkg/proxy/nftables).
 
-A packet's destination is looked up in a map, however many Services there are. The decisions are those of the iptables back-end (`rules.py`), in upstream's table and with
-chains named like its own. Rules are replaced as a whole, in one transaction; the sets that remember clients for session affinity stay.
+A packet's destination is looked up in a map, however many Services there are. The decisions are those of the iptables
+back-end (`rules.py`), in upstream's table and with chains named like its own. Rules are replaced as a whole, in one
+transaction; the sets that remember clients for session affinity stay.
 """
 
 import asyncio
@@ -42,7 +44,9 @@ class Nftables:
     async def prepare(self) -> None:
         localhost_node_ports.allow()
 
-    async def apply(self, ports: Sequence[ServicePort], pod_network: str = "", node_port_ips: tuple[str, ...] = EVERY) -> None:
+    async def apply(
+        self, ports: Sequence[ServicePort], pod_network: str = "", node_port_ips: tuple[str, ...] = EVERY
+    ) -> None:
         """Raises OSError; what was written before stays in force then."""
         if (ports, node_port_ips) != self._written:
             await asyncio.to_thread(self._write, ports, node_port_ips)
@@ -116,7 +120,9 @@ class _Rules:
                 # What does not come from a pod must come back through this machine.
                 masquerade = [nftables.source() + nftables.outside(*self._pods) + nftables.add_mark(MASQUERADE_MARK)]
             endpoints = self._balance(port, "local" if port.internal_local else "endpoints", port.endpoints)
-            self._lead(port, port.cluster_ip, self._chain(_name("service", port), *masquerade, nftables.jump(endpoints)))
+            self._lead(
+                port, port.cluster_ip, self._chain(_name("service", port), *masquerade, nftables.jump(endpoints))
+            )
         addresses = (*port.external_ips, *port.load_balancer_ips)
         if (port.node_port or addresses) and (port.external_endpoints or port.cluster_endpoints):
             chain = self._external(port)
@@ -126,7 +132,9 @@ class _Rules:
                 self._jumps["service-nodeports"][nftables.port_key(port.protocol.upper(), port.node_port)] = chain
         if port.source_ranges and port.load_balancer_ips:
             passing = [
-                nftables.source() + nftables.between(*found) + nftables.verdict(nftables.RETURN) for r in port.source_ranges if (found := _network(r))
+                nftables.source() + nftables.between(*found) + nftables.verdict(nftables.RETURN)
+                for r in port.source_ranges
+                if (found := _network(r))
             ]
             firewall = self._chain(_name("firewall", port), *passing, nftables.verdict(nftables.DROP))
             for address in port.load_balancer_ips:
@@ -156,9 +164,16 @@ class _Rules:
         if name in self.chains:
             return name
         chains = [self._endpoint(port, endpoint) for endpoint in endpoints]
-        held = [nftables.source() + nftables.is_in(f"affinity-{chain}") + nftables.jump(chain) for chain in chains if port.affinity_s]
+        held = [
+            nftables.source() + nftables.is_in(f"affinity-{chain}") + nftables.jump(chain)
+            for chain in chains
+            if port.affinity_s
+        ]
         count = len(chains)
-        spread = [(nftables.chance(count - index) if index < count - 1 else b"") + nftables.jump(chain) for index, chain in enumerate(chains)]
+        spread = [
+            (nftables.chance(count - index) if index < count - 1 else b"") + nftables.jump(chain)
+            for index, chain in enumerate(chains)
+        ]
         return self._chain(name, *held, *spread)
 
     def _endpoint(self, port: ServicePort, endpoint: Endpoint) -> str:
@@ -166,7 +181,9 @@ class _Rules:
         if name in self.chains:
             return name
         # A pod that reaches itself through its Service must not see its own address as the source.
-        rules = [nftables.source() + nftables.equals(socket.inet_aton(endpoint.address)) + nftables.add_mark(MASQUERADE_MARK)]
+        rules = [
+            nftables.source() + nftables.equals(socket.inet_aton(endpoint.address)) + nftables.add_mark(MASQUERADE_MARK)
+        ]
         if port.affinity_s:
             affinity = f"affinity-{name}"
             if self._before is None or affinity not in self._before.affinities:
@@ -177,7 +194,10 @@ class _Rules:
         return self._chain(name, *rules, protocol + nftables.lead_to(endpoint.address, endpoint.port))
 
     def _nowhere_to_go(self, port: ServicePort) -> None:
-        """Without any endpoint refuse at once. Where only those of this node count and it has none, other nodes would answer: be silent."""
+        """Without any endpoint refuse at once.
+
+        Where only those of this node count and it has none, other nodes would answer: be silent.
+        """
         verdict = "drop-chain" if port.cluster_endpoints or port.local_endpoints else "reject-chain"
         addresses = [] if port.endpoints else [port.cluster_ip]
         if not port.external_endpoints:
@@ -185,7 +205,9 @@ class _Rules:
             if port.node_port:
                 self._jumps["no-endpoint-nodeports"][nftables.port_key(port.protocol.upper(), port.node_port)] = verdict
         for address in addresses:
-            self._jumps["no-endpoint-services"][nftables.service_key(address, port.protocol.upper(), port.port)] = verdict
+            self._jumps["no-endpoint-services"][nftables.service_key(address, port.protocol.upper(), port.port)] = (
+                verdict
+            )
 
     # -- where packets come in
 
@@ -197,13 +219,19 @@ class _Rules:
         self._chain(
             "services",
             nftables.service() + nftables.look_up_verdict("service-ips"),
-            *(match + nftables.protocol_and_port() + nftables.look_up_verdict("service-nodeports") for match in to_here),
+            *(
+                match + nftables.protocol_and_port() + nftables.look_up_verdict("service-nodeports")
+                for match in to_here
+            ),
         )
         is_new = nftables.is_new()
         self._chain(
             "endpoints-check",
             is_new + nftables.service() + nftables.look_up_verdict("no-endpoint-services"),
-            *(is_new + match + nftables.protocol_and_port() + nftables.look_up_verdict("no-endpoint-nodeports") for match in to_here),
+            *(
+                is_new + match + nftables.protocol_and_port() + nftables.look_up_verdict("no-endpoint-nodeports")
+                for match in to_here
+            ),
         )
         self._chain("localnet-check", nftables.intrudes_on_loopback() + nftables.verdict(nftables.DROP))
         self._chain("firewall-check", is_new + nftables.service() + nftables.look_up_verdict("firewall-ips"))
@@ -227,7 +255,9 @@ class _Rules:
 
 
 def _name(kind: str, port: ServicePort, more: str = "") -> str:
-    """Like upstream's: `service-ULMVA6XW-default/web/tcp/http`, where what people read may be cut, and the hash tells them apart."""
+    """Like upstream's: `service-ULMVA6XW-default/web/tcp/http`, where what people read may be cut, and the hash tells
+    them apart.
+    """
     text = f"{port.namespace}/{port.name}/{port.protocol}/{port.port_name}{more}"
     return f"{kind}-{hashlib.sha256(text.encode()).hexdigest()[:8].upper()}-{text}"[:110]
 

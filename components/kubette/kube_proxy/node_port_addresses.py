@@ -33,8 +33,17 @@ def choose(wanted: Sequence[str], node: Object, of_machine: Iterable[str]) -> tu
     """`EVERY`, or some addresses, perhaps none."""
     if PRIMARY in wanted:
         known = get_in(node, "status", "addresses") or ()
-        return tuple(a["address"] for kind in ("InternalIP", "ExternalIP") for a in known if a["type"] == kind and ":" not in a["address"])[:1]
+        return tuple(
+            a["address"]
+            for kind in ("InternalIP", "ExternalIP")
+            for a in known
+            if a["type"] == kind and ":" not in a["address"]
+        )[:1]
     networks = [ipaddress.ip_network(each, strict=False) for each in wanted if ":" not in each]
     if not networks or any(network.prefixlen == 0 for network in networks):
         return EVERY
-    return tuple(sorted({address for address in of_machine if any(ipaddress.ip_address(address) in network for network in networks)}))
+    return tuple(
+        sorted(
+            {address for address in of_machine if any(ipaddress.ip_address(address) in network for network in networks)}
+        )
+    )

@@ -1,7 +1,8 @@
 """Enforces NetworkPolicies on this node: the part that upstream leaves to a network plugin's agent.
 
-It watches policies. Only while there is one does it also watch pods and namespaces, compile the rules of this node's pods and hand them to the kernel. The rules outlive this
-process: while it is restarted, or the API server is away, what was allowed last stays allowed. A node that cannot enforce says so in an event on every policy.
+It watches policies. Only while there is one does it also watch pods and namespaces, compile the rules of this node's
+pods and hand them to the kernel. The rules outlive this process: while it is restarted, or the API server is away, what
+was allowed last stays allowed. A node that cannot enforce says so in an event on every policy.
 """
 
 import asyncio
@@ -70,7 +71,9 @@ class PolicyAgent:
             # Rules before all pods are known would forbid what is allowed.
             await pods.wait_synced()
             await namespaces.wait_synced()
-            await stack.enter_async_context(pod_announcement.listening(lambda pod, address: self._pod_starts(pods, pod, address)))
+            await stack.enter_async_context(
+                pod_announcement.listening(lambda pod, address: self._pod_starts(pods, pod, address))
+            )
             while policies := self._policies.list():
                 self._dirty.clear()
                 known = self._with_addresses(pods.list())
@@ -121,7 +124,9 @@ class PolicyAgent:
 
     def _pod_updated(self, old: Object, new: Object) -> None:
         """Most updates of a pod change nothing that a policy asks for."""
-        if any(old[part] != new[part] for part in ("spec", "status")) or old["metadata"].get("labels") != new["metadata"].get("labels"):
+        if any(old[part] != new[part] for part in ("spec", "status")) or old["metadata"].get("labels") != new[
+            "metadata"
+        ].get("labels"):
             self._dirty.set()
 
     async def _remove(self) -> None:
@@ -141,5 +146,7 @@ class PolicyAgent:
         for policy, reason in new:
             log.error("Failed to enforce network policy", err=reason, policy=meta.key(policy))
             about = {"apiVersion": NETWORK_POLICIES.api_version, "kind": NETWORK_POLICIES.kind, **policy}
-            recorder.event(about, WARNING, "NetworkPolicyNotEnforced", f"{self._node} does not enforce this policy: {reason}")
+            recorder.event(
+                about, WARNING, "NetworkPolicyNotEnforced", f"{self._node} does not enforce this policy: {reason}"
+            )
         await recorder.flush()

@@ -1,8 +1,9 @@
 """The rules of NetworkPolicies in the kernel of this machine: one table of nf_tables, replaced whole.
 
-Every packet between a pod and anybody else is forwarded by the pod's machine, after kube-proxy has put the true pod in place of a Service's address and before
-a source is masqueraded: there both addresses are the pods' own. What the machine itself says to its pods is not forwarded, so probes always pass.
-The relays of userspace mode speak in the name of a pod; their packets have a mark, and are judged as if they were forwarded.
+Every packet between a pod and anybody else is forwarded by the pod's machine, after kube-proxy has put the true pod in
+place of a Service's address and before a source is masqueraded: there both addresses are the pods' own. What the
+machine itself says to its pods is not forwarded, so probes always pass. The relays of userspace mode speak in the name
+of a pod; their packets have a mark, and are judged as if they were forwarded.
 """
 
 import socket
@@ -43,7 +44,13 @@ def _table(rules: Rules) -> nftables.Batch:
     accept = nftables.verdict(nftables.ACCEPT)
     state = nftables.connection_state() + nftables.masked(nftables.ESTABLISHED_OR_RELATED)
     batch.rule("judge", state, nftables.differs(bytes(4)), accept)
-    batch.rule("judge", nftables.source_and_destination(), nftables.is_in("themselves"), accept, comment="a pod always reaches itself")
+    batch.rule(
+        "judge",
+        nftables.source_and_destination(),
+        nftables.is_in("themselves"),
+        accept,
+        comment="a pod always reaches itself",
+    )
     batch.rule("judge", nftables.source(), nftables.look_up_verdict("egress"))
     batch.rule("judge", nftables.destination(), nftables.look_up_verdict("ingress"))
     batch.hooked_chain("forward", nftables.FORWARD, nftables.FILTER)
@@ -55,7 +62,10 @@ def _table(rules: Rules) -> nftables.Batch:
 
 
 class _Table:
-    """Writes what pods may do. Equal pods share a chain, equal peers a set: a workload of many pods makes no more rules than one."""
+    """Writes what pods may do.
+
+    Equal pods share a chain, equal peers a set: a workload of many pods makes no more rules than one.
+    """
 
     def __init__(self) -> None:
         self.batch = nftables.Batch(TABLE)
@@ -63,14 +73,20 @@ class _Table:
         self._sets: dict[tuple[Range, ...], str] = {}
 
     def directions(self, rules: Rules) -> None:
-        for direction, peer, by_address in (("ingress", nftables.source(), rules.ingress), ("egress", nftables.destination(), rules.egress)):
+        for direction, peer, by_address in (
+            ("ingress", nftables.source(), rules.ingress),
+            ("egress", nftables.destination(), rules.egress),
+        ):
             chains: dict[Allowances, str] = {}
             for allowances in by_address.values():
                 if allowances not in chains:
                     chains[allowances] = f"{direction}-{len(chains) + 1}"
                     self._chain(chains[allowances], allowances, peer)
             self.batch.verdict_map(direction, nftables.ADDRESS)
-            self.batch.add_jumps(direction, [(socket.inet_aton(address), chains[allowances]) for address, allowances in by_address.items()])
+            self.batch.add_jumps(
+                direction,
+                [(socket.inet_aton(address), chains[allowances]) for address, allowances in by_address.items()],
+            )
 
     def _chain(self, name: str, allowances: Allowances, peer: bytes) -> None:
         """What is allowed returns, to be judged in the other direction too."""
@@ -94,5 +110,7 @@ def _ports(allowance: Allowance) -> bytes:
     if (allowance.first_port, allowance.last_port) == (0, PORT_MAX):
         return matched
     return (
-        matched + nftables.destination_port() + nftables.between(*(port.to_bytes(2, "big") for port in (allowance.first_port, allowance.last_port)))
+        matched
+        + nftables.destination_port()
+        + nftables.between(*(port.to_bytes(2, "big") for port in (allowance.first_port, allowance.last_port)))
     )

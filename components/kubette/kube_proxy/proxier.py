@@ -1,4 +1,6 @@
-"""The loop: whenever Services, EndpointSlices or the node change, compute the ports and bring the back-end up to date."""
+"""The loop: whenever Services, EndpointSlices or the node change,
+compute the ports and bring the back-end up to date.
+"""
 
 import asyncio
 import socket
@@ -83,7 +85,9 @@ class Proxier:
         if node is None:
             return True
         taints = get_in(node, "spec", "taints") or ()
-        return not node["metadata"].get("deletionTimestamp") and all(t["key"] != "ToBeDeletedByClusterAutoscaler" for t in taints)
+        return not node["metadata"].get("deletionTimestamp") and all(
+            t["key"] != "ToBeDeletedByClusterAutoscaler" for t in taints
+        )
 
     def pod_network(self) -> str:
         """The addresses of this node's pods, nothing while they are not known."""
@@ -91,7 +95,9 @@ class Proxier:
         return str(get_in(node, "spec", "podCIDR") or "")
 
     def _node_port_ips(self) -> tuple[str, ...]:
-        return node_port_addresses.choose(self._node_port_addresses, self._nodes.get(self._node) or {}, _addresses_of_machine())
+        return node_port_addresses.choose(
+            self._node_port_addresses, self._nodes.get(self._node) or {}, _addresses_of_machine()
+        )
 
     async def run(self) -> None:
         await self._backend.prepare()
@@ -136,4 +142,8 @@ def _addresses_of_machine() -> Iterator[str]:
     import psutil
 
     for interface, addresses in psutil.net_if_addrs().items():
-        yield from (a.address for a in addresses if a.family == socket.AF_INET and (interface != "lo" or a.address.startswith("127.")))
+        yield from (
+            a.address
+            for a in addresses
+            if a.family == socket.AF_INET and (interface != "lo" or a.address.startswith("127."))
+        )

@@ -17,11 +17,29 @@ JUMPS = (
     ("filter", "KUBE-FIREWALL", "OUTPUT", "", ()),
     ("filter", "KUBE-NODEPORTS", "INPUT", "kubernetes health check service ports", ()),
     *(
-        ("filter", "KUBE-PROXY-FIREWALL", parent, "kubernetes load balancer firewall", ("-m", "conntrack", "--ctstate", "NEW"))
+        (
+            "filter",
+            "KUBE-PROXY-FIREWALL",
+            parent,
+            "kubernetes load balancer firewall",
+            ("-m", "conntrack", "--ctstate", "NEW"),
+        )
         for parent in ("INPUT", "OUTPUT", "FORWARD")
     ),
-    ("filter", "KUBE-EXTERNAL-SERVICES", "INPUT", "kubernetes externally-visible service portals", ("-m", "conntrack", "--ctstate", "NEW")),
-    ("filter", "KUBE-EXTERNAL-SERVICES", "FORWARD", "kubernetes externally-visible service portals", ("-m", "conntrack", "--ctstate", "NEW")),
+    (
+        "filter",
+        "KUBE-EXTERNAL-SERVICES",
+        "INPUT",
+        "kubernetes externally-visible service portals",
+        ("-m", "conntrack", "--ctstate", "NEW"),
+    ),
+    (
+        "filter",
+        "KUBE-EXTERNAL-SERVICES",
+        "FORWARD",
+        "kubernetes externally-visible service portals",
+        ("-m", "conntrack", "--ctstate", "NEW"),
+    ),
     ("filter", "KUBE-SERVICES", "FORWARD", "kubernetes service portals", ("-m", "conntrack", "--ctstate", "NEW")),
     ("filter", "KUBE-SERVICES", "OUTPUT", "kubernetes service portals", ("-m", "conntrack", "--ctstate", "NEW")),
     ("filter", "KUBE-FORWARD", "FORWARD", "kubernetes forwarding rules", ()),
@@ -39,7 +57,8 @@ COMMIT
 *nat
 :KUBE-PROXY-CANARY - [0:0]
 -A KUBE-PROXY-CANARY -m statistic --mode random --probability 0.5 -j MARK --or-mark {MASQUERADE_MARK}
--A KUBE-PROXY-CANARY -m mark --mark {MASQUERADE_MARK}/{MASQUERADE_MARK} -m tcp -p tcp -j DNAT --to-destination 10.0.0.1:80
+-A KUBE-PROXY-CANARY -m mark --mark {MASQUERADE_MARK}/{MASQUERADE_MARK} -m tcp -p tcp -j DNAT \
+--to-destination 10.0.0.1:80
 -A KUBE-PROXY-CANARY -j MASQUERADE --random-fully
 COMMIT
 """,
@@ -51,7 +70,9 @@ def _table_lines(saved: str, wanted: str) -> list[str]:
     """The lines of one table in what `iptables-save` printed."""
     lines = saved.splitlines()
     begin = next((number for number, line in enumerate(lines) if line == f"*{wanted}"), len(lines))
-    return lines[begin + 1 : next((number for number in range(begin, len(lines)) if lines[number] == "COMMIT"), len(lines))]
+    return lines[
+        begin + 1 : next((number for number in range(begin, len(lines)) if lines[number] == "COMMIT"), len(lines))
+    ]
 
 
 def missing_jumps(saved: str) -> str:
@@ -61,7 +82,10 @@ def missing_jumps(saved: str) -> str:
         lines = _table_lines(saved, table)
         jumps = [each for each in JUMPS if each[0] == table]
         made = {line[1:].split()[0] for line in lines if line.startswith(":")}
-        text += [f"*{table}", *(f":{chain} - [0:0]" for chain in dict.fromkeys(each[1] for each in jumps) if chain not in made)]
+        text += [
+            f"*{table}",
+            *(f":{chain} - [0:0]" for chain in dict.fromkeys(each[1] for each in jumps) if chain not in made),
+        ]
         for _, chain, parent, comment, match in jumps:
             if not any(line.startswith(f"-A {parent} ") and line.endswith(f"-j {chain}") for line in lines):
                 words = [*match, *(["-m", "comment", "--comment", f'"{comment}"'] if comment else [])]
@@ -75,7 +99,11 @@ def without_jumps(saved: str) -> str:
     text = []
     ours = {f"-j {chain}" for _, chain, *_ in JUMPS}
     for table in ("filter", "nat"):
-        gone = ["-D" + line[2:] for line in _table_lines(saved, table) if not line.startswith("-A KUBE-") and line[line.rfind("-j ") :] in ours]
+        gone = [
+            "-D" + line[2:]
+            for line in _table_lines(saved, table)
+            if not line.startswith("-A KUBE-") and line[line.rfind("-j ") :] in ours
+        ]
         text += [f"*{table}", *gone, "COMMIT"]
     return "\n".join([*text, ""])
 
@@ -137,10 +165,19 @@ def render(
             _external(tables, port, cluster_cidr)
     # Last in KUBE-SERVICES: whatever is addressed to this machine itself may be a node port.
     last = "kubernetes service nodeports; NOTE: this must be the last rule in this chain"
-    to_here = ["-m addrtype --dst-type LOCAL"] if node_port_ips == EVERY else [f"-d {address}" for address in node_port_ips]
+    to_here = (
+        ["-m addrtype --dst-type LOCAL"] if node_port_ips == EVERY else [f"-d {address}" for address in node_port_ips]
+    )
     tables.nat += [f'-A KUBE-SERVICES -m comment --comment "{last}" {match} -j KUBE-NODEPORTS' for match in to_here]
     gone = [c for c in stale_chains if c not in tables.chains]
-    filter_chains = ("KUBE-SERVICES", "KUBE-EXTERNAL-SERVICES", "KUBE-FORWARD", "KUBE-NODEPORTS", "KUBE-FIREWALL", "KUBE-PROXY-FIREWALL")
+    filter_chains = (
+        "KUBE-SERVICES",
+        "KUBE-EXTERNAL-SERVICES",
+        "KUBE-FORWARD",
+        "KUBE-NODEPORTS",
+        "KUBE-FIREWALL",
+        "KUBE-PROXY-FIREWALL",
+    )
     nat_chains = ["KUBE-SERVICES", "KUBE-NODEPORTS", "KUBE-POSTROUTING", "KUBE-MARK-MASQ", *tables.chains, *gone]
     lines = ["*filter", *(f":{c} - [0:0]" for c in filter_chains), *tables.filter, "COMMIT"]
     lines += ["*nat", *(f":{c} - [0:0]" for c in nat_chains), *tables.nat, *(f"-X {c}" for c in gone), "COMMIT", ""]
@@ -153,15 +190,22 @@ def _fixed(tables: _Tables) -> None:
         # A packet that belongs to no connection would reach a client untranslated, which resets its connection.
         "-A KUBE-FORWARD -m conntrack --ctstate INVALID -j DROP",
         f'-A KUBE-FORWARD -m comment --comment "kubernetes forwarding rules" -m mark --mark {mark} -j ACCEPT',
-        '-A KUBE-FORWARD -m comment --comment "kubernetes forwarding conntrack rule" -m conntrack --ctstate RELATED,ESTABLISHED -j ACCEPT',
-        # Node ports on 127.0.0.1 need `route_localnet`, with which others could send to what listens on the loopback alone.
+        (
+            '-A KUBE-FORWARD -m comment --comment "kubernetes forwarding conntrack rule" -m conntrack --ctstate '
+            "RELATED,ESTABLISHED -j ACCEPT"
+        ),
+        # Node ports on 127.0.0.1 need `route_localnet`, with which others could send to what listens on the loopback
+        # alone.
         '-A KUBE-FIREWALL -m comment --comment "block incoming localnet connections" -d 127.0.0.0/8 ! -s 127.0.0.0/8'
         " -m conntrack ! --ctstate RELATED,ESTABLISHED,DNAT -j DROP",
     ]
     tables.nat += [
         f"-A KUBE-POSTROUTING -m mark ! --mark {mark} -j RETURN",
         f"-A KUBE-POSTROUTING -j MARK --xor-mark {MASQUERADE_MARK}",
-        '-A KUBE-POSTROUTING -m comment --comment "kubernetes service traffic requiring SNAT" -j MASQUERADE --random-fully',
+        (
+            '-A KUBE-POSTROUTING -m comment --comment "kubernetes service traffic requiring SNAT" -j '
+            "MASQUERADE --random-fully"
+        ),
         f"-A KUBE-MARK-MASQ -j MARK --or-mark {MASQUERADE_MARK}",
     ]
 
@@ -171,7 +215,10 @@ def _to(port: ServicePort, address: str, number: int) -> str:
 
 
 def _nowhere_to_go(tables: _Tables, port: ServicePort) -> None:
-    """Without any endpoint refuse at once instead of letting clients wait. Where only those of this node count and it has none, other nodes would answer: be silent."""
+    """Without any endpoint refuse at once instead of letting clients wait.
+
+    Where only those of this node count and it has none, other nodes would answer: be silent.
+    """
     nowhere = not port.cluster_endpoints and not port.local_endpoints
     words, verdict = ("has no endpoints", "REJECT") if nowhere else ("has no local endpoints", "DROP")
     comment = f'-m comment --comment "{port.full_name} {words}"'
@@ -222,28 +269,40 @@ def _external(tables: _Tables, port: ServicePort, cluster_cidr: str) -> None:
             tables.nat.append(f"-A {chain} {comment} -j KUBE-MARK-MASQ")
             tables.nat.append(f"-A {chain} -j {_cluster_chain(tables, port)}")
         for address in port.external_ips:
-            tables.nat.append(f'-A KUBE-SERVICES -m comment --comment "{port.full_name} external IP" {_to(port, address, port.port)} -j {chain}')
+            tables.nat.append(
+                f'-A KUBE-SERVICES -m comment --comment "{port.full_name} external IP" '
+                f"{_to(port, address, port.port)} -j {chain}"
+            )
         entrance = _firewall(tables, port, chain) if port.source_ranges and port.load_balancer_ips else chain
         for address in port.load_balancer_ips:
             tables.nat.append(
-                f'-A KUBE-SERVICES -m comment --comment "{port.full_name} loadbalancer IP" {_to(port, address, port.port)} -j {entrance}'
+                f'-A KUBE-SERVICES -m comment --comment "{port.full_name} loadbalancer IP" '
+                f"{_to(port, address, port.port)} -j {entrance}"
             )
         if port.node_port:
             protocol = port.protocol
             tables.nat.append(
-                f'-A KUBE-NODEPORTS -m comment --comment "{port.full_name}" -m {protocol} -p {protocol} --dport {port.node_port} -j {chain}'
+                f'-A KUBE-NODEPORTS -m comment --comment "{port.full_name}" -m {protocol} -p {protocol} --dport '
+                f"{port.node_port} -j {chain}"
             )
 
 
 def _firewall(tables: _Tables, port: ServicePort, chain: str) -> str:
-    """The chain before the load balancer's addresses, for a Service with source ranges: who is in none keeps that address, and is dropped by it."""
+    """The chain before the load balancer's addresses, for a Service with source ranges: who is in none keeps that
+    address, and is dropped by it.
+    """
     own = firewall_chain(port)
     tables.chain(own)
     comment = f'-m comment --comment "{port.full_name} loadbalancer IP"'
     tables.nat += [f"-A {own} {comment} -s {each} -j {chain}" for each in port.source_ranges]
-    tables.nat.append(f'-A {own} -m comment --comment "other traffic to {port.full_name} will be dropped by KUBE-PROXY-FIREWALL"')
+    tables.nat.append(
+        f'-A {own} -m comment --comment "other traffic to {port.full_name} will be dropped by KUBE-PROXY-FIREWALL"'
+    )
     refused = f'-m comment --comment "{port.full_name} traffic not accepted by {own}"'
-    tables.filter += [f"-A KUBE-PROXY-FIREWALL {refused} {_to(port, address, port.port)} -j DROP" for address in port.load_balancer_ips]
+    tables.filter += [
+        f"-A KUBE-PROXY-FIREWALL {refused} {_to(port, address, port.port)} -j DROP"
+        for address in port.load_balancer_ips
+    ]
     return own
 
 
@@ -264,7 +323,9 @@ def _balance(tables: _Tables, port: ServicePort, chain: str, endpoints: Sequence
         if port.affinity_s:
             own = endpoint_chain(port, endpoint)
             comment = f'-m comment --comment "{port.full_name} -> {endpoint.address}:{endpoint.port}"'
-            tables.nat.append(f"-A {chain} {comment} -m recent --name {own} --rcheck --seconds {port.affinity_s} --reap -j {own}")
+            tables.nat.append(
+                f"-A {chain} {comment} -m recent --name {own} --rcheck --seconds {port.affinity_s} --reap -j {own}"
+            )
     count = len(endpoints)
     for index, endpoint in enumerate(endpoints):
         own = endpoint_chain(port, endpoint)
@@ -281,4 +342,7 @@ def _balance(tables: _Tables, port: ServicePort, chain: str, endpoints: Sequence
         tables.nat.append(f"-A {own} {comment} -s {endpoint.address} -j KUBE-MARK-MASQ")
         recent = f" -m recent --name {own} --set" if port.affinity_s else ""
         protocol = port.protocol
-        tables.nat.append(f"-A {own} {comment}{recent} -m {protocol} -p {protocol} -j DNAT --to-destination {endpoint.address}:{endpoint.port}")
+        tables.nat.append(
+            f"-A {own} {comment}{recent} -m {protocol} -p {protocol} -j DNAT --to-destination "
+            f"{endpoint.address}:{endpoint.port}"
+        )

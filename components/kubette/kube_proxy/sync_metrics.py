@@ -1,4 +1,6 @@
-"""What upstream's dashboards ask a kube-proxy: how long a change takes until it is in the rules, what waits, and what leads nowhere (pkg/proxy/metrics)."""
+"""What upstream's dashboards ask a kube-proxy: how long a change takes until it is in the rules, what waits, and what
+leads nowhere (pkg/proxy/metrics).
+"""
 
 from collections.abc import Sequence
 
@@ -22,12 +24,21 @@ class SyncMetrics:
         self._clock = clock
         prefix = "kubeproxy_sync_proxy_rules"
         family = ("ip_family",)
-        self._duration = registry.histogram(f"{prefix}_duration_seconds", "SyncProxyRules latency in seconds", family, _SYNC_BUCKETS)
-        self._programming = registry.histogram(
-            "kubeproxy_network_programming_duration_seconds", "In Cluster Network Programming Latency in seconds", family, _PROGRAMMING_BUCKETS
+        self._duration = registry.histogram(
+            f"{prefix}_duration_seconds", "SyncProxyRules latency in seconds", family, _SYNC_BUCKETS
         )
-        self._queued = registry.gauge(f"{prefix}_last_queued_timestamp_seconds", "The last time a sync of proxy rules was queued", family)
-        self._last = registry.gauge(f"{prefix}_last_timestamp_seconds", "The last time proxy rules were successfully synced", family)
+        self._programming = registry.histogram(
+            "kubeproxy_network_programming_duration_seconds",
+            "In Cluster Network Programming Latency in seconds",
+            family,
+            _PROGRAMMING_BUCKETS,
+        )
+        self._queued = registry.gauge(
+            f"{prefix}_last_queued_timestamp_seconds", "The last time a sync of proxy rules was queued", family
+        )
+        self._last = registry.gauge(
+            f"{prefix}_last_timestamp_seconds", "The last time proxy rules were successfully synced", family
+        )
         self._nowhere = registry.gauge(
             f"{prefix}_no_local_endpoints_total",
             "Number of services with a Local traffic policy and no endpoints",
@@ -72,7 +83,11 @@ class SyncMetrics:
         self._triggered.clear()
         for _, pending in self._changes.values():
             pending.set(0)
-        internal = sum(port.internal_local and not port.local_endpoints and bool(port.cluster_endpoints) for port in ports)
-        external = sum(port.external_local and not port.local_endpoints and bool(port.cluster_endpoints) for port in ports)
+        internal = sum(
+            port.internal_local and not port.local_endpoints and bool(port.cluster_endpoints) for port in ports
+        )
+        external = sum(
+            port.external_local and not port.local_endpoints and bool(port.cluster_endpoints) for port in ports
+        )
         self._nowhere.set(internal, _FAMILY, "internal")
         self._nowhere.set(external, _FAMILY, "external")

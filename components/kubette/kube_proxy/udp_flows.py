@@ -1,4 +1,7 @@
-"""UDP flows have no end: the kernel would send them to a dead endpoint as long as their client keeps asking. So the connections it remembers are deleted when endpoints go."""
+"""UDP flows have no end: the kernel would send them to a dead endpoint as long as their client keeps asking.
+
+So the connections it remembers are deleted when endpoints go.
+"""
 
 import socket
 from collections.abc import Sequence
@@ -52,4 +55,6 @@ def _delete(flows: list[Where]) -> None:
     with NFCTSocket() as conntrack:
         for address, port in flows:
             for entry in conntrack.dump(tuple_orig=NFCTAttrTuple(proto=socket.IPPROTO_UDP, daddr=address, dport=port)):
-                conntrack.entry("del", tuple_orig=NFCTAttrTuple.from_netlink(socket.AF_INET, entry.get_attr("CTA_TUPLE_ORIG")))
+                conntrack.entry(
+                    "del", tuple_orig=NFCTAttrTuple.from_netlink(socket.AF_INET, entry.get_attr("CTA_TUPLE_ORIG"))
+                )

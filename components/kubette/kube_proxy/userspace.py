@@ -1,8 +1,9 @@
-"""The userspace back-end, for machines without iptables: service addresses become this machine's own, and their ports are relayed.
+"""The userspace back-end, for machines without iptables: service addresses become this machine's own, and their ports
+are relayed.
 
-A cluster address is put on the loopback interface, so that pods (which route through this machine) and the machine itself reach a
-listener there. TCP connections and UDP flows are relayed to one endpoint each, in turn, or by the client's address for ClientIP affinity, and in the name of the
-pod that asked.
+A cluster address is put on the loopback interface, so that pods (which route through this machine) and the machine
+itself reach a listener there. TCP connections and UDP flows are relayed to one endpoint each, in turn, or by the
+client's address for ClientIP affinity, and in the name of the pod that asked.
 """
 
 import asyncio
@@ -73,7 +74,10 @@ class _Target:
         return not self.wanted.clients or any(_is_in(client, each) for each in self.wanted.clients)
 
     def socket(self, kind: int, client: str, endpoint: Endpoint) -> socket.socket:
-        """To talk to an endpoint with: in the client's name if the answers will pass here. The client itself would answer itself, and this machine the client."""
+        """To talk to an endpoint with: in the client's name if the answers will pass here.
+
+        The client itself would answer itself, and this machine the client.
+        """
         if client != endpoint.address and self._network.is_transparent and not self._network.is_own(endpoint.address):
             if self._network.has(client) or (self.wanted.keeps_source and not self._network.is_own(client)):
                 return in_name_of.open_socket(kind, client)
@@ -233,7 +237,9 @@ class Userspace:
         self._node_ports: set[Where] = set()
 
     def relays(self) -> dict[str, list[str]]:
-        """Where each listener leads, as `tcp 10.96.0.1:443` or a node port's `tcp :30080`: what in the other modes the kernel tells."""
+        """Where each listener leads, as `tcp 10.96.0.1:443` or a node port's `tcp :30080`: what in the other modes the
+        kernel tells.
+        """
         relays = {}
         for where, target in self._targets.items():
             if where not in self._listeners:
@@ -250,7 +256,9 @@ class Userspace:
         except OSError as error:
             log.warning("Could not prepare relaying in the name of clients: pods see this machine's address", err=error)
 
-    async def apply(self, ports: Sequence[ServicePort], pod_network: str = "", node_port_ips: tuple[str, ...] = EVERY) -> None:
+    async def apply(
+        self, ports: Sequence[ServicePort], pod_network: str = "", node_port_ips: tuple[str, ...] = EVERY
+    ) -> None:
         self._network.cidr = pod_network
         wanted: dict[Where, _Wanted] = {}
         for port in ports:

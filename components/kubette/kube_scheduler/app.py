@@ -26,11 +26,15 @@ async def serve(options: config.Options) -> None:
     await elected.serve(options, "kube-scheduler", work)
 
 
-async def schedule(client: Client, settings: config.Config, instruments: Metrics, features: FeatureGates | None = None) -> None:
+async def schedule(
+    client: Client, settings: config.Config, instruments: Metrics, features: FeatureGates | None = None
+) -> None:
     async with extenders.connected(settings.extenders) as asked, Scope() as scope:
         factory = InformerFactory(client)
         recorders = {name: NewRecorder(client, name, f"{name}-{socket.gethostname()}") for name in settings.policies}
-        scheduler = Scheduler(client, factory, settings, Decider(factory, asked), recorders, SYSTEM_CLOCK, instruments, features)
+        scheduler = Scheduler(
+            client, factory, settings, Decider(factory, asked), recorders, SYSTEM_CLOCK, instruments, features
+        )
         for name, recorder in recorders.items():
             for _ in range(WRITES_MAX):  # an event for each binding: fewer senders would fall behind, and drop some
                 scope.start(recorder.run(), f"events of {name}")

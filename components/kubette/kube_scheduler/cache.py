@@ -1,6 +1,7 @@
 """Pure: nodes with their pods, bound ones and assumed ones (upstream: pkg/scheduler/backend/cache).
 
-A pod is *assumed* on its node from the decision until the watch confirms the binding, so that the next decision counts it.
+A pod is *assumed* on its node from the decision until the watch confirms the binding, so that the next decision counts
+it.
 """
 
 from dataclasses import dataclass, field
@@ -12,7 +13,10 @@ from kubette.kube_scheduler.node_info import NodeInfo, Observer, is_terminal
 
 @dataclass(slots=True)
 class Cache:
-    """The scheduler's picture of the cluster. Nodes keep the order of their names, so that equal clusters decide equally."""
+    """The scheduler's picture of the cluster.
+
+    Nodes keep the order of their names, so that equal clusters decide equally.
+    """
 
     _nodes: dict[str, NodeInfo] = field(default_factory=dict)
     _homeless: dict[str, dict[str, Object]] = field(default_factory=dict)  # pods of nodes not (or no longer) known

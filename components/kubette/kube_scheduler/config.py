@@ -75,9 +75,14 @@ def _read(path: str) -> Object:
     except ConfigFileError as error:
         raise StartupError(str(error)) from error
     if not isinstance(document, dict) or document.get("kind") != "KubeSchedulerConfiguration":
-        raise StartupError(f"couldn't decode as KubeSchedulerConfiguration, got {document.get('kind') if isinstance(document, dict) else document!r}")
+        raise StartupError(
+            "couldn't decode as KubeSchedulerConfiguration, got "
+            f"{document.get('kind') if isinstance(document, dict) else document!r}"
+        )
     if document.get("apiVersion") != _API_VERSION:
-        raise StartupError(f'no kind "KubeSchedulerConfiguration" is registered for version "{document.get("apiVersion")}"')
+        raise StartupError(
+            f'no kind "KubeSchedulerConfiguration" is registered for version "{document.get("apiVersion")}"'
+        )
     return document
 
 
@@ -89,8 +94,15 @@ def _of_document(document: Object, features: feature_gates.FeatureGates) -> Conf
     initial_s = document.get("podInitialBackoffSeconds", queue.INITIAL_BACKOFF_S)
     max_s = document.get("podMaxBackoffSeconds", queue.MAX_BACKOFF_S)
     if max_s < initial_s:
-        raise ShapeError(f"podMaxBackoffSeconds: Invalid value: {max_s:g}: must be greater than or equal to PodInitialBackoffSeconds")
-    ignored = [one["name"] for extender in extenders for one in extender.get("managedResources", ()) if one.get("ignoredByScheduler")]
+        raise ShapeError(
+            f"podMaxBackoffSeconds: Invalid value: {max_s:g}: must be greater than or equal to PodInitialBackoffSeconds"
+        )
+    ignored = [
+        one["name"]
+        for extender in extenders
+        for one in extender.get("managedResources", ())
+        if one.get("ignoredByScheduler")
+    ]
     policies = {}
     entries: list[Object] = document.get("profiles") or [{}]
     for index, given in enumerate(entries):
@@ -106,7 +118,9 @@ def _of_document(document: Object, features: feature_gates.FeatureGates) -> Conf
             policies[name] = profiles.build(entry, releases.parse(version.git_version()), features, own_plugins.load)
         except profiles.ProfileError as error:
             raise StartupError(f"initializing profiles: creating profile for scheduler name {name}: {error}") from None
-    return Config(policies, extenders, initial_s, max_s, max(0, connection.get("qps", 0)), connection.get("burst") or 100)
+    return Config(
+        policies, extenders, initial_s, max_s, max(0, connection.get("qps", 0)), connection.get("burst") or 100
+    )
 
 
 def _check_extenders(extenders: list[Object]) -> None:
@@ -114,7 +128,10 @@ def _check_extenders(extenders: list[Object]) -> None:
         if extender.get("prioritizeVerb") and not extender.get("weight"):
             raise ShapeError(f"extenders[{index}].weight: Invalid value: 0: must have a positive weight applied to it")
     if (binders := sum(bool(one.get("bindVerb")) for one in extenders)) > 1:
-        raise ShapeError(f'extenders: Invalid value: "found {binders} extenders implementing bind": only one extender can implement bind')
+        raise ShapeError(
+            f'extenders: Invalid value: "found {binders} extenders implementing bind": only one extender '
+            "can implement bind"
+        )
 
 
 def _arguments(entries: list[Object], path: str) -> dict[str, Object]:
@@ -126,7 +143,9 @@ def _arguments(entries: list[Object], path: str) -> dict[str, Object]:
             raise ShapeError(f'{path}[{index}]: Duplicate value: "{name}"')
         if name in config_fields.ARGUMENTS:
             at = f"{path}[{index}].args"
-            args = decode(args, {"apiVersion": (_API_VERSION,), "kind": (f"{name}Args",), **config_fields.ARGUMENTS[name]}, at)
+            args = decode(
+                args, {"apiVersion": (_API_VERSION,), "kind": (f"{name}Args",), **config_fields.ARGUMENTS[name]}, at
+            )
             _check_arguments(args, at)
             _note_without_effect(args)
         found[name] = args
@@ -141,7 +160,10 @@ def _check_arguments(args: Object, path: str) -> None:
         if not points:
             raise ShapeError(f"{path}.scoringStrategy.shape: Required value: at least one point must be specified")
         if points != sorted(set(points)):
-            raise ShapeError(f"{path}.scoringStrategy.shape: Invalid value: {points}: utilization values must be sorted in increasing order")
+            raise ShapeError(
+                f"{path}.scoringStrategy.shape: Invalid value: {points}: utilization values must be sorted in "
+                "increasing order"
+            )
 
 
 def _note_without_effect(fields: Object) -> None:

@@ -1,4 +1,6 @@
-"""Pure: the fields of KubeSchedulerConfiguration and of its plugins' arguments (upstream: pkg/scheduler/apis/config)."""
+"""Pure: the fields of KubeSchedulerConfiguration and of its plugins' arguments (upstream:
+pkg/scheduler/apis/config).
+"""
 
 import base64
 from typing import Any
@@ -6,7 +8,20 @@ from typing import Any
 from kubette.component_base.config_shape import Between, Required, duration
 from kubette.kube_scheduler.plugins import node_resources, pod_topology_spread
 
-POINTS = ("preEnqueue", "queueSort", "preFilter", "filter", "postFilter", "preScore", "score", "reserve", "permit", "preBind", "bind", "postBind")
+POINTS = (
+    "preEnqueue",
+    "queueSort",
+    "preFilter",
+    "filter",
+    "postFilter",
+    "preScore",
+    "score",
+    "reserve",
+    "permit",
+    "preBind",
+    "bind",
+    "postBind",
+)
 
 
 def _pem(text: str) -> str:
@@ -31,7 +46,13 @@ _EXTENDER = {
 CONFIGURATION = {
     "apiVersion": str,
     "kind": str,
-    "clientConnection": {"kubeconfig": str, "acceptContentTypes": str, "contentType": str, "qps": float, "burst": Between(0)},
+    "clientConnection": {
+        "kubeconfig": str,
+        "acceptContentTypes": str,
+        "contentType": str,
+        "qps": float,
+        "burst": Between(0),
+    },
     "leaderElection": {
         "leaderElect": bool,
         **dict.fromkeys(("leaseDuration", "renewDeadline", "retryPeriod"), duration),
@@ -63,8 +84,16 @@ WITHOUT_EFFECT = {
 _RESOURCES = [{"name": Required(str), "weight": _PERCENT}]
 _SHAPE = [{"utilization": _PERCENT, "score": Between(0, node_resources.SHAPE_SCORE_MAX)}]
 _TERM = {
-    "matchExpressions": [{"key": Required(str), "operator": Required(("In", "NotIn", "Exists", "DoesNotExist", "Gt", "Lt")), "values": [str]}],
-    "matchFields": [{"key": Required(("metadata.name",)), "operator": Required(("In", "NotIn")), "values": Required([str])}],
+    "matchExpressions": [
+        {
+            "key": Required(str),
+            "operator": Required(("In", "NotIn", "Exists", "DoesNotExist", "Gt", "Lt")),
+            "values": [str],
+        }
+    ],
+    "matchFields": [
+        {"key": Required(("metadata.name",)), "operator": Required(("In", "NotIn")), "values": Required([str])}
+    ],
 }
 ARGUMENTS: dict[str, dict[str, Any]] = {
     "DefaultPreemption": {"minCandidateNodesPercentage": _PERCENT, "minCandidateNodesAbsolute": Between(0)},
@@ -73,14 +102,20 @@ ARGUMENTS: dict[str, dict[str, Any]] = {
     "NodeAffinity": {
         "addedAffinity": {
             "requiredDuringSchedulingIgnoredDuringExecution": {"nodeSelectorTerms": [_TERM]},
-            "preferredDuringSchedulingIgnoredDuringExecution": [{"weight": Required(_PERCENT), "preference": Required(_TERM)}],
+            "preferredDuringSchedulingIgnoredDuringExecution": [
+                {"weight": Required(_PERCENT), "preference": Required(_TERM)}
+            ],
         }
     },
     "NodeResourcesBalancedAllocation": {"resources": [{"name": Required(str), "weight": Between(0, 1)}]},
     "NodeResourcesFit": {
         "ignoredResources": [str],
         "ignoredResourceGroups": [str],
-        "scoringStrategy": {"type": Required(node_resources.STRATEGIES), "resources": _RESOURCES, "requestedToCapacityRatio": {"shape": _SHAPE}},
+        "scoringStrategy": {
+            "type": Required(node_resources.STRATEGIES),
+            "resources": _RESOURCES,
+            "requestedToCapacityRatio": {"shape": _SHAPE},
+        },
     },
     "PodTopologySpread": {
         "defaultingType": ("System", "List"),

@@ -1,4 +1,7 @@
-"""Where a pod belongs: keeps the picture of the cluster up to date, and asks plugins and extenders. It writes nothing (upstream: schedulePod)."""
+"""Where a pod belongs: keeps the picture of the cluster up to date, and asks plugins and extenders.
+
+It writes nothing (upstream: schedulePod).
+"""
 
 import os
 import random
@@ -14,7 +17,16 @@ from kubette.component_base import logs
 from kubette.kube_scheduler import preemption
 from kubette.kube_scheduler.cache import Cache
 from kubette.kube_scheduler.extenders import Extender
-from kubette.kube_scheduler.framework import FitError, Profile, Rejection, SchedulingError, Snapshot, Storage, drawn, remaining
+from kubette.kube_scheduler.framework import (
+    FitError,
+    Profile,
+    Rejection,
+    SchedulingError,
+    Snapshot,
+    Storage,
+    drawn,
+    remaining,
+)
 from kubette.kube_scheduler.node_info import NodeInfo, is_terminal
 from kubette.kube_scheduler.nominations import Nominations
 from kubette.kube_scheduler.profiles import Policy
@@ -46,7 +58,9 @@ class Decider:
         factory.informer(resources.NODES).add_handler(
             Handler(cache.set_node, lambda _, new: cache.set_node(new), lambda old: cache.remove_node(meta.name(old)))
         )
-        factory.informer(resources.PODS).add_handler(Handler(lambda pod: self._pod(None, pod), self._pod, self._pod_deleted))
+        factory.informer(resources.PODS).add_handler(
+            Handler(lambda pod: self._pod(None, pod), self._pod, self._pod_deleted)
+        )
 
     def _pod(self, old: Object | None, pod: Object) -> None:
         key = meta.key(pod)
@@ -70,19 +84,28 @@ class Decider:
         """Matches the pods that belong together with this one: by its services and its controller."""
         namespace = meta.namespace(pod)
         labels = meta.labels(pod).items()
-        served = (get_in(service, "spec", "selector") for service in self._services.store.by_index("namespace", namespace))
+        served = (
+            get_in(service, "spec", "selector") for service in self._services.store.by_index("namespace", namespace)
+        )
         found = [{"matchLabels": selector} for selector in served if selector and selector.items() <= labels]
         owner = meta.controller_of(pod)
-        if owner and (informer := self._controllers.get(owner["kind"])) and (controller := informer.get(f"{namespace}/{owner['name']}")):
+        if (
+            owner
+            and (informer := self._controllers.get(owner["kind"]))
+            and (controller := informer.get(f"{namespace}/{owner['name']}"))
+        ):
             selector = controller["spec"].get("selector") or {}
             found.append({"matchLabels": selector} if owner["kind"] == "ReplicationController" else selector)
-        return selectors.Selector(tuple(each for one in found for each in selectors.from_label_selector(one).requirements))
+        return selectors.Selector(
+            tuple(each for one in found for each in selectors.from_label_selector(one).requirements)
+        )
 
     def profile(self, policy: Policy) -> Profile:
         if self._on_arrays is None:
             if len(self.cache.nodes()) < ARRAYS_FROM_NODES:
                 return policy.profile
-            os.environ.setdefault("OPENBLAS_NUM_THREADS", "1")  # no matrix is multiplied here; it would start a thread for each core
+            # no matrix is multiplied here; it would start a thread for each core
+            os.environ.setdefault("OPENBLAS_NUM_THREADS", "1")
             from kubette.kube_scheduler.arrays.profile import ArrayProfile
             from kubette.kube_scheduler.arrays.table import Table
 
@@ -99,7 +122,8 @@ class Decider:
         with self.nominations.seen_by(pod, self.cache.node) as has_guests:
             refused = profile.rejections(pod, snapshot, snapshot.nodes)
         if has_guests:
-            # Who was promised a place may not come after all: what fits beside them must fit without them too (an affinity may have counted on them).
+            # Who was promised a place may not come after all: what fits beside them must fit without them too (an
+            # affinity may have counted on them).
             refused = profile.rejections(pod, snapshot, snapshot.nodes) | refused
         return refused
 
@@ -114,13 +138,20 @@ class Decider:
 
     async def extenders_scores(self, pod: Object, nodes: Sequence[NodeInfo]) -> dict[str, list[int]]:
         """One that fails has no opinion."""
-        return {one.name: await _answer(one.prioritize(pod, nodes), True, [0] * len(nodes)) for one in self.extenders_of(pod, "prioritizeVerb")}
+        return {
+            one.name: await _answer(one.prioritize(pod, nodes), True, [0] * len(nodes))
+            for one in self.extenders_of(pod, "prioritizeVerb")
+        }
 
     async def choose(self, policy: Policy, pod: Object) -> str:
         """Raises FitError and SchedulingError."""
         promised = self.cache.node(self.nominations.node_of(meta.key(pod)))
         if promised is None and policy.percentage_to_score >= 100 and not self._extenders:
-            return self.profile(policy).winner(pod, self.snapshot(), self._refused_by_plugins(policy, pod), self._rng.random()).name
+            return (
+                self.profile(policy)
+                .winner(pod, self.snapshot(), self._refused_by_plugins(policy, pod), self._rng.random())
+                .name
+            )
         fitting, _ = await self.filter(policy, pod)
         if promised is not None and promised in fitting:
             return promised.name
@@ -149,7 +180,9 @@ class Decider:
         candidates = verdict.candidates
         for extender in self.extenders_of(pod, "preemptVerb"):
             if candidates:
-                candidates = await _answer(extender.preempt(pod, candidates, snapshot.nodes), extender.is_ignorable, candidates)
+                candidates = await _answer(
+                    extender.preempt(pod, candidates, snapshot.nodes), extender.is_ignorable, candidates
+                )
         return min(candidates, key=preemption.cost, default=None)
 
 

@@ -1,4 +1,6 @@
-"""Extenders: HTTP servers that are asked after the plugins, to filter, to score, to agree to a preemption or to bind (kube-scheduler/extender/v1)."""
+"""Extenders: HTTP servers that are asked after the plugins, to filter, to score, to agree to a preemption or to bind
+(kube-scheduler/extender/v1).
+"""
 
 import contextlib
 from collections.abc import AsyncIterator, Sequence
@@ -39,7 +41,12 @@ class Extender:
 
     def is_asked(self, pod: Object, verb: str) -> bool:
         containers = (one for group in ("containers", "initContainers") for one in pod["spec"].get(group) or ())
-        named = (name for one in containers for side in ("requests", "limits") for name in get_in(one, "resources", side) or ())
+        named = (
+            name
+            for one in containers
+            for side in ("requests", "limits")
+            for name in get_in(one, "resources", side) or ()
+        )
         return bool(self._config.get(verb)) and (not self._managed or not self._managed.isdisjoint(named))
 
     async def filter(self, pod: Object, nodes: Sequence[NodeInfo]) -> dict[str, Rejection]:
@@ -51,7 +58,11 @@ class Extender:
                 kept = {meta.name(node) for node in _struct(result.get("nodes", {})).get("items", ())}
             refused = {node.name: Rejection((), False, self.name) for node in nodes if node.name not in kept}
             for field, is_resolvable in (("failednodes", True), ("failedandunresolvablenodes", False)):
-                refused |= {name: Rejection((str(why),), is_resolvable, self.name) for name, why in result.get(field, {}).items() if name in refused}
+                refused |= {
+                    name: Rejection((str(why),), is_resolvable, self.name)
+                    for name, why in result.get(field, {}).items()
+                    if name in refused
+                }
             return refused
 
     async def prioritize(self, pod: Object, nodes: Sequence[NodeInfo]) -> list[int]:
@@ -70,7 +81,9 @@ class Extender:
         async with self._asking(
             "preemptVerb", {"Pod": pod, "NodeNameToMetaVictims" if self._knows_nodes else "NodeNameToVictims": offered}
         ) as answer:
-            agreed = {node: _struct(victims) for node, victims in _struct(answer).get("nodenametometavictims", {}).items()}
+            agreed = {
+                node: _struct(victims) for node, victims in _struct(answer).get("nodenametometavictims", {}).items()
+            }
             kept = []
             for node, victims in agreed.items():
                 if victims.get("pods"):
@@ -80,7 +93,8 @@ class Extender:
 
     async def bind(self, pod: Object, node: str) -> None:
         async with self._asking(
-            "bindVerb", {"PodName": meta.name(pod), "PodNamespace": meta.namespace(pod), "PodUID": meta.uid(pod), "Node": node}
+            "bindVerb",
+            {"PodName": meta.name(pod), "PodNamespace": meta.namespace(pod), "PodUID": meta.uid(pod), "Node": node},
         ) as answer:
             _struct(answer or {})
 
@@ -105,7 +119,10 @@ class Extender:
 
 
 def _struct(value: Any) -> Object:
-    """Go reads the names of fields in any case, and extenders count on it. Raises the SchedulingError that a result carries."""
+    """Go reads the names of fields in any case, and extenders count on it.
+
+    Raises the SchedulingError that a result carries.
+    """
     fields = {name.lower(): inner for name, inner in value.items() if inner is not None}
     if fields.get("error"):
         raise SchedulingError(str(fields["error"]))
@@ -121,6 +138,10 @@ async def connected(configs: Sequence[Object]) -> AsyncIterator[list[Extender]]:
             tls = {_TLS_FIELDS[name]: value for name, value in config.get("tlsConfig", {}).items()}
             if config.get("enableHTTPS") and not (tls.get("ca_file") or tls.get("ca_data")):
                 tls["insecure_skip_tls_verify"] = True  # as upstream
-            client = Client(ClientConfig(config["urlPrefix"].rstrip("/"), **tls), "kube-scheduler", timeout_s=config.get("httpTimeout") or TIMEOUT_S)
+            client = Client(
+                ClientConfig(config["urlPrefix"].rstrip("/"), **tls),
+                "kube-scheduler",
+                timeout_s=config.get("httpTimeout") or TIMEOUT_S,
+            )
             extenders.append(Extender(config, await stack.enter_async_context(client)))
         yield sorted(extenders, key=lambda one: one.is_ignorable)

@@ -1,7 +1,8 @@
 """Pure: the scheduling framework: plugins filter nodes, score the rest, and their words explain a refusal.
 
-Counterpart upstream: pkg/scheduler/framework. A plugin's `pre_filter` and `pre_score` compute once per pod what every node needs.
-`Profile` asks them node by node, as upstream defines it; `arrays/` gives the same answers for all nodes at once.
+Counterpart upstream: pkg/scheduler/framework. A plugin's `pre_filter` and `pre_score` compute once per pod what every
+node needs. `Profile` asks them node by node, as upstream defines it; `arrays/` gives the same answers for all nodes at
+once.
 """
 
 from collections.abc import Callable, Sequence
@@ -51,13 +52,17 @@ class Snapshot:
 
     nodes: Sequence[NodeInfo]
     namespace_labels: dict[str, dict[str, str]] = field(default_factory=dict)
-    # Selectors of the services and controllers that own a pod: what "replicas of the same thing" means for default spreading.
+    # Selectors of the services and controllers that own a pod: what "replicas of the same thing" means for default
+    # spreading.
     default_selector: Callable[[Object], Selector] = lambda _pod: Selector()
     storage: Storage = field(default_factory=Storage)
 
 
 class Plugin:
-    """Filters if it overrides `pre_filter` or `filter`, scores if it overrides `score`. `args` are those of its `pluginConfig`."""
+    """Filters if it overrides `pre_filter` or `filter`, scores if it overrides `score`.
+
+    `args` are those of its `pluginConfig`.
+    """
 
     def __init__(self, args: Object | None = None) -> None:
         kind = type(self)
@@ -119,12 +124,20 @@ def explain(rejections: dict[str, Rejection]) -> str:
 
 
 def refused_everywhere(rejection: Rejection, snapshot: Snapshot) -> FitError:
-    return FitError(len(snapshot.nodes), dict.fromkeys((node.name for node in snapshot.nodes), rejection), ", ".join(rejection.reasons))
+    return FitError(
+        len(snapshot.nodes),
+        dict.fromkeys((node.name for node in snapshot.nodes), rejection),
+        ", ".join(rejection.reasons),
+    )
 
 
 def scores_of(plugin: Plugin, pod: Object, snapshot: Snapshot, nodes: Sequence[NodeInfo]) -> dict[str, int] | None:
     state = plugin.pre_score(pod, snapshot, nodes)
-    return None if state is SKIP else plugin.normalize(state, {node.name: plugin.score(state, pod, node) for node in nodes})
+    return (
+        None
+        if state is SKIP
+        else plugin.normalize(state, {node.name: plugin.score(state, pod, node) for node in nodes})
+    )
 
 
 @dataclass(frozen=True)
@@ -135,7 +148,10 @@ class Profile:
     scorers: Sequence[tuple[Plugin, int]]
 
     def rejections(self, pod: Object, snapshot: Snapshot, nodes: Sequence[NodeInfo]) -> dict[str, Rejection]:
-        """What the first filter that refuses says, for each of `nodes` that has one. Raises FitError when the pod is refused as such."""
+        """What the first filter that refuses says, for each of `nodes` that has one.
+
+        Raises FitError when the pod is refused as such.
+        """
         asked = []
         for plugin in self.filters:
             state = plugin.pre_filter(pod, snapshot)
@@ -175,7 +191,10 @@ class Profile:
         return [sum(each[index] for each in scores) for index in range(len(nodes))]
 
     def winner(self, pod: Object, snapshot: Snapshot, refused: dict[str, Rejection], lot: float) -> NodeInfo:
-        """The best of the nodes that were not refused; a single one is not scored. Raises FitError when there is none."""
+        """The best of the nodes that were not refused; a single one is not scored.
+
+        Raises FitError when there is none.
+        """
         nodes = remaining(snapshot, refused)
         return nodes[0] if len(nodes) == 1 else drawn(nodes, self.totals(pod, snapshot, nodes), lot)
 

@@ -21,7 +21,9 @@ AMOUNT_MAX = 2**55  # 32 PiB. More counts as this, so that a hundred times a sum
 
 
 def _amounts(parsed: Mapping[str, Quantity]) -> Amounts:
-    return {name: min(amount.milli_value if name == "cpu" else amount.value, AMOUNT_MAX) for name, amount in parsed.items()}
+    return {
+        name: min(amount.milli_value if name == "cpu" else amount.value, AMOUNT_MAX) for name, amount in parsed.items()
+    }
 
 
 def requests(pod: Object) -> Amounts:
@@ -33,7 +35,8 @@ def ranked_requests(pod: Object) -> Amounts:
     spec = dict(pod["spec"])
     for group in ("containers", "initContainers"):
         spec[group] = [
-            {**one, "resources": {"requests": _RANKED_AT_LEAST | (get_in(one, "resources", "requests") or {})}} for one in spec.get(group) or ()
+            {**one, "resources": {"requests": _RANKED_AT_LEAST | (get_in(one, "resources", "requests") or {})}}
+            for one in spec.get(group) or ()
         ]
     return requests({**pod, "spec": spec})
 
@@ -50,7 +53,10 @@ def has_pod_affinity(pod: Object) -> bool:
 def host_ports(pod: Object) -> Iterator[tuple[str, str, int]]:
     """(host IP, protocol, port) of every port the pod takes on its node."""
     spec = pod["spec"]
-    for container in [*(spec.get("containers") or ()), *(c for c in spec.get("initContainers") or () if c.get("restartPolicy") == "Always")]:
+    for container in [
+        *(spec.get("containers") or ()),
+        *(c for c in spec.get("initContainers") or () if c.get("restartPolicy") == "Always"),
+    ]:
         for port in container.get("ports") or ():
             if port.get("hostPort"):
                 yield port.get("hostIP") or "0.0.0.0", port.get("protocol") or "TCP", port["hostPort"]
@@ -96,7 +102,9 @@ class NodeInfo:
         status = node.get("status") or {}
         self.node, self.name, self.labels = node, meta.name(node), meta.labels(node)
         self.taints = get_in(node, "spec", "taints") or []
-        self.images = {name: image.get("sizeBytes", 0) for image in status.get("images") or () for name in image.get("names") or ()}
+        self.images = {
+            name: image.get("sizeBytes", 0) for image in status.get("images") or () for name in image.get("names") or ()
+        }
         self.allocatable = _amounts(pod_resources.amounts(status.get("allocatable") or status.get("capacity")))
         if self.observer is not None:
             self.observer.node_set(self)

@@ -1,7 +1,7 @@
 """Pure: room that was made for a pod is kept for it until it is bound (upstream: backend/queue/nominator.go).
 
-A preemptor has no node while its victims end. To everyone who is not more important than it, it counts as being there already: else the victim's
-replacement would take the place, again and again.
+A preemptor has no node while its victims end. To everyone who is not more important than it, it counts as being there
+already: else the victim's replacement would take the place, again and again.
 """
 
 import contextlib
@@ -30,7 +30,10 @@ class Nominations:
         self._nodes.pop(key, None)
 
     def follow(self, old: Object | None, pod: Object) -> None:
-        """What the API server says of a pod without a node. Its silence counts only once it had spoken: our own word may be on its way there."""
+        """What the API server says of a pod without a node.
+
+        Its silence counts only once it had spoken: our own word may be on its way there.
+        """
         previous_node = _nominated_node(old or {})
         current_node = _nominated_node(pod)
         if current_node:
@@ -43,15 +46,23 @@ class Nominations:
 
     def less_important(self, pod: Object, node: str) -> list[Object]:
         """Those who lose their promise on this node to a more important pod."""
-        return [other for key, other in self._pods.items() if self._nodes[key] == node and priority(other) < priority(pod)]
+        return [
+            other for key, other in self._pods.items() if self._nodes[key] == node and priority(other) < priority(pod)
+        ]
 
     @contextlib.contextmanager
     def seen_by(self, pod: Object, node_named: Callable[[str], NodeInfo | None]) -> Iterator[bool]:
-        """While the block lasts, which must not wait, everyone as important as this pod is in the promised place. Yields whether there is anyone."""
+        """While the block lasts, which must not wait, everyone as important as this pod is in the promised place.
+
+        Yields whether there is anyone.
+        """
         guests = [
             (node, other)
             for key, other in self._pods.items()
-            if key != key_of(pod) and priority(other) >= priority(pod) and (node := node_named(self._nodes[key])) and key not in node.pods
+            if key != key_of(pod)
+            and priority(other) >= priority(pod)
+            and (node := node_named(self._nodes[key]))
+            and key not in node.pods
         ]
         for node, other in guests:
             node.add_pod(other)

@@ -1,4 +1,5 @@
-"""Plugins of other Python packages: subclasses of `framework.Plugin`, named in the entry-point group `kubette.scheduler_plugins`.
+"""Plugins of other Python packages: subclasses of `framework.Plugin`, named in the entry-point group
+`kubette.scheduler_plugins`.
 
 What such a plugin raises, or answers against the rules, is an error of that one pod's attempt; the scheduler goes on.
 """
@@ -53,7 +54,9 @@ class _Guarded(Plugin):
         answer = self._run("Filter", self._plugin.filter, state, pod, node)
         if answer is None or isinstance(answer, Rejection):
             return answer
-        raise SchedulingError(f'plugin "{self.name}" returns {answer!r}, it should return None, unschedulable(...) or unresolvable(...)')
+        raise SchedulingError(
+            f'plugin "{self.name}" returns {answer!r}, it should return None, unschedulable(...) or unresolvable(...)'
+        )
 
     def pre_score(self, pod: Object, snapshot: Snapshot, nodes: Sequence[NodeInfo]) -> Any:
         return self._run("PreScore", self._plugin.pre_score, pod, snapshot, nodes)
@@ -67,6 +70,7 @@ class _Guarded(Plugin):
         for score in normalized.values():
             if not 0 <= score <= MAX_SCORE:
                 raise SchedulingError(
-                    f'plugin "{self.name}" returns an invalid score {score}, it should in the range of [0, {MAX_SCORE}] after normalizing'
+                    f'plugin "{self.name}" returns an invalid score {score}, it should in the range of [0, '
+                    f"{MAX_SCORE}] after normalizing"
                 )
         return normalized

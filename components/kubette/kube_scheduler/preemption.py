@@ -1,4 +1,6 @@
-"""Pure: DefaultPreemption: which pods must go so that a more important one fits (upstream: framework/plugins/defaultpreemption)."""
+"""Pure: DefaultPreemption: which pods must go so that a more important one fits (upstream:
+framework/plugins/defaultpreemption).
+"""
 
 import math
 from collections.abc import Sequence
@@ -34,33 +36,54 @@ class Verdict:
 
 
 def preempt(
-    profile: Profile, pod: Object, snapshot: Snapshot, failure: FitError, budgets: Sequence[Object], promised: str = "", args: Object | None = None
+    profile: Profile,
+    pod: Object,
+    snapshot: Snapshot,
+    failure: FitError,
+    budgets: Sequence[Object],
+    promised: str = "",
+    args: Object | None = None,
 ) -> Verdict:
-    """Nodes to make room on. The cheapest has the fewest broken budgets, then the least important victims, then the fewest.
+    """Nodes to make room on. The cheapest has the fewest broken budgets, then the least important victims, then the
+    fewest.
 
-    `promised` is the node where room is being made for this pod already: while somebody is leaving it, nobody else has to go.
+    `promised` is the node where room is being made for this pod already: while somebody is leaving it, nobody else has
+    to go.
     """
     has_devices_plugin = any(isinstance(plugin, DynamicResources) for plugin in profile.filters)
     if failure.pre_filter and has_devices_plugin:
-        # Upstream's DynamicResources comes first here, and fails to find its state when an earlier plugin has refused the pod.
+        # Upstream's DynamicResources comes first here, and fails to find its state when an earlier plugin has refused
+        # the pod.
         has_state = any(rejection.plugin == "DynamicResources" for rejection in failure.rejections.values())
         return Verdict((), "" if has_state else "not found")
     args = args or {}
     hopeful = sum(rejection.resolvable for rejection in failure.rejections.values())
-    enough = max(hopeful * args.get("minCandidateNodesPercentage", 10) // 100, args.get("minCandidateNodesAbsolute", 100))
+    enough = max(
+        hopeful * args.get("minCandidateNodesPercentage", 10) // 100, args.get("minCandidateNodesAbsolute", 100)
+    )
     verdict = _verdict(profile, pod, snapshot, failure, budgets, promised, enough)
     if verdict.message and has_devices_plugin:
         return replace(verdict, message=f"{NOTHING_TO_DEALLOCATE}, {verdict.message}")
     return verdict
 
 
-def _verdict(profile: Profile, pod: Object, snapshot: Snapshot, failure: FitError, budgets: Sequence[Object], promised: str, enough: int) -> Verdict:
+def _verdict(
+    profile: Profile,
+    pod: Object,
+    snapshot: Snapshot,
+    failure: FitError,
+    budgets: Sequence[Object],
+    promised: str,
+    enough: int,
+) -> Verdict:
     count = len(snapshot.nodes)
     if pod["spec"].get("preemptionPolicy") == "Never":
         return Verdict((), "preemption: not eligible due to preemptionPolicy=Never.")
     if promised and (promised not in failure.rejections or failure.rejections[promised].resolvable):
         there = next((node for node in snapshot.nodes if node.name == promised), None)
-        if there is not None and any(_is_being_preempted(p) and priority(p) < priority(pod) for p in there.pods.values()):
+        if there is not None and any(
+            _is_being_preempted(p) and priority(p) < priority(pod) for p in there.pods.values()
+        ):
             return Verdict((), "preemption: not eligible due to a terminating pod on the nominated node.")
     refusals: dict[str, Rejection] = {}
     candidates = []
@@ -76,11 +99,18 @@ def _verdict(profile: Profile, pod: Object, snapshot: Snapshot, failure: FitErro
                 break
     if candidates:
         return Verdict(sorted(candidates, key=cost), "")
-    return Verdict((), f"preemption: 0/{count} nodes are available: {explain(refusals)}." if refusals else "", is_hopeless=True)
+    return Verdict(
+        (), f"preemption: 0/{count} nodes are available: {explain(refusals)}." if refusals else "", is_hopeless=True
+    )
 
 
-def _victims_on(profile: Profile, pod: Object, node: NodeInfo, snapshot: Snapshot, budgets: Sequence[Object]) -> Candidate | Rejection:
-    """Take away every less important pod, then put back as many as possible, the most important first. In the end the node is as it was."""
+def _victims_on(
+    profile: Profile, pod: Object, node: NodeInfo, snapshot: Snapshot, budgets: Sequence[Object]
+) -> Candidate | Rejection:
+    """Take away every less important pod, then put back as many as possible, the most important first.
+
+    In the end the node is as it was.
+    """
     if not node.priorities or min(node.priorities) >= priority(pod):
         return _NO_VICTIMS
     lower = [p for p in node.pods.values() if priority(p) < priority(pod)]
@@ -118,7 +148,10 @@ def _split_by_budget(pods: Sequence[Object], budgets: Sequence[Object]) -> tuple
 
 
 def _spends(pod: Object, budget: Object) -> bool:
-    """Whether evicting the pod takes from the budget. A pod that the budget lists as disrupted has been taken from it already."""
+    """Whether evicting the pod takes from the budget.
+
+    A pod that the budget lists as disrupted has been taken from it already.
+    """
     selector = get_in(budget, "spec", "selector")
     if not selector or not meta.labels(pod) or meta.namespace(budget) != meta.namespace(pod):
         return False
@@ -129,7 +162,11 @@ def _spends(pod: Object, budget: Object) -> bool:
 
 def _is_being_preempted(pod: Object) -> bool:
     condition = meta.condition(pod, "DisruptionTarget") or {}
-    return meta.is_being_deleted(pod) and condition.get("status") == "True" and condition.get("reason") == "PreemptionByScheduler"
+    return (
+        meta.is_being_deleted(pod)
+        and condition.get("status") == "True"
+        and condition.get("reason") == "PreemptionByScheduler"
+    )
 
 
 def _started_at(pod: Object) -> float:
@@ -144,10 +181,15 @@ def _importance(pod: Object) -> tuple[int, float, str]:
 
 
 def cost(candidate: Candidate) -> tuple[int, int, int, int, float, str]:
-    """The sort key of candidates. Among otherwise equal nodes, the one whose most important victim started last loses the least work."""
+    """The sort key of candidates.
+
+    Among otherwise equal nodes, the one whose most important victim started last loses the least work.
+    """
     priorities = [priority(victim) for victim in candidate.victims]
     highest = max(priorities, default=-(2**31))
     # Shifted above zero, so that one more victim always costs more.
     total = sum(one + 2**31 for one in priorities)
-    started = min((_started_at(victim) for victim in candidate.victims if priority(victim) == highest), default=math.inf)
+    started = min(
+        (_started_at(victim) for victim in candidate.victims if priority(victim) == highest), default=math.inf
+    )
     return candidate.violations, highest, total, len(priorities), -started, candidate.node

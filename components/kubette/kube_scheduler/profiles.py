@@ -1,4 +1,6 @@
-"""Pure: from an entry of `profiles` to its plugins: upstream's, in upstream's order and with its weights, as the entry changes them."""
+"""Pure: from an entry of `profiles` to its plugins: upstream's, in upstream's order and with its weights, as the entry
+changes them.
+"""
 
 from collections.abc import Callable
 from dataclasses import dataclass
@@ -68,13 +70,25 @@ class Policy:
     percentage_to_score: int
 
 
-def build(entry: Object, release: Release, features: FeatureGates, load: Callable[[str, Object], Plugin | None] = lambda *_: None) -> Policy:
+def build(
+    entry: Object,
+    release: Release,
+    features: FeatureGates,
+    load: Callable[[str, Object], Plugin | None] = lambda *_: None,
+) -> Policy:
     """`load` makes a plugin that is not upstream's, of its name and arguments. Raises ProfileError."""
     arguments = {one["name"]: one.get("args", {}) for one in entry.get("pluginConfig", ())}
     made = [kind(arguments.get(kind.__name__)) for kind in _MADE_OF_ARGUMENTS]
-    made += [TaintToleration(release), PodTopologySpread(arguments.get("PodTopologySpread"), features["MatchLabelKeysInPodTopologySpread"])]
+    made += [
+        TaintToleration(release),
+        PodTopologySpread(arguments.get("PodTopologySpread"), features["MatchLabelKeysInPodTopologySpread"]),
+    ]
     is_from_1_36 = (release.major, release.minor) >= (1, 36)
-    made.append(NodeResourcesBalancedAllocation(arguments.get("NodeResourcesBalancedAllocation"), scores_the_change=is_from_1_36))
+    made.append(
+        NodeResourcesBalancedAllocation(
+            arguments.get("NodeResourcesBalancedAllocation"), scores_the_change=is_from_1_36
+        )
+    )
     plugins = {one.name: one for one in made}
     points_of = dict(_POINTS_OF)
     changes = entry.get("plugins", {})
@@ -87,13 +101,19 @@ def build(entry: Object, release: Release, features: FeatureGates, load: Callabl
                 plugins[name], points_of[name] = own, _FILTERS * own.is_filter + _SCORES * own.is_scorer
             if point not in ("multiPoint", *points_of[name]):
                 raise ProfileError(f'plugin "{name}" does not extend {interface} plugin')
-    defaults = {name: _WEIGHTS.get(name, 1) for name in _POINTS_OF if name != "DynamicResources" or features["DynamicResourceAllocation"]}
+    defaults = {
+        name: _WEIGHTS.get(name, 1)
+        for name in _POINTS_OF
+        if name != "DynamicResources" or features["DynamicResourceAllocation"]
+    }
     if not is_from_1_36:
         del defaults["NodeDeclaredFeatures"]
     everywhere = _kept(defaults, changes.get("multiPoint", {})) | _named(changes.get("multiPoint", {}), "enabled")
     enabled = {}
     for point in POINTS:
-        inherited = _kept({name: weight for name, weight in everywhere.items() if point in points_of[name]}, changes.get(point, {}))
+        inherited = _kept(
+            {name: weight for name, weight in everywhere.items() if point in points_of[name]}, changes.get(point, {})
+        )
         named = _named(changes.get(point, {}), "enabled")
         # Those that are named again come first, new ones last.
         enabled[point] = {name: weight for name, weight in named.items() if name in inherited} | inherited | named
@@ -112,4 +132,6 @@ def _named(change: Object, which: str) -> dict[str, int]:
 
 
 def _kept(plugins: dict[str, int], change: Object) -> dict[str, int]:
-    return {name: weight for name, weight in plugins.items() if _named(change, "disabled").keys().isdisjoint((name, "*"))}
+    return {
+        name: weight for name, weight in plugins.items() if _named(change, "disabled").keys().isdisjoint((name, "*"))
+    }

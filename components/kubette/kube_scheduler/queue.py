@@ -1,6 +1,8 @@
-"""Pure: pods waiting to be scheduled: active (by priority and age), backing off, and unschedulable until something changes.
+"""Pure: pods waiting to be scheduled: active (by priority and age), backing off, and unschedulable until something
+changes.
 
-Counterpart upstream: pkg/scheduler/backend/queue. Given `now` in seconds; `next_due` says when `advance` has work again.
+Counterpart upstream: pkg/scheduler/backend/queue. Given `now` in seconds; `next_due` says when `advance` has work
+again.
 """
 
 import heapq
@@ -152,7 +154,10 @@ class SchedulingQueue:
         if now < self._due:
             return
         self._due = math.inf
-        for key, due in [*self._backoff.items(), *((key, since + UNSCHEDULABLE_MAX_S) for key, since in self._unschedulable.items())]:
+        for key, due in [
+            *self._backoff.items(),
+            *((key, since + UNSCHEDULABLE_MAX_S) for key, since in self._unschedulable.items()),
+        ]:
             if due <= now:
                 self._activate(key)
             else:

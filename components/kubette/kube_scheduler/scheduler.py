@@ -1,7 +1,7 @@
 """The scheduling loop: events feed queue and cache, a pod is popped, decided, assumed, and bound in the background.
 
-Counterpart upstream: pkg/scheduler (eventhandlers.go, schedule_one.go). All state belongs to the one task of the loop and to informer
-handlers, which run between its awaits; a decision waits for nothing but extenders.
+Counterpart upstream: pkg/scheduler (eventhandlers.go, schedule_one.go). All state belongs to the one task of the loop
+and to informer handlers, which run between its awaits; a decision waits for nothing but extenders.
 """
 
 import asyncio
@@ -74,8 +74,12 @@ class Scheduler:
         # The decider's handlers were added before these: the cache has each change when the queue hears of it.
         for resource in STORAGE:
             factory.informer(resource).on_change(lambda _: self._move_all())
-        factory.informer(resources.NODES).add_handler(Handler(lambda _: self._move_all(), self._node_updated, lambda _: self._move_all()))
-        factory.informer(resources.PODS).add_handler(Handler(lambda pod: self._pod(None, pod), self._pod, self._pod_deleted))
+        factory.informer(resources.NODES).add_handler(
+            Handler(lambda _: self._move_all(), self._node_updated, lambda _: self._move_all())
+        )
+        factory.informer(resources.PODS).add_handler(
+            Handler(lambda pod: self._pod(None, pod), self._pod, self._pod_deleted)
+        )
 
     # Events
 
@@ -159,7 +163,11 @@ class Scheduler:
         self._cache.assume_pod(pod, node)
         self._nominations.remove(key_of(pod))
         self._metrics.algorithm_duration.observe(self._clock.monotonic() - started)
-        volumes = volume_binding.chosen(pod, node, self._decider.snapshot()) if "VolumeBinding" in policy.enabled["preBind"] else None
+        volumes = (
+            volume_binding.chosen(pod, node, self._decider.snapshot())
+            if "VolumeBinding" in policy.enabled["preBind"]
+            else None
+        )
         scope.start(self._bind(policy, waiting, node, volumes, started), "bind pod")
 
     @contextlib.asynccontextmanager
@@ -174,7 +182,12 @@ class Scheduler:
         key = key_of(waiting.pod)
         try:
             if volumes is not None:
-                await self._volumes.bind(pod, volumes, node, policy.arguments.get("VolumeBinding", {}).get("bindTimeoutSeconds", BIND_TIMEOUT_S))
+                await self._volumes.bind(
+                    pod,
+                    volumes,
+                    node,
+                    policy.arguments.get("VolumeBinding", {}).get("bindTimeoutSeconds", BIND_TIMEOUT_S),
+                )
             async with self._writing():
                 await self._write_binding(pod, node)
         except (*FAILURES, SchedulingError) as error:
@@ -183,14 +196,20 @@ class Scheduler:
                 self._cache.forget_pod(key)
                 self._move_all()
                 if not (isinstance(error, ApiError) and error.code == 404 and volumes is None):
-                    await self._failed(waiting, str(error) if isinstance(error, SchedulingError) else f"binding rejected: {error}")
+                    await self._failed(
+                        waiting, str(error) if isinstance(error, SchedulingError) else f"binding rejected: {error}"
+                    )
             return
         self._metrics.attempts.inc("scheduled", policy.name)
         now = self._clock.monotonic()
         self._metrics.attempt_duration.observe(now - started, "scheduled", policy.name)
-        self._metrics.sli_duration.observe(now - waiting.since, str(waiting.attempts) if waiting.attempts < 15 else "15+")
+        self._metrics.sli_duration.observe(
+            now - waiting.since, str(waiting.attempts) if waiting.attempts < 15 else "15+"
+        )
         log.v(2, "Successfully bound pod to node", pod=key, node=node)
-        self._recorders[_scheduler_name(pod)].event(_with_kind(pod), NORMAL, "Scheduled", "Binding", f"Successfully assigned {key} to {node}")
+        self._recorders[_scheduler_name(pod)].event(
+            _with_kind(pod), NORMAL, "Scheduled", "Binding", f"Successfully assigned {key} to {node}"
+        )
 
     async def _write_binding(self, pod: Object, node: str) -> None:
         for extender in self._decider.extenders_of(pod, "bindVerb"):
@@ -199,12 +218,17 @@ class Scheduler:
             "metadata": {"name": meta.name(pod), "namespace": meta.namespace(pod), "uid": meta.uid(pod)},
             "target": {"apiVersion": "v1", "kind": "Node", "name": node},
         }
-        await self._client.create(resources.PODS, meta.namespace(pod), binding, name=meta.name(pod), subresource="binding")
+        await self._client.create(
+            resources.PODS, meta.namespace(pod), binding, name=meta.name(pod), subresource="binding"
+        )
 
     # When nothing fits
 
     def _nominate(self, pod: Object, candidate: preemption.Candidate | None, failure: FitError) -> list[Object]:
-        """Keep the room before the first victim is gone, since its replacement is decided at once. Return the pods that lose a nomination."""
+        """Keep the room before the first victim is gone, since its replacement is decided at once.
+
+        Return the pods that lose a nomination.
+        """
         losers = []
         if candidate is not None:
             self._nominations.add(pod, candidate.node)
@@ -241,18 +265,24 @@ class Scheduler:
             condition = self._stamped(victim, pod_conditions.disruption_target("PreemptionByScheduler", message))
             try:
                 patch = {"status": {"conditions": [condition]}}
-                await self._client.patch(resources.PODS, metadata["namespace"], metadata["name"], patch, PatchType.STRATEGIC, "status")
+                await self._client.patch(
+                    resources.PODS, metadata["namespace"], metadata["name"], patch, PatchType.STRATEGIC, "status"
+                )
                 await self._client.delete(resources.PODS, metadata["namespace"], metadata["name"], uid=metadata["uid"])
             except FAILURES as error:
                 log.error("Failed to preempt pod", err=error, pod=key_of(victim), preemptor=key_of(pod))
                 continue
             note = f"Preempted by pod {pod['metadata']['uid']} on node {candidate.node}"
-            self._recorders[_scheduler_name(pod)].event(_with_kind(victim), NORMAL, "Preempted", "Preempting", note, _with_kind(pod))
+            self._recorders[_scheduler_name(pod)].event(
+                _with_kind(victim), NORMAL, "Preempted", "Preempting", note, _with_kind(pod)
+            )
 
     async def _report(self, pod: Object, message: str, reason: str, nominated: str = "") -> None:
         """The event, and the pod's PodScheduled condition."""
         self._recorders[_scheduler_name(pod)].event(_with_kind(pod), WARNING, "FailedScheduling", "Scheduling", message)
-        condition = self._stamped(pod, {"type": "PodScheduled", "status": "False", "reason": reason, "message": message})
+        condition = self._stamped(
+            pod, {"type": "PodScheduled", "status": "False", "reason": reason, "message": message}
+        )
         status: dict[str, Any] = {}
         if not pod_conditions.is_written(pod, condition):
             status["conditions"] = [condition]
@@ -268,7 +298,14 @@ class Scheduler:
         metadata = pod["metadata"]
         try:
             async with self._writing():
-                await self._client.patch(resources.PODS, metadata["namespace"], metadata["name"], {"status": status}, PatchType.STRATEGIC, "status")
+                await self._client.patch(
+                    resources.PODS,
+                    metadata["namespace"],
+                    metadata["name"],
+                    {"status": status},
+                    PatchType.STRATEGIC,
+                    "status",
+                )
         except FAILURES as error:
             log.error("Failed to update pod condition", err=error, pod=key_of(pod))
 
@@ -287,4 +324,10 @@ def _occupying(pod: Object) -> Any:
 
 def _deciding(node: Object) -> Any:
     status = node.get("status") or {}
-    return meta.labels(node), meta.annotations(node), node.get("spec"), status.get("allocatable"), status.get("declaredFeatures")
+    return (
+        meta.labels(node),
+        meta.annotations(node),
+        node.get("spec"),
+        status.get("allocatable"),
+        status.get("declaredFeatures"),
+    )

@@ -1,4 +1,6 @@
-"""Writes down which volumes a pod was given, and waits until its claims are bound, before the pod is (upstream: volumebinding/binder.go, PreBind)."""
+"""Writes down which volumes a pod was given, and waits until its claims are bound, before the pod is (upstream:
+volumebinding/binder.go, PreBind).
+"""
 
 import asyncio
 
@@ -37,7 +39,10 @@ class VolumeBinder:
         self._change = asyncio.Event()
 
     async def bind(self, pod: Object, chosen: Choice, node: str, timeout_s: float) -> None:
-        """Reserve the volumes, tell the provisioners which node it is, wait for the binder. Raises BindError, and what the client raises."""
+        """Reserve the volumes, tell the provisioners which node it is, wait for the binder.
+
+        Raises BindError, and what the client raises.
+        """
         for claim, volume in chosen.reserve:
             await self._client.update(resources.PERSISTENTVOLUMES, volumes.reserved_for(volume, claim))
         told = []
@@ -74,7 +79,9 @@ class VolumeBinder:
         return volumes.BIND_COMPLETED in meta.annotations(now)
 
     def _is_provided(self, told: Object, node: str) -> bool:
-        """A provisioner that cannot make the volume there takes the node's name away: raises BindError, and the pod is scheduled anew."""
+        """A provisioner that cannot make the volume there takes the node's name away: raises BindError, and the pod is
+        scheduled anew.
+        """
         is_bound = self._is_bound(told)
         now = self._claims.get(meta.key(told)) or told
         if int(meta.resource_version(now)) < int(meta.resource_version(told)):

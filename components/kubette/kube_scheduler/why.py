@@ -1,6 +1,8 @@
-"""The machine's half of `kubette why`: decides one pod as a kube-scheduler that runs here would, and tells every step as JSON.
+"""The machine's half of `kubette why`: decides one pod as a kube-scheduler that runs here would, and tells every step
+as JSON.
 
-It is a process of its own with that scheduler's flags, files and credentials, so the scheduler needs no further endpoint and is not held up.
+It is a process of its own with that scheduler's flags, files and credentials, so the scheduler needs no further
+endpoint and is not held up.
 """
 
 import asyncio
@@ -28,7 +30,10 @@ from kubette.stdx.tasks import Scope
 
 
 def main(argv: Sequence[str]) -> int:
-    """The one argument is the pod. The last line printed is the explanation, `{"error": …}`, or `{}` when none of its schedulers is here."""
+    """The one argument is the pod.
+
+    The last line printed is the explanation, `{"error": …}`, or `{}` when none of its schedulers is here.
+    """
     pod = json.loads(argv[0])
     answer = {}
     for root, words in _schedulers():
@@ -37,7 +42,13 @@ def main(argv: Sequence[str]) -> int:
             options.config = options.config and root + options.config
             settings = config.load(options)
             if pod["spec"]["schedulerName"] in settings.policies:
-                answer = asyncio.run(_ask(kubeconfig.load(options.kubeconfig and root + options.kubeconfig, master=options.master), settings, pod))
+                answer = asyncio.run(
+                    _ask(
+                        kubeconfig.load(options.kubeconfig and root + options.kubeconfig, master=options.master),
+                        settings,
+                        pod,
+                    )
+                )
                 break
         except (FlagError, StartupError, SchedulingError, kubeconfig.KubeconfigError, *FAILURES) as error:
             answer = {"error": str(error)}
@@ -56,7 +67,11 @@ def _schedulers() -> Iterator[tuple[str, list[str]]]:
 
 
 async def _ask(connection: kubeconfig.ClientConfig, settings: config.Config, pod: Object) -> Object:
-    async with Client(connection, "kubette") as client, extenders.connected(settings.extenders) as asked, Scope() as scope:
+    async with (
+        Client(connection, "kubette") as client,
+        extenders.connected(settings.extenders) as asked,
+        Scope() as scope,
+    ):
         await client.list(resources.NODES, limit=1)  # informers would try for ever, and not say what is wrong
         factory = InformerFactory(client)
         decider = Decider(factory, asked)
@@ -67,13 +82,18 @@ async def _ask(connection: kubeconfig.ClientConfig, settings: config.Config, pod
 
 
 async def explain(decider: Decider, policy: Policy, pod: Object) -> Object:
-    """Of the cluster as it is, but without the pod. The best node comes first, those that refuse last. Raises SchedulingError."""
+    """Of the cluster as it is, but without the pod.
+
+    The best node comes first, those that refuse last. Raises SchedulingError.
+    """
     decider.cache.remove_pod(meta.key(pod))
     pod = {**pod, "spec": {**pod["spec"], "nodeName": ""}}
     answer: dict[str, Any] = {"nodes": []}
     try:
         fitting, refused = await decider.filter(policy, pod)
-        scores = decider.profile(policy).scores(pod, decider.snapshot(), fitting) | await decider.extenders_scores(pod, fitting)
+        scores = decider.profile(policy).scores(pod, decider.snapshot(), fitting) | await decider.extenders_scores(
+            pod, fitting
+        )
         for index, node in enumerate(fitting):
             own = {plugin: values[index] for plugin, values in scores.items()}
             answer["nodes"].append({"name": node.name, "total": sum(own.values()), "scores": own})
@@ -82,5 +102,8 @@ async def explain(decider: Decider, policy: Policy, pod: Object) -> Object:
         if candidate := await decider.make_room(policy, pod, failure):
             answer["preemption"] = {"node": candidate.node, "victims": [meta.key(one) for one in candidate.victims]}
         refused, answer["message"] = failure.rejections, str(failure)
-    answer["nodes"] += [{"name": name, "refusedBy": refused[name].plugin, "reasons": list(refused[name].reasons)} for name in sorted(refused)]
+    answer["nodes"] += [
+        {"name": name, "refusedBy": refused[name].plugin, "reasons": list(refused[name].reasons)}
+        for name in sorted(refused)
+    ]
     return answer

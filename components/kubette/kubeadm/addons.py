@@ -1,4 +1,6 @@
-"""The addons that kubeadm applies, as objects: CoreDNS and kube-proxy (templates in `manifests/addons/`); and what `kubette up` adds."""
+"""The addons that kubeadm applies, as objects: CoreDNS and kube-proxy (templates in `manifests/addons/`); and what
+`kubette up` adds.
+"""
 
 import functools
 from string import Template
@@ -44,7 +46,9 @@ def kube_proxy(cluster: Cluster, server: str, wanted: dict[str, Any]) -> list[di
 def proxy_configuration(cluster: Cluster) -> dict[str, Any]:
     """Our KubeProxyConfiguration."""
     found = _objects("kube-proxy", {"image": "", "server": "", "pod_subnet": cluster.pod_subnet or '""'})
-    configuration: dict[str, Any] = go_yaml.load(next(each for each in found if each["kind"] == "ConfigMap")["data"]["config.conf"])
+    configuration: dict[str, Any] = go_yaml.load(
+        next(each for each in found if each["kind"] == "ConfigMap")["data"]["config.conf"]
+    )
     return configuration
 
 

@@ -40,8 +40,12 @@ _CONNECTIONS = 2  # a TLS handshake costs both sides more than the short request
 T = TypeVar("T")
 
 
-def connect(kubeconfig: Path | ClientConfig | dict[str, Any], told: Callable[[str], None] | None = None, offline: bool = False) -> Client:
-    """A client that is closed by `async with`; with `told` one that only tells what it would write, and if `offline` asks nothing either."""
+def connect(
+    kubeconfig: Path | ClientConfig | dict[str, Any], told: Callable[[str], None] | None = None, offline: bool = False
+) -> Client:
+    """A client that is closed by `async with`; with `told` one that only tells what it would write, and if `offline`
+    asks nothing either.
+    """
     if isinstance(kubeconfig, dict):
         kubeconfig = from_document(kubeconfig)
     if isinstance(kubeconfig, Path) and not kubeconfig.exists():
@@ -71,7 +75,10 @@ async def ensure(client: Client, body: dict[str, Any]) -> None:
 
 
 async def ensure_all(client: Client, bodies: list[dict[str, Any]]) -> None:
-    """All at once: none of them needs another to exist. A server that breaks off is asked again: done twice is done once."""
+    """All at once: none of them needs another to exist.
+
+    A server that breaks off is asked again: done twice is done once.
+    """
     await tasks.together(_answered(partial(ensure, client, body), _RETRY_TIMEOUT_S) for body in bodies)
 
 
@@ -88,7 +95,10 @@ async def retried(work: Callable[[], Awaitable[T]], timeout_s: float = _RETRY_TI
 
 
 async def reachable(client: Client, timeout_s: float = _RETRY_TIMEOUT_S) -> dict[str, Any]:
-    """The server's version, once it answers: after an upgrade that was broken off the API server may be on its way up. Raises what the client raises."""
+    """The server's version, once it answers: after an upgrade that was broken off the API server may be on its way up.
+
+    Raises what the client raises.
+    """
     return await _answered(lambda: client.request("GET", "/version"), timeout_s)
 
 
@@ -110,4 +120,10 @@ def config_map(name: str, namespace: str, data: dict[str, str]) -> dict[str, Any
 
 def secret(name: str, namespace: str, kind: str, data: dict[str, str]) -> dict[str, Any]:
     """`data` values are base64 text."""
-    return {"apiVersion": "v1", "kind": "Secret", "metadata": {"name": name, "namespace": namespace}, "type": kind, "data": data}
+    return {
+        "apiVersion": "v1",
+        "kind": "Secret",
+        "metadata": {"name": name, "namespace": namespace},
+        "type": kind,
+        "data": data,
+    }

@@ -45,7 +45,8 @@ def check_age(cluster: Cluster) -> None:
 async def fetch_or_default(kubeconfig: Path, prefix: str, say: Callable[[str], None]) -> Cluster:
     """What concerns this machine's files must work without the cluster: an expired certificate is a reason to ask.
 
-    What is said ends with an empty line. A machine that has no such kubeconfig is no control plane, and nobody is asked.
+    What is said ends with an empty line. A machine that has no such kubeconfig is no control plane, and nobody is
+    asked.
     """
     if not kubeconfig.exists():
         return Cluster(version.git_version())

@@ -1,4 +1,6 @@
-"""What runs in the cluster right now: the versions of its components and kubelets, and its health (upstream: phases/upgrade/health.go)."""
+"""What runs in the cluster right now: the versions of its components and kubelets, and its health (upstream:
+phases/upgrade/health.go).
+"""
 
 import asyncio
 from pathlib import Path
@@ -22,20 +24,28 @@ async def read(client: Client) -> State:
         info = group.create_task(client.request("GET", "/version"))
         nodes = group.create_task(client.list_all(resources.NODES, ""))
         pods = group.create_task(client.list_all(resources.PODS, "kube-system", label_selector="tier=control-plane"))
-        sets = group.create_task(client.list_all(resources.DAEMONSETS, "kube-system", field_selector="metadata.name=kube-proxy"))
-        deployments = group.create_task(client.list_all(resources.DEPLOYMENTS, "kube-system", label_selector="k8s-app=kube-dns"))
+        sets = group.create_task(
+            client.list_all(resources.DAEMONSETS, "kube-system", field_selector="metadata.name=kube-proxy")
+        )
+        deployments = group.create_task(
+            client.list_all(resources.DEPLOYMENTS, "kube-system", label_selector="k8s-app=kube-dns")
+        )
     components: dict[str, dict[str, list[str]]] = {}
     for pod in sorted(pods.result()[0], key=lambda pod: str(pod["metadata"]["name"])):
         component = pod["metadata"]["labels"].get("component", "")
         if component in STATIC_PODS:
             components.setdefault(component, {}).setdefault(_tag(pod["spec"]), []).append(pod["spec"]["nodeName"])
     # A DaemonSet's version is read as a version, and so loses its `v` on upstream's screens too.
-    components["kube-proxy"] = {_tag(each["spec"]["template"]["spec"]).removeprefix("v"): [""] for each in sets.result()[0]}
+    components["kube-proxy"] = {
+        _tag(each["spec"]["template"]["spec"]).removeprefix("v"): [""] for each in sets.result()[0]
+    }
     components["CoreDNS"] = {_tag(each["spec"]["template"]["spec"]): [""] for each in deployments.result()[0]}
     kubelets: dict[str, list[str]] = {}
     for node in sorted(nodes.result()[0], key=lambda node: str(node["metadata"]["name"])):
         kubelets.setdefault(node["status"]["nodeInfo"]["kubeletVersion"], []).append(node["metadata"]["name"])
-    return State(releases.parse(info.result()["gitVersion"]), releases.parse(version.git_version()), components, kubelets)
+    return State(
+        releases.parse(info.result()["gitVersion"]), releases.parse(version.git_version()), components, kubelets
+    )
 
 
 def _tag(pod_spec: dict[str, Any]) -> str:
@@ -50,14 +60,19 @@ async def unhealthy(client: Client) -> list[tuple[str, str]]:
     if not nodes:
         found.append(("ControlPlaneNodesReady", "failed to list control-plane nodes: there are none"))
     if not_ready:
-        found.append(("ControlPlaneNodesReady", f"there are NotReady control-planes in the cluster: [{' '.join(not_ready)}]"))
+        found.append(
+            ("ControlPlaneNodesReady", f"there are NotReady control-planes in the cluster: [{' '.join(not_ready)}]")
+        )
     manifests = [f"{config.MANIFESTS_DIR}/{name}.yaml" for name in STATIC_PODS[1:]]
     missing = [path for path in manifests if not Path(path).exists()]
     if missing:
         found.append(
             (
                 "StaticPodManifest",
-                f"The control plane seems to be Static Pod-hosted, but some of the manifests don't seem to exist on disk: [{' '.join(missing)}]",
+                (
+                    "The control plane seems to be Static Pod-hosted, but some of the manifests don't seem to exist "
+                    f"on disk: [{' '.join(missing)}]"
+                ),
             )
         )
     return found

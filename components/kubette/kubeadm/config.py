@@ -1,6 +1,7 @@
 """Pure: what kubeadm was asked to build, validated once.
 
-`Cluster` is upstream's ClusterConfiguration, `Local` the part of InitConfiguration/JoinConfiguration that is about this machine.
+`Cluster` is upstream's ClusterConfiguration, `Local` the part of InitConfiguration/JoinConfiguration that is about this
+machine.
 """
 
 import ipaddress
@@ -41,9 +42,14 @@ def arguments(listed: Iterable[Mapping[str, str]] | None) -> Arguments:
 
 
 def command_flags(defaults: Mapping[str, str], extra: Arguments = ()) -> list[str]:
-    """The flags of a command line: a name among the extra ones replaces the default; by name and value, as kubeadm orders them."""
+    """The flags of a command line: a name among the extra ones replaces the default; by name and value, as kubeadm
+    orders them.
+    """
     named = {name for name, _ in extra}
-    return [f"--{name}={value}" for name, value in sorted([*((n, v) for n, v in defaults.items() if n not in named), *extra])]
+    return [
+        f"--{name}={value}"
+        for name, value in sorted([*((n, v) for n, v in defaults.items() if n not in named), *extra])
+    ]
 
 
 def refuse(problems: Iterable[str]) -> None:
@@ -72,7 +78,8 @@ class Cluster:
     feature_gates: Mapping[str, bool] = field(default_factory=dict)
     # etcd that is not kubeadm's: endpoints, caFile, certFile, keyFile (`etcd.external`).
     etcd_external: Mapping[str, Any] = field(default_factory=dict)
-    # What --config says of single components, in v1beta4's form: apiServer, controllerManager, scheduler, etcd (the local one), dns, proxy.
+    # What --config says of single components, in v1beta4's form: apiServer, controllerManager, scheduler, etcd (the
+    # local one), dns, proxy.
     components: Mapping[str, Mapping[str, Any]] = field(default_factory=dict)
 
     def extra_args(self, component: str) -> Arguments:
@@ -91,7 +98,9 @@ class Cluster:
 
     @property
     def has_local_kubelets(self) -> bool:
-        """Whether the kubelet of a control plane asks the API server beside it: through the balancer it may meet an older one."""
+        """Whether the kubelet of a control plane asks the API server beside it: through the balancer it may meet an
+        older one.
+        """
         return self.feature_gates.get(feature_gates.LOCAL_KUBELET, images.minor_of(self.kubernetes_version) >= 33)
 
     @property
@@ -122,7 +131,11 @@ class Cluster:
 
     def external_etcd_files(self) -> list[str]:
         """Its CA, and the API server's certificate and key for it; none without TLS."""
-        return [path for path in (str(self.etcd_external.get(name) or "") for name in ("caFile", "certFile", "keyFile")) if path]
+        return [
+            path
+            for path in (str(self.etcd_external.get(name) or "") for name in ("caFile", "certFile", "keyFile"))
+            if path
+        ]
 
     def disabled(self, addon: str) -> bool:
         return bool(self.components.get(addon, {}).get("disabled"))
@@ -135,7 +148,8 @@ class Cluster:
         found = replace(
             self,
             control_plane_endpoint=f"{endpoint}:{bind_port}" if endpoint and ":" not in endpoint else endpoint,
-            api_server_cert_sans=tuple(name.lower() for name in self.api_server_cert_sans),  # balancers of clouds have capitals in their names
+            # balancers of clouds have capitals in their names
+            api_server_cert_sans=tuple(name.lower() for name in self.api_server_cert_sans),
         )
         refuse(found._problems())
         return found
@@ -145,11 +159,14 @@ class Cluster:
         known = images.supported_minors()
         if found is None:
             wrong = self.kubernetes_version.removeprefix("v")
-            return f'version "{wrong}" doesn\'t match patterns for neither semantic version nor labels (stable, latest, ...)'
+            return (
+                f'version "{wrong}" doesn\'t match patterns for neither semantic version nor labels '
+                "(stable, latest, ...)"
+            )
         if int(found[1]) < known[0]:
             return (
-                f"this version of kubeadm only supports deploying clusters with the control plane version >= 1.{known[0]}.0. "
-                f"Current version: {self.kubernetes_version}"
+                "this version of kubeadm only supports deploying clusters with the control plane version >= "
+                f"1.{known[0]}.0. Current version: {self.kubernetes_version}"
             )
         if int(found[1]) > known[-1]:
             return (
@@ -164,7 +181,9 @@ class Cluster:
         manager = dict(self.extra_args("controllerManager"))
         if self.pod_subnet and manager.get("allocate-node-cidrs") != "false":
             mask = manager.get("node-cidr-mask-size-ipv4") or manager.get("node-cidr-mask-size") or "24"
-            yield from validation.pod_subnet("networking.podSubnet", self.pod_subnet, int(mask) if mask.isdigit() else 24)
+            yield from validation.pod_subnet(
+                "networking.podSubnet", self.pod_subnet, int(mask) if mask.isdigit() else 24
+            )
         yield from validation.alternative_names("apiServer.certSANs", self.api_server_cert_sans)
         yield from validation.absolute("certificatesDir", self.certificates_dir)
         yield from feature_gates.problems(self.feature_gates, images.minor_of(self.kubernetes_version))
@@ -174,11 +193,15 @@ class Cluster:
         else:
             yield from validation.absolute("etcd.local.dataDir", self.etcd_data_dir)
             for name in ("serverCertSANs", "peerCertSANs"):
-                yield from validation.alternative_names(f"etcd.local.{name}", tuple(self.components.get("etcd", {}).get(name) or ()))
+                yield from validation.alternative_names(
+                    f"etcd.local.{name}", tuple(self.components.get("etcd", {}).get(name) or ())
+                )
         if self.encryption_algorithm not in ENCRYPTION_ALGORITHMS:
             wrong = self.encryption_algorithm
             known = " ".join(sorted(ENCRYPTION_ALGORITHMS))
-            yield validation.invalid("encryptionAlgorithm", wrong, f'Invalid encryption algorithm "{wrong}". Must be one of [{known}]')
+            yield validation.invalid(
+                "encryptionAlgorithm", wrong, f'Invalid encryption algorithm "{wrong}". Must be one of [{known}]'
+            )
         yield from validation.positive("caCertificateValidityPeriod", self.ca_validity)
         yield from validation.positive("certificateValidityPeriod", self.certificate_validity)
 
@@ -289,7 +312,9 @@ def parse_token(token: str) -> tuple[str, str]:
     """(id, secret). Raises ConfigError."""
     match = _TOKEN.fullmatch(token)
     if match is None:
-        raise ConfigError(f'the bootstrap token "{token}" was not of the form "\\\\A([a-z0-9]{{6}})\\\\.([a-z0-9]{{16}})\\\\z"')
+        raise ConfigError(
+            f'the bootstrap token "{token}" was not of the form "\\\\A([a-z0-9]{{6}})\\\\.([a-z0-9]{{16}})\\\\z"'
+        )
     return match[1], match[2]
 
 
@@ -297,4 +322,7 @@ def check_ca_hashes(hashes: list[str]) -> None:
     """Raises ConfigError for a pin that is not `sha256:<hex>`."""
     for text in hashes:
         if not _CA_HASH.fullmatch(text):
-            raise ConfigError(f'discovery.bootstrapToken.caCertHashes: Invalid value: "{text}": invalid public key hash, expected "format:hex-value"')
+            raise ConfigError(
+                f'discovery.bootstrapToken.caCertHashes: Invalid value: "{text}": invalid public key hash, expected '
+                '"format:hex-value"'
+            )

@@ -41,7 +41,9 @@ async def _is_there(socket: str, image: str) -> bool:
     async with grpc.aio.insecure_channel(socket) as channel:
         service = services.Stub(channel, services.IMAGE_SERVICE)
         try:
-            found = await service.ImageStatus(cri.ImageStatusRequest(image=cri.ImageSpec(image=image)), timeout=_STATUS_TIMEOUT_S)
+            found = await service.ImageStatus(
+                cri.ImageStatusRequest(image=cri.ImageSpec(image=image)), timeout=_STATUS_TIMEOUT_S
+            )
         except grpc.aio.AioRpcError:
             return False  # the pull says why
         return bool(found.HasField("image"))
@@ -60,4 +62,6 @@ async def pull(socket: str, image: str) -> None:
             await service.PullImage(cri.PullImageRequest(image=cri.ImageSpec(image=image)), timeout=_PULL_TIMEOUT_S)
         except grpc.aio.AioRpcError as error:
             code = error.code().name.title().replace("_", "")
-            raise ConfigError(f'failed to pull image "{image}": rpc error: code = {code} desc = {error.details()}') from error
+            raise ConfigError(
+                f'failed to pull image "{image}": rpc error: code = {code} desc = {error.details()}'
+            ) from error

@@ -1,7 +1,7 @@
 """How a joining machine comes to trust the cluster: token discovery with pinned CA (upstream: app/discovery/token).
 
-The ConfigMap `cluster-info` is read without trust, its signature is checked with the token, its CA with the pin, and it is read
-again over TLS verified with that CA.
+The ConfigMap `cluster-info` is read without trust, its signature is checked with the token, its CA with the pin, and it
+is read again over TLS verified with that CA.
 """
 
 import base64
@@ -35,7 +35,10 @@ def jws_signature(kubeconfig: str, token: str) -> str:
 
 
 def check_pin(ca: bytes, pins: list[str]) -> None:
-    """Raises ConfigError when no certificate of the bundle matches a pin. Without pins everything is trusted (unsafe, asked for)."""
+    """Raises ConfigError when no certificate of the bundle matches a pin.
+
+    Without pins everything is trusted (unsafe, asked for).
+    """
     if not pins:
         return
     from cryptography import x509
@@ -60,7 +63,9 @@ async def discover(endpoint: str, token: str, pins: list[str], timeout_s: float)
         data: dict[str, str] = found.get("data") or {}
         if signature_key not in data:
             # The signer has not seen a token that was just created.
-            raise TimeoutError(f'could not find a JWS signature in the cluster-info ConfigMap for token ID "{token_id}"')
+            raise TimeoutError(
+                f'could not find a JWS signature in the cluster-info ConfigMap for token ID "{token_id}"'
+            )
         return data
 
     async def read(settings: ClientConfig) -> dict[str, str]:
@@ -77,7 +82,8 @@ async def discover(endpoint: str, token: str, pins: list[str], timeout_s: float)
     text = data.get("kubeconfig", "")
     if not hmac.compare_digest(jws_signature(text, token).encode(), data[signature_key].encode()):
         raise ConfigError(
-            "couldn't validate the identity of the API Server: failed to verify JWS signature of received cluster info object, can't trust this API Server"
+            "couldn't validate the identity of the API Server: failed to verify JWS signature of received cluster info "
+            "object, can't trust this API Server"
         )
     cluster = go_yaml.load(text)["clusters"][0]["cluster"]
     ca = base64.b64decode(cluster["certificate-authority-data"])
@@ -85,7 +91,8 @@ async def discover(endpoint: str, token: str, pins: list[str], timeout_s: float)
     again = await read(ClientConfig(server=f"https://{endpoint}", ca_data=ca.decode()))
     if again.get("kubeconfig") != text:
         raise ConfigError(
-            "couldn't validate the identity of the API Server: the second kubeconfig from the cluster-info ConfigMap differs from the first"
+            "couldn't validate the identity of the API Server: the second kubeconfig from the cluster-info ConfigMap "
+            "differs from the first"
         )
     return str(cluster["server"]), ca
 
@@ -99,7 +106,10 @@ def _downloaded(url: str) -> str:
 
 
 def from_file(path: str, tls_bootstrap_token: str) -> dict[str, Any]:
-    """The kubeconfig of `--discovery-file`, a file or an https URL, with the token as its user when it has none. Raises ConfigError."""
+    """The kubeconfig of `--discovery-file`, a file or an https URL, with the token as its user when it has none.
+
+    Raises ConfigError.
+    """
     try:
         document = go_yaml.load(_downloaded(path)) if path.startswith("https://") else kubeconfig.read_document(path)
         if not document.get("contexts"):
@@ -109,19 +119,40 @@ def from_file(path: str, tls_bootstrap_token: str) -> dict[str, Any]:
             document |= {"clusters": [cluster], "contexts": [context], "current-context": "discovery", "users": []}
         settings = kubeconfig.from_document(document)
         entry = next(c["cluster"] for c in document["clusters"] if c["cluster"].get("server"))
-    except (kubeconfig.KubeconfigError, OSError, ValueError, StopIteration, IndexError, KeyError, TypeError, AttributeError) as error:
-        raise ConfigError(f"couldn't validate the identity of the API Server: failed to load discovery file {path}: {error}") from error
+    except (
+        kubeconfig.KubeconfigError,
+        OSError,
+        ValueError,
+        StopIteration,
+        IndexError,
+        KeyError,
+        TypeError,
+        AttributeError,
+    ) as error:
+        raise ConfigError(
+            f"couldn't validate the identity of the API Server: failed to load discovery file {path}: {error}"
+        ) from error
     ca = settings.ca_data.encode() or (Path(settings.ca_file).read_bytes() if settings.ca_file else b"")
     if not ca:
-        raise ConfigError(f"couldn't validate the identity of the API Server: the discovery file {path} has no certificate-authority")
+        raise ConfigError(
+            f"couldn't validate the identity of the API Server: the discovery file {path} has no certificate-authority"
+        )
     if tls_bootstrap_token:
-        return kubeconfigs.with_token(entry["server"], "kubernetes", "tls-bootstrap-token-user", ca, tls_bootstrap_token)
+        return kubeconfigs.with_token(
+            entry["server"], "kubernetes", "tls-bootstrap-token-user", ca, tls_bootstrap_token
+        )
     if settings.token:
         return kubeconfigs.with_token(entry["server"], "kubernetes", "kubelet-bootstrap", ca, settings.token)
     if settings.cert_data and settings.key_data:
         return kubeconfigs.with_certificate(
-            entry["server"], "kubernetes", "kubelet-bootstrap", ca, settings.cert_data.encode(), settings.key_data.encode()
+            entry["server"],
+            "kubernetes",
+            "kubelet-bootstrap",
+            ca,
+            settings.cert_data.encode(),
+            settings.key_data.encode(),
         )
     raise ConfigError(
-        "discovery.tlsBootstrapToken: Required value: the discovery file has no credentials: a token for the TLS bootstrap must be given"
+        "discovery.tlsBootstrapToken: Required value: the discovery file has no credentials: a token for the TLS "
+        "bootstrap must be given"
     )

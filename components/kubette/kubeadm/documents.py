@@ -1,6 +1,7 @@
 """Pure: the file of `--config`: read, checked strictly, brought to v1beta4; and the defaults that `config print` shows.
 
-Every field that is read means something; a value that this kubeadm cannot carry out is refused by name, never read and forgotten.
+Every field that is read means something; a value that this kubeadm cannot carry out is refused by name, never read and
+forgotten.
 """
 
 from collections.abc import Iterator
@@ -14,7 +15,10 @@ from kubette.kubeadm.config import API_PORT, Cluster, ConfigError
 from kubette.stdx import go_yaml
 from kubette.stdx.mappings import get_in
 
-_COMPONENT_GROUPS = {"KubeletConfiguration": "kubelet.config.k8s.io", "KubeProxyConfiguration": "kubeproxy.config.k8s.io"}
+_COMPONENT_GROUPS = {
+    "KubeletConfiguration": "kubelet.config.k8s.io",
+    "KubeProxyConfiguration": "kubeproxy.config.k8s.io",
+}
 PULL_POLICIES = ("Always", "IfNotPresent", "Never")
 DEFAULT_VERSION = "stable-1"
 PLACEHOLDER_TOKEN = "abcdef.0123456789abcdef"
@@ -37,7 +41,8 @@ class Documents:
 
 
 def resolve_version(text: str, own: Release | None = None) -> str:
-    """`v1.37.0` for itself, `1.37.0`, and the labels stable, stable-1, stable-1.37, latest, latest-1.37 of the release list.
+    """`v1.37.0` for itself, `1.37.0`, and the labels stable, stable-1, stable-1.37, latest, latest-1.37 of the release
+    list.
 
     A kubeadm of release `own` installs no newer minor: there the newest stable one is the newest of its own.
     """
@@ -48,11 +53,16 @@ def resolve_version(text: str, own: Release | None = None) -> str:
         found = releases.latest(None if line in ("", "1") else f"v{line}")
         return str(releases.latest(own.line) if own and label == "stable" and found.minor > own.minor else found)
     except ValueError:
-        raise ConfigError(f'could not fetch a Kubernetes version from the list of releases: no release for label "{text}"') from None
+        raise ConfigError(
+            f'could not fetch a Kubernetes version from the list of releases: no release for label "{text}"'
+        ) from None
 
 
 def load(text: str, newest: str = schemas.LATEST, path: str = "") -> Documents:
-    """`newest`: the version that this kubeadm writes; `path`: whose text it is. Raises ConfigError for what is not a configuration, in the words of strict decoding."""
+    """`newest`: the version that this kubeadm writes; `path`: whose text it is.
+
+    Raises ConfigError for what is not a configuration, in the words of strict decoding.
+    """
     try:
         parts = go_yaml.load_all(text, strict=True)
     except go_yaml.YamlError as error:
@@ -73,7 +83,8 @@ def load(text: str, newest: str = schemas.LATEST, path: str = "") -> Documents:
                 )
             if version != newest:
                 warnings.append(
-                    f'your configuration file uses a deprecated API spec: "{group}/{version}" (kind: "{kind}"). Please use '
+                    f'your configuration file uses a deprecated API spec: "{group}/{version}" (kind: '
+                    f'"{kind}"). Please use '
                     "'kubeadm config migrate --old-config old-config-file --new-config new-config-file', "
                     "which will write the new, similar spec using a newer API version."
                 )
@@ -84,25 +95,36 @@ def load(text: str, newest: str = schemas.LATEST, path: str = "") -> Documents:
         elif _COMPONENT_GROUPS.get(kind) == group:
             found[kind] = part
         else:
-            warnings.append(f"[config] WARNING: Ignored configuration document with GroupVersionKind {group}/{version}, Kind={kind}")
+            warnings.append(
+                f"[config] WARNING: Ignored configuration document with GroupVersionKind {group}/{version}, Kind={kind}"
+            )
             unknown.append(f'schema.GroupVersionKind{{Group:"{group}", Version:"{version}", Kind:"{kind}"}}')
     if not found:
-        raise ConfigError("no InitConfiguration, ClusterConfiguration or JoinConfiguration kind was found in the YAML file")
+        raise ConfigError(
+            "no InitConfiguration, ClusterConfiguration or JoinConfiguration kind was found in the YAML file"
+        )
     if wait:  # v1beta4 has it among the timeouts of the InitConfiguration
-        init = found.setdefault("InitConfiguration", {"apiVersion": f"{schemas.GROUP}/{schemas.LATEST}", "kind": "InitConfiguration"})
+        init = found.setdefault(
+            "InitConfiguration", {"apiVersion": f"{schemas.GROUP}/{schemas.LATEST}", "kind": "InitConfiguration"}
+        )
         init["timeouts"] = {"controlPlaneComponentHealthCheck": wait} | (init.get("timeouts") or {})
     return Documents(found, warnings, unknown)
 
 
 def _identify(part: Any) -> tuple[str, str, str]:
-    if not isinstance(part, dict) or not isinstance(part.get("kind"), str) or not isinstance(part.get("apiVersion"), str):
+    if (
+        not isinstance(part, dict)
+        or not isinstance(part.get("kind"), str)
+        or not isinstance(part.get("apiVersion"), str)
+    ):
         raise ConfigError("invalid configuration: kind and apiVersion is mandatory information that must be specified")
     group, _, version = part["apiVersion"].rpartition("/")
     if group == schemas.GROUP and version in schemas.LAST_READ_BY:
         raise ConfigError(
             f'your configuration file uses an old API spec: "{part["apiVersion"]}" (kind: "{part["kind"]}"). '
             f"Please use kubeadm {schemas.LAST_READ_BY[version]} instead and run "
-            "'kubeadm config migrate --old-config old-config-file --new-config new-config-file', which will write the new, similar spec using a newer API version."
+            "'kubeadm config migrate --old-config old-config-file --new-config new-config-file', which will write the "
+            "new, similar spec using a newer API version."
         )
     return part["kind"], group, version
 
@@ -132,12 +154,22 @@ def _problems(part: dict[str, Any]) -> Iterator[str]:
 
 
 def registration(name: str) -> dict[str, Any]:
-    return {"criSocket": config.CRI_SOCKET, "imagePullPolicy": "IfNotPresent", "imagePullSerial": True, "name": name, "taints": None}
+    return {
+        "criSocket": config.CRI_SOCKET,
+        "imagePullPolicy": "IfNotPresent",
+        "imagePullSerial": True,
+        "name": name,
+        "taints": None,
+    }
 
 
 def init_defaults(kubernetes_version: str) -> list[dict[str, Any]]:
     """InitConfiguration and ClusterConfiguration of `kubeadm config print init-defaults`."""
-    token = {"groups": ["system:bootstrappers:kubeadm:default-node-token"], "token": PLACEHOLDER_TOKEN, "ttl": "24h0m0s"}
+    token = {
+        "groups": ["system:bootstrappers:kubeadm:default-node-token"],
+        "token": PLACEHOLDER_TOKEN,
+        "ttl": "24h0m0s",
+    }
     init = {
         "apiVersion": f"{schemas.GROUP}/{schemas.LATEST}",
         "bootstrapTokens": [token | {"usages": ["signing", "authentication"]}],
@@ -146,7 +178,9 @@ def init_defaults(kubernetes_version: str) -> list[dict[str, Any]]:
         "nodeRegistration": registration("node"),
         "timeouts": timeouts.DEFAULTS,
     }
-    cluster = Cluster(f"v{releases.parse(kubernetes_version).major}.{releases.parse(kubernetes_version).minor}.0").to_dict()
+    cluster = Cluster(
+        f"v{releases.parse(kubernetes_version).major}.{releases.parse(kubernetes_version).minor}.0"
+    ).to_dict()
     return [init, cluster | {"kubernetesVersion": cluster["kubernetesVersion"].removeprefix("v")}]
 
 
@@ -175,7 +209,10 @@ def upgrade_defaults() -> list[dict[str, Any]]:
     """UpgradeConfiguration of `kubeadm config print upgrade-defaults`."""
     work = {"certificateRenewal": True, "etcdUpgrade": True, "imagePullPolicy": "IfNotPresent", "imagePullSerial": True}
     head = {"apiVersion": f"{schemas.GROUP}/{schemas.LATEST}", "kind": "UpgradeConfiguration"}
-    return [head | {"apply": work, "diff": {}, "node": dict(work), "plan": {"etcdUpgrade": True}, "timeouts": timeouts.DEFAULTS}]
+    return [
+        head
+        | {"apply": work, "diff": {}, "node": dict(work), "plan": {"etcdUpgrade": True}, "timeouts": timeouts.DEFAULTS}
+    ]
 
 
 def dump(documents: list[dict[str, Any]], version: str = schemas.LATEST) -> str:

@@ -1,4 +1,6 @@
-"""`--dry-run`: what would be written, to the API server and to files, is shown instead (upstream: app/util/apiclient/dryrun.go and app/util/dryrun)."""
+"""`--dry-run`: what would be written, to the API server and to files, is shown instead (upstream:
+app/util/apiclient/dryrun.go and app/util/dryrun).
+"""
 
 import os
 import tempfile
@@ -20,7 +22,10 @@ log = logs.logger(__name__)
 
 
 class DryRunClient(Client):
-    """Reads are real, writes are told. `offline`: there is no cluster yet, and whoever asks for an object gets an empty one of that name."""
+    """Reads are real, writes are told.
+
+    `offline`: there is no cluster yet, and whoever asks for an object gets an empty one of that name.
+    """
 
     def __init__(self, config: ClientConfig, say: Say, offline: bool = False) -> None:
         super().__init__(config, user_agent="kubeadm", field_manager="kubeadm")
@@ -29,10 +34,17 @@ class DryRunClient(Client):
 
     async def get(self, resource: Resource, namespace: str, name: str, subresource: str = "", **params: str) -> Object:
         if self._offline:
-            return {"apiVersion": resource.api_version, "kind": resource.kind, "metadata": {"name": name, "resourceVersion": "0"}, "spec": {}}
+            return {
+                "apiVersion": resource.api_version,
+                "kind": resource.kind,
+                "metadata": {"name": name, "resourceVersion": "0"},
+                "spec": {},
+            }
         return await super().get(resource, namespace, name, subresource, **params)
 
-    async def create(self, resource: Resource, namespace: str, body: Object, *, name: str = "", subresource: str = "", **params: str) -> Object:
+    async def create(
+        self, resource: Resource, namespace: str, body: Object, *, name: str = "", subresource: str = "", **params: str
+    ) -> Object:
         self._told("CREATE", resource, body)
         return {**body, "metadata": {"uid": "", "resourceVersion": "0", **body["metadata"]}}
 
@@ -57,14 +69,21 @@ class DryRunClient(Client):
         self._told("DELETE", resource, None, name, namespace)
         return {}
 
-    def _told(self, action: str, resource: Resource, body: Any, name: str = "", namespace: str = "", what: str = "object") -> None:
+    def _told(
+        self, action: str, resource: Resource, body: Any, name: str = "", namespace: str = "", what: str = "object"
+    ) -> None:
         self._say(
-            f'[dryrun] Would perform action {action} on resource "{resource.resource}" in API group "{resource.group or "core"}/{resource.version}"'
+            f'[dryrun] Would perform action {action} on resource "{resource.resource}" in API group '
+            f'"{resource.group or "core"}/{resource.version}"'
         )
         if name:
             self._say(f'[dryrun] Resource name "{name}"' + (f', namespace "{namespace}"' if namespace else ""))
         if body is not None:
-            shown = {**body, "data": dict.fromkeys(body["data"], "(not shown)")} if resource.kind == "Secret" and "data" in body else body
+            shown = (
+                {**body, "data": dict.fromkeys(body["data"], "(not shown)")}
+                if resource.kind == "Secret" and "data" in body
+                else body
+            )
             self._say(f"[dryrun] Attached {what}:\n{_indented(go_yaml.dump(shown))}")
 
 
@@ -75,7 +94,9 @@ def show_files(files: Iterable[tuple[Path, str]], say: Say) -> None:
 
 
 def new_directory(command: str) -> Path:
-    """Where the files of a dry run of `init` or `join` go: what the variable says, or a new directory below /etc/kubernetes/tmp."""
+    """Where the files of a dry run of `init` or `join` go: what the variable says, or a new directory below
+    /etc/kubernetes/tmp.
+    """
     variable = f"KUBEADM_{command.upper()}_DRYRUN_DIR"
     if chosen := os.environ.get(variable):
         return Path(chosen)
@@ -88,7 +109,10 @@ def new_directory(command: str) -> Path:
 
 # file -> where it would be
 _SHOWN = {
-    **{f"{name}.yaml": config.MANIFESTS_DIR for name in ("kube-apiserver", "kube-controller-manager", "kube-scheduler", "etcd")},
+    **{
+        f"{name}.yaml": config.MANIFESTS_DIR
+        for name in ("kube-apiserver", "kube-controller-manager", "kube-scheduler", "etcd")
+    },
     "config.yaml": config.KUBELET_DIR,
     "instance-config.yaml": config.KUBELET_DIR,
     "kubeadm-flags.env": config.KUBELET_DIR,
@@ -100,7 +124,11 @@ def show_directory(directory: Path, say: Say) -> None:
     say(f'[dryrun] Wrote certificates, kubeconfig files and control plane manifests to the "{directory}" directory')
     say("[dryrun] The certificates or kubeconfig files would not be printed due to their sensitive nature")
     say(f'[dryrun] Please examine the "{directory}" directory for details about what would be written')
-    files = [(Path(place) / name, (directory / name).read_text()) for name, place in _SHOWN.items() if (directory / name).exists()]
+    files = [
+        (Path(place) / name, (directory / name).read_text())
+        for name, place in _SHOWN.items()
+        if (directory / name).exists()
+    ]
     show_files(files, say)
 
 

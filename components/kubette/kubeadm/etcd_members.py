@@ -1,4 +1,6 @@
-"""etcd's membership as kubeadm handles it: a joining control plane becomes a learner, then a voter; a reset one is removed."""
+"""etcd's membership as kubeadm handles it: a joining control plane becomes a learner, then a voter; a reset one is
+removed.
+"""
 
 import asyncio
 from pathlib import Path
@@ -37,8 +39,11 @@ def connect(pki: Path, urls: list[str]) -> EtcdClient:
     )
 
 
-async def check_health(pki: Path, client: Client, timeout_s: float = _HEALTH_TIMEOUT_S, *, joining: bool = False) -> None:
-    """Every member answers: only then may one be restarted or added without a risk to the quorum. Raises TimeoutError that names the ones that do not.
+async def check_health(
+    pki: Path, client: Client, timeout_s: float = _HEALTH_TIMEOUT_S, *, joining: bool = False
+) -> None:
+    """Every member answers: only then may one be restarted or added without a risk to the quorum. Raises TimeoutError
+    that names the ones that do not.
 
     While machines join, a member that has not started yet is one that is about to: nothing is said against it.
     """
@@ -83,19 +88,24 @@ async def join(context: Context, client: Client) -> None:
     address = context.local.advertise_address
     urls = [url for url in await endpoints(client) if address not in url]
     if not urls:
-        raise PhaseError("etcd-join", "could not find any etcd endpoints: no etcd Pod carries the annotation of its client URL")
+        raise PhaseError(
+            "etcd-join", "could not find any etcd endpoints: no etcd Pod carries the annotation of its client URL"
+        )
     peer_url = f"https://{address}:2380"
     async with connect(context.pki, urls) as etcd:
         member_id, members = await _add_learner(etcd, peer_url, context.local.node_name, deadline)
         context.say("[etcd] Announced new etcd member joining to the existing etcd cluster")
         control_plane.run_etcd(context, members)
         context.say(
-            "[etcd] Waiting for the new etcd member to join the cluster. This can take up to " + timeouts.text(context.timeouts["etcdAPICall"])
+            "[etcd] Waiting for the new etcd member to join the cluster. This can take up to "
+            + timeouts.text(context.timeouts["etcdAPICall"])
         )
         await _promote(etcd, member_id, deadline)
 
 
-async def _add_learner(etcd: EtcdClient, peer_url: str, name: str, deadline: patience.Deadline) -> tuple[int, dict[str, str]]:
+async def _add_learner(
+    etcd: EtcdClient, peer_url: str, name: str, deadline: patience.Deadline
+) -> tuple[int, dict[str, str]]:
     """(member id, initial cluster). A member that an interrupted join left behind is used again."""
     while True:
         listed = await etcd.member_list()
@@ -105,7 +115,8 @@ async def _add_learner(etcd: EtcdClient, peer_url: str, name: str, deadline: pat
             try:
                 added = await etcd.member_add([peer_url], is_learner=True)
             except EtcdError as error:
-                # One learner at a time, and only when the voters have been together for five seconds: another machine may have joined just now.
+                # One learner at a time, and only when the voters have been together for five seconds: another machine
+                # may have joined just now.
                 if deadline.has_passed():
                     raise PhaseError("etcd-join", f"error adding a learner member: {error}") from error
                 await asyncio.sleep(_PAUSE_S)

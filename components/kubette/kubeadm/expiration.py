@@ -1,4 +1,6 @@
-"""Pure: the certificates kubeadm manages, and what is said about their expiry (upstream: phases/certs/renewal, cmd/certs.go)."""
+"""Pure: the certificates kubeadm manages, and what is said about their expiry (upstream: phases/certs/renewal,
+cmd/certs.go).
+"""
 
 import datetime
 from collections.abc import Sequence
@@ -33,10 +35,22 @@ _EMBEDDED = "certificate embedded in the kubeconfig file for the"
 MANAGED = (
     Managed("admin.conf", "", "ca", f"{_EMBEDDED} admin to use and for kubeadm itself"),
     Managed("apiserver", "apiserver", "ca", "certificate for serving the Kubernetes API"),
-    Managed("apiserver-etcd-client", "apiserver-etcd-client", "etcd/ca", "certificate the apiserver uses to access etcd"),
-    Managed("apiserver-kubelet-client", "apiserver-kubelet-client", "ca", "certificate for the API server to connect to kubelet"),
+    Managed(
+        "apiserver-etcd-client", "apiserver-etcd-client", "etcd/ca", "certificate the apiserver uses to access etcd"
+    ),
+    Managed(
+        "apiserver-kubelet-client",
+        "apiserver-kubelet-client",
+        "ca",
+        "certificate for the API server to connect to kubelet",
+    ),
     Managed("controller-manager.conf", "", "ca", f"{_EMBEDDED} controller manager to use"),
-    Managed("etcd-healthcheck-client", "etcd/healthcheck-client", "etcd/ca", "certificate for liveness probes to healthcheck etcd"),
+    Managed(
+        "etcd-healthcheck-client",
+        "etcd/healthcheck-client",
+        "etcd/ca",
+        "certificate for liveness probes to healthcheck etcd",
+    ),
     Managed("etcd-peer", "etcd/peer", "etcd/ca", "certificate for etcd nodes to communicate with each other"),
     Managed("etcd-server", "etcd/server", "etcd/ca", "certificate for serving etcd"),
     Managed("front-proxy-client", "front-proxy-client", "front-proxy-ca", "certificate for the front proxy client"),
@@ -68,13 +82,17 @@ def report(leaves: Sequence[Finding], authorities: Sequence[Finding], now: datet
         if leaf.expires is None:
             rows.append((f"!MISSING! {leaf.name}", "", "", "", ""))
         else:
-            rows.append((leaf.name, _moment(leaf.expires), _residual(leaf.expires, now), leaf.authority, _yes_no(leaf.external)))
+            rows.append(
+                (leaf.name, _moment(leaf.expires), _residual(leaf.expires, now), leaf.authority, _yes_no(leaf.external))
+            )
     authority_rows = [("CERTIFICATE AUTHORITY", "EXPIRES", "RESIDUAL TIME", "EXTERNALLY MANAGED")]
     for each in authorities:
         if each.expires is None:
             authority_rows.append((f"!MISSING! {each.name}", "", "", ""))
         else:
-            authority_rows.append((each.name, _moment(each.expires), _residual(each.expires, now), _yes_no(each.external)))
+            authority_rows.append(
+                (each.name, _moment(each.expires), _residual(each.expires, now), _yes_no(each.external))
+            )
     return f"{tables.render(rows)}\n\n{tables.render(authority_rows)}"
 
 
@@ -90,7 +108,13 @@ def document(leaves: Sequence[Finding], authorities: Sequence[Finding], now: dat
 
 def _entry(found: Finding, now: datetime.datetime) -> dict[str, Any]:
     if found.expires is None:
-        return {"name": found.name, "expirationDate": None, "residualTime": 0, "externallyManaged": False, "missing": True}
+        return {
+            "name": found.name,
+            "expirationDate": None,
+            "residualTime": 0,
+            "externallyManaged": False,
+            "missing": True,
+        }
     return {
         "name": found.name,
         "expirationDate": found.expires.strftime("%Y-%m-%dT%H:%M:%SZ"),

@@ -1,7 +1,8 @@
 """Pure: kubeadm's feature gates, which there are in a release and what they may be set to (upstream: app/features).
 
-A gate that is set to what it is anyway changes nothing. PublicKeysECDSA is the older spelling of `encryptionAlgorithm: ECDSA-P256`; it,
-ControlPlaneKubeletLocalMode and RootlessControlPlane may be either. The other value of any other gate is refused: this kubeadm has one way to do it.
+A gate that is set to what it is anyway changes nothing. PublicKeysECDSA is the older spelling of
+`encryptionAlgorithm: ECDSA-P256`; it, ControlPlaneKubeletLocalMode and RootlessControlPlane may be either. The other
+value of any other gate is refused: this kubeadm has one way to do it.
 """
 
 from collections.abc import Iterator, Mapping
@@ -12,7 +13,10 @@ from kubette.component_base import flags
 
 @dataclass(frozen=True, slots=True)
 class Gate:
-    """`stages`: the minor from which on, how mature, and whether it is on by default. `until` is the last minor that has it."""
+    """`stages`: the minor from which on, how mature, and whether it is on by default.
+
+    `until` is the last minor that has it.
+    """
 
     stages: tuple[tuple[int, str, bool], ...]
     until: int = 99
@@ -49,7 +53,9 @@ def explained(minor: int) -> str:
         for name, gate in sorted(GATES.items())
         if (found := gate.at(minor))
     ]
-    return "\n".join(("A set of key=value pairs that describe feature gates for various features. Options are:", *options))
+    return "\n".join(
+        ("A set of key=value pairs that describe feature gates for various features. Options are:", *options)
+    )
 
 
 def parse(text: str, minor: int) -> dict[str, bool]:
@@ -85,4 +91,7 @@ def problems(wanted: Mapping[str, bool], minor: int) -> Iterator[str]:
             shown = " ".join(f"{each}:{str(on).lower()}" for each, on in sorted(wanted.items()))
             yield f'featureGates: Invalid value: "map[string]bool{{{shown}}}": {name} is not a valid feature name.'
         elif value != known[1] and name not in _BOTH_WAYS:
-            yield f'featureGates.{name}: Unsupported value: "{str(value).lower()}": supported values: "{str(known[1]).lower()}"'
+            yield (
+                f'featureGates.{name}: Unsupported value: "{str(value).lower()}": supported values: '
+                f'"{str(known[1]).lower()}"'
+            )

@@ -33,7 +33,10 @@ def etcd(version: str, repository: str = REPOSITORY, own_repository: str = "", o
 def coredns(version: str, repository: str = REPOSITORY, own_repository: str = "", own_tag: str = "") -> str:
     """Upstream's own registry has it one directory further down."""
     chosen = own_repository or repository
-    return f"{chosen}{'/coredns' if chosen == REPOSITORY else ''}/coredns:{own_tag or releases.companions(minor_of(version)).coredns}"
+    return (
+        f"{chosen}{'/coredns' if chosen == REPOSITORY else ''}/coredns:"
+        f"{own_tag or releases.companions(minor_of(version)).coredns}"
+    )
 
 
 def pause(version: str, repository: str = REPOSITORY) -> str:

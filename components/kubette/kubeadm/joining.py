@@ -47,8 +47,8 @@ def _problems(by_token: dict[str, Any] | None, by_file: dict[str, Any] | None, t
             yield validation.invalid(
                 "discovery.bootstrapToken.caCertHashes",
                 "",
-                "using token-based discovery without caCertHashes can be unsafe. Set unsafeSkipCAVerification as true in your kubeadm config file "
-                "or pass --discovery-token-unsafe-skip-ca-verification flag to continue",
+                "using token-based discovery without caCertHashes can be unsafe. Set unsafeSkipCAVerification as true "
+                "in your kubeadm config file or pass --discovery-token-unsafe-skip-ca-verification flag to continue",
             )
         yield from validation.bootstrap_token("discovery.bootstrapToken.token", by_token.get("token") or "")
         if not re.fullmatch(r"\[?[\w.:-]+\]?:\d+", endpoint):
@@ -59,6 +59,8 @@ def _problems(by_token: dict[str, Any] | None, by_file: dict[str, Any] | None, t
         if not path:
             yield validation.invalid("discovery.file.kubeConfigPath", path, "not a valid HTTPS URL or a file on disk")
         elif "://" in path and not path.startswith("https://"):
-            yield validation.invalid("discovery.file.kubeConfigPath", path, "if a URL is used, the scheme must be https")
+            yield validation.invalid(
+                "discovery.file.kubeConfigPath", path, "if a URL is used, the scheme must be https"
+            )
     if by_token is not None or tls_token:
         yield from validation.bootstrap_token("discovery.tlsBootstrapToken", tls_token)

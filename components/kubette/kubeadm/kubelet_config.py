@@ -5,7 +5,8 @@ from typing import Any
 from kubette.kubeadm import config, images
 from kubette.kubeadm.config import Cluster, Local
 
-# The two flags of every kubelet that went away: since v1.34 a file has the runtime's socket, v1.35's kubelet leaves the pause image to the runtime.
+# The two flags of every kubelet that went away: since v1.34 a file has the runtime's socket, v1.35's kubelet leaves the
+# pause image to the runtime.
 ENDPOINT = "container-runtime-endpoint"
 PAUSE_IMAGE = "pod-infra-container-image"
 ENDPOINT_UNTIL_MINOR = 34
@@ -39,7 +40,11 @@ def kubelet_configuration(cluster: Cluster) -> dict[str, Any]:
         "imageMaximumGCAge": "0s",
         "imageMinimumGCAge": "0s",
         "kind": "KubeletConfiguration",
-        "logging": {"flushFrequency": 0, "options": {"json": {"infoBufferSize": "0"}, "text": {"infoBufferSize": "0"}}, "verbosity": 0},
+        "logging": {
+            "flushFrequency": 0,
+            "options": {"json": {"infoBufferSize": "0"}, "text": {"infoBufferSize": "0"}},
+            "verbosity": 0,
+        },
         "memorySwap": {},
         "nodeStatusReportFrequency": "0s",
         "nodeStatusUpdateFrequency": "0s",
@@ -55,12 +60,20 @@ def kubelet_configuration(cluster: Cluster) -> dict[str, Any]:
 
 
 def instance(local: Local) -> dict[str, Any]:
-    """What differs from machine to machine; since v1.34 also `/var/lib/kubelet/instance-config.yaml` (NodeLocalCRISocket)."""
-    return {"apiVersion": "kubelet.config.k8s.io/v1beta1", "containerRuntimeEndpoint": local.cri_socket, "kind": "KubeletConfiguration"}
+    """What differs from machine to machine; since v1.34 also `/var/lib/kubelet/instance-config.yaml`
+    (NodeLocalCRISocket).
+    """
+    return {
+        "apiVersion": "kubelet.config.k8s.io/v1beta1",
+        "containerRuntimeEndpoint": local.cri_socket,
+        "kind": "KubeletConfiguration",
+    }
 
 
 def kubeadm_flags_env(cluster: Cluster, local: Local, minor: int, *, hostname: str, control_plane: bool) -> str:
-    """`/var/lib/kubelet/kubeadm-flags.env` as the kubeadm of a minor writes it: what differs from machine to machine."""
+    """`/var/lib/kubelet/kubeadm-flags.env` as the kubeadm of a minor writes it:
+    what differs from machine to machine.
+    """
     flags = {"hostname-override": local.node_name} if local.node_name != hostname else {}
     if minor < ENDPOINT_UNTIL_MINOR:
         flags[ENDPOINT] = local.cri_socket
@@ -68,7 +81,9 @@ def kubeadm_flags_env(cluster: Cluster, local: Local, minor: int, *, hostname: s
         flags[PAUSE_IMAGE] = images.pause(cluster.kubernetes_version, cluster.image_repository)
     taints = local.registered_taints(control_plane=control_plane)
     if taints:
-        flags["register-with-taints"] = ",".join(f"{taint['key']}={taint.get('value', '')}:{taint['effect']}" for taint in taints)
+        flags["register-with-taints"] = ",".join(
+            f"{taint['key']}={taint.get('value', '')}:{taint['effect']}" for taint in taints
+        )
     return f'KUBELET_KUBEADM_ARGS="{" ".join(config.command_flags(flags, local.kubelet_extra_args))}"\n'
 
 

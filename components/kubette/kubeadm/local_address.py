@@ -18,7 +18,9 @@ def chosen(wanted: str) -> str:
     try:
         address = ipaddress.ip_address(wanted)
     except ValueError:
-        raise ConfigError(f'couldn\'t use "{wanted}" as "apiserver-advertise-address", must be ipv4 or ipv6 address') from None
+        raise ConfigError(
+            f'couldn\'t use "{wanted}" as "apiserver-advertise-address", must be ipv4 or ipv6 address'
+        ) from None
     if address.is_loopback:
         raise ConfigError("unable to select an IP from lo network interface")
     return default() if address.is_unspecified else wanted
@@ -32,13 +34,20 @@ def check(address: str) -> None:
 
 
 def default() -> str:
-    """The address of the interface with the default route; nothing is sent. A machine without one gets a warning, as upstream's."""
+    """The address of the interface with the default route; nothing is sent.
+
+    A machine without one gets a warning, as upstream's.
+    """
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as probe:
         try:
             probe.connect(("192.0.2.1", 9))
         except OSError as error:
             log.line(
-                "W", f"WARNING: could not obtain a bind address for the API Server: {(error.strerror or str(error)).lower()}; using: {UNSPECIFIED}"
+                "W",
+                (
+                    "WARNING: could not obtain a bind address for the API Server: "
+                    f"{(error.strerror or str(error)).lower()}; using: {UNSPECIFIED}"
+                ),
             )
             return UNSPECIFIED
         return str(probe.getsockname()[0])

@@ -106,7 +106,11 @@ def controller_manager_flags(cluster: Cluster, external_ca: bool = False) -> dic
         "use-service-account-credentials": "true",
     }
     if cluster.pod_subnet:
-        flags |= {"allocate-node-cidrs": "true", "cluster-cidr": cluster.pod_subnet, "service-cluster-ip-range": cluster.service_subnet}
+        flags |= {
+            "allocate-node-cidrs": "true",
+            "cluster-cidr": cluster.pod_subnet,
+            "service-cluster-ip-range": cluster.service_subnet,
+        }
     if external_ca:
         del flags["cluster-signing-cert-file"], flags["cluster-signing-key-file"]
     return flags
@@ -126,7 +130,12 @@ def scheduler_flags() -> dict[str, str]:
 def _extra_mounts(cluster: Cluster, component: str) -> dict[str, tuple[str, str, str, bool]]:
     """extraVolumes: volume name -> (path on the machine, path in the container, hostPath type, read only)."""
     return {
-        volume["name"]: (volume["hostPath"], volume["mountPath"], volume.get("pathType") or "", bool(volume.get("readOnly")))
+        volume["name"]: (
+            volume["hostPath"],
+            volume["mountPath"],
+            volume.get("pathType") or "",
+            bool(volume.get("readOnly")),
+        )
         for volume in cluster.extra_volumes(component)
     }
 
@@ -137,8 +146,13 @@ def _environment(cluster: Cluster, component: str) -> dict[str, Any]:
     return {"env": wanted} if wanted else {}
 
 
-def _probes(cluster: Cluster, host: str, port: int, scheme: str = "HTTPS", *, live: str, start: str, ready: str = "") -> dict[str, Any]:
-    """Paths that are asked. A start is looked at every second, where upstream's waits for ten: what is there is to be used."""
+def _probes(
+    cluster: Cluster, host: str, port: int, scheme: str = "HTTPS", *, live: str, start: str, ready: str = ""
+) -> dict[str, Any]:
+    """Paths that are asked.
+
+    A start is looked at every second, where upstream's waits for ten: what is there is to be used.
+    """
     is_named = images.minor_of(cluster.kubernetes_version) >= 34
 
     def probe(path: str, failures: int, period: int) -> dict[str, Any]:
@@ -153,15 +167,23 @@ def _probes(cluster: Cluster, host: str, port: int, scheme: str = "HTTPS", *, li
     }
 
 
-def _static_pod(name: str, image: str, command: list[str], cpu: str, mounts: dict[str, tuple[str, str, bool]], **container: Any) -> dict[str, Any]:
-    """`mounts` is volume name -> (path, hostPath type, read only), the path being the same on both sides; `extra` those of the configuration."""
+def _static_pod(
+    name: str, image: str, command: list[str], cpu: str, mounts: dict[str, tuple[str, str, bool]], **container: Any
+) -> dict[str, Any]:
+    """`mounts` is volume name -> (path, hostPath type, read only), the path being the same on both sides; `extra` those
+    of the configuration.
+    """
     extra: dict[str, tuple[str, str, str, bool]] = container.pop("extra", {})
     every = {volume: (path, path, kind, read_only) for volume, (path, kind, read_only) in mounts.items()} | extra
     resources: dict[str, Any] = {"requests": {"cpu": cpu}}
     if "memory" in container:
         resources["requests"]["memory"] = container.pop("memory")
     annotations = container.pop("annotations", None)
-    metadata: dict[str, Any] = {"labels": {"component": name, "tier": "control-plane"}, "name": name, "namespace": "kube-system"}
+    metadata: dict[str, Any] = {
+        "labels": {"component": name, "tier": "control-plane"},
+        "name": name,
+        "namespace": "kube-system",
+    }
     if annotations:
         metadata["annotations"] = annotations
     return {
@@ -187,7 +209,10 @@ def _static_pod(name: str, image: str, command: list[str], cpu: str, mounts: dic
             "priority": 2000001000,
             "priorityClassName": "system-node-critical",
             "securityContext": {"seccompProfile": {"type": "RuntimeDefault"}},
-            "volumes": [{"hostPath": {"path": path, "type": kind}, "name": volume} for volume, (path, _in, kind, _ro) in sorted(every.items())],
+            "volumes": [
+                {"hostPath": {"path": path, "type": kind}, "name": volume}
+                for volume, (path, _in, kind, _ro) in sorted(every.items())
+            ],
         },
         "status": {},
     }
@@ -240,7 +265,10 @@ def kube_controller_manager(cluster: Cluster, local: Local, external_ca: bool = 
     return _static_pod(
         "kube-controller-manager",
         images.component("kube-controller-manager", cluster.kubernetes_version, cluster.image_repository),
-        ["kube-controller-manager", *command_flags(controller_manager_flags(cluster, external_ca), cluster.extra_args("controllerManager"))],
+        [
+            "kube-controller-manager",
+            *command_flags(controller_manager_flags(cluster, external_ca), cluster.extra_args("controllerManager")),
+        ],
         "200m",
         mounts,
         extra=_extra_mounts(cluster, "controllerManager"),

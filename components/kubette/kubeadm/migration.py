@@ -1,4 +1,6 @@
-"""Pure: a configuration as kubeadm reads it: its own kinds in the newest version, checked, with every default (upstream: app/util/config/common.go)."""
+"""Pure: a configuration as kubeadm reads it: its own kinds in the newest version, checked, with every default
+(upstream: app/util/config/common.go).
+"""
 
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
@@ -30,7 +32,10 @@ def complete(loaded: Documents, own: Release, machine: Machine) -> list[dict[str
         found += [_init(by_kind.get("InitConfiguration") or {}, own, machine), loaded.cluster(own).to_dict()]
     if "JoinConfiguration" in by_kind:
         found.append(_join(by_kind["JoinConfiguration"], machine))
-    for kind, defaults in (("ResetConfiguration", documents.reset_defaults), ("UpgradeConfiguration", documents.upgrade_defaults)):
+    for kind, defaults in (
+        ("ResetConfiguration", documents.reset_defaults),
+        ("UpgradeConfiguration", documents.upgrade_defaults),
+    ):
         if kind in by_kind:
             found.append(_over(defaults()[0], by_kind[kind]))
     for document in found:

@@ -1,4 +1,5 @@
-"""A control plane that does not run as root: users of its own for its static Pods, and the files that these have to read.
+"""A control plane that does not run as root: users of its own for its static Pods, and the files that these have to
+read.
 
 The feature gate RootlessControlPlane (upstream: app/util/staticpod/utils_linux.go).
 """
@@ -19,7 +20,13 @@ _OWN: dict[str, tuple[str, tuple[str, ...], tuple[str, ...]]] = {
     "etcd": (system_users.ETCD, ("etcd/server.key", "etcd/peer.key"), ()),
     "kube-apiserver": (
         system_users.APISERVER,
-        ("sa.pub", "apiserver.key", "apiserver-kubelet-client.key", "front-proxy-client.key", "apiserver-etcd-client.key"),
+        (
+            "sa.pub",
+            "apiserver.key",
+            "apiserver-kubelet-client.key",
+            "front-proxy-client.key",
+            "apiserver-etcd-client.key",
+        ),
         (),
     ),
     "kube-controller-manager": (system_users.CONTROLLER_MANAGER, ("ca.key",), ("controller-manager.conf",)),

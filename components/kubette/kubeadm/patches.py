@@ -1,6 +1,8 @@
-"""`--patches DIRECTORY`: what a user changes in the static Pods, the kubelet's configuration and CoreDNS (upstream: app/util/patches).
+"""`--patches DIRECTORY`: what a user changes in the static Pods, the kubelet's configuration and CoreDNS (upstream:
+app/util/patches).
 
-A file is named `target[suffix][+type].extension`: kube-apiserver+merge.yaml, kubeletconfiguration0+strategic.json. Files apply in the order of their names.
+A file is named `target[suffix][+type].extension`: kube-apiserver+merge.yaml, kubeletconfiguration0+strategic.json.
+Files apply in the order of their names.
 """
 
 import re
@@ -14,14 +16,22 @@ from kubette.apimachinery.schema import Schema, Schemas
 from kubette.kubeadm.config import ConfigError
 from kubette.stdx import go_yaml
 
-TARGETS = ("etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler", "kubeletconfiguration", "corednsdeployment")
+TARGETS = (
+    "etcd",
+    "kube-apiserver",
+    "kube-controller-manager",
+    "kube-scheduler",
+    "kubeletconfiguration",
+    "corednsdeployment",
+)
 _NAME = re.compile(r"([a-z-]+?)([^a-z+][^+]*)?(?:\+(\w*))?\.(json|yaml|yml)")
 _CONTENT_TYPES = {
     "strategic": "application/strategic-merge-patch+json",
     "merge": "application/merge-patch+json",
     "json": "application/json-patch+json",
 }
-# What a strategic patch needs to know of a target's lists. The kubelet's configuration is no object of the API: its lists are replaced.
+# What a strategic patch needs to know of a target's lists. The kubelet's configuration is no object of the API: its
+# lists are replaced.
 _KINDS = {"corednsdeployment": ("apps", "v1", "Deployment"), "kubeletconfiguration": None}
 
 
@@ -48,7 +58,9 @@ class Patches:
             try:
                 document = _applied(document, each)
             except (patch.PatchError, KeyError, TypeError) as error:
-                raise ConfigError(f'could not apply the patch of type "{_CONTENT_TYPES[each.kind]}" to target "{target}": {error}') from error
+                raise ConfigError(
+                    f'could not apply the patch of type "{_CONTENT_TYPES[each.kind]}" to target "{target}": {error}'
+                ) from error
             say(f'[patches] Applied patch of type "{_CONTENT_TYPES[each.kind]}" to target "{target}"')
         return document
 

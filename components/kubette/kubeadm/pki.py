@@ -74,7 +74,9 @@ def leaves(cluster: Cluster, local: Local) -> list[Leaf]:
     peer_sans = (*etcd_sans, *(etcd.get("peerCertSANs") or ()))
     found = [
         Leaf("apiserver", "ca", "kube-apiserver", server=True, sans=tuple(dict.fromkeys(api_sans))),
-        Leaf("apiserver-kubelet-client", "ca", "kube-apiserver-kubelet-client", ("kubeadm:cluster-admins",), client=True),
+        Leaf(
+            "apiserver-kubelet-client", "ca", "kube-apiserver-kubelet-client", ("kubeadm:cluster-admins",), client=True
+        ),
         Leaf("front-proxy-client", "front-proxy-ca", "front-proxy-client", client=True),
         Leaf("etcd/server", "etcd/ca", local.node_name, client=True, server=True, sans=server_sans),
         Leaf("etcd/peer", "etcd/ca", local.node_name, client=True, server=True, sans=peer_sans),
@@ -133,7 +135,9 @@ def _key_usage(*, authority: bool) -> x509.KeyUsage:
     )
 
 
-def new_authority(common_name: str, key: Key, now: datetime.datetime, validity: datetime.timedelta = CA_VALIDITY) -> Authority:
+def new_authority(
+    common_name: str, key: Key, now: datetime.datetime, validity: datetime.timedelta = CA_VALIDITY
+) -> Authority:
     """A self-signed CA, valid for ten years unless told otherwise."""
     subject = _name(common_name)
     identifier = x509.SubjectKeyIdentifier.from_public_key(key.public_key())
@@ -143,7 +147,8 @@ def new_authority(common_name: str, key: Key, now: datetime.datetime, validity: 
         .issuer_name(subject)
         .public_key(key.public_key())
         .serial_number(x509.random_serial_number())
-        # Five minutes back, so that a machine whose clock is a little behind accepts it; and the host, when the cluster's clock is ahead.
+        # Five minutes back, so that a machine whose clock is a little behind accepts it; and the host, when the
+        # cluster's clock is ahead.
         .not_valid_before(now - datetime.timedelta(minutes=5, seconds=cluster_time.lead_s()))
         .not_valid_after(now + validity)
         .add_extension(_key_usage(authority=True), critical=True)
@@ -155,7 +160,9 @@ def new_authority(common_name: str, key: Key, now: datetime.datetime, validity: 
     return Authority(certificate, key)
 
 
-def sign(leaf: Leaf, key: Key, authority: Authority, now: datetime.datetime, validity: datetime.timedelta = LEAF_VALIDITY) -> x509.Certificate:
+def sign(
+    leaf: Leaf, key: Key, authority: Authority, now: datetime.datetime, validity: datetime.timedelta = LEAF_VALIDITY
+) -> x509.Certificate:
     """A leaf certificate, valid for a year unless told otherwise."""
     uses = [ExtendedKeyUsageOID.SERVER_AUTH] * leaf.server + [ExtendedKeyUsageOID.CLIENT_AUTH] * leaf.client
     names = _alternative_names(leaf.sans) if leaf.sans else None
@@ -163,11 +170,17 @@ def sign(leaf: Leaf, key: Key, authority: Authority, now: datetime.datetime, val
 
 
 def renewed(
-    certificate: x509.Certificate, key: Key, authority: Authority, now: datetime.datetime, validity: datetime.timedelta = LEAF_VALIDITY
+    certificate: x509.Certificate,
+    key: Key,
+    authority: Authority,
+    now: datetime.datetime,
+    validity: datetime.timedelta = LEAF_VALIDITY,
 ) -> x509.Certificate:
     """The same subject, uses and names with a new key, valid for another year unless told otherwise."""
     uses = list(_extension(certificate, x509.ExtendedKeyUsage) or [])
-    return _issue(certificate.subject, uses, _extension(certificate, x509.SubjectAlternativeName), key, authority, now + validity)
+    return _issue(
+        certificate.subject, uses, _extension(certificate, x509.SubjectAlternativeName), key, authority, now + validity
+    )
 
 
 _Extension = TypeVar("_Extension", bound=x509.ExtensionType)
@@ -220,7 +233,9 @@ def pem(certificate: x509.Certificate) -> bytes:
 
 
 def key_pem(key: Key) -> bytes:
-    return key.private_bytes(serialization.Encoding.PEM, serialization.PrivateFormat.TraditionalOpenSSL, serialization.NoEncryption())
+    return key.private_bytes(
+        serialization.Encoding.PEM, serialization.PrivateFormat.TraditionalOpenSSL, serialization.NoEncryption()
+    )
 
 
 def public_key_pem(key: Key) -> bytes:
@@ -229,7 +244,9 @@ def public_key_pem(key: Key) -> bytes:
 
 def public_key_hash(certificate: x509.Certificate) -> str:
     """The pin of `--discovery-token-ca-cert-hash`: SHA-256 of the public key's DER (RFC 7469)."""
-    der = certificate.public_key().public_bytes(serialization.Encoding.DER, serialization.PublicFormat.SubjectPublicKeyInfo)
+    der = certificate.public_key().public_bytes(
+        serialization.Encoding.DER, serialization.PublicFormat.SubjectPublicKeyInfo
+    )
     return "sha256:" + hashlib.sha256(der).hexdigest()
 
 

@@ -1,4 +1,5 @@
-"""Pure: the words kubeadm changed from release to release, so that what is on the screen is what that release's users know.
+"""Pure: the words kubeadm changed from release to release, so that what is on the screen is what that release's users
+know.
 
 Until v1.31 an upgrade is one piece, since v1.32 it is a list of phases like init and join, and says so.
 """
@@ -59,7 +60,8 @@ def success(minor: int, release: str) -> str:
         )
     return (
         f'\n[upgrade/successful] SUCCESS! Your cluster was upgraded to "{release}". Enjoy!\n\n'
-        "[upgrade/kubelet] Now that your control plane is upgraded, please proceed with upgrading your kubelets if you haven't already done so."
+        "[upgrade/kubelet] Now that your control plane is upgraded, please proceed with upgrading your kubelets if you "
+        "haven't already done so."
     )
 
 

@@ -1,4 +1,5 @@
-"""Certificates read and renewed where they are: pairs of files, or inside a kubeconfig file (upstream: phases/certs/renewal).
+"""Certificates read and renewed where they are: pairs of files, or inside a kubeconfig file (upstream:
+phases/certs/renewal).
 
 A renewed certificate keeps its subject, names and uses; its key is new. CAs are never renewed: everything that trusts
 them would have to change at the same moment.
@@ -39,11 +40,18 @@ class Place:
             user = _current_user(go_yaml.load(path.read_bytes()))
             return x509.load_pem_x509_certificate(base64.b64decode(user["client-certificate-data"]))
         except (KeyError, StopIteration, TypeError, ValueError) as error:
-            raise ConfigError(f"failed to load kubeconfig file {path}: it embeds no client certificate ({error})") from error
+            raise ConfigError(
+                f"failed to load kubeconfig file {path}: it embeds no client certificate ({error})"
+            ) from error
 
     def write(self, managed: Managed, certificate: x509.Certificate, key: pki.Key, authority: x509.Certificate) -> None:
-        """The secret stays its owner's. A kubeconfig file keeps its server and names; it gets the CA's certificate as it is now."""
-        path = self.kubernetes_dir / managed.name if managed.in_kubeconfig else self.certificates / f"{managed.stem}.key"
+        """The secret stays its owner's.
+
+        A kubeconfig file keeps its server and names; it gets the CA's certificate as it is now.
+        """
+        path = (
+            self.kubernetes_dir / managed.name if managed.in_kubeconfig else self.certificates / f"{managed.stem}.key"
+        )
         owner = path.stat() if path.exists() else None
         if managed.in_kubeconfig:
             self._write_kubeconfig(path, certificate, key, authority)
@@ -111,7 +119,12 @@ def renew(
 
 
 def renew_one(
-    place: Place, managed: Managed, certificate: x509.Certificate, key: pki.Key, now: datetime.datetime, validity: datetime.timedelta
+    place: Place,
+    managed: Managed,
+    certificate: x509.Certificate,
+    key: pki.Key,
+    now: datetime.datetime,
+    validity: datetime.timedelta,
 ) -> None:
     authority = pki.load_authority(place.certificates, managed.authority)
     place.write(managed, pki.renewed(certificate, key, authority, now, validity), key, authority.certificate)

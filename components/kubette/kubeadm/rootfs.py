@@ -1,4 +1,6 @@
-"""`--rootfs`: kubeadm inside a container works on the machine whose root is mounted there (upstream: app/util/chroot_unix.go)."""
+"""`--rootfs`: kubeadm inside a container works on the machine whose root is mounted there (upstream:
+app/util/chroot_unix.go).
+"""
 
 import importlib
 import os
@@ -9,14 +11,23 @@ from kubette.kubeadm import addons
 from kubette.kubeadm.config import ConfigError
 
 # Modules that are imported when they are first needed.
-_LATER = ("concurrent.futures.thread", "encodings.idna", "grpc.aio", "yaml", "kubette.apimachinery.go_template", "kubette.apimachinery.jsonpath")
+_LATER = (
+    "concurrent.futures.thread",
+    "encodings.idna",
+    "grpc.aio",
+    "yaml",
+    "kubette.apimachinery.go_template",
+    "kubette.apimachinery.jsonpath",
+)
 
 
 def enter(path: str) -> None:
     """Make `path` the root of this process. Raises ConfigError."""
     # What is imported or read from then on would be looked for in there.
     parts = (
-        module.name for package in (kubeadm, client, etcd_client, cri) for module in pkgutil.walk_packages(package.__path__, f"{package.__name__}.")
+        module.name
+        for package in (kubeadm, client, etcd_client, cri)
+        for module in pkgutil.walk_packages(package.__path__, f"{package.__name__}.")
     )
     for name in (*_LATER, *parts):
         if not name.endswith("__main__"):

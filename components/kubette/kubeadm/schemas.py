@@ -1,4 +1,6 @@
-"""Pure: the fields of kubeadm.k8s.io/v1beta3 and v1beta4, and what strict decoding says of any other (upstream: app/apis/kubeadm)."""
+"""Pure: the fields of kubeadm.k8s.io/v1beta3 and v1beta4, and what strict decoding says of any other (upstream:
+app/apis/kubeadm).
+"""
 
 from collections.abc import Mapping
 from typing import Any, Final
@@ -7,12 +9,18 @@ from kubette.stdx.mappings import get_in
 
 GROUP: Final = "kubeadm.k8s.io"
 LATEST: Final = "v1beta4"
-# Upstream's v1.37 reads v1beta3 no more. Ours does in every release, with the warning that upstream's has had since v1.31: what is written about
-# kubeadm is mostly written in it.
+# Upstream's v1.37 reads v1beta3 no more. Ours does in every release, with the warning that upstream's has had since
+# v1.31: what is written about kubeadm is mostly written in it.
 VERSIONS: Final = ("v1beta3", "v1beta4")
 _IN_BOTH = ("ClusterConfiguration", "InitConfiguration", "JoinConfiguration")
 # Older ones, and the last kubeadm that brings them to a newer one.
-LAST_READ_BY: Final = {"v1alpha1": "v1.11", "v1alpha2": "v1.12", "v1alpha3": "v1.14", "v1beta1": "v1.15", "v1beta2": "v1.22"}
+LAST_READ_BY: Final = {
+    "v1alpha1": "v1.11",
+    "v1alpha2": "v1.12",
+    "v1alpha3": "v1.14",
+    "v1beta1": "v1.15",
+    "v1beta2": "v1.22",
+}
 
 # ResetConfiguration's unmountFlags, by their numbers in umount2(2).
 UNMOUNT_FLAGS: Final = {"MNT_FORCE": 1, "MNT_DETACH": 2, "MNT_EXPIRE": 4, "UMOUNT_NOFOLLOW": 8}
@@ -28,7 +36,15 @@ _M = "map[string]string"
 _EXTRA_ARGS: dict[str, Any] = {"v1beta3": _M, "v1beta4": [{"name": _S, "value": _S}]}
 _VOLUME = {"name": _S, "hostPath": _S, "mountPath": _S, "readOnly": _B, "pathType": _S}
 _TIMEOUTS = dict.fromkeys(
-    ("controlPlaneComponentHealthCheck", "kubeletHealthCheck", "kubernetesAPICall", "etcdAPICall", "tlsBootstrap", "discovery", "upgradeManifests"),
+    (
+        "controlPlaneComponentHealthCheck",
+        "kubeletHealthCheck",
+        "kubernetesAPICall",
+        "etcdAPICall",
+        "tlsBootstrap",
+        "discovery",
+        "upgradeManifests",
+    ),
     _D,
 )
 _ENDPOINT = {"advertiseAddress": _S, "bindPort": _I}
@@ -79,7 +95,12 @@ def _cluster(version: str) -> dict[str, Any]:
         "clusterName": _S,
     }
     if new:
-        fields |= {"proxy": {"disabled": _B}, "encryptionAlgorithm": _S, "certificateValidityPeriod": _D, "caCertificateValidityPeriod": _D}
+        fields |= {
+            "proxy": {"disabled": _B},
+            "encryptionAlgorithm": _S,
+            "certificateValidityPeriod": _D,
+            "caCertificateValidityPeriod": _D,
+        }
     return fields
 
 
@@ -101,7 +122,12 @@ def _join(version: str) -> dict[str, Any]:
         "nodeRegistration": _registration(version),
         "caCertPath": _S,
         "discovery": {
-            "bootstrapToken": {"token": _S, "apiServerEndpoint": _S, "caCertHashes": _L, "unsafeSkipCAVerification": _B},
+            "bootstrapToken": {
+                "token": _S,
+                "apiServerEndpoint": _S,
+                "caCertHashes": _L,
+                "unsafeSkipCAVerification": _B,
+            },
             "file": {"kubeConfigPath": _S},
             "tlsBootstrapToken": _S,
             **({} if new else {"timeout": _D}),
@@ -174,7 +200,9 @@ def written_by(minor: int) -> str:
 def problems(document: dict[str, Any], version: str, kind: str) -> list[str]:
     """What strict decoding finds wrong, in its words."""
     found: list[str] = []
-    _check({k: v for k, v in document.items() if k not in ("apiVersion", "kind")}, _KINDS[kind](version), "", kind, found)
+    _check(
+        {k: v for k, v in document.items() if k not in ("apiVersion", "kind")}, _KINDS[kind](version), "", kind, found
+    )
     return found
 
 
@@ -221,7 +249,9 @@ def _is(value: Any, word: str) -> bool:
 
 def _mismatch(value: Any, kind: str, path: str, wanted: str) -> str:
     words = {bool: "bool", int: "number", float: "number", str: "string", list: "array", dict: "object"}
-    return f"json: cannot unmarshal {words.get(type(value), 'value')} into Go struct field {kind}.{path} of type {wanted}"
+    return (
+        f"json: cannot unmarshal {words.get(type(value), 'value')} into Go struct field {kind}.{path} of type {wanted}"
+    )
 
 
 def to_latest(document: dict[str, Any], version: str) -> dict[str, Any]:
@@ -251,7 +281,10 @@ def to_latest(document: dict[str, Any], version: str) -> dict[str, Any]:
 
 
 def to_version(document: dict[str, Any], version: str, timeouts: Mapping[str, str]) -> dict[str, Any]:
-    """The way back: without what an older version has no word for. `timeouts` are v1beta4's, of which v1beta3 has two elsewhere."""
+    """The way back: without what an older version has no word for.
+
+    `timeouts` are v1beta4's, of which v1beta3 has two elsewhere.
+    """
     kind = document["kind"]
     if version == LATEST or version not in versions_of(kind):
         return document

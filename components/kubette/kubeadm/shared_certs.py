@@ -36,15 +36,26 @@ def _cipher(key: str) -> AESGCM:
 
 
 def files_of(cluster: Cluster, directory: Path) -> dict[str, Path]:
-    """Key of the Secret -> file. An etcd elsewhere is reached with the certificate of the first control plane; its CA's key is not here."""
-    external = {name: Path(str(cluster.etcd_external[key])) for key, name in _EXTERNAL_ETCD.items() if cluster.etcd_external.get(key)}
+    """Key of the Secret -> file.
+
+    An etcd elsewhere is reached with the certificate of the first control plane; its CA's key is not here.
+    """
+    external = {
+        name: Path(str(cluster.etcd_external[key]))
+        for key, name in _EXTERNAL_ETCD.items()
+        if cluster.etcd_external.get(key)
+    }
     own = () if cluster.etcd_external else _OWN_ETCD
     return {name.replace("/", "-"): directory / name for name in (*NAMES, *own)} | external
 
 
 def missing(cluster: Cluster, directory: Path) -> str:
     """Why a control plane cannot be made with what is on this machine, if so. A CA's key may be elsewhere."""
-    wanted = {"certificate for CA": "ca.crt", "key for service account": "sa.key", "certificate for front-proxy CA": "front-proxy-ca.crt"}
+    wanted = {
+        "certificate for CA": "ca.crt",
+        "key for service account": "sa.key",
+        "certificate for front-proxy CA": "front-proxy-ca.crt",
+    }
     if not cluster.etcd_external:
         wanted["certificate for etcd CA"] = "etcd/ca.crt"
     reasons = []
@@ -52,7 +63,9 @@ def missing(cluster: Cluster, directory: Path) -> str:
         path = directory / name
         if not path.exists():
             kind = "private key" if path.suffix == ".key" else "certificate"
-            reasons.append(f"failure loading {what}: couldn't load the {kind} file {path}: open {path}: no such file or directory")
+            reasons.append(
+                f"failure loading {what}: couldn't load the {kind} file {path}: open {path}: no such file or directory"
+            )
     return reasons[0] if len(reasons) == 1 else f"[{', '.join(reasons)}]" if reasons else ""
 
 
@@ -75,6 +88,8 @@ def decrypt(shared: Mapping[str, Path], key: str, data: Mapping[str, str]) -> No
         try:
             content = cipher.decrypt(sealed[:_NONCE_BYTES], sealed[_NONCE_BYTES:], None)
         except (InvalidTag, ValueError) as error:
-            raise ConfigError("error decoding secret data with provided key: cipher: message authentication failed") from error
+            raise ConfigError(
+                "error decoding secret data with provided key: cipher: message authentication failed"
+            ) from error
         path.parent.mkdir(parents=True, exist_ok=True)
         files.write_atomic(path, content, mode=0o600 if name.endswith(".key") else 0o644)

@@ -1,4 +1,6 @@
-"""`kubeadm certs generate-csr`: keys, and a request for each certificate, for a CA whose key is elsewhere (upstream: cmd/certs.go, phases/certs)."""
+"""`kubeadm certs generate-csr`: keys, and a request for each certificate, for a CA whose key is elsewhere (upstream:
+cmd/certs.go, phases/certs).
+"""
 
 import base64
 from pathlib import Path
@@ -11,7 +13,11 @@ from kubette.stdx import files
 
 
 def generate(context: Context, kubeconfig_dir: Path) -> None:
-    """`<stem>.key` and `<stem>.csr` below the certificates directory; each kubeconfig file with its key and beside it `<file>.csr`. Raises ConfigError."""
+    """`<stem>.key` and `<stem>.csr` below the certificates directory; each kubeconfig file with its key and beside it
+    `<file>.csr`.
+
+    Raises ConfigError.
+    """
     leaves = pki.leaves(context.cluster, context.local)
     names = list(kubeconfig.PHASES.values())
     keys = iter(pki.new_keys(len(leaves) + len(names), context.cluster.key_algorithm))

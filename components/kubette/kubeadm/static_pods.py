@@ -1,7 +1,7 @@
 """The static Pods of this machine replaced one by one, each with its way back (upstream: phases/upgrade/staticpods.go).
 
-Order matters: the old manifest is copied to the backup before the new one takes its place by one rename, so that at every moment, killed or not, the
-kubelet sees a whole manifest, and running the upgrade again goes on where it stopped.
+Order matters: the old manifest is copied to the backup before the new one takes its place by one rename, so that at
+every moment, killed or not, the kubelet sees a whole manifest, and running the upgrade again goes on where it stopped.
 """
 
 import asyncio
@@ -66,13 +66,17 @@ def wanted(context: Context, component: str) -> dict[str, Any]:
 
 
 def _wanted_etcd(context: Context) -> dict[str, Any]:
-    """etcd keeps the members and the data directory that its manifest names now: a restored backup is usually another directory than the first one."""
+    """etcd keeps the members and the data directory that its manifest names now: a restored backup is usually another
+    directory than the first one.
+    """
     flags = flags_of("etcd")
     current = read("etcd")
     members = dict(pair.split("=", 1) for pair in flags["initial-cluster"].split(","))
     body = manifests.etcd(context.cluster, context.local, members, flags.get("initial-cluster-state", "new"))
     container = body["spec"]["containers"][0]
-    container["command"] = [f"--data-dir={flags['data-dir']}" if word.startswith("--data-dir=") else word for word in container["command"]]
+    container["command"] = [
+        f"--data-dir={flags['data-dir']}" if word.startswith("--data-dir=") else word for word in container["command"]
+    ]
     container["volumeMounts"] = current["spec"]["containers"][0].get("volumeMounts", [])
     body["spec"]["volumes"] = current["spec"].get("volumes", [])
     return control_plane.finished(context, "etcd", body)
@@ -82,7 +86,9 @@ def etcd_data_path() -> Path:
     """Where etcd's data is on this machine: the hostPath behind its --data-dir. Raises PhaseError."""
     current = read("etcd")
     data_dir = flags_of("etcd")["data-dir"]
-    paths = {volume["name"]: volume.get("hostPath", {}).get("path", "") for volume in current["spec"].get("volumes", [])}
+    paths = {
+        volume["name"]: volume.get("hostPath", {}).get("path", "") for volume in current["spec"].get("volumes", [])
+    }
     for mount in current["spec"]["containers"][0].get("volumeMounts", []):
         if Path(data_dir).is_relative_to(mount["mountPath"]) and paths.get(mount["name"]):
             return Path(paths[mount["name"]]) / Path(data_dir).relative_to(mount["mountPath"])
@@ -133,7 +139,11 @@ async def upgrade(run: Run) -> None:
     remove_leftovers()
     run.fresh.mkdir(parents=True, exist_ok=True)
     say(f'[upgrade/staticpods] Writing new Static Pod manifests to "{run.fresh}"')
-    components = [name for name in cluster_state.STATIC_PODS if name != "etcd" or (run.with_etcd and manifest_path("etcd").exists())]
+    components = [
+        name
+        for name in cluster_state.STATIC_PODS
+        if name != "etcd" or (run.with_etcd and manifest_path("etcd").exists())
+    ]
     for component in components:
         control_plane.prepare(run.context, component)
         write_yaml(run.fresh / f"{component}.yaml", wanted(run.context, component))
@@ -149,7 +159,10 @@ async def upgrade(run: Run) -> None:
             raise
         raise PhaseError(
             "control-plane",
-            f"couldn't upgrade control plane. kubeadm has tried to recover everything into the earlier state. Errors faced: {error}",
+            (
+                "couldn't upgrade control plane. kubeadm has tried to recover everything into the earlier state. "
+                f"Errors faced: {error}"
+            ),
         ) from error
     finally:
         shutil.rmtree(run.fresh, ignore_errors=True)
@@ -183,7 +196,9 @@ async def _upgrade_one(run: Run, component: str) -> None:
     say(f"[upgrade/staticpods] This can take up to {timeouts.text(run.timeout_s)}")
     await _wait(run, component, before)
     # The API server may still be looking for an etcd that was just restarted.
-    found, _ = await run.context.retried(lambda: run.client.list_all(resources.PODS, "kube-system", label_selector=f"component={component}"))
+    found, _ = await run.context.retried(
+        lambda: run.client.list_all(resources.PODS, "kube-system", label_selector=f"component={component}")
+    )
     say(f"[apiclient] Found {len(found)} Pods for label selector component={component}")
     say(f'[upgrade/staticpods] Component "{component}" upgraded successfully!')
     if component == "etcd" and run.check_etcd:
@@ -204,12 +219,17 @@ async def _pod_hash(run: Run, component: str) -> str:
             return str(pod["metadata"].get("annotations", {}).get(_HASH, ""))
         except (*FAILURES, TimeoutError) as error:
             if asyncio.get_running_loop().time() > deadline:
-                raise TimeoutError(f"failed to get the hash of the static Pod {_pod_name(run, component)}: {error}") from error
+                raise TimeoutError(
+                    f"failed to get the hash of the static Pod {_pod_name(run, component)}: {error}"
+                ) from error
         await asyncio.sleep(_PAUSE_S)
 
 
 async def _wait(run: Run, component: str, before: str) -> None:
-    """Until the mirror Pod carries another hash than `before` and is Ready. Raises TimeoutError that says what it waited for."""
+    """Until the mirror Pod carries another hash than `before` and is Ready.
+
+    Raises TimeoutError that says what it waited for.
+    """
     loop = asyncio.get_running_loop()
     deadline = loop.time() + run.timeout_s
     reason = "timed out waiting for the condition"
@@ -217,19 +237,26 @@ async def _wait(run: Run, component: str, before: str) -> None:
         try:
             pod = await run.client.get(resources.PODS, "kube-system", _pod_name(run, component))
             if pod["metadata"].get("annotations", {}).get(_HASH, "") == before:
-                reason = f"static Pod hash for component {component} on Node {run.context.local.node_name} did not change"
+                reason = (
+                    f"static Pod hash for component {component} on Node {run.context.local.node_name} did not change"
+                )
             elif cluster_state.is_ready(pod):
                 return
             else:
                 reason = f"the component {component} did not become healthy"
         except (*FAILURES, TimeoutError) as error:
-            reason = f"failed to obtain static Pod hash for component {component} on Node {run.context.local.node_name}: {error}"
+            reason = (
+                f"failed to obtain static Pod hash for component {component} on Node "
+                f"{run.context.local.node_name}: {error}"
+            )
         await asyncio.sleep(_PAUSE_S)
     raise TimeoutError(f"{reason} after {timeouts.text(run.timeout_s)}")
 
 
 def _roll_back(run: Run) -> None:
-    """The old manifests return; etcd's only when etcd itself failed: a newer etcd serves the older API server, and its data stays."""
+    """The old manifests return; etcd's only when etcd itself failed: a newer etcd serves the older API server, and its
+    data stays.
+    """
     failed = run.replaced[-1:] == ["etcd"]
     for component in run.replaced:
         if component == "etcd" and not failed:
@@ -237,11 +264,16 @@ def _roll_back(run: Run) -> None:
         restored = run.fresh / f"restored-{component}.yaml"
         shutil.copy2(run.backup / f"{component}.yaml", restored)
         restored.replace(manifest_path(component))
-        run.context.say(f'[upgrade/staticpods] Rolled back "{manifest_path(component)}" from "{run.backup / f"{component}.yaml"}"')
+        run.context.say(
+            f'[upgrade/staticpods] Rolled back "{manifest_path(component)}" from "{run.backup / f"{component}.yaml"}"'
+        )
 
 
 async def _previous_etcd(run: Run, error: Exception) -> None:
-    """It serves what the new one has left, which is all there is: its data needs no way back. Raises PhaseError when it does not come up."""
+    """It serves what the new one has left, which is all there is: its data needs no way back.
+
+    Raises PhaseError when it does not come up.
+    """
     run.context.say(f"[upgrade/etcd] Failed to upgrade etcd: {error}")
     run.context.say("[upgrade/etcd] Waiting for previous etcd to become available")
     try:
@@ -249,7 +281,10 @@ async def _previous_etcd(run: Run, error: Exception) -> None:
             await run.check_etcd()
     except TimeoutError as dead:
         run.context.say(f"[upgrade/etcd] Failed to healthcheck previous etcd: {dead}")
-        reason = f"fatal error rolling back local etcd cluster manifest, the backup of etcd database is stored here:({run.etcd_backup}): {dead}"
+        reason = (
+            "fatal error rolling back local etcd cluster manifest, the backup of etcd database is stored "
+            f"here:({run.etcd_backup}): {dead}"
+        )
         raise PhaseError("control-plane", reason) from error
     run.context.say("[upgrade/etcd] Etcd was rolled back and is now available")
 
@@ -264,4 +299,6 @@ def _renew(run: Run, names: tuple[str, ...]) -> None:
             run.context.say(f"[upgrade/staticpods] External CA detected, {managed.name} certificate can't be renewed")
     usable = [managed for managed in chosen if not place.is_external(managed.authority)]
     now = utc_now()
-    renewal.renew(place, usable, now, lambda _: None, pki.validities(run.context.cluster)[1], run.context.cluster.key_algorithm)
+    renewal.renew(
+        place, usable, now, lambda _: None, pki.validities(run.context.cluster)[1], run.context.cluster.key_algorithm
+    )

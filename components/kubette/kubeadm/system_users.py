@@ -1,4 +1,6 @@
-"""Pure: the users and groups of a control plane that does not run as root, in /etc/passwd and /etc/group (upstream: app/util/users)."""
+"""Pure: the users and groups of a control plane that does not run as root, in /etc/passwd and /etc/group (upstream:
+app/util/users).
+"""
 
 from collections.abc import Iterator
 
@@ -20,7 +22,11 @@ def ids(text: str) -> dict[str, int]:
 def added(passwd: str, group: str, login_defs: str = "") -> tuple[str, str]:
     """Both files with what is missing of ours; what is there keeps its numbers."""
     limits = {"SYS_UID_MIN": 100, "SYS_UID_MAX": 999, "SYS_GID_MIN": 100, "SYS_GID_MAX": 999}
-    limits |= {words[0]: int(words[1]) for line in login_defs.splitlines() if len(words := line.split()) == 2 and words[0] in limits}
+    limits |= {
+        words[0]: int(words[1])
+        for line in login_defs.splitlines()
+        if len(words := line.split()) == 2 and words[0] in limits
+    }
     users = ids(passwd)
     groups = ids(group)
     free_gids = _free(groups, limits["SYS_GID_MIN"], limits["SYS_GID_MAX"])
@@ -28,9 +34,9 @@ def added(passwd: str, group: str, login_defs: str = "") -> tuple[str, str]:
     new_groups = {name: next(free_gids) for name in _MEMBERS if name not in groups}
     groups |= new_groups
     rows = [f"{name}:x:{gid}:{','.join(_MEMBERS[name])}" for name, gid in new_groups.items()]
-    return _appended(passwd, [f"{name}:x:{next(free_uids)}:{groups[name]}:::/bin/false" for name in _USERS if name not in users]), _appended(
-        group, rows
-    )
+    return _appended(
+        passwd, [f"{name}:x:{next(free_uids)}:{groups[name]}:::/bin/false" for name in _USERS if name not in users]
+    ), _appended(group, rows)
 
 
 def _free(taken: dict[str, int], first: int, last: int) -> Iterator[int]:

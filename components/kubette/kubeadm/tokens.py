@@ -44,11 +44,20 @@ def new() -> str:
 
 
 def body(
-    token: str, ttl_s: float, now: datetime.datetime, description: str = "", groups: tuple[str, ...] = (rbac.BOOTSTRAP_GROUP,)
+    token: str,
+    ttl_s: float,
+    now: datetime.datetime,
+    description: str = "",
+    groups: tuple[str, ...] = (rbac.BOOTSTRAP_GROUP,),
 ) -> dict[str, Any]:
     """The Secret of a token for signing and authentication. Raises ConfigError for a malformed token."""
     token_id, token_secret = config.parse_token(token)
-    fields = {"token-id": token_id, "token-secret": token_secret, "usage-bootstrap-authentication": "true", "usage-bootstrap-signing": "true"}
+    fields = {
+        "token-id": token_id,
+        "token-secret": token_secret,
+        "usage-bootstrap-authentication": "true",
+        "usage-bootstrap-signing": "true",
+    }
     if description:
         fields["description"] = description
     if groups:
@@ -60,13 +69,22 @@ def body(
 
 
 def from_wish(wish: Mapping[str, Any], ttl_s: float, now: datetime.datetime) -> dict[str, Any]:
-    """The Secret of one of InitConfiguration's bootstrapTokens; `ttl_s` is for one that says nothing of its end. Raises ConfigError."""
+    """The Secret of one of InitConfiguration's bootstrapTokens; `ttl_s` is for one that says nothing of its end.
+
+    Raises ConfigError.
+    """
     groups = wish.get("groups")
     if wish.get("expires"):
         ttl_s = (datetime.datetime.fromisoformat(wish["expires"]) - now).total_seconds()
     elif wish.get("ttl"):
         ttl_s = flags.parse_duration(wish["ttl"])
-    made = body(wish["token"], ttl_s, now, wish.get("description", ""), (rbac.BOOTSTRAP_GROUP,) if groups is None else tuple(groups))
+    made = body(
+        wish["token"],
+        ttl_s,
+        now,
+        wish.get("description", ""),
+        (rbac.BOOTSTRAP_GROUP,) if groups is None else tuple(groups),
+    )
     if wish.get("usages"):
         for usage in set(USAGES) - set(wish["usages"]):
             del made["data"][f"usage-bootstrap-{usage}"]
@@ -75,14 +93,20 @@ def from_wish(wish: Mapping[str, Any], ttl_s: float, now: datetime.datetime) -> 
 
 def parse(secret: dict[str, Any]) -> Token | None:
     """The token in a Secret; None when the Secret is not a whole one."""
-    fields = {key: base64.b64decode(value).decode(errors="replace") for key, value in (secret.get("data") or {}).items()}
+    fields = {
+        key: base64.b64decode(value).decode(errors="replace") for key, value in (secret.get("data") or {}).items()
+    }
     if not {"token-id", "token-secret"} <= fields.keys():
         return None
     expires = datetime.datetime.fromisoformat(fields["expiration"]) if fields.get("expiration") else None
     prefix = "usage-bootstrap-"
-    usages = tuple(sorted(key.removeprefix(prefix) for key, value in fields.items() if key.startswith(prefix) and value == "true"))
+    usages = tuple(
+        sorted(key.removeprefix(prefix) for key, value in fields.items() if key.startswith(prefix) and value == "true")
+    )
     groups = tuple(filter(None, fields.get("auth-extra-groups", "").split(",")))
-    return Token(f"{fields['token-id']}.{fields['token-secret']}", expires, usages, fields.get("description", ""), groups)
+    return Token(
+        f"{fields['token-id']}.{fields['token-secret']}", expires, usages, fields.get("description", ""), groups
+    )
 
 
 async def list_tokens(client: Client) -> list[Token]:
@@ -97,7 +121,9 @@ async def create(client: Client, body: dict[str, Any]) -> None:
     except ApiError as error:
         if error.reason != "AlreadyExists":
             raise
-        raise ConfigError(f'a token with id "{body["metadata"]["name"].removeprefix("bootstrap-token-")}" already exists') from error
+        raise ConfigError(
+            f'a token with id "{body["metadata"]["name"].removeprefix("bootstrap-token-")}" already exists'
+        ) from error
 
 
 async def delete(client: Client, token_id: str) -> None:

@@ -1,4 +1,6 @@
-"""What is mounted below the kubelet's directory goes before its files do (upstream: cmd/phases/reset/unmount_linux.go)."""
+"""What is mounted below the kubelet's directory goes before its files do (upstream:
+cmd/phases/reset/unmount_linux.go).
+"""
 
 import ctypes
 import os
@@ -9,7 +11,10 @@ from kubette.kubeadm.schemas import UNMOUNT_FLAGS
 
 
 def below(directory: str, mounts: str) -> list[str]:
-    """The mount points of a `/proc/mounts` below the directory, the innermost first. They are written with octal escapes there."""
+    """The mount points of a `/proc/mounts` below the directory, the innermost first.
+
+    They are written with octal escapes there.
+    """
     found = [line.split(" ")[1].encode().decode("unicode_escape") for line in mounts.splitlines()]
     return [path for path in reversed(found) if path.startswith(f"{directory.rstrip('/')}/")]
 

@@ -1,4 +1,7 @@
-"""Can the cluster still run something? A Job is made before an upgrade, and has to end well (upstream: phases/upgrade/health.go, check CreateJob)."""
+"""Can the cluster still run something?
+
+A Job is made before an upgrade, and has to end well (upstream: phases/upgrade/health.go, check CreateJob).
+"""
 
 import asyncio
 import contextlib
@@ -33,7 +36,9 @@ def _job(image: str) -> dict[str, Any]:
     }
 
 
-async def create_job(client: Client, kubernetes_version: str, repository: str, timeout_s: float = TIMEOUT_S) -> list[tuple[str, str]]:
+async def create_job(
+    client: Client, kubernetes_version: str, repository: str, timeout_s: float = TIMEOUT_S
+) -> list[tuple[str, str]]:
     """(check, what is wrong); the Job is gone afterwards, by its TTL if not by us."""
     body = _job(images.pause(kubernetes_version, repository))
     try:
@@ -45,7 +50,15 @@ async def create_job(client: Client, kubernetes_version: str, repository: str, t
         async with asyncio.timeout(timeout_s):
             return await _result(client, name)
     except TimeoutError:
-        return [("CreateJob", f'Job "{name}" in the namespace "kube-system" did not complete in {timeout_s:.0f}s: no condition of type Complete')]
+        return [
+            (
+                "CreateJob",
+                (
+                    f'Job "{name}" in the namespace "kube-system" did not complete in {timeout_s:.0f}s: no condition '
+                    "of type Complete"
+                ),
+            )
+        ]
     finally:
         with contextlib.suppress(*FAILURES):
             await client.delete(resources.JOBS, "kube-system", name, propagation_policy="Background")

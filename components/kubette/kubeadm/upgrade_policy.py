@@ -1,4 +1,6 @@
-"""Pure: which upgrades are allowed, and which there are (upstream: cmd/kubeadm/app/phases/upgrade, policy.go and compute.go)."""
+"""Pure: which upgrades are allowed, and which there are (upstream: cmd/kubeadm/app/phases/upgrade, policy.go and
+compute.go).
+"""
 
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
@@ -28,7 +30,9 @@ class Objections:
     skippable: tuple[str, ...] = ()
 
 
-def objections(wanted: Release, cluster: Release, kubeadm: Release, kubelets: Iterable[str], allowed: Allowed) -> Objections:
+def objections(
+    wanted: Release, cluster: Release, kubeadm: Release, kubelets: Iterable[str], allowed: Allowed
+) -> Objections:
     """What speaks against running the cluster as `wanted`."""
     mandatory: list[str] = []
     skippable: list[str] = []
@@ -36,19 +40,25 @@ def objections(wanted: Release, cluster: Release, kubeadm: Release, kubelets: It
     by_stage = mandatory if wanted.stage == releases.STABLE else skippable
     if wanted.minor < releases.OLDEST_MINOR:
         mandatory.append(
-            f'Specified version to upgrade to "{wanted}" is equal to or lower than the minimum supported version "{cluster}". '
+            f'Specified version to upgrade to "{wanted}" is equal to or lower than the minimum supported '
+            f'version "{cluster}". '
             "Please specify a higher version to upgrade to"
         )
     if wanted.minor > cluster.minor + MINORS_AT_ONCE:
-        by_stage.append(f'Specified version to upgrade to "{wanted}" is too high; kubeadm can upgrade only {MINORS_AT_ONCE} minor version at a time')
+        by_stage.append(
+            f'Specified version to upgrade to "{wanted}" is too high; kubeadm can upgrade only {MINORS_AT_ONCE} minor '
+            "version at a time"
+        )
     if wanted.minor < cluster.minor - MINORS_AT_ONCE:
         by_stage.append(
-            f'Specified version to downgrade to "{wanted}" is too low; kubeadm can downgrade only {MINORS_AT_ONCE} minor version at a time'
+            f'Specified version to downgrade to "{wanted}" is too low; kubeadm can downgrade only {MINORS_AT_ONCE} '
+            "minor version at a time"
         )
     if kubeadm < wanted:
         if wanted.minor > kubeadm.minor:
             by_stage.append(
-                f'Specified version to upgrade to "{wanted}" is at least one minor release higher than the kubeadm minor release '
+                f'Specified version to upgrade to "{wanted}" is at least one minor release higher than the '
+                "kubeadm minor release "
                 f"({wanted.minor} > {kubeadm.minor}). Such an upgrade is not supported"
             )
         else:
@@ -57,7 +67,10 @@ def objections(wanted: Release, cluster: Release, kubeadm: Release, kubelets: It
                 "Upgrade kubeadm first using the tool you used to install kubeadm"
             )
     if kubeadm.minor > wanted.minor:
-        skippable.append(f"Kubeadm version {kubeadm} can only be used to upgrade to Kubernetes version {kubeadm.major}.{kubeadm.minor}")
+        skippable.append(
+            f"Kubeadm version {kubeadm} can only be used to upgrade to Kubernetes version "
+            f"{kubeadm.major}.{kubeadm.minor}"
+        )
     if not allowed.permits(wanted):
         skippable.append(
             f'Specified version to upgrade to "{wanted}" is an unstable version and such upgrades weren\'t allowed '
@@ -65,18 +78,23 @@ def objections(wanted: Release, cluster: Release, kubeadm: Release, kubelets: It
         )
     too_old = sorted({version for version in kubelets if releases.parse(version) < releases.oldest_kubelet(wanted)})
     if too_old:
-        skippable.append(f"There are kubelets in this cluster that are too old that have these versions [{' '.join(too_old)}]")
+        skippable.append(
+            f"There are kubelets in this cluster that are too old that have these versions [{' '.join(too_old)}]"
+        )
     return Objections(tuple(mandatory), tuple(skippable))
 
 
 def too_old(control_plane: Release, kubeadm: Release) -> str:
-    """Why this kubeadm cannot deal with a control plane of that release; empty when it can. It knows its own minor line and the one before."""
+    """Why this kubeadm cannot deal with a control plane of that release; empty when it can.
+
+    It knows its own minor line and the one before.
+    """
     oldest = kubeadm.minor - MINORS_AT_ONCE
     if control_plane.minor >= oldest:
         return ""
     return (
-        f"this version of kubeadm only supports deploying clusters with the control plane version >= {kubeadm.major}.{oldest}.0. "
-        f"Current version: {control_plane}"
+        "this version of kubeadm only supports deploying clusters with the control plane version >= "
+        f"{kubeadm.major}.{oldest}.0. Current version: {control_plane}"
     )
 
 
@@ -88,7 +106,10 @@ def refusal(found: Objections, force: bool) -> str:
             "Please fix the misalignments highlighted above and try upgrading again"
         )
     if found.skippable and not force:
-        return f"is invalid due to these errors:\n\n{bullets(found.skippable)}\nCan be bypassed if you pass the --force flag"
+        return (
+            f"is invalid due to these errors:\n\n{bullets(found.skippable)}\n"
+            "Can be bypassed if you pass the --force flag"
+        )
     return ""
 
 
@@ -142,17 +163,23 @@ def stable(kubeadm: Release) -> tuple[Release, Release]:
 
 
 def possible(state: State, target: Release, in_series: Release, allowed: Allowed) -> list[Upgrade]:
-    """The upgrade to `in_series`, the newest of the cluster's own line; then the one to `target`; then an unstable one that was allowed."""
+    """The upgrade to `in_series`, the newest of the cluster's own line; then the one to `target`; then an unstable one
+    that was allowed.
+    """
     found: list[Upgrade] = []
     to_minor = state.cluster < target
     if target >= state.cluster:
         to_minor = in_series < target
         if state.cluster < in_series:
-            found.append(Upgrade(f"version in the {state.cluster.line} series", in_series, max(in_series, state.kubeadm)))
+            found.append(
+                Upgrade(f"version in the {state.cluster.line} series", in_series, max(in_series, state.kubeadm))
+            )
     if to_minor:
         found.append(Upgrade("stable version", target, target if state.kubeadm < target else state.kubeadm))
     unstable = [each for each in releases.PRERELEASES if allowed.permits(each) and each > max(target, state.cluster)]
     if unstable:
         newest = max(unstable)
-        found.append(Upgrade("release candidate version" if newest.stage == "rc" else "experimental version", newest, newest))
+        found.append(
+            Upgrade("release candidate version" if newest.stage == "rc" else "experimental version", newest, newest)
+        )
     return found

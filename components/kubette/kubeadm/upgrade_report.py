@@ -33,10 +33,15 @@ def document(state: State, upgrades: list[Upgrade], config_versions: Mapping[str
             if name == "etcd":
                 rows.append(("kubeadm", "", str(state.kubeadm), str(upgrade.kubeadm)))
             rows += _rows(name, state.components.get(name, {}), target_version(name, upgrade))
-        return [{"name": name, "currentVersion": old, "newVersion": new} | ({"nodeName": node} if node else {}) for name, node, old, new in rows]
+        return [
+            {"name": name, "currentVersion": old, "newVersion": new} | ({"nodeName": node} if node else {})
+            for name, node, old, new in rows
+        ]
 
     return {
-        "availableUpgrades": [{"description": upgrade.description, "components": components(upgrade)} for upgrade in upgrades],
+        "availableUpgrades": [
+            {"description": upgrade.description, "components": components(upgrade)} for upgrade in upgrades
+        ],
         "configVersions": [
             {"group": group, "currentVersion": version, "preferredVersion": version, "manualUpgradeRequired": False}
             for group, version in config_versions.items()
@@ -57,12 +62,20 @@ def _section(state: State, upgrade: Upgrade) -> str:
     lines = []
     if _has_older_kubelets(state, upgrade):
         lines += [
-            "Components that must be upgraded manually after you have upgraded the control plane with 'kubeadm upgrade apply':",
+            (
+                "Components that must be upgraded manually after you have upgraded the control plane with "
+                "'kubeadm upgrade apply':"
+            ),
             tables.render([_HEAD, *_rows("kubelet", state.kubelets, target)]),
             "",
         ]
-    rows = [row for name in COMPONENTS for row in _rows(name, state.components.get(name, {}), target_version(name, upgrade))]
-    flag = {"experimental version": " --allow-experimental-upgrades", "release candidate version": " --allow-release-candidate-upgrades"}
+    rows = [
+        row for name in COMPONENTS for row in _rows(name, state.components.get(name, {}), target_version(name, upgrade))
+    ]
+    flag = {
+        "experimental version": " --allow-experimental-upgrades",
+        "release candidate version": " --allow-release-candidate-upgrades",
+    }
     lines += [
         f"Upgrade to the latest {upgrade.description}:",
         "",

@@ -61,7 +61,11 @@ def alternative_names(field: str, wanted: tuple[str, ...]) -> Iterator[str]:
         as_wildcard = names.wildcard_subdomain(name)
         if as_name and as_wildcard and not _is_address(name):
             causes = f"{'; '.join(as_name)}; {'; '.join(as_wildcard)}"
-            yield invalid(field, name, f"altname is not a valid IP address, DNS label or a DNS label with subdomain wildcards: {causes}")
+            yield invalid(
+                field,
+                name,
+                f"altname is not a valid IP address, DNS label or a DNS label with subdomain wildcards: {causes}",
+            )
 
 
 def service_subnet(field: str, text: str) -> Iterator[str]:
@@ -72,7 +76,10 @@ def service_subnet(field: str, text: str) -> Iterator[str]:
     yield from _size(field, network, _MIN_SERVICES)
     if network.max_prefixlen - network.prefixlen > _SERVICE_BITS_MAX:
         least = network.max_prefixlen - _SERVICE_BITS_MAX
-        reason = f"specified service subnet is too large; for {network.max_prefixlen}-bit addresses, the mask must be >= {least}"
+        reason = (
+            f"specified service subnet is too large; for {network.max_prefixlen}-bit addresses, the mask "
+            f"must be >= {least}"
+        )
         yield invalid(field, network, reason)
 
 
@@ -85,9 +92,20 @@ def pod_subnet(field: str, text: str, node_mask: int) -> Iterator[str]:
     yield from _size(field, network, _MIN_PODS)
     mask = network.prefixlen
     if mask > node_mask:
-        yield invalid(field, network, f"the size of pod subnet with mask {mask} is smaller than the size of node subnet with mask {node_mask}")
+        yield invalid(
+            field,
+            network,
+            f"the size of pod subnet with mask {mask} is smaller than the size of node subnet with mask {node_mask}",
+        )
     elif node_mask - mask > _NODE_MASK_DIFFERENCE_MAX:
-        yield invalid(field, network, f"pod subnet mask ({mask}) and node-mask ({node_mask}) difference is greater than {_NODE_MASK_DIFFERENCE_MAX}")
+        yield invalid(
+            field,
+            network,
+            (
+                f"pod subnet mask ({mask}) and node-mask ({node_mask}) difference is greater than "
+                f"{_NODE_MASK_DIFFERENCE_MAX}"
+            ),
+        )
 
 
 def cri_socket(field: str, text: str) -> Iterator[str]:
@@ -105,11 +123,15 @@ def certificate_key(field: str, text: str) -> Iterator[str]:
     """64 hexadecimal digits, or nothing."""
     wrong = next((digit for digit in text if digit not in string.hexdigits), "")
     if wrong:
-        yield invalid(field, text, f"certificate key decoding error: encoding/hex: invalid byte: U+{ord(wrong):04X} '{wrong}'")
+        yield invalid(
+            field, text, f"certificate key decoding error: encoding/hex: invalid byte: U+{ord(wrong):04X} '{wrong}'"
+        )
     elif len(text) % 2:
         yield invalid(field, text, "certificate key decoding error: encoding/hex: odd length hex string")
     elif text and len(text) != 64:
-        yield invalid(field, text, f"invalid certificate key size {len(text) // 2}, the key must be an AES key of size 32")
+        yield invalid(
+            field, text, f"invalid certificate key size {len(text) // 2}, the key must be an AES key of size 32"
+        )
 
 
 def _is_address(text: str) -> bool:
@@ -138,7 +160,9 @@ def _network(text: str) -> ipaddress.IPv4Network | str:
 
 def _size(field: str, network: ipaddress.IPv4Network, least: int) -> Iterator[str]:
     if network.num_addresses < least:
-        yield invalid(field, network, f"subnet with {network.num_addresses} address(es) is too small, the minimum is {least}")
+        yield invalid(
+            field, network, f"subnet with {network.num_addresses} address(es) is too small, the minimum is {least}"
+        )
 
 
 def positive(field: str, duration: str) -> Iterator[str]:
@@ -156,15 +180,25 @@ def external_etcd(wanted: Mapping[str, Any]) -> Iterator[str]:
     cert = str(wanted.get("certFile") or "")
     key = str(wanted.get("keyFile") or "")
     if bool(cert) != bool(key):
-        yield invalid("etcd.external", "", "either both or none of .Etcd.External.CertFile and .Etcd.External.KeyFile must be set")
+        yield invalid(
+            "etcd.external", "", "either both or none of .Etcd.External.CertFile and .Etcd.External.KeyFile must be set"
+        )
     elif cert and not ca:
-        yield invalid("etcd.external", "", "setting .Etcd.External.CertFile and .Etcd.External.KeyFile requires .Etcd.External.CAFile")
+        yield invalid(
+            "etcd.external",
+            "",
+            "setting .Etcd.External.CertFile and .Etcd.External.KeyFile requires .Etcd.External.CAFile",
+        )
     if not wanted.get("endpoints"):
         yield invalid("etcd.external.endpoints", "", "at least one endpoint must be specified")
     for url in wanted.get("endpoints") or ():
         scheme = urlsplit(url).scheme
         if not scheme and ":" in url.partition("/")[0]:
-            yield invalid("etcd.external.endpoints", url, f'URL parse error: parse "{url}": first path segment in URL cannot contain colon')
+            yield invalid(
+                "etcd.external.endpoints",
+                url,
+                f'URL parse error: parse "{url}": first path segment in URL cannot contain colon',
+            )
             continue
         if (ca or cert or key) and scheme != "https":
             yield invalid("etcd.external.endpoints", url, "the URL must be using the HTTPS scheme")

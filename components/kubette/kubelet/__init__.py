@@ -1,6 +1,7 @@
 """The node's agent: makes the machine's containers match the pods bound to it, and tells the API server how they are.
 
-A pod comes from `sources` to its worker (`pods`), whose steps are the `agent`'s: it looks (`cri`), decides (`decisions`), acts (`volumes`, `containers`,
-`probes`) and reports (`status`). Beside that: `node`, `upkeep` and `serving`; `app` builds them all from the `configuration`. The kubelet
-speaks CRI to the runtime and HTTP to the API server, and to nothing else. It works with the API server away: the API server is one of its pods.
+A pod comes from `sources` to its worker (`pods`), whose steps are the `agent`'s: it looks (`cri`), decides
+(`decisions`), acts (`volumes`, `containers`, `probes`) and reports (`status`). Beside that: `node`, `upkeep` and
+`serving`; `app` builds them all from the `configuration`. The kubelet speaks CRI to the runtime and HTTP to the API
+server, and to nothing else. It works with the API server away: the API server is one of its pods.
 """

@@ -1,7 +1,8 @@
-"""The kubelet's heart: what a pod's stream does step by step, and how pods get in and out (kubelet.go's SyncPod family).
+"""The kubelet's heart: what a pod's stream does step by step, and how pods get in and out (kubelet.go's SyncPod
+family).
 
-Levels, not events: every step asks the runtime afresh, decides with pure functions and acts. Nothing remembered here is needed after a
-crash; containers, their labels and the API server hold everything.
+Levels, not events: every step asks the runtime afresh, decides with pure functions and acts. Nothing remembered here is
+needed after a crash; containers, their labels and the API server hold everything.
 """
 
 import asyncio
@@ -147,7 +148,8 @@ class Agent:
         self.workers.remove(pod)
         self._retry_resizes()
         if not self.workers.knows(uid):
-            # The same pod may come back with an old state of the cluster, and must not be over then: its containers start again.
+            # The same pod may come back with an old state of the cluster, and must not be over then: its containers
+            # start again.
             self.statuses.forget(uid)
             self._runtime.pop(uid, None)
         self.housekeeping_wake.set()
@@ -157,7 +159,9 @@ class Agent:
         return [
             self._allocations.applied(p)
             for p in self._pods.pods()
-            if pod_spec.uid(p) not in self._rejected and not self.workers.is_finished(pod_spec.uid(p)) and not self._has_finished(p)
+            if pod_spec.uid(p) not in self._rejected
+            and not self.workers.is_finished(pod_spec.uid(p))
+            and not self._has_finished(p)
         ]
 
     def _maybe_admit(self, pod: Pod) -> bool:
@@ -170,7 +174,9 @@ class Agent:
             self.measures.preemptions.inc(verdict.resource)
             self._recorder.pod(victim, WARNING, preemption.REASON, preemption.MESSAGE)
             reason = (preemption.REASON, preemption.MESSAGE)
-            termination = Termination(reason=reason, is_disruption=True, disruption_message=preemption.DISRUPTION_MESSAGE)
+            termination = Termination(
+                reason=reason, is_disruption=True, disruption_message=preemption.DISRUPTION_MESSAGE
+            )
             self.workers.terminate(pod_spec.uid(victim), termination)
         self._allocations.admit(pod)
         return True
@@ -210,7 +216,10 @@ class Agent:
             self.housekeeping_wake.set()
 
     def probed(self, uid: str) -> None:
-        """A probe has a new result. Readiness is shown at once, because the pod's worker may be waiting for a container to stop."""
+        """A probe has a new result.
+
+        Readiness is shown at once, because the pod's worker may be waiting for a container to stop.
+        """
         pod = self._pods.get(uid)
         runtime = self._runtime.get(uid)
         if pod is not None and runtime is not None and not self._has_finished(pod):
@@ -281,7 +290,9 @@ class Agent:
             shows_stop_signal=self._features["ContainerStopSignals"],
         )
 
-    def _set_status(self, pod: Pod, runtime: PodRuntime, termination: Termination | None = None, *, is_terminal: bool = False) -> dict[str, Any]:
+    def _set_status(
+        self, pod: Pod, runtime: PodRuntime, termination: Termination | None = None, *, is_terminal: bool = False
+    ) -> dict[str, Any]:
         # A step may have taken long, and the pod's newest generation is the one to report on.
         pod = self._allocations.applied(self.shown(self._pods.get(pod_spec.uid(pod)) or pod))
         old = pod.get("status") or {}
@@ -289,11 +300,14 @@ class Agent:
             # It ended before (or was rejected and never began) and left no trace here: what is known of it stays.
             self.statuses.set(pod, old)
             return dict(old)
-        status = pod_status.compute_status(pod, runtime, self._inputs_of(pod, termination or Termination(), is_terminal=is_terminal))
+        status = pod_status.compute_status(
+            pod, runtime, self._inputs_of(pod, termination or Termination(), is_terminal=is_terminal)
+        )
         if status["phase"] == "Running" and old.get("phase") != "Running":
             self.measures.pod_runs(pod_spec.uid(pod))
         if pod_spec.is_finished(status) and not pod_spec.is_finished(old) and runtime.running():
-            # Controllers and the scheduler take a final phase to mean that nothing runs, and sidecars may outlive a failed init container.
+            # Controllers and the scheduler take a final phase to mean that nothing runs, and sidecars may outlive a
+            # failed init container.
             self.statuses.set(pod, {**status, "phase": old.get("phase") or "Pending"})
         else:
             self.statuses.set(pod, status)
@@ -329,7 +343,9 @@ class Agent:
         try:
             self._groups.widen(allocation.actuated if allocation else pod, pod)
         except OSError as error:
-            self._recorder.pod(pod, WARNING, "FailedCreatePodContainer", f"unable to ensure pod container exists: {error.strerror}")
+            self._recorder.pod(
+                pod, WARNING, "FailedCreatePodContainer", f"unable to ensure pod container exists: {error.strerror}"
+            )
             if not runtime.running():
                 return SyncOutcome(after_s=SANDBOX_RETRY_S)
         is_mounted, mount_retry_s = await self._mount(pod)
@@ -358,7 +374,11 @@ class Agent:
         runtime = await self._look(uid)
         if pod_spec.is_finished(self._set_status(pod, runtime)):
             return SyncOutcome(is_terminal=True)
-        if actions.start_init and retry_after_s is None and not any(c.name in actions.start_init for c in runtime.running()):
+        if (
+            actions.start_init
+            and retry_after_s is None
+            and not any(c.name in actions.start_init for c in runtime.running())
+        ):
             # A short init container is over already.
             retry_after_s = 0.0
         return SyncOutcome(after_s=retry_after_s)
@@ -399,7 +419,10 @@ class Agent:
             raise
         runtime = await self._look(uid)
         if runtime.running():
-            raise RuntimeError(f"detected running containers after a successful KillPod, CRI violation: {[c.name for c in runtime.running()]}")
+            raise RuntimeError(
+                "detected running containers after a successful KillPod, CRI violation: "
+                f"{[c.name for c in runtime.running()]}"
+            )
         self.prober.remove_pod(uid)
         self._set_status(pod, runtime, termination, is_terminal=True)
 
@@ -427,7 +450,8 @@ class Agent:
             self._allocations.release(uid)
         self._retry_resizes()
         if self._pods.get(uid) is None or self.workers.is_restarting(uid):
-            # Else a pod whose file was taken away and put back would begin with the status of one that is over, and end at once.
+            # Else a pod whose file was taken away and put back would begin with the status of one that is over, and end
+            # at once.
             self.statuses.forget(uid)
             self._runtime.pop(uid, None)
             self.housekeeping_wake.set()
@@ -443,7 +467,10 @@ class Agent:
     # Housekeeping
 
     async def housekeep(self, sources_ready: Callable[[], bool]) -> None:
-        """Remove what belongs to no pod, for ever. Never before every source was read: a kubelet that cannot reach the API server kills nothing."""
+        """Remove what belongs to no pod, for ever.
+
+        Never before every source was read: a kubelet that cannot reach the API server kills nothing.
+        """
         while True:
             try:
                 async with asyncio.timeout(HOUSEKEEPING_S):
@@ -463,7 +490,9 @@ class Agent:
         for container in containers:
             labels = container.labels
             uid = labels.get("io.kubernetes.pod.uid", "")
-            owners.setdefault(uid, (labels.get("io.kubernetes.pod.namespace", ""), labels.get("io.kubernetes.pod.name", "")))
+            owners.setdefault(
+                uid, (labels.get("io.kubernetes.pod.namespace", ""), labels.get("io.kubernetes.pod.name", ""))
+            )
         orphans = [uid for uid in owners if uid and self._pods.get(uid) is None and not self.workers.knows(uid)]
         await asyncio.gather(*(self._remove_orphan(uid, *owners[uid]) for uid in orphans))
         for uid in self._volumes.known_uids():

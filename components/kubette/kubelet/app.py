@@ -78,14 +78,18 @@ async def _client(settings: config.Config, stack: contextlib.AsyncExitStack) -> 
         found = certificates.client_config()
     except kubeconfig.KubeconfigError as error:
         raise StartupError(f"failed to run Kubelet: unable to load kubeconfig: {error}") from error
-    client = await stack.enter_async_context(Client(found, f"kubelet/{version.git_version()} ({version.go_platform()}) kubernetes", "kubelet"))
+    client = await stack.enter_async_context(
+        Client(found, f"kubelet/{version.git_version()} ({version.go_platform()}) kubernetes", "kubelet")
+    )
     if settings.rotate_certificates:
         scope = await stack.enter_async_context(Scope())
         scope.start(certificates.rotate(client), name="certificate rotation")
     return client
 
 
-async def _run(settings: config.Config, client: Client | None, cri: CriClient, scope: Scope, stack: contextlib.AsyncExitStack) -> None:
+async def _run(
+    settings: config.Config, client: Client | None, cri: CriClient, scope: Scope, stack: contextlib.AsyncExitStack
+) -> None:
     release = version.major_minor()
     clock = SYSTEM_CLOCK
     metrics = Registry()
@@ -103,10 +107,14 @@ async def _run(settings: config.Config, client: Client | None, cri: CriClient, s
 
     # The lambdas below call `agent`, which is created after the parts that it needs. Nothing runs before that.
     objects = ObjectCache(client, scope, lambda uid: agent.changed(uid))
-    volumes = VolumeManager(settings.root_dir, TokenManager(client, clock), objects.of_pod, ClaimReader(client), node, metrics, recorder)
+    volumes = VolumeManager(
+        settings.root_dir, TokenManager(client, clock), objects.of_pod, ClaimReader(client), node, metrics, recorder
+    )
     inputs = ContainerInputs(settings, objects, services, recorder, node)
     limit = TokenBucket(settings.pulls_per_s, settings.pulls_burst, clock.monotonic())
-    images = ImageManager(cri, recorder, clock, release, settings.pulls_max, limit, lambda pod, name: objects.of_pod(pod, "secrets", name))
+    images = ImageManager(
+        cri, recorder, clock, release, settings.pulls_max, limit, lambda pod, name: objects.of_pod(pod, "secrets", name)
+    )
     cgroups = Tree.of_machine()
     node_facts = NodeFacts(
         settings.cluster_domain,
@@ -162,24 +170,43 @@ async def _run(settings: config.Config, client: Client | None, cri: CriClient, s
     reporter = NodeAgent(settings, client, cri, recorder, cluster_clock, node, pleg.healthy, agent.wake_all)
     may_reference = static_pods.may_reference(settings.features)
     files = FileSource(
-        settings.static_pod_path, settings.node_name, clock, settings.file_check_frequency_s, agent.put_pod, agent.remove_pod, may_reference
+        settings.static_pod_path,
+        settings.node_name,
+        clock,
+        settings.file_check_frequency_s,
+        agent.put_pod,
+        agent.remove_pod,
+        may_reference,
     )
     web = None
     if settings.static_pod_url:
         headers = settings.static_pod_url_header
         period_s = settings.http_check_frequency_s
-        web = UrlSource(settings.static_pod_url, headers, settings.node_name, clock, period_s, agent.put_pod, agent.remove_pod, may_reference)
+        web = UrlSource(
+            settings.static_pod_url,
+            headers,
+            settings.node_name,
+            clock,
+            period_s,
+            agent.put_pod,
+            agent.remove_pod,
+            may_reference,
+        )
         scope.start(web.run(), name="url source")
     api = ApiSource(client, settings.node_name, agent.put_pod, agent.remove_pod) if client else None
 
     def sources_ready() -> bool:
-        return (not settings.static_pod_path or files.has_synced) and all(source is None or source.has_synced for source in (web, api))
+        return (not settings.static_pod_path or files.has_synced) and all(
+            source is None or source.has_synced for source in (web, api)
+        )
 
     mirrors = MirrorPods(client, pods, node.registered, sources_ready) if client else None
     collector = GarbageCollector(settings, cri, agent, cluster_clock)
     rotation = LogRotation(settings, cri)
 
-    evictions = EvictionManager(settings, cri, agent, pods, node, cluster_clock, volumes.usage, recorder, collector.free_all)
+    evictions = EvictionManager(
+        settings, cri, agent, pods, node, cluster_clock, volumes.usage, recorder, collector.free_all
+    )
 
     if settings.shutdown_periods:
         scope.start(NodeShutdown(settings.shutdown_periods, agent, pods, node).run(), name="node shutdown")
@@ -217,8 +244,12 @@ async def _run(settings: config.Config, client: Client | None, cri: CriClient, s
     await scope.wait()
 
 
-async def _api_pods(api: ApiSource, node: NodeState, agent: Agent, mirrors: MirrorPods, evictions: EvictionManager) -> None:
-    """Pods of the API come after the node's own object, which admission needs; then what they left behind can be told from orphans."""
+async def _api_pods(
+    api: ApiSource, node: NodeState, agent: Agent, mirrors: MirrorPods, evictions: EvictionManager
+) -> None:
+    """Pods of the API come after the node's own object, which admission needs; then what they left behind can be told
+    from orphans.
+    """
     assert node.informer is not None
     await node.informer.wait_synced()
     async with Scope() as scope:

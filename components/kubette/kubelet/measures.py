@@ -1,4 +1,6 @@
-"""The kubelet's metrics of its own work, under upstream's names: calls of the runtime, steps of pods, looks of the PLEG, starts, evictions."""
+"""The kubelet's metrics of its own work, under upstream's names: calls of the runtime, steps of pods, looks of the
+PLEG, starts, evictions.
+"""
 
 import contextlib
 import re
@@ -8,7 +10,33 @@ from kubette.component_base import version
 from kubette.component_base.metrics import DEFAULT_BUCKETS, Registry
 from kubette.stdx.clock import SYSTEM_CLOCK
 
-_START_BUCKETS = (0.5, 1, 2, 3, 4, 5, 6, 8, 10, 20, 30, 45, 60, 120, 180, 240, 300, 360, 480, 600, 900, 1200, 1800, 2700, 3600)
+_START_BUCKETS = (
+    0.5,
+    1,
+    2,
+    3,
+    4,
+    5,
+    6,
+    8,
+    10,
+    20,
+    30,
+    45,
+    60,
+    120,
+    180,
+    240,
+    300,
+    360,
+    480,
+    600,
+    900,
+    1200,
+    1800,
+    2700,
+    3600,
+)
 _PULL_BUCKETS = (1, 5, 10, 20, 30, 60, 120, 180, 240, 300, 360, 480, 600, 900, 1200, 1800, 2700, 3600)
 # The label of an image's size, by the mebibytes up to which it holds.
 _IMAGE_SIZES = {
@@ -33,9 +61,15 @@ class Measures:
     def __init__(self, registry: Registry, now: Callable[[], float]) -> None:
         self._now = now
         kind = ("operation_type",)
-        self._calls = registry.counter("kubelet_runtime_operations_total", "[ALPHA] Cumulative number of runtime operations by operation type.", kind)
+        self._calls = registry.counter(
+            "kubelet_runtime_operations_total",
+            "[ALPHA] Cumulative number of runtime operations by operation type.",
+            kind,
+        )
         self._errors = registry.counter(
-            "kubelet_runtime_operations_errors_total", "[ALPHA] Cumulative number of runtime operation errors by operation type.", kind
+            "kubelet_runtime_operations_errors_total",
+            "[ALPHA] Cumulative number of runtime operation errors by operation type.",
+            kind,
         )
         self._call_duration = registry.histogram(
             "kubelet_runtime_operations_duration_seconds",
@@ -44,11 +78,18 @@ class Measures:
             tuple(0.005 * 2.5**n for n in range(14)),
         )
         self._steps = registry.histogram(
-            "kubelet_pod_worker_duration_seconds", "[ALPHA] Duration in seconds to sync a single pod. Broken down by operation type.", kind
+            "kubelet_pod_worker_duration_seconds",
+            "[ALPHA] Duration in seconds to sync a single pod. Broken down by operation type.",
+            kind,
         )
-        self._relists = registry.histogram("kubelet_pleg_relist_duration_seconds", "[ALPHA] Duration in seconds for relisting pods in PLEG.")
+        self._relists = registry.histogram(
+            "kubelet_pleg_relist_duration_seconds", "[ALPHA] Duration in seconds for relisting pods in PLEG."
+        )
         self._intervals = registry.histogram(
-            "kubelet_pleg_relist_interval_seconds", "[ALPHA] Interval in seconds between relisting in PLEG.", (), (*DEFAULT_BUCKETS, 60, 300, 600)
+            "kubelet_pleg_relist_interval_seconds",
+            "[ALPHA] Interval in seconds between relisting in PLEG.",
+            (),
+            (*DEFAULT_BUCKETS, 60, 300, 600),
         )
         self._starts = registry.histogram(
             "kubelet_pod_start_duration_seconds",
@@ -56,27 +97,43 @@ class Measures:
             (),
             _START_BUCKETS,
         )
-        self.evictions = registry.counter("kubelet_evictions", "[ALPHA] Cumulative number of pod evictions by eviction signal", ("eviction_signal",))
+        self.evictions = registry.counter(
+            "kubelet_evictions", "[ALPHA] Cumulative number of pod evictions by eviction signal", ("eviction_signal",)
+        )
         self._groups = registry.histogram(
-            "kubelet_cgroup_manager_duration_seconds", "[ALPHA] Duration in seconds for cgroup manager operations. Broken down by method.", kind
+            "kubelet_cgroup_manager_duration_seconds",
+            "[ALPHA] Duration in seconds for cgroup manager operations. Broken down by method.",
+            kind,
         )
         self._worker_starts = registry.histogram(
-            "kubelet_pod_worker_start_duration_seconds", "[ALPHA] Duration in seconds from kubelet seeing a pod to starting a worker."
+            "kubelet_pod_worker_start_duration_seconds",
+            "[ALPHA] Duration in seconds from kubelet seeing a pod to starting a worker.",
         )
         self._sandbox_starts = registry.histogram(
-            "kubelet_run_podsandbox_duration_seconds", "[ALPHA] Duration in seconds of the run_podsandbox operations.", ("runtime_handler",)
+            "kubelet_run_podsandbox_duration_seconds",
+            "[ALPHA] Duration in seconds of the run_podsandbox operations.",
+            ("runtime_handler",),
         )
         self._pulls = registry.histogram(
-            "kubelet_image_pull_duration_seconds", "[ALPHA] Duration in seconds to pull an image.", ("image_size_in_bytes",), _PULL_BUCKETS
+            "kubelet_image_pull_duration_seconds",
+            "[ALPHA] Duration in seconds to pull an image.",
+            ("image_size_in_bytes",),
+            _PULL_BUCKETS,
         )
-        self._last_relist = registry.gauge("kubelet_pleg_last_seen_seconds", "[ALPHA] Timestamp in seconds when PLEG was last seen active.")
+        self._last_relist = registry.gauge(
+            "kubelet_pleg_last_seen_seconds", "[ALPHA] Timestamp in seconds when PLEG was last seen active."
+        )
         self.started_pods = registry.counter("kubelet_started_pods_total", "[ALPHA] Cumulative number of pods started")
-        self.pod_errors = registry.counter("kubelet_started_pods_errors_total", "[ALPHA] Cumulative number of errors when starting pods")
+        self.pod_errors = registry.counter(
+            "kubelet_started_pods_errors_total", "[ALPHA] Cumulative number of errors when starting pods"
+        )
         self.started_containers = registry.counter(
             "kubelet_started_containers_total", "[ALPHA] Cumulative number of containers started", ("container_type",)
         )
         self.container_errors = registry.counter(
-            "kubelet_started_containers_errors_total", "[ALPHA] Cumulative number of errors when starting containers", ("code", "container_type")
+            "kubelet_started_containers_errors_total",
+            "[ALPHA] Cumulative number of errors when starting containers",
+            ("code", "container_type"),
         )
         self.terminated_containers = (registry if version.major_minor() >= (1, 36) else Registry()).counter(
             "kubelet_terminated_containers_total",
@@ -84,17 +141,25 @@ class Measures:
             ("container_type", "exit_code", "reason"),
         )
         self.rejections = registry.counter(
-            "kubelet_admission_rejections_total", "[ALPHA] Cumulative number pod admission rejections by the Kubelet.", ("reason",)
+            "kubelet_admission_rejections_total",
+            "[ALPHA] Cumulative number pod admission rejections by the Kubelet.",
+            ("reason",),
         )
         self.preemptions = registry.counter(
-            "kubelet_preemptions", "[ALPHA] Cumulative number of pod preemptions by preemption resource", ("preemption_signal",)
+            "kubelet_preemptions",
+            "[ALPHA] Cumulative number of pod preemptions by preemption resource",
+            ("preemption_signal",),
         )
         self._seen: dict[str, float] = {}
         self._relisted_at: float | None = None
 
     def called(self, request: str, seconds: float, failed: bool) -> None:
         """The runtime answered: `RunPodSandboxRequest` is counted as run_podsandbox."""
-        words = re.sub(r"(?<=[a-z])(?=[A-Z])", "_", request.removesuffix("Request")).lower().replace("pod_sandbox", "podsandbox")
+        words = (
+            re.sub(r"(?<=[a-z])(?=[A-Z])", "_", request.removesuffix("Request"))
+            .lower()
+            .replace("pod_sandbox", "podsandbox")
+        )
         words = words.replace("update_container_resources", "update_container")
         self._calls.inc(words)
         if failed:

@@ -32,7 +32,12 @@ def is_passing(error: Exception) -> bool:
 def is_called(name: str, group: str, resource: Object) -> bool:
     """As kubectl takes names: plural, singular, kind or short name, with or without the group."""
     own, _, wanted_group = name.lower().partition(".")
-    known = (resource["name"], resource.get("singularName"), resource["kind"].lower(), *(resource.get("shortNames") or ()))
+    known = (
+        resource["name"],
+        resource.get("singularName"),
+        resource["kind"].lower(),
+        *(resource.get("shortNames") or ()),
+    )
     return "/" not in resource["name"] and own in known and wanted_group in ("", group)
 
 
@@ -75,7 +80,9 @@ class Api:
 
     def open(self, path: str, params: Mapping[str, str], silence_s: float) -> Answer:
         """One try; the caller closes the answer. Raises ApiError, or one of LOST."""
-        connection = http.client.HTTPSConnection(self.server.removeprefix("https://"), timeout=silence_s, context=self._context)
+        connection = http.client.HTTPSConnection(
+            self.server.removeprefix("https://"), timeout=silence_s, context=self._context
+        )
         headers = {"Accept": "application/json", "User-Agent": "kubette-pytest"}
         try:
             connection.request("GET", f"{path}?{urllib.parse.urlencode(params)}", headers=headers)
@@ -102,7 +109,10 @@ class Api:
     def _discovered(self) -> Iterator[tuple[str, str, Object]]:
         yield from (("", "v1", found) for found in self.get("/api/v1")["resources"])
         for group in self.get("/apis")["groups"]:
-            for version in [group["preferredVersion"], *(other for other in group["versions"] if other != group["preferredVersion"])]:
+            for version in [
+                group["preferredVersion"],
+                *(other for other in group["versions"] if other != group["preferredVersion"]),
+            ]:
                 try:
                     listed = self.get(f"/apis/{version['groupVersion']}", timeout_s=0)
                 except (ApiError, TimeoutError):

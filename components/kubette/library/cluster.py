@@ -61,7 +61,9 @@ class Cluster:
         }
 
     def __repr__(self) -> str:
-        return f"<cluster {self.name} at {self.server}>" if self.cluster_dir.exists() else f"<deleted cluster {self.name}>"
+        return (
+            f"<cluster {self.name} at {self.server}>" if self.cluster_dir.exists() else f"<deleted cluster {self.name}>"
+        )
 
     def __enter__(self) -> Self:
         return self
@@ -175,7 +177,11 @@ class Cluster:
 
         changes = _with_identity({"name": name, "api_port": api_port})
         copy = Cluster(_locate(changes["name"], self._home), self._output)
-        worker.call(functools.partial(jobs.fork, self.cluster_dir, copy.cluster_dir, changes, name is None), self._home, self._output)
+        worker.call(
+            functools.partial(jobs.fork, self.cluster_dir, copy.cluster_dir, changes, name is None),
+            self._home,
+            self._output,
+        )
         copy._is_owned = True
         return copy
 

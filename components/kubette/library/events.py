@@ -93,7 +93,9 @@ class Events:
                 if wanted(event):
                     return event
             if (left_s := deadline - SYSTEM_CLOCK.monotonic()) <= 0:
-                raise TimeoutError(f"no such event of {self._path} within {timeout:g} s; the last were {self.seen[-SHOWN_MAX:]}")
+                raise TimeoutError(
+                    f"no such event of {self._path} within {timeout:g} s; the last were {self.seen[-SHOWN_MAX:]}"
+                )
             self._read(left_s)
 
     def _read(self, left_s: float) -> None:
@@ -113,7 +115,12 @@ class Events:
 
     def _read_line(self, left_s: float) -> None:
         if self._stream is None:
-            params = {**self._selectors, "watch": "true", "allowWatchBookmarks": "true", "resourceVersion": self._revision}
+            params = {
+                **self._selectors,
+                "watch": "true",
+                "allowWatchBookmarks": "true",
+                "resourceVersion": self._revision,
+            }
             self._stream = self._api.open(self._path, params, min(left_s, SILENCE_S))
         line = self._stream.line(min(left_s, SILENCE_S))
         if not line.endswith(b"\n"):

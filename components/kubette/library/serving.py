@@ -19,24 +19,58 @@ TIMEOUT_S = 240.0
 
 
 def wait(api: Api, since: float) -> None:
-    """Until controllers and scheduler have leaders, and the names and addresses of Services work, all by processes that were started after `since`."""
-    _wait(api, resources.LEASES, "", "the leaders of controllers and scheduler", lambda leases: have_leaders(leases, since))
+    """Until controllers and scheduler have leaders, and the names and addresses of Services work, all by processes that
+    were started after `since`.
+    """
+    _wait(
+        api,
+        resources.LEASES,
+        "",
+        "the leaders of controllers and scheduler",
+        lambda leases: have_leaders(leases, since),
+    )
     pods = _wait(
-        api, resources.PODS, "k8s-app in (kube-dns,kube-proxy)", "CoreDNS and kube-proxy", lambda pods: all(runs(pod, since) for pod in pods)
+        api,
+        resources.PODS,
+        "k8s-app in (kube-dns,kube-proxy)",
+        "CoreDNS and kube-proxy",
+        lambda pods: all(runs(pod, since) for pod in pods),
     )
     addresses = {pod["status"]["podIP"] for pod in pods if pod["metadata"]["labels"]["k8s-app"] == "kube-dns"}
     if addresses:
-        _wait(api, resources.ENDPOINTSLICES, "kubernetes.io/service-name=kube-dns", "the endpoints of DNS", lambda found: _ready(found) == addresses)
+        _wait(
+            api,
+            resources.ENDPOINTSLICES,
+            "kubernetes.io/service-name=kube-dns",
+            "the endpoints of DNS",
+            lambda found: _ready(found) == addresses,
+        )
 
 
 def wait_rolled_out(api: Api) -> None:
     """In a new cluster: until all pods that `wait` looks at exist."""
-    _wait(api, resources.DEPLOYMENTS, "", "CoreDNS", lambda found: all(_is_whole(one, "replicas", "updatedReplicas") for one in found))
-    _wait(api, resources.DAEMONSETS, "", "kube-proxy", lambda found: all(_is_whole(one, "desiredNumberScheduled", "numberReady") for one in found))
+    _wait(
+        api,
+        resources.DEPLOYMENTS,
+        "",
+        "CoreDNS",
+        lambda found: all(_is_whole(one, "replicas", "updatedReplicas") for one in found),
+    )
+    _wait(
+        api,
+        resources.DAEMONSETS,
+        "",
+        "kube-proxy",
+        lambda found: all(_is_whole(one, "desiredNumberScheduled", "numberReady") for one in found),
+    )
 
 
 def have_leaders(leases: Collection[Object], since: float) -> bool:
-    held = [lease for lease in leases if lease["spec"].get("holderIdentity") and _time(lease["spec"].get("renewTime")) >= since]
+    held = [
+        lease
+        for lease in leases
+        if lease["spec"].get("holderIdentity") and _time(lease["spec"].get("renewTime")) >= since
+    ]
     return set(map(meta.name, held)) >= set(leader_leases.NAMES)
 
 
@@ -44,23 +78,37 @@ def runs(pod: Object, since: float) -> bool:
     """A container's start is told in whole seconds."""
     containers = get_in(pod, "status", "containerStatuses") or []
     started = [_time(get_in(container["state"], "running", "startedAt")) for container in containers]
-    return "deletionTimestamp" not in pod["metadata"] and meta.is_condition_true(pod, "Ready") and min(started, default=0) >= math.floor(since)
+    return (
+        "deletionTimestamp" not in pod["metadata"]
+        and meta.is_condition_true(pod, "Ready")
+        and min(started, default=0) >= math.floor(since)
+    )
 
 
 def _is_whole(workload: Object, wanted: str, done: str) -> bool:
     status = workload.get("status") or {}
-    return bool(status.get("observedGeneration") == workload["metadata"]["generation"] and status.get(done, 0) == status.get(wanted))
+    return bool(
+        status.get("observedGeneration") == workload["metadata"]["generation"]
+        and status.get(done, 0) == status.get(wanted)
+    )
 
 
 def _ready(slices: Collection[Object]) -> set[str]:
-    return {endpoint["addresses"][0] for one in slices for endpoint in one.get("endpoints") or [] if endpoint["conditions"].get("ready")}
+    return {
+        endpoint["addresses"][0]
+        for one in slices
+        for endpoint in one.get("endpoints") or []
+        if endpoint["conditions"].get("ready")
+    }
 
 
 def _time(text: str | None) -> float:
     return datetime.datetime.fromisoformat(text).timestamp() if text else 0.0
 
 
-def _wait(api: Api, resource: Resource, selector: str, what: str, holds: Callable[[Collection[Object]], bool]) -> list[Object]:
+def _wait(
+    api: Api, resource: Resource, selector: str, what: str, holds: Callable[[Collection[Object]], bool]
+) -> list[Object]:
     with Events(api, resource.path(NAMESPACE), {"labelSelector": selector}) as events:
         try:
             if not holds(events.objects.values()):

@@ -1,6 +1,7 @@
 """Cgroups with controllers (memory, cpu, …): each machine sees its own part of the host's hierarchies as the whole.
 
-With version 2 that is the machine's group of `cgroups`. With version 1 it is one more group in each hierarchy, under the same name.
+With version 2 that is the machine's group of `cgroups`. With version 1 it is one more group in each hierarchy, under
+the same name.
 """
 
 import contextlib
@@ -38,7 +39,9 @@ def parse_hierarchies(mountinfo: str, membership: str) -> list[Hierarchy]:
     for _, controllers, path in (line.split(":", 2) for line in membership.splitlines()):
         for _, _, _, shown, mount_point, *_, options in mounts:
             if {*controllers.split(",")} <= {*options.split(",")} and Path(path).is_relative_to(shown):
-                found[controllers] = Hierarchy(controllers, Path(mount_point), mount_point / Path(path).relative_to(shown))
+                found[controllers] = Hierarchy(
+                    controllers, Path(mount_point), mount_point / Path(path).relative_to(shown)
+                )
     return list(found.values()) if "memory" in found else []
 
 
@@ -110,7 +113,8 @@ def mount_own(shown: list[Hierarchy], has_namespace: bool) -> None:
             namespaces.mount("cgroup2", target, "cgroup2", _QUIET)
             if has_namespace:
                 (target / "init.scope").mkdir(exist_ok=True)
-                (target / "init.scope/cgroup.procs").write_text("0")  # a group with a process of its own hands nothing down
+                # a group with a process of its own hands nothing down
+                (target / "init.scope/cgroup.procs").write_text("0")
                 hand_down(target)
         return
     namespaces.mount("tmpfs", target, "tmpfs", _QUIET, "mode=755")

@@ -1,4 +1,5 @@
-"""The cgroup of a machine (cgroup v2), where the host lets us make one: it freezes, counts and ends a machine as a whole.
+"""The cgroup of a machine (cgroup v2), where the host lets us make one: it freezes, counts and ends a machine as a
+whole.
 
 Everything works without it too; then processes are found by their namespaces.
 """
@@ -34,11 +35,17 @@ def _ancestry(base: Path) -> list[Path]:
 
 
 def make_with_controllers(cluster: str) -> Path:
-    """`make` for machines that run runc, which cannot do without. Of version 2 they are taken from the top, as Docker does. Raises OSError."""
+    """`make` for machines that run runc, which cannot do without.
+
+    Of version 2 they are taken from the top, as Docker does. Raises OSError.
+    """
     base = hierarchy()
     if base is not None and not cgroup_controllers.hierarchies():
         if missing := [name for name in cgroup_controllers.NEEDED if name not in cgroup_controllers.hand_down(base)]:
-            raise OSError(f"cannot enable {', '.join(missing)} in {base}; in a container, first move its processes from there into a group below")
+            raise OSError(
+                f"cannot enable {', '.join(missing)} in {base}; in a container, first move its processes from there "
+                "into a group below"
+            )
         group = _make_in(base, cluster)
     else:
         group = make(cluster)
@@ -50,12 +57,17 @@ def make_with_controllers(cluster: str) -> Path:
 def make(cluster: str) -> Path | None:
     """A group for a cluster's machines; None where that is forbidden.
 
-    The caller's own group has processes, and so hands no controllers down: the nearest above it that does, and is ours, is preferred.
+    The caller's own group has processes, and so hands no controllers down: the nearest above it that does, and is ours,
+    is preferred.
     """
     base = hierarchy()
     if base is None:
         return None
-    giving = [group for group in _ancestry(base) if "memory" in cgroup_controllers.handed_down(group) and os.access(group / "cgroup.procs", os.W_OK)]
+    giving = [
+        group
+        for group in _ancestry(base)
+        if "memory" in cgroup_controllers.handed_down(group) and os.access(group / "cgroup.procs", os.W_OK)
+    ]
     return _make_in(choose_parent(giving) if giving else _own(base), cluster)
 
 
@@ -114,7 +126,9 @@ def freeze(group: Path, frozen: bool) -> bool:
 
 
 def remove(cluster_group: Path, machine: str = "") -> None:
-    """Remove the groups of a cluster, or of one machine, that have no process any more: in every hierarchy, and with the groups inside."""
+    """Remove the groups of a cluster, or of one machine, that have no process any more: in every hierarchy, and with
+    the groups inside.
+    """
     for group in (cluster_group, *(each.group / cluster_group.name for each in cgroup_controllers.hierarchies())):
         for folder, _, _ in os.walk(group / machine, topdown=False):
             with contextlib.suppress(OSError):
@@ -122,7 +136,9 @@ def remove(cluster_group: Path, machine: str = "") -> None:
 
 
 def remove_leftovers(cluster: str) -> None:
-    """Remove the groups that killed supervisors of clusters of this name could not remove themselves; those of the living stay."""
+    """Remove the groups that killed supervisors of clusters of this name could not remove themselves; those of the
+    living stay.
+    """
     base = hierarchy()
     if base is None:
         return

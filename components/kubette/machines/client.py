@@ -30,7 +30,11 @@ class Control:
                 self._sock.connect(name)
         except OSError:
             self._sock.close()
-            what = "is not running; start it with: kubette up" if cluster_dir.exists() else "not found; start one with: kubette up"
+            what = (
+                "is not running; start it with: kubette up"
+                if cluster_dir.exists()
+                else "not found; start one with: kubette up"
+            )
             extra = "" if cluster_dir.root.name == "kubette" else f" --name {cluster_dir.root.name}"
             raise ControlError(f'cluster "{cluster_dir.root.name}" {what}{extra}') from None
         self._file = self._sock.makefile("rb")

@@ -1,7 +1,8 @@
-"""The clocks of a cluster as files: `clock/` of its directory has the cluster's own, `clock/machines/NAME/` what that machine sees at `stdx.clock.FOLDER`.
+"""The clocks of a cluster as files: `clock/` of its directory has the cluster's own, `clock/machines/NAME/` what that
+machine sees at `stdx.clock.FOLDER`.
 
-Each has a `setting` (none until the clock is first moved), the `bell` that tells its readers of a new one, and `faketime`, the offset as libfaketime reads it.
-A machine's setting is the cluster's with the machine's skew.
+Each has a `setting` (none until the clock is first moved), the `bell` that tells its readers of a new one, and
+`faketime`, the offset as libfaketime reads it. A machine's setting is the cluster's with the machine's skew.
 """
 
 import contextlib
@@ -17,7 +18,8 @@ from kubette.stdx.clock import BELL, SETTING, SYSTEM_CLOCK
 from kubette.stdx.clock_setting import UNSET, Setting
 
 FAKETIME = "faketime"
-HEARD_WITHIN_S = 0.25  # a process that has not heard of a lower speed yet runs on at the old one, and must not have to go back
+# a process that has not heard of a lower speed yet runs on at the old one, and must not have to go back
+HEARD_WITHIN_S = 0.25
 
 
 def folder(cluster_dir: layout.Layout, machine: str = "") -> Path:
@@ -69,7 +71,10 @@ def locked(cluster_dir: layout.Layout) -> Iterator[None]:
 
 
 def set_cluster(cluster_dir: layout.Layout, setting: Setting) -> None:
-    """Machines keep their skews. The cluster's own file is written first: from it a machine's is repaired when it boots."""
+    """Machines keep their skews.
+
+    The cluster's own file is written first: from it a machine's is repaired when it boots.
+    """
     machines = [path.name for path in sorted(folder(cluster_dir).glob("machines/*"))]
     settings = {"": setting} | {machine: _of_machine(setting, read(cluster_dir, machine)) for machine in machines}
     for machine, own in settings.items():
@@ -86,7 +91,10 @@ def set_speed(cluster_dir: layout.Layout, speed: float) -> None:
 
 
 def calm(cluster_dir: layout.Layout) -> None:
-    """For a cluster that goes down: a night at speed would be the end of its certificates. A damaged setting is no reason to stay up."""
+    """For a cluster that goes down: a night at speed would be the end of its certificates.
+
+    A damaged setting is no reason to stay up.
+    """
     with contextlib.suppress(OSError, spec.SpecError):
         if read(cluster_dir).speed != 1:
             with locked(cluster_dir):
@@ -95,7 +103,10 @@ def calm(cluster_dir: layout.Layout) -> None:
 
 def set_skew(cluster_dir: layout.Layout, machine: str, skew_s: float, drift: float) -> None:
     _make(folder(cluster_dir, machine))
-    _write(folder(cluster_dir, machine), read(cluster_dir).at(SYSTEM_CLOCK.host_wall())._replace(skew_s=skew_s, drift=drift))
+    _write(
+        folder(cluster_dir, machine),
+        read(cluster_dir).at(SYSTEM_CLOCK.host_wall())._replace(skew_s=skew_s, drift=drift),
+    )
     _ring(folder(cluster_dir, machine))
 
 

@@ -1,4 +1,7 @@
-"""Pure: the files of a machine whose runtime is the host's containerd (`kubette up --runtime containerd`). They are written once, and are the user's then."""
+"""Pure: the files of a machine whose runtime is the host's containerd (`kubette up --runtime containerd`).
+
+They are written once, and are the user's then.
+"""
 
 import json
 
@@ -37,7 +40,8 @@ _CONFIG = """version = 2
 [plugins."io.containerd.grpc.v1.cri".registry]
   config_path = "/etc/containerd/certs.d"
 """
-_HOSTS = """# Asked from the first [host] on, and the server last: the cluster's own images, the registry, the catalogue's stand-ins.
+_HOSTS = """# Asked from the first [host] on, and the server last: the cluster's own images, the registry, the \
+catalogue's stand-ins.
 server = "http://127.0.0.1:{port}/all"
 
 [host."http://127.0.0.1:{port}/own"]
@@ -64,7 +68,15 @@ _NETWORK = {
     "name": "kubette",
     "plugins": [
         # Addresses are kept in /run: those of pods that a power cut has ended are free again.
-        {"type": "ptp", "ipam": {"type": "host-local", "dataDir": "/run/cni", "subnet": "{{.PodCIDR}}", "routes": [{"dst": "0.0.0.0/0"}]}},
+        {
+            "type": "ptp",
+            "ipam": {
+                "type": "host-local",
+                "dataDir": "/run/cni",
+                "subnet": "{{.PodCIDR}}",
+                "routes": [{"dst": "0.0.0.0/0"}],
+            },
+        },
         {"type": "portmap", "capabilities": {"portMappings": True}},
     ],
 }

@@ -1,6 +1,7 @@
 """`date` on a machine whose clock was moved: the host's program, told what time it is.
 
-It comes earlier on the PATH than the host's. While the clock is untouched a line of shell passes on to the host's at once.
+It comes earlier on the PATH than the host's. While the clock is untouched a line of shell passes on to the host's at
+once.
 """
 
 import getopt
@@ -24,7 +25,10 @@ _RELATIVE = re.compile(r"[-+\d\s]*(now|today|tomorrow|yesterday|next|last|sec|mi
 def script(real: str, python: str) -> str:
     """Under libfaketime the host's program has the cluster's time already."""
     date = shlex.quote(real)
-    return f'#!/bin/sh\n[ -e {FOLDER}/{SETTING} ] && [ -z "$FAKETIME_TIMESTAMP_FILE" ] || exec {date} "$@"\nexec {shlex.quote(python)} -P -m {__name__} {date} "$@"\n'
+    return (
+        f'#!/bin/sh\n[ -e {FOLDER}/{SETTING} ] && [ -z "$FAKETIME_TIMESTAMP_FILE" ] || exec {date} "$@"\n'
+        f'exec {shlex.quote(python)} -P -m {__name__} {date} "$@"\n'
+    )
 
 
 def main(real: str, words: Sequence[str]) -> None:
@@ -33,9 +37,12 @@ def main(real: str, words: Sequence[str]) -> None:
 
 def arguments(real: str, words: Sequence[str], now: float) -> list[str]:
     """Return the arguments with one `--date`, in a form that the host's program understands."""
-    plain = [word for word in words if not re.match(r"-u?I|--iso", word)]  # its value is optional, which getopt cannot say
+    # its value is optional, which getopt cannot say
+    plain = [word for word in words if not re.match(r"-u?I|--iso", word)]
     try:
-        options, operands = getopt.gnu_getopt(plain, _SHORT + "uR", [*_LONG, "utc", "universal", "rfc-email", "rfc-2822", "debug", "resolution"])
+        options, operands = getopt.gnu_getopt(
+            plain, _SHORT + "uR", [*_LONG, "utc", "universal", "rfc-email", "rfc-2822", "debug", "resolution"]
+        )
     except getopt.GetoptError:
         return list(words)
     given = dict(options)

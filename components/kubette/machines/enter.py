@@ -1,6 +1,7 @@
 """Enters a machine: run a program in all namespaces of its PID 1 (what `nsenter -t PID -a` does, with ssh's manners).
 
-The program gets a terminal of the machine's own when ours is one, a login environment, and its exit status is passed on.
+The program gets a terminal of the machine's own when ours is one, a login environment, and its exit status is passed
+on.
 """
 
 import contextlib
@@ -94,7 +95,15 @@ def login_shell() -> str:
 
 def environment(term: str) -> dict[str, str]:
     """A login's environment, once inside the machine."""
-    pairs = {"PATH": etc_files.PATH, "HOME": "/root", "USER": "root", "LOGNAME": "root", "SHELL": login_shell(), "LANG": "C.UTF-8", "TERM": term}
+    pairs = {
+        "PATH": etc_files.PATH,
+        "HOME": "/root",
+        "USER": "root",
+        "LOGNAME": "root",
+        "SHELL": login_shell(),
+        "LANG": "C.UTF-8",
+        "TERM": term,
+    }
     try:
         return pairs | etc_files.environment(saved_text.decode_leniently(Path("/etc/environment").read_bytes()))
     except OSError:
@@ -102,7 +111,10 @@ def environment(term: str) -> dict[str, str]:
 
 
 def command_line(command: Sequence[str]) -> tuple[str, list[str]]:
-    """The program and its arguments. No command is a login shell; one word is a shell's line, as with ssh; several are taken exactly as they are."""
+    """The program and its arguments.
+
+    No command is a login shell; one word is a shell's line, as with ssh; several are taken exactly as they are.
+    """
     shell = login_shell()
     if not command:
         return shell, ["-" + os.path.basename(shell)]
@@ -132,7 +144,13 @@ def _exec(command: Command, extra: Mapping[str, str]) -> None:
     except OSError as error:
         assert not callable(command)
         code = 126 if error.errno == errno.EACCES else 127
-        os.write(2, f"{command[0] if command else 'sh'}: {os.strerror(error.errno or 0) if code == 126 else 'command not found'}\n".encode())
+        os.write(
+            2,
+            (
+                f"{command[0] if command else 'sh'}: "
+                f"{os.strerror(error.errno or 0) if code == 126 else 'command not found'}\n"
+            ).encode(),
+        )
     finally:
         os._exit(code)
 
@@ -167,7 +185,10 @@ def _wait(child: int) -> int:
 
 
 def run(pid: int, command: Command, extra_environment: Mapping[str, str] | None = None, terminal: bool = True) -> int:
-    """Run `command` with this process's own standard streams and return its exit status. The calling process stays in the machine."""
+    """Run `command` with this process's own standard streams and return its exit status.
+
+    The calling process stays in the machine.
+    """
     join(pid)
     _meet_tracer()
     extra = extra_environment or {}

@@ -17,8 +17,26 @@ _ACCOUNTS = (
     ("nobody", 65534, "/nonexistent", "/usr/sbin/nologin"),
 )
 ETCD_ID = 998  # of the user and group that Debian's package of etcd makes
-_GROUPS = (("root", 0), ("daemon", 1), ("bin", 2), ("sys", 3), ("adm", 4), ("tty", 5), ("disk", 6), ("mail", 8), ("sudo", 27), ("www-data", 33))
-_MORE_GROUPS = (("utmp", 43), ("staff", 50), ("users", 100), ("messagebus", 101), ("systemd-journal", 999), ("nogroup", 65534))
+_GROUPS = (
+    ("root", 0),
+    ("daemon", 1),
+    ("bin", 2),
+    ("sys", 3),
+    ("adm", 4),
+    ("tty", 5),
+    ("disk", 6),
+    ("mail", 8),
+    ("sudo", 27),
+    ("www-data", 33),
+)
+_MORE_GROUPS = (
+    ("utmp", 43),
+    ("staff", 50),
+    ("users", 100),
+    ("messagebus", 101),
+    ("systemd-journal", 999),
+    ("nogroup", 65534),
+)
 
 _PROFILE = f"""# /etc/profile: login shells of this machine
 PATH={PATH}
@@ -55,13 +73,19 @@ def files(machine: spec.Machine, cluster: spec.Cluster, machine_id: str) -> dict
     own = machine.role == "etcd"
     accounts = (*_ACCOUNTS, *([("etcd", ETCD_ID, "/var/lib/etcd-data", "/usr/sbin/nologin")] if own else []))
     groups = (*_GROUPS, *_MORE_GROUPS, *([("etcd", ETCD_ID)] if own else []))
-    passwd = "".join(f"{name}:x:{uid}:{uid if uid != 100 else 101}:{name}:{home}:{shell}\n" for name, uid, home, shell in accounts)
+    passwd = "".join(
+        f"{name}:x:{uid}:{uid if uid != 100 else 101}:{name}:{home}:{shell}\n" for name, uid, home, shell in accounts
+    )
     shadow = "".join(f"{name}:*:19000:0:99999:7:::\n" for name, *_ in accounts)  # "*": nobody logs in by password
     group = "".join(f"{name}:x:{gid}:\n" for name, gid in groups)
     eviction = ",".join(f"{signal}<{limit}" for signal, limit in spec.DISK_IS_SHARED["evictionHard"].items())
     return {
         # Where somebody else writes the kubelet's configuration file.
-        **({"etc/default/kubelet": (f"KUBELET_EXTRA_ARGS=--eviction-hard={eviction}\n", 0o644)} if cluster.by_hand else {}),
+        **(
+            {"etc/default/kubelet": (f"KUBELET_EXTRA_ARGS=--eviction-hard={eviction}\n", 0o644)}
+            if cluster.by_hand
+            else {}
+        ),
         "etc/passwd": (passwd, 0o644),
         "etc/shadow": (shadow, 0o640),
         "etc/group": (group, 0o644),
@@ -69,7 +93,10 @@ def files(machine: spec.Machine, cluster: spec.Cluster, machine_id: str) -> dict
         "etc/hosts": (hosts(machine, cluster), 0o644),
         "etc/resolv.conf": (f"nameserver {spec.SWITCH_ADDRESS}\n", 0o644),
         "etc/nsswitch.conf": (
-            "passwd: files\ngroup: files\nshadow: files\nhosts: files dns\nnetworks: files\nprotocols: files\nservices: files\nethers: files\nrpc: files\n",
+            (
+                "passwd: files\ngroup: files\nshadow: files\nhosts: files dns\nnetworks: files\nprotocols: files\n"
+                "services: files\nethers: files\nrpc: files\n"
+            ),
             0o644,
         ),
         "etc/machine-id": (machine_id + "\n", 0o444),

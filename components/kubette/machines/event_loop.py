@@ -1,6 +1,7 @@
 """A small single-threaded event loop for the supervisor: descriptors, timers, signals.
 
-Not asyncio: the supervisor forks machines out of itself, and a child that carries a running event loop inside it cannot start one of its own.
+Not asyncio: the supervisor forks machines out of itself, and a child that carries a running event loop inside it cannot
+start one of its own.
 """
 
 import heapq

@@ -1,6 +1,8 @@
-"""What answers a machine's runtime when it wants an image (`oci/store_protocol.py`), in a child of the supervisor that lives for one request.
+"""What answers a machine's runtime when it wants an image (`oci/store_protocol.py`), in a child of the supervisor that
+lives for one request.
 
-So a pull has the host's network, names, proxies and logins, none of which a machine sees, and costs no memory when it is over.
+So a pull has the host's network, names, proxies and logins, none of which a machine sees, and costs no memory when it
+is over.
 """
 
 import contextlib
@@ -58,7 +60,9 @@ def _why_stand_in(cluster_dir: layout.Layout, cluster: spec.Cluster, request: di
     reason = network.why_stand_ins(cluster.offline)
     if reason and request["image"]:
         with contextlib.suppress(errors.ImageError, OSError):
-            if pull.may_be_at_hand(store.Store(cluster_dir.image_store), reference.parse(request["image"]), request["urls"]):
+            if pull.may_be_at_hand(
+                store.Store(cluster_dir.image_store), reference.parse(request["image"]), request["urls"]
+            ):
                 return ""
     return reason
 
@@ -76,8 +80,12 @@ def _pull(kept: store.Store, request: dict[str, Any], connection: socket.socket,
         with contextlib.suppress(errors.Unreachable):  # Without a copy the registry is asked again.
             return pull.stored_copy(kept, image, request["machine"], errors.Unreachable(request["silence"]))
     pid, _, _ = struct.unpack("3i", connection.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, 12))
-    way = transport.Transport(cluster.offline, request["patience_s"], functools.partial(_inner, cluster, pid, request["names"]))
-    places = pull.repositories(image, way, [hosts.Host(**host) for host in request["hosts"]], Credentials(**request["credentials"]))
+    way = transport.Transport(
+        cluster.offline, request["patience_s"], functools.partial(_inner, cluster, pid, request["names"])
+    )
+    places = pull.repositories(
+        image, way, [hosts.Host(**host) for host in request["hosts"]], Credentials(**request["credentials"])
+    )
     return pull.pull(kept, image, places, request["machine"])
 
 
@@ -87,7 +95,10 @@ def _inner(cluster: spec.Cluster, pid: int, names: dict[str, str], name: str) ->
         address = ipaddress.ip_address(names.get(name, name))
     except ValueError:
         return None
-    if not any(address in ipaddress.ip_network(network, strict=False) for network in (cluster.network, cluster.pod_network, spec.SERVICE_NETWORK)):
+    if not any(
+        address in ipaddress.ip_network(network, strict=False)
+        for network in (cluster.network, cluster.pod_network, spec.SERVICE_NETWORK)
+    ):
         return None
 
     def make() -> socket.socket:

@@ -1,4 +1,6 @@
-"""Starting a cluster's supervisor from the command line: a daemon that has reported readiness, or an error in the user's words."""
+"""Starting a cluster's supervisor from the command line: a daemon that has reported readiness, or an error in the
+user's words.
+"""
 
 import fcntl
 import os
@@ -24,7 +26,9 @@ def start(cluster_dir: layout.Layout, cluster: spec.Cluster, api_socket: socket.
     finally:
         signal.pthread_sigmask(signal.SIG_SETMASK, previous)
     if answer != "ok":
-        raise LaunchError(answer or f"the cluster's supervisor ended before it was ready; see {cluster_dir.supervisor_log}")
+        raise LaunchError(
+            answer or f"the cluster's supervisor ended before it was ready; see {cluster_dir.supervisor_log}"
+        )
 
 
 def _fork_daemon(cluster_dir: layout.Layout, cluster: spec.Cluster, api_socket: socket.socket | None, init: str) -> str:
@@ -45,7 +49,9 @@ def _fork_daemon(cluster_dir: layout.Layout, cluster: spec.Cluster, api_socket: 
         return answers.read()
 
 
-def _daemon(cluster_dir: layout.Layout, cluster: spec.Cluster, api_socket: socket.socket | None, ready_fd: int, init: str) -> None:
+def _daemon(
+    cluster_dir: layout.Layout, cluster: spec.Cluster, api_socket: socket.socket | None, ready_fd: int, init: str
+) -> None:
     """The daemon's whole life."""
     import setproctitle
 

@@ -1,10 +1,12 @@
 """Booting one machine: from a fork of the warm parent to its PID 1.
 
-    supervisor ──fork──► builder: plugs in the network cable, makes the namespaces ──fork──► PID 1: assembles the root tree, becomes init
+    supervisor ──fork──► builder: plugs in the network cable, makes the namespaces
+        ──fork──► PID 1: assembles the root tree, becomes init
 
-The builder is needed since a pid namespace begins with the *next* child. When it has ended, PID 1 is the supervisor's own child (it adopts orphans).
-Both report over one socket, a line each: `pid N`, then `up` (when init answers) or `error TEXT`. PID 1 waits for `go` before it goes on, which the supervisor sends once it has
-reaped the builder: only then is the supervisor the parent whose death is to be PID 1's.
+The builder is needed since a pid namespace begins with the *next* child. When it has ended, PID 1 is the supervisor's
+own child (it adopts orphans). Both report over one socket, a line each: `pid N`, then `up` (when init answers) or
+`error TEXT`. PID 1 waits for `go` before it goes on, which the supervisor sends once it has reaped the builder: only
+then is the supervisor the parent whose death is to be PID 1's.
 """
 
 import importlib
@@ -18,7 +20,19 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from kubette.component_base import hostname
-from kubette.machines import cgroup_controllers, cgroups, clocks, etc_files, layout, namespaces, network, real_node, root_tree, spec, ssh
+from kubette.machines import (
+    cgroup_controllers,
+    cgroups,
+    clocks,
+    etc_files,
+    layout,
+    namespaces,
+    network,
+    real_node,
+    root_tree,
+    spec,
+    ssh,
+)
 from kubette.oci import store_protocol
 from kubette.stdx import saved_text
 
@@ -85,7 +99,13 @@ def _build(boot: Boot, channel: socket.socket) -> None:
     """The builder. Returns in the builder only; PID 1 never returns."""
     namespaces.setns(boot.switch_fd, namespaces.CLONE_NEWNET)
     switch = network.open_netlink()  # stays in the switch when this process moves on
-    kinds = namespaces.CLONE_NEWNS | namespaces.CLONE_NEWUTS | namespaces.CLONE_NEWIPC | namespaces.CLONE_NEWNET | namespaces.CLONE_NEWPID
+    kinds = (
+        namespaces.CLONE_NEWNS
+        | namespaces.CLONE_NEWUTS
+        | namespaces.CLONE_NEWIPC
+        | namespaces.CLONE_NEWNET
+        | namespaces.CLONE_NEWPID
+    )
     hierarchies = []
     if boot.cgroup is not None and cgroups.join(boot.cgroup):
         kinds |= namespaces.CLONE_NEWCGROUP
@@ -101,7 +121,9 @@ def _build(boot: Boot, channel: socket.socket) -> None:
         return
     code = 1
     try:
-        code = _pid_1(boot, channel, lambda: cgroup_controllers.mount_own(hierarchies, bool(kinds & namespaces.CLONE_NEWCGROUP)))
+        code = _pid_1(
+            boot, channel, lambda: cgroup_controllers.mount_own(hierarchies, bool(kinds & namespaces.CLONE_NEWCGROUP))
+        )
     except BaseException as error:
         # After `up` the socket is closed and the console is where PID 1 complains.
         try:
@@ -131,7 +153,9 @@ def _pid_1(boot: Boot, channel: socket.socket, mount_groups: Callable[[], None])
     if boot.cluster.has_containerd:
         real_node.equip()
     root_tree.drop_capabilities(but="CAP_MKNOD")  # Runtimes and privileged pods create devices.
-    namespaces.set_hostname(hostname.of_file(saved_text.decode_leniently(Path("/etc/hostname").read_bytes())) or boot.machine.name)
+    namespaces.set_hostname(
+        hostname.of_file(saved_text.decode_leniently(Path("/etc/hostname").read_bytes())) or boot.machine.name
+    )
     network.configure(boot.cluster, boot.machine)
     _become_init()
     redirect_output(console)
@@ -157,7 +181,9 @@ def _become_init() -> None:
     resource.setrlimit(resource.RLIMIT_NOFILE, (limit, hard))
     environment = {"PATH": etc_files.PATH, "HOME": "/root", "TERM": "linux", "LANG": "C.UTF-8", "container": "kubette"}
     os.environ.clear()
-    os.environ.update(environment | etc_files.environment(saved_text.decode_leniently(Path("/etc/environment").read_bytes())))
+    os.environ.update(
+        environment | etc_files.environment(saved_text.decode_leniently(Path("/etc/environment").read_bytes()))
+    )
     sys.argv = ["/sbin/init"]
     setproctitle.setproctitle("/sbin/init")
     setproctitle.setthreadtitle("init")

@@ -1,7 +1,8 @@
 """The system calls behind namespaces and mounts, and why a host may forbid them.
 
-A thin layer over libc (the standard library has `unshare` and `setns` only from Python 3.12 on, and never `mount`). Every failure is
-an `OSError` that names the call; `explain_refusal` turns the one failure users meet, a host without user namespaces, into its cause and remedy.
+A thin layer over libc (the standard library has `unshare` and `setns` only from Python 3.12 on, and never `mount`).
+Every failure is an `OSError` that names the call; `explain_refusal` turns the one failure users meet, a host without
+user namespaces, into its cause and remedy.
 """
 
 import contextlib
@@ -80,7 +81,9 @@ def setns(fd: int, kind: int) -> None:
 
 def mount(source: str | Path, target: str | Path, fstype: str = "", flags: int = 0, data: str = "") -> None:
     _check(
-        _libc().mount(str(source).encode(), str(target).encode(), fstype.encode() or None, flags, data.encode() or None),
+        _libc().mount(
+            str(source).encode(), str(target).encode(), fstype.encode() or None, flags, data.encode() or None
+        ),
         f"mount {fstype or 'bind'} on {target}",
     )
 
@@ -101,7 +104,12 @@ def make_read_only(target: str | Path) -> None:
     """Make a mount, and those below it where the kernel can (5.12 and later), read-only."""
     attributes = (ctypes.c_uint64 * 4)(_MOUNT_ATTR_RDONLY, 0, 0, 0)
     libc = _libc()
-    if libc.syscall(_SYS_MOUNT_SETATTR, _AT_FDCWD, str(target).encode(), _AT_RECURSIVE, attributes, ctypes.sizeof(attributes)) == 0:
+    if (
+        libc.syscall(
+            _SYS_MOUNT_SETATTR, _AT_FDCWD, str(target).encode(), _AT_RECURSIVE, attributes, ctypes.sizeof(attributes)
+        )
+        == 0
+    ):
         return
     # A remount has to repeat the flags the mount already has: they are locked in a user namespace.
     kept = os.statvfs(target).f_flag & (MS_NOSUID | MS_NODEV | MS_NOEXEC)
@@ -148,7 +156,8 @@ def make_mounts_private() -> None:
 def enter_user_namespace() -> None:
     """Make a user namespace in which the calling user is root, and enter it. The process must have one thread.
 
-    With `newuidmap` and a subordinate range of the user's, the ids 1… are mapped too, so that files and processes of other users work.
+    With `newuidmap` and a subordinate range of the user's, the ids 1… are mapped too, so that files and processes of
+    other users work.
     """
     uid = os.geteuid()
     gid = os.getegid()
@@ -174,7 +183,11 @@ def _subordinate_ranges(uid: int) -> tuple[tuple[int, int], tuple[int, int]] | N
         except (OSError, KeyError):
             return None
         parts = (line.split(":") for line in lines if re.fullmatch(r"[^:]+:\d+:\d+\s*", line))
-        fitting = [(int(start), int(count)) for name, start, count in parts if name in names and int(count) >= SUBORDINATE_IDS_MIN]
+        fitting = [
+            (int(start), int(count))
+            for name, start, count in parts
+            if name in names and int(count) >= SUBORDINATE_IDS_MIN
+        ]
         if not fitting:
             return None
         found.append(fitting[0])
@@ -182,7 +195,9 @@ def _subordinate_ranges(uid: int) -> tuple[tuple[int, int], tuple[int, int]] | N
 
 
 def _start_id_mapper(pid: int, uid: int, gid: int, uids: tuple[int, int], gids: tuple[int, int]):  # type: ignore[no-untyped-def]
-    """Fork a child outside the new user namespace that will map the ranges into it; returns a function: go, and did it work."""
+    """Fork a child outside the new user namespace that will map the ranges into it; returns a function: go, and did it
+    work.
+    """
     go_read, go_write = os.pipe()
     child = os.fork()
     if child == 0:
@@ -191,7 +206,11 @@ def _start_id_mapper(pid: int, uid: int, gid: int, uids: tuple[int, int], gids: 
             os.close(go_write)
             os.read(go_read, 1)
             for program, own, (start, count) in (("newuidmap", uid, uids), ("newgidmap", gid, gids)):
-                subprocess.run([program, str(pid), "0", str(own), "1", "1", str(start), str(count)], check=True, stderr=subprocess.DEVNULL)
+                subprocess.run(
+                    [program, str(pid), "0", str(own), "1", "1", str(start), str(count)],
+                    check=True,
+                    stderr=subprocess.DEVNULL,
+                )
             code = 0
         finally:
             os._exit(code)
@@ -241,7 +260,11 @@ def probe() -> str:
     return explain_refusal(refusal, read_switches(), os.geteuid() == 0, str(program))
 
 
-SWITCHES = ("kernel/unprivileged_userns_clone", "user/max_user_namespaces", "kernel/apparmor_restrict_unprivileged_userns")
+SWITCHES = (
+    "kernel/unprivileged_userns_clone",
+    "user/max_user_namespaces",
+    "kernel/apparmor_restrict_unprivileged_userns",
+)
 
 
 def read_switches() -> dict[str, str]:

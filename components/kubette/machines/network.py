@@ -1,7 +1,8 @@
 """The cluster's switch and each machine's place on it, by netlink (no `ip` program).
 
-The switch is a network namespace of its own with the bridge `switch0`; a machine's `eth0` is one end of a veth pair, the other end is a port of that
-bridge. The functions act on the network namespace of the calling thread, or on the one whose socket they are given.
+The switch is a network namespace of its own with the bridge `switch0`; a machine's `eth0` is one end of a veth pair,
+the other end is a port of that bridge. The functions act on the network namespace of the calling thread, or on the one
+whose socket they are given.
 """
 
 import contextlib
@@ -12,11 +13,13 @@ from typing import Any
 from kubette.machines import spec
 
 BRIDGE = "switch0"
-# Without one of its own a bridge has the lowest of its ports': when that machine goes, the others lose their gateway until they ask for it anew.
+# Without one of its own a bridge has the lowest of its ports': when that machine goes, the others lose their gateway
+# until they ask for it anew.
 BRIDGE_MAC_ADDRESS = "02:6b:00:a8:38:01"
 TABLE_LOCAL = 255  # RT_TABLE_LOCAL: what the kernel takes for its own
 
-# A router between pod networks that never tells machines of shortcuts; a reply may come back another way (rp_filter loose).
+# A router between pod networks that never tells machines of shortcuts; a reply may come back another way (rp_filter
+# loose).
 SWITCH_SYSCTLS = {
     "ipv4/ip_forward": "1",
     "ipv4/conf/all/send_redirects": "0",
@@ -58,9 +61,17 @@ def build_switch(cluster: spec.Cluster) -> None:
         for address, length in ((spec.SWITCH_ADDRESS, cluster.network.prefixlen), (spec.LOAD_BALANCER_ADDRESS, 32)):
             netlink.addr("add", index=bridge, address=address, prefixlen=length)
         netlink.link("set", index=bridge, state="up")
-        # A service's address comes out of a machine only while nobody there has rules for it yet (kube-proxy is starting). The connection is refused
-        # here, by a reset: one that waited in silence would stay unanswered also after the rules are made, until its own timeout.
-        netlink.route("add", dst=spec.SERVICE_NETWORK, oif=netlink.link_lookup(ifname="lo")[0], type="local", table=TABLE_LOCAL, scope="host")
+        # A service's address comes out of a machine only while nobody there has rules for it yet (kube-proxy is
+        # starting). The connection is refused here, by a reset: one that waited in silence would stay unanswered also
+        # after the rules are made, until its own timeout.
+        netlink.route(
+            "add",
+            dst=spec.SERVICE_NETWORK,
+            oif=netlink.link_lookup(ifname="lo")[0],
+            type="local",
+            table=TABLE_LOCAL,
+            scope="host",
+        )
 
 
 def port_name(machine: spec.Machine) -> str:
@@ -69,18 +80,23 @@ def port_name(machine: spec.Machine) -> str:
 
 
 def connect(switch: Any, machine: spec.Machine, pid: int) -> None:
-    """Plug a cable between the switch (a netlink socket there) and the network namespace of process `pid`, as its eth0."""
+    """Plug a cable between the switch (a netlink socket there) and the network namespace of process
+    `pid`, as its eth0.
+    """
     from pyroute2.netlink.exceptions import NetlinkError
 
     port = port_name(machine)
     for leftover in switch.link_lookup(ifname=port):
-        # The kernel takes a dead machine's network down in its own time; its port must not be in the way. It may be done just now.
+        # The kernel takes a dead machine's network down in its own time; its port must not be in the way. It may be
+        # done just now.
         try:
             switch.link("del", index=leftover)
         except NetlinkError as error:
             if error.code != errno.ENODEV:
                 raise
-    switch.link("add", ifname=port, kind="veth", peer={"ifname": "eth0", "address": machine.mac_address, "net_ns_pid": pid})
+    switch.link(
+        "add", ifname=port, kind="veth", peer={"ifname": "eth0", "address": machine.mac_address, "net_ns_pid": pid}
+    )
     index = switch.link_lookup(ifname=port)[0]
     switch.link("set", index=index, master=switch.link_lookup(ifname=BRIDGE)[0], state="up")
 
@@ -92,7 +108,11 @@ def configure(cluster: spec.Cluster, machine: spec.Machine) -> None:
         netlink.link("set", index=netlink.link_lookup(ifname="lo")[0], state="up")
         eth0 = netlink.link_lookup(ifname="eth0")[0]
         netlink.addr(
-            "add", index=eth0, address=machine.address, prefixlen=cluster.network.prefixlen, broadcast=str(cluster.network.broadcast_address)
+            "add",
+            index=eth0,
+            address=machine.address,
+            prefixlen=cluster.network.prefixlen,
+            broadcast=str(cluster.network.broadcast_address),
         )
         netlink.link("set", index=eth0, state="up")
         # A machine needs a default route: the kernel routes before it rewrites a service address.

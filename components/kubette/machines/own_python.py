@@ -1,7 +1,9 @@
 """A Python that finds this package on every machine.
 
-`pip install --user` puts it below the user's home, PYTHONPATH may name any directory, and a virtual environment may lead to its Python by a link in ~/.local/bin. The machines have neither
-that home nor that variable. So `kubette up` goes on in an environment of the cluster's, which is no more than a link to Python itself and the names of the directories.
+`pip install --user` puts it below the user's home, PYTHONPATH may name any directory, and a virtual environment may
+lead to its Python by a link in ~/.local/bin. The machines have neither that home nor that variable. So `kubette up`
+goes on in an environment of the cluster's, which is no more than a link to Python itself and the names of the
+directories.
 """
 
 import os
@@ -26,7 +28,9 @@ def personal_folders(path: Sequence[str], environ: Mapping[str, str], user_site:
 
 def folders() -> list[str]:
     """What an environment of the cluster's has to name; empty when the one that runs will do."""
-    found = personal_folders(sys.path, os.environ, site.getusersitepackages(), str(Path(kubette.__file__).parent.parent))
+    found = personal_folders(
+        sys.path, os.environ, site.getusersitepackages(), str(Path(kubette.__file__).parent.parent)
+    )
     strange = [hop for hop in interpreter.python_hops()[1:] if not interpreter.is_shown(hop)]
     of_prefix = [folder for folder in sys.path if Path(folder).is_relative_to(sys.prefix)]
     if found and sys.prefix != sys.base_prefix:

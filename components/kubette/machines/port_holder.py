@@ -10,7 +10,9 @@ _GATEWAY = "kubette: gateway "
 
 def holder(port: int, protocol: str) -> str:
     """`cluster "first"`, `nginx (pid 42)` or `another process`; of the network that the calling thread is in."""
-    sockets = {f"socket:[{inode}]" for table in (protocol.lower(), f"{protocol.lower()}6") for inode in _inodes(table, port)}
+    sockets = {
+        f"socket:[{inode}]" for table in (protocol.lower(), f"{protocol.lower()}6") for inode in _inodes(table, port)
+    }
     for process in Path("/proc").glob("[0-9]*"):
         with contextlib.suppress(OSError):  # it ended, or belongs to somebody else
             if any(_link(each) in sockets for each in (process / "fd").iterdir()):
@@ -24,7 +26,11 @@ def _inodes(table: str, port: int) -> list[str]:
         rows = [line.split() for line in Path("/proc/thread-self/net", table).read_text().splitlines()[1:]]
     except OSError:
         return []
-    return [row[9] for row in rows if int(row[1].rpartition(":")[2], 16) == port and (row[3] == _LISTEN or table.startswith("udp"))]
+    return [
+        row[9]
+        for row in rows
+        if int(row[1].rpartition(":")[2], 16) == port and (row[3] == _LISTEN or table.startswith("udp"))
+    ]
 
 
 def _link(path: Path) -> str:

@@ -2,16 +2,19 @@
 
 The contract between a machine's PID 1 (`kubette.init`) and its supervisor:
 
-*Start.* The supervisor forks PID 1 in the new namespaces, with the root tree mounted, the host name and the network set, and calls init's
-`main([])`. Environment: PATH, HOME=/root, TERM=linux, container=kubette, and the pairs of /etc/environment. Standard output and
-error are the machine's console (a log file on the host), standard input is /dev/null. All signals have their default action and are unblocked.
+*Start.* The supervisor forks PID 1 in the new namespaces, with the root tree mounted, the host name and the network
+set, and calls init's `main([])`. Environment: PATH, HOME=/root, TERM=linux, container=kubette, and the pairs of
+/etc/environment. Standard output and error are the machine's console (a log file on the host), standard input is
+/dev/null. All signals have their default action and are unblocked.
 
-*Asking* uses systemd's own signals: SIGRTMIN+4 power off, SIGRTMIN+5 reboot, SIGRTMIN+3 halt (as power off), SIGINT reboot (ctrl-alt-del), SIGTERM power off.
-PID 1 stops its units, in order, within the time it is given (`STOP_TIMEOUT_S`; `kubette down` gives less); then the supervisor pulls the plug.
+*Asking* uses systemd's own signals: SIGRTMIN+4 power off, SIGRTMIN+5 reboot, SIGRTMIN+3 halt (as power off), SIGINT
+reboot (ctrl-alt-del), SIGTERM power off. PID 1 stops its units, in order, within the time it is given
+(`STOP_TIMEOUT_S`; `kubette down` gives less); then the supervisor pulls the plug.
 
-*Ending.* PID 1 ends by reboot(2), which inside a pid namespace makes the kernel end PID 1 by SIGHUP for a restart and by SIGINT for power off or
-halt; or, the same thing, by exit status 133 (restart) or 0 (power off). The machine is booted again or marked off accordingly. Any other end
-is a crash: the machine is off and the reason is shown. The kernel ends everything else in the machine with it.
+*Ending.* PID 1 ends by reboot(2), which inside a pid namespace makes the kernel end PID 1 by SIGHUP for a restart and
+by SIGINT for power off or halt; or, the same thing, by exit status 133 (restart) or 0 (power off). The machine is
+booted again or marked off accordingly. Any other end is a crash: the machine is off and the reason is shown. The kernel
+ends everything else in the machine with it.
 """
 
 import signal

@@ -1,4 +1,6 @@
-"""All processes of a machine, from outside: those in the pid namespace of its PID 1 and in the ones inside it (its pods')."""
+"""All processes of a machine, from outside: those in the pid namespace of its PID 1 and in the ones inside it (its
+pods').
+"""
 
 import contextlib
 import os

@@ -1,9 +1,12 @@
-"""The programs a machine has beside the host's: ours (`component_base/programs.py`), kubectl, apt's commands, and those that turn the machine off.
+"""The programs a machine has beside the host's: ours (`component_base/programs.py`), kubectl, apt's commands, and those
+that turn the machine off.
 
-What a node has and this host may lack (nslookup) is there too. They are a small tree (`usr/bin`, `usr/sbin`) laid over the host's. A name that the host has in /usr/sbin (Debian's `service`) is laid over there as well,
-since a root's PATH finds that one first.
+What a node has and this host may lack (nslookup) is there too. They are a small tree (`usr/bin`, `usr/sbin`) laid over
+the host's. A name that the host has in /usr/sbin (Debian's `service`) is laid over there as well, since a root's PATH
+finds that one first.
 
-`python -m kubette.machines.programs FOLDER` writes those of ours that are of use on a host; `scripts/install` does so in a checkout's own environment.
+`python -m kubette.machines.programs FOLDER` writes those of ours that are of use on a host; `scripts/install` does so
+in a checkout's own environment.
 """
 
 import os
@@ -31,7 +34,8 @@ SSH_CLIENTS = {"ssh": "kubette.machines.ssh", "scp": "kubette.machines.scp"}
 # What systemd-sysv ships, spoken to our init.
 POWER_COMMANDS = ("halt", "poweroff", "reboot", "shutdown")
 
-# Whoever is on a machine is its root already, so that sudo only runs the command. (The real one needs a set-uid bit, which an ordinary user's machine ignores.)
+# Whoever is on a machine is its root already, so that sudo only runs the command. (The real one needs a set-uid bit,
+# which an ordinary user's machine ignores.)
 SUDO = """#!/bin/sh
 user=root shell= login= bash=$(command -v bash || echo sh)
 usage() { echo "usage: sudo [-EHin] [-s] [-u user] [VAR=value] [command [arg ...]]" >&2; exit 1; }
@@ -81,7 +85,8 @@ def write_layer(target: Path, hosts_own: Collection[str] = ()) -> None:
     _put_kubectl(usr_bin / "kubectl")
     _write_script(usr_bin / "sudo", SUDO)
     python = shlex.quote(sys.executable)
-    # `python3` is the host's; this one has the packages that are installed beside kubette, for an operator whose image cannot be pulled.
+    # `python3` is the host's; this one has the packages that are installed beside kubette, for an operator whose image
+    # cannot be pulled.
     _write_script(usr_bin / "kubette-python", f'#!/bin/sh\nexec {python} "$@"\n')
     for name in POWER_COMMANDS:
         _write_script(usr_sbin / name, f'#!/bin/sh\nexec {python} -P -m kubette.init.power_commands {name} "$@"\n')

@@ -1,4 +1,8 @@
-"""What a machine needs beyond the usual so that real node programs run on it: containerd and runc, upstream's kubelet and kube-proxy. For root only."""
+"""What a machine needs beyond the usual so that real node programs run on it: containerd and runc, upstream's kubelet
+and kube-proxy.
+
+For root only.
+"""
 
 import os
 import shutil
@@ -7,10 +11,17 @@ from pathlib import Path
 from kubette.machines import containerd_files, namespaces
 
 # With Debian's packages. A machine has a /usr/local/bin of its own, so those of the host do not count.
-PROGRAMS = {"containerd": "containerd", "containerd-shim-runc-v2": "containerd", "ctr": "containerd", "runc": "runc", "iptables": "iptables"}
+PROGRAMS = {
+    "containerd": "containerd",
+    "containerd-shim-runc-v2": "containerd",
+    "ctr": "containerd",
+    "runc": "runc",
+    "iptables": "iptables",
+}
 SEARCH_PATH = "/usr/sbin:/usr/bin:/sbin:/bin"
 CNI_FOLDERS = ("/usr/lib/cni", "/usr/libexec/cni", "/opt/cni/bin")
-# The kubelet and kube-proxy insist on these, and the kernel has each of them once, for the host. A machine gets plain files in their place.
+# The kubelet and kube-proxy insist on these, and the kernel has each of them once, for the host. A machine gets plain
+# files in their place.
 OWN_SETTINGS = {
     "proc/sys/vm/overcommit_memory": 1,
     "proc/sys/vm/panic_on_oom": 0,
@@ -24,7 +35,14 @@ OWN_SETTINGS = {
 
 
 def _cni_folder() -> Path | None:
-    return next((Path(folder) for folder in CNI_FOLDERS if all(Path(folder, name).exists() for name in containerd_files.CNI_PLUGINS)), None)
+    return next(
+        (
+            Path(folder)
+            for folder in CNI_FOLDERS
+            if all(Path(folder, name).exists() for name in containerd_files.CNI_PLUGINS)
+        ),
+        None,
+    )
 
 
 def refusal() -> str:
@@ -36,7 +54,10 @@ def refusal() -> str:
         missing["the CNI plugins"] = "containernetworking-plugins"
     if missing:
         packages = " ".join(dict.fromkeys(missing.values()))
-        return f"--runtime=containerd needs {', '.join(missing)} in the system's folders; on Debian and Ubuntu: apt install {packages}"
+        return (
+            f"--runtime=containerd needs {', '.join(missing)} in the system's folders; on Debian and Ubuntu: apt "
+            f"install {packages}"
+        )
     return ""
 
 
@@ -44,7 +65,9 @@ def snapshotter(root: Path) -> str:
     """No overlay writes to another one, and the disk of a container is one."""
     device = root.stat().st_dev
     lines = Path("/proc/self/mountinfo").read_text().splitlines()
-    is_overlay = any(line.split()[2] == f"{os.major(device)}:{os.minor(device)}" and " - overlay " in line for line in lines)
+    is_overlay = any(
+        line.split()[2] == f"{os.major(device)}:{os.minor(device)}" and " - overlay " in line for line in lines
+    )
     return "native" if is_overlay else "overlayfs"
 
 

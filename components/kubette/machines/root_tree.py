@@ -1,8 +1,9 @@
 """A machine's file tree: made once (`seed`), put together at each boot (`assemble`).
 
-The machine's root is its own directory on the host, so that whatever is written survives a reboot; over it come read-only views of the
-host's system directories, our programs laid over /usr/bin, and fresh /run, /tmp, /proc, /sys and /dev. Of the host's /etc only what
-programs need to run is copied, of its homes nothing is seen but the directories of Python and of kubette itself.
+The machine's root is its own directory on the host, so that whatever is written survives a reboot; over it come
+read-only views of the host's system directories, our programs laid over /usr/bin, and fresh /run, /tmp, /proc, /sys and
+/dev. Of the host's /etc only what programs need to run is copied, of its homes nothing is seen but the directories of
+Python and of kubette itself.
 """
 
 import contextlib
@@ -48,13 +49,48 @@ ENABLED_UNITS = ("containerd.service", "kubelet.service")
 FRESH_DIRECTORIES = ("run", "tmp", "proc", "sys", "dev")
 # What programs look for in /etc and what is no secret.
 COPIED_FROM_ETC = (
-    "alternatives", "bash.bashrc", "bindresvport.blacklist", "ca-certificates", "ca-certificates.conf", "crypto-policies", "debian_version",
-    "ethertypes", "gai.conf", "host.conf", "inputrc", "iproute2", "ld.so.cache", "ld.so.conf", "ld.so.conf.d", "locale.alias", "locale.conf",
-    "localtime", "lsb-release", "magic", "mime.types", "nanorc", "netconfig", "networks", "os-release", "pki/tls", "pki/ca-trust", "protocols",
-    "rpc", "services", "ssl/certs", "ssl/openssl.cnf", "terminfo", "timezone", "vim", "vimrc", "wgetrc", "xattr.conf", "bash_completion",
+    "alternatives",
+    "bash.bashrc",
+    "bindresvport.blacklist",
+    "ca-certificates",
+    "ca-certificates.conf",
+    "crypto-policies",
+    "debian_version",
+    "ethertypes",
+    "gai.conf",
+    "host.conf",
+    "inputrc",
+    "iproute2",
+    "ld.so.cache",
+    "ld.so.conf",
+    "ld.so.conf.d",
+    "locale.alias",
+    "locale.conf",
+    "localtime",
+    "lsb-release",
+    "magic",
+    "mime.types",
+    "nanorc",
+    "netconfig",
+    "networks",
+    "os-release",
+    "pki/tls",
+    "pki/ca-trust",
+    "protocols",
+    "rpc",
+    "services",
+    "ssl/certs",
+    "ssl/openssl.cnf",
+    "terminfo",
+    "timezone",
+    "vim",
+    "vimrc",
+    "wgetrc",
+    "xattr.conf",
+    "bash_completion",
     "bash_completion.d",
     "static",  # On NixOS, the other files are links into this directory.
-)  # fmt: skip
+)
 
 DEVICES = ("null", "zero", "full", "random", "urandom", "tty")
 OPTIONAL_DEVICES = ("fuse", "net/tun")  # for programs that can use them
@@ -62,8 +98,16 @@ LOOP_DEVICES = 64
 DISK_GROUP = 6
 TMPFS_SIZE = "25%"  # of memory: a machine's /tmp or /run cannot take it all
 
-# The Linux capabilities that reach the host's hardware and clock, whose drivers and whose modules no machine has a use for.
-CAPABILITIES_DROPPED = {"CAP_SYS_MODULE": 16, "CAP_SYS_RAWIO": 17, "CAP_SYS_TIME": 25, "CAP_MKNOD": 27, "CAP_WAKE_ALARM": 35, "CAP_BLOCK_SUSPEND": 36}
+# The Linux capabilities that reach the host's hardware and clock, whose drivers and whose modules no machine has a use
+# for.
+CAPABILITIES_DROPPED = {
+    "CAP_SYS_MODULE": 16,
+    "CAP_SYS_RAWIO": 17,
+    "CAP_SYS_TIME": 25,
+    "CAP_MKNOD": 27,
+    "CAP_WAKE_ALARM": 35,
+    "CAP_BLOCK_SUSPEND": 36,
+}
 
 
 def seed(root: Path, machine: spec.Machine, cluster: spec.Cluster) -> None:
@@ -85,7 +129,10 @@ def seed(root: Path, machine: spec.Machine, cluster: spec.Cluster) -> None:
             (root / link).symlink_to(target)
     for name in COPIED_FROM_ETC:
         _copy_public(Path("/etc", name), root / "etc" / name)
-    own_files = {**etc_files.files(machine, cluster, uuid.uuid4().hex), **new_machine.files(cluster.kubernetes_version, _architecture())}
+    own_files = {
+        **etc_files.files(machine, cluster, uuid.uuid4().hex),
+        **new_machine.files(cluster.kubernetes_version, _architecture()),
+    }
     if cluster.has_containerd:
         own_files |= containerd_files.files(cluster, real_node.snapshotter(root))
         real_node.install_plugins(root)
@@ -108,13 +155,19 @@ def _copy_public(source: Path, target: Path) -> None:
     target.parent.mkdir(parents=True, exist_ok=True)
     with contextlib.suppress(OSError, shutil.Error):  # an unreadable file is left out, the rest is there
         if source.is_dir() and not source.is_symlink():
-            shutil.copytree(source, target, symlinks=True, ignore=shutil.ignore_patterns("private", "*.key", "*.rpmsave"))
+            shutil.copytree(
+                source, target, symlinks=True, ignore=shutil.ignore_patterns("private", "*.key", "*.rpmsave")
+            )
         else:
             shutil.copy2(source, target, follow_symlinks=False)
 
 
 def write_units(target: Path) -> None:
-    """As packages install them. The package's own have the owner and the umask of whoever installed kubette: to a user's machines, root's files are nobody's."""
+    """As packages install them.
+
+    The package's own have the owner and the umask of whoever installed kubette: to a user's machines, root's files are
+    nobody's.
+    """
     for source in [shipped_files.UNITS, *sorted(shipped_files.UNITS.rglob("*"))]:
         copy = target / source.relative_to(shipped_files.UNITS)
         if source.is_dir():
@@ -126,7 +179,10 @@ def write_units(target: Path) -> None:
 
 
 def assemble(root: Path, cluster_dir: layout.Layout, sockets: dict[str, Path], own_clock: Path) -> None:
-    """Put the tree together and make it the root. Called by the machine's PID 1, in its own mount and pid namespaces."""
+    """Put the tree together and make it the root.
+
+    Called by the machine's PID 1, in its own mount and pid namespaces.
+    """
     namespaces.make_mounts_private()
     namespaces.bind(root, root)
     os.chdir(root)
@@ -191,14 +247,22 @@ def _devices(root: Path) -> None:
             _loop_devices(dev)
     (dev / "pts").mkdir()
     try:
-        namespaces.mount("devpts", dev / "pts", "devpts", MS_NOSUID | MS_NOEXEC, "newinstance,ptmxmode=0666,mode=0620,gid=5")
+        namespaces.mount(
+            "devpts", dev / "pts", "devpts", MS_NOSUID | MS_NOEXEC, "newinstance,ptmxmode=0666,mode=0620,gid=5"
+        )
     except OSError:  # group tty is not mapped in a user namespace of one id
         namespaces.mount("devpts", dev / "pts", "devpts", MS_NOSUID | MS_NOEXEC, "newinstance,ptmxmode=0666,mode=0620")
     for name, fstype, options in (("shm", "tmpfs", "mode=1777,size=25%"), ("mqueue", "mqueue", "")):
         (dev / name).mkdir()
         with contextlib.suppress(OSError):  # mqueue is a kernel option
             namespaces.mount(fstype, dev / name, fstype, MS_NOSUID | MS_NODEV | MS_NOEXEC, options)
-    links = {"ptmx": "pts/ptmx", "fd": "/proc/self/fd", "stdin": "/proc/self/fd/0", "stdout": "/proc/self/fd/1", "stderr": "/proc/self/fd/2"}
+    links = {
+        "ptmx": "pts/ptmx",
+        "fd": "/proc/self/fd",
+        "stdin": "/proc/self/fd/0",
+        "stdout": "/proc/self/fd/1",
+        "stderr": "/proc/self/fd/2",
+    }
     for name, target in links.items():
         (dev / name).symlink_to(target)
 

@@ -1,4 +1,5 @@
-"""`scp` between the machines of a cluster: what is copied goes as a tar stream from one program to another, either of which `ssh` may start on its machine.
+"""`scp` between the machines of a cluster: what is copied goes as a tar stream from one program to another, either of
+which `ssh` may start on its machine.
 
     scp -r notes node01:/srv        scp -f -r -- notes  |  ssh root@node01 'scp -t -r -- /srv'
 
@@ -106,7 +107,15 @@ def end(where: str, mode: str, flags: Sequence[str], paths: Iterable[str]) -> li
     words = [f"-{mode}", *flags, "--", *paths]
     if not where:
         return [sys.executable, "-P", "-m", "kubette.machines.scp", *words]
-    return [sys.executable, "-P", "-m", "kubette.machines.ssh", *(["-n"] if mode == "f" else []), where, shlex.join(["scp", *words])]
+    return [
+        sys.executable,
+        "-P",
+        "-m",
+        "kubette.machines.ssh",
+        *(["-n"] if mode == "f" else []),
+        where,
+        shlex.join(["scp", *words]),
+    ]
 
 
 def copy(order: Order) -> int:
@@ -120,7 +129,9 @@ def copy(order: Order) -> int:
         paths = [source.path for source in rest[:count]]
         rest = rest[count:]
         with subprocess.Popen(end(host, "f", order.flags, paths), stdout=subprocess.PIPE) as source:
-            sink = subprocess.run(end(order.target.host, "t", flags, [order.target.path]), stdin=source.stdout, check=False)
+            sink = subprocess.run(
+                end(order.target.host, "t", flags, [order.target.path]), stdin=source.stdout, check=False
+            )
         failed |= source.returncode or sink.returncode
     return 1 if failed else 0
 
@@ -141,7 +152,9 @@ def give(paths: Sequence[str], recursive: bool, out: BinaryIO) -> int:
                         raise OSError(errno.EINVAL, "not a regular file")
                     first = os.path.basename(name.rstrip("/")) or "."
                     _add(stream, name, first)
-                    for folder, folders, files in os.walk(name, followlinks=True, onerror=unread.append) if os.path.isdir(name) else ():
+                    for folder, folders, files in (
+                        os.walk(name, followlinks=True, onerror=unread.append) if os.path.isdir(name) else ()
+                    ):
                         for each in [*folders, *files]:
                             file = os.path.join(folder, each)
                             _add(stream, file, os.path.join(first, os.path.relpath(file, name)))

@@ -1,6 +1,7 @@
 """Pure: what a cluster consists of: its machines, their names and addresses. Written to `cluster.json`.
 
-Addresses follow from the order of creation alone (ARCHITECTURE, Addresses): control planes first, from 192.168.56.11 on.
+Addresses follow from the order of creation alone (ARCHITECTURE, Addresses): control planes first, from 192.168.56.11
+on.
 """
 
 import ipaddress
@@ -34,9 +35,15 @@ RUNTIMES = ("embedded", "containerd")
 EGRESS_BACKENDS = ("slirp4netns", "relay", "pasta")
 CARRIERS = EGRESS_BACKENDS  # the former name
 ETCD_MACHINE = "etcd-server"
-# For the kubelets: a machine's disk is the whole disk of whoever runs it, and how full that is says nothing about the machine (as kind has it).
+# For the kubelets: a machine's disk is the whole disk of whoever runs it, and how full that is says nothing about the
+# machine (as kind has it).
 DISK_IS_SHARED: dict[str, Any] = {
-    "evictionHard": {"imagefs.available": "0%", "memory.available": "100Mi", "nodefs.available": "0%", "nodefs.inodesFree": "0%"},
+    "evictionHard": {
+        "imagefs.available": "0%",
+        "memory.available": "100Mi",
+        "nodefs.available": "0%",
+        "nodefs.inodesFree": "0%",
+    },
     "imageGCHighThresholdPercent": 100,
 }
 
@@ -67,9 +74,11 @@ class Machine:
 
 @dataclass(frozen=True, slots=True)
 class Cluster:
-    """The whole of `cluster.json`. `initialized`: there is a control plane (`kubeadm init` has succeeded); `joined`: machines that are nodes;
-    `by_hand`: neither is our business, kubeadm is typed on the machines. `has_storage`: it was given the default StorageClass.
-    `offline`: nothing of it leaves the computer, else `way_out` carries it; `host_ports`: what it may reach of the host's loopback."""
+    """The whole of `cluster.json`. `initialized`: there is a control plane (`kubeadm init` has succeeded); `joined`:
+    machines that are nodes; `by_hand`: neither is our business, kubeadm is typed on the machines. `has_storage`: it was
+    given the default StorageClass. `offline`: nothing of it leaves the computer, else `way_out` carries it;
+    `host_ports`: what it may reach of the host's loopback.
+    """
 
     name: str
     kubernetes_version: str
@@ -151,7 +160,9 @@ class Cluster:
         for machine in self.machines:
             if machine.name == name:
                 return machine
-        raise SpecError(f'machine "{name}" not found in cluster "{self.name}" (it has {", ".join(m.name for m in self.machines)})')
+        raise SpecError(
+            f'machine "{name}" not found in cluster "{self.name}" (it has {", ".join(m.name for m in self.machines)})'
+        )
 
     def to_json(self) -> dict[str, Any]:
         return {
@@ -200,25 +211,32 @@ def from_json(data: dict[str, Any]) -> Cluster:
 def with_hollow_nodes(cluster: Cluster, count: int) -> Cluster:
     """The cluster with so many, and a pod network that has a range for every node. Raises SpecError."""
     if not 0 <= count <= hollow_nodes.NODES_MAX:
-        raise SpecError(f"--hollow-nodes must be between 0 and {hollow_nodes.NODES_MAX}, Kubernetes' own limit, not {count}")
+        raise SpecError(
+            f"--hollow-nodes must be between 0 and {hollow_nodes.NODES_MAX}, Kubernetes' own limit, not {count}"
+        )
     if count and cluster.by_hand:
         raise SpecError("--hollow-nodes needs a control plane, which --machines-only leaves to you")
     network = ipaddress.ip_network(cluster.pod_network)
     while (room := network.num_addresses // 256 - len(cluster.nodes)) < count:
         if cluster.initialized:
             raise SpecError(
-                f'the pod network of cluster "{cluster.name}", {network}, has room for {room} hollow nodes, not {count}; '
-                'a new cluster gets a wider one: remove this one with "kubette down --purge", or start another with --name'
+                f'the pod network of cluster "{cluster.name}", {network}, has room for {room} hollow '
+                f"nodes, not {count}; "
+                'a new cluster gets a wider one: remove this one with "kubette down --purge", or start '
+                "another with --name"
             )
         network = network.supernet()
     return replace(cluster, hollow_nodes=count, pod_network=str(network))
 
 
 def check_name(name: str) -> None:
-    """A cluster's name is a DNS label of at most 40 characters: it becomes a directory, a context and part of process titles."""
+    """A cluster's name is a DNS label of at most 40 characters: it becomes a directory, a context and part of process
+    titles.
+    """
     if not _NAME.fullmatch(name) or len(name) > 40:
         raise SpecError(
-            f'invalid name "{name}": a lowercase RFC 1123 label must consist of lower case alphanumeric characters or "-", '
+            f'invalid name "{name}": a lowercase RFC 1123 label must consist of lower case alphanumeric '
+            'characters or "-", '
             "must start and end with an alphanumeric character, and must be no more than 40 characters"
         )
 
@@ -235,27 +253,41 @@ def parse_host_ports(text: str) -> tuple[int, ...]:
 
 
 def plan(
-    name: str, control_planes: int, workers: int, kubernetes_version: str, style: str = "kubeadm", api_port: int = API_PORT, etcd: str = "stacked"
+    name: str,
+    control_planes: int,
+    workers: int,
+    kubernetes_version: str,
+    style: str = "kubeadm",
+    api_port: int = API_PORT,
+    etcd: str = "stacked",
 ) -> Cluster:
-    """A new cluster: controlplane, controlplane02, …, then node01, node02, …, then etcd's machine if it has one of its own."""
+    """A new cluster: controlplane, controlplane02, …, then node01, node02, …, then etcd's machine if it has one of its
+    own.
+    """
     check_name(name)
     if not 1 <= control_planes <= CONTROL_PLANES_MAX:
         raise SpecError(f"--control-planes must be between 1 and {CONTROL_PLANES_MAX}, not {control_planes}")
     if workers < 0 or control_planes + workers > MACHINES_MAX:
         raise SpecError(
-            f"--workers must be between 0 and {MACHINES_MAX - control_planes}, not {workers}: the switch has no more ports; --hollow-nodes need none"
+            f"--workers must be between 0 and {MACHINES_MAX - control_planes}, not {workers}: the switch has no more "
+            "ports; --hollow-nodes need none"
         )
     if style not in STYLES:
         raise SpecError(f'invalid argument "{style}" for "--style" flag: must be one of {", ".join(STYLES)}')
     if etcd not in ("stacked", "external"):
         raise SpecError(f'invalid argument "{etcd}" for "--etcd" flag: must be one of stacked, external')
     if etcd == "external" and style != "kubeadm":
-        raise SpecError("--etcd=external is for --style=kubeadm: with --style=systemd etcd is a unit of the control planes")
+        raise SpecError(
+            "--etcd=external is for --style=kubeadm: with --style=systemd etcd is a unit of the control planes"
+        )
     if not re.fullmatch(r"v\d+\.\d+\.\d+", kubernetes_version):
-        raise SpecError(f'invalid argument "{kubernetes_version}" for "--kubernetes-version" flag: must look like v1.37.0')
+        raise SpecError(
+            f'invalid argument "{kubernetes_version}" for "--kubernetes-version" flag: must look like v1.37.0'
+        )
     if not releases.is_known(releases.parse(kubernetes_version)):
         raise SpecError(
-            f'invalid argument "{kubernetes_version}" for "--kubernetes-version" flag: there are v1.{releases.OLDEST_MINOR} to '
+            f'invalid argument "{kubernetes_version}" for "--kubernetes-version" flag: there are '
+            f"v1.{releases.OLDEST_MINOR} to "
             f"v1.{releases.NEWEST_MINOR}; see kubette versions"
         )
     names = [("controlplane" if i == 0 else f"controlplane{i + 1:02d}", "control-plane") for i in range(control_planes)]

@@ -1,6 +1,7 @@
 """`ssh node01`, typed on a machine: a login shell or a command on another machine of the cluster, as root.
 
-Its counterpart is `ssh_server`. It takes ssh's options and needs none of them: there are no keys, no known hosts and no ports here.
+Its counterpart is `ssh_server`. It takes ssh's options and needs none of them: there are no keys, no known hosts and no
+ports here.
 """
 
 import json
@@ -15,7 +16,10 @@ from pathlib import Path
 SOCKET = "/run/kubette/ssh.sock"
 DOOR = SOCKET  # its former name
 FAILED = 255
-USAGE = "usage: ssh [-46AaCfGgKkMNnqsTtVvXxYy] [-F configfile] [-i identity_file]\n           [-l login_name] [-o option] [-p port] destination [command [argument ...]]"
+USAGE = (
+    "usage: ssh [-46AaCfGgKkMNnqsTtVvXxYy] [-F configfile] [-i identity_file]\n"
+    "           [-l login_name] [-o option] [-p port] destination [command [argument ...]]"
+)
 LETTERS = "46AaCKkqTtvXxYyn"
 WITH_VALUE = "FiloOpbcDeEILmRSwWJ"
 OF_USE = "Filop"  # the others would tunnel or multiplex: that is not here
@@ -104,7 +108,12 @@ def run(destination: Destination, environment: Mapping[str, str]) -> int:
         stdin = os.open("/dev/null", os.O_RDONLY) if destination.no_input else 0
         # As ssh has it: a command gets no terminal unless -t asks for one, a login gets one.
         terminal = destination.terminal if destination.terminal is not None else not destination.command
-        request = {"machine": name, "command": as_user(destination), "term": environment.get("TERM", "dumb"), "terminal": terminal}
+        request = {
+            "machine": name,
+            "command": as_user(destination),
+            "term": environment.get("TERM", "dumb"),
+            "terminal": terminal,
+        }
         socket.send_fds(connection, [json.dumps(request).encode()], [stdin, 1, 2])
         signal.signal(signal.SIGWINCH, lambda *_: connection.send(b"w"))
         with connection.makefile("rb") as answers:

@@ -1,8 +1,9 @@
 """What answers `ssh node01` on a machine: the supervisor's side of ssh between the machines of one cluster.
 
-A socket of the supervisor's lies on every machine, for its root alone. Who connects hands over standard streams and a command; a child of the
-supervisor enters the other machine with them, as `kubette ssh` does from the host, and answers the command's exit status. No key is needed: whoever is root of
-one machine of a practice cluster is meant to reach the others. A machine without power is not reached, nor one of another cluster.
+A socket of the supervisor's lies on every machine, for its root alone. Who connects hands over standard streams and a
+command; a child of the supervisor enters the other machine with them, as `kubette ssh` does from the host, and answers
+the command's exit status. No key is needed: whoever is root of one machine of a practice cluster is meant to reach the
+others. A machine without power is not reached, nor one of another cluster.
 """
 
 import contextlib
@@ -62,7 +63,8 @@ def _enter(descriptors: list[int], pid: int, command: list[str], term: str, term
             os.dup2(descriptor, target)
         machine.close_all_but({0, 1, 2})
         os.environ["TERM"] = term
-        root_tree.drop_capabilities(but="CAP_MKNOD")  # Whoever came through another machine has the same rights as there.
+        # Whoever came through another machine has the same rights as there.
+        root_tree.drop_capabilities(but="CAP_MKNOD")
         code = enter.run(pid, command, terminal=terminal)
     except enter.EnterError as error:
         os.write(2, f"ssh: {error}\n".encode())

@@ -1,11 +1,13 @@
 """The supervisor of one cluster: warm parent and power switch of its machines (`ps` shows `kubette: cluster NAME`).
 
-It lives in the host's network and mount namespaces and, for an ordinary user, inside the cluster's user namespace. It holds the switch's network
-namespace, the host's API socket and the machines' PID 1s as its children. Its control socket speaks init's protocol (ARCHITECTURE): one JSON
-object a line, `{"id", "method", "params"}` answered by `{"id", "result"}` or `{"id", "error": {"name", "message"}}`.
+It lives in the host's network and mount namespaces and, for an ordinary user, inside the cluster's user namespace. It
+holds the switch's network namespace, the host's API socket and the machines' PID 1s as its children. Its control socket
+speaks init's protocol (ARCHITECTURE): one JSON object a line, `{"id", "method", "params"}` answered by
+`{"id", "result"}` or `{"id", "error": {"name", "message"}}`.
 
-Methods: `Status`, `StartMachine`, `StopMachine`, `RebootMachine`, `KillMachine`, `PauseMachine`, `ResumeMachine` (each `{"name", …}`),
-`ReloadGateway`, `Shutdown {"timeout"}`. A method that changes a machine's power answers when the change is complete.
+Methods: `Status`, `StartMachine`, `StopMachine`, `RebootMachine`, `KillMachine`, `PauseMachine`, `ResumeMachine` (each
+`{"name", …}`), `ReloadGateway`, `Shutdown {"timeout"}`. A method that changes a machine's power answers when the change
+is complete.
 """
 
 import contextlib
@@ -117,7 +119,9 @@ class Slot:
 class Supervisor:
     """Owns the machines of one cluster."""
 
-    def __init__(self, cluster_dir: layout.Layout, cluster: spec.Cluster, api_socket: socket.socket | None, init: str = "") -> None:
+    def __init__(
+        self, cluster_dir: layout.Layout, cluster: spec.Cluster, api_socket: socket.socket | None, init: str = ""
+    ) -> None:
         self._layout = cluster_dir
         self._cluster = cluster
         self._api_socket = api_socket
@@ -151,7 +155,9 @@ class Supervisor:
         self._layout.image_store.mkdir(mode=0o700, exist_ok=True)
         programs.write_layer(self._layout.programs, hosts_own=["containerd"] if self._cluster.has_containerd else [])
         root_tree.write_units(self._layout.units)
-        self._cgroup = (cgroups.make_with_controllers if self._cluster.has_containerd else cgroups.make)(self._cluster.name)
+        self._cgroup = (cgroups.make_with_controllers if self._cluster.has_containerd else cgroups.make)(
+            self._cluster.name
+        )
         self._switch_fd = _make_switch(self._cluster)
         for which in (signal.SIGTERM, signal.SIGINT, signal.SIGHUP):
             self._loop.on_signal(which, lambda: self._close_down(power.DOWN_TIMEOUT_S))
@@ -159,7 +165,9 @@ class Supervisor:
         self._start_gateway()
         sockets: dict[Path, Callable[[socket.socket], None]] = {
             self._layout.control_socket: self._accept,
-            self._layout.ssh_socket: lambda listener: self._accept_client(listener, lambda client: ssh_server.answer(client, self._init_pid)),
+            self._layout.ssh_socket: lambda listener: self._accept_client(
+                listener, lambda client: ssh_server.answer(client, self._init_pid)
+            ),
             self._layout.image_socket: lambda listener: self._accept_client(listener, self._answer_about_images),
         }
         listeners = [self._listen(path, accept) for path, accept in sockets.items()]
@@ -453,9 +461,9 @@ class Supervisor:
         if slot.pid:
             self._signal(slot, signal.SIGKILL)
             if slot.state is State.PAUSED:
-                self._set_frozen(
-                    slot, False
-                )  # a cgroup v2 freezer lets a killed process go, processes stopped by signal as well; this is for the others
+                # a cgroup v2 freezer lets a killed process go, processes stopped by signal as well; this is for the
+                # others
+                self._set_frozen(slot, False)
         elif slot.builder:
             with contextlib.suppress(ProcessLookupError):
                 os.kill(slot.builder, signal.SIGKILL)
@@ -542,7 +550,11 @@ class Supervisor:
 
     def _tell_gateway(self) -> None:
         """Which machines have power: connections through the others are cut at once."""
-        on = [name for name, slot in self._slots.items() if slot.state in (State.RUNNING, State.STARTING, State.STOPPING, State.PAUSED)]
+        on = [
+            name
+            for name, slot in self._slots.items()
+            if slot.state in (State.RUNNING, State.STARTING, State.STOPPING, State.PAUSED)
+        ]
         self._send_gateway({"machinesOn": on})
 
     # The end

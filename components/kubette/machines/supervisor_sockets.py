@@ -1,6 +1,7 @@
 """The supervisor's sockets in /run/kubette of every machine, for its root alone.
 
-Each client is answered by a child of the supervisor: warm, with the host's network and files, and no cost while nobody connects.
+Each client is answered by a child of the supervisor: warm, with the host's network and files, and no cost while nobody
+connects.
 """
 
 import os

@@ -1,7 +1,8 @@
-"""A faithful copy of a machine's disk: owners, modes, times, attributes, hard links, holes, and the whiteouts of overlays.
+"""A faithful copy of a machine's disk: owners, modes, times, attributes, hard links, holes, and the whiteouts of
+overlays.
 
-It can be brought up to date, so that most of it is made while the machine runs and only the rest while it stands still. Whoever writes
-there is not trusted: every step is relative to an open directory, and no link is followed.
+It can be brought up to date, so that most of it is made while the machine runs and only the rest while it stands still.
+Whoever writes there is not trusted: every step is relative to an open directory, and no link is followed.
 """
 
 import contextlib
@@ -20,7 +21,10 @@ _CHANGED_MEANWHILE = (errno.ENOENT, errno.ENOTDIR, errno.ELOOP, errno.EISDIR, er
 
 
 class TreeCopy:
-    """Of the directory `source` at `target`, which must not exist. Raises OSError with the path that could not be copied."""
+    """Of the directory `source` at `target`, which must not exist.
+
+    Raises OSError with the path that could not be copied.
+    """
 
     def __init__(self, source: Path, target: Path) -> None:
         self._source = source
@@ -37,14 +41,20 @@ class TreeCopy:
         self._run(is_draft=True, distrusted=())
 
     def finish(self, distrusted: Collection[int] = ()) -> None:
-        """While nobody writes. `distrusted` are inodes that change without their ctime, as those do that are mapped into memory."""
+        """While nobody writes.
+
+        `distrusted` are inodes that change without their ctime, as those do that are mapped into memory.
+        """
         self._run(is_draft=False, distrusted=distrusted)
 
     def _run(self, is_draft: bool, distrusted: Collection[int]) -> None:
         self._is_draft = is_draft
         self._distrusted = distrusted
         self._first_names = {}
-        with _opened(self._source, _READ | os.O_DIRECTORY) as source, _opened(self._target, _READ | os.O_DIRECTORY) as target:
+        with (
+            _opened(self._source, _READ | os.O_DIRECTORY) as source,
+            _opened(self._target, _READ | os.O_DIRECTORY) as target,
+        ):
             self._folder(source, target, "")
 
     def _folder(self, source: int, target: int, prefix: str) -> None:
@@ -70,7 +80,10 @@ class TreeCopy:
                 os.unlink(name, dir_fd=target)
             with contextlib.suppress(FileExistsError):
                 os.mkdir(name, 0o700, dir_fd=target)
-            with _opened(name, _READ | os.O_DIRECTORY, source) as inner, _opened(name, _READ | os.O_DIRECTORY, target) as copy:
+            with (
+                _opened(name, _READ | os.O_DIRECTORY, source) as inner,
+                _opened(name, _READ | os.O_DIRECTORY, target) as copy,
+            ):
                 self._folder(inner, copy, f"{path}/")
             return
         stamp = (found.st_ino, found.st_ctime_ns)
@@ -109,7 +122,10 @@ def _remove(folder: int, name: str) -> None:
 
 def _copy_file(source: int, target: int, name: str) -> None:
     """Zeros become holes: etcd's log is 64 MB of them, which its first fsync would have to write."""
-    with _opened(name, _READ, source) as original, _opened(name, os.O_WRONLY | os.O_CREAT | os.O_EXCL | os.O_CLOEXEC, target) as copy:
+    with (
+        _opened(name, _READ, source) as original,
+        _opened(name, os.O_WRONLY | os.O_CREAT | os.O_EXCL | os.O_CLOEXEC, target) as copy,
+    ):
         size = os.fstat(original).st_size
         at = 0
         while (at := _next_data(original, at, size)) < size and (chunk := os.pread(original, _CHUNK_BYTES, at)):

@@ -1,7 +1,8 @@
 """The warm parent's memory: modules imported once, shared by every process forked from it.
 
-Importing asyncio, aiohttp, grpc and cryptography costs half a second and 60 MB in every process. `kubette up` imports them, and all of our programs,
-before it forks the supervisor, and that the machines; `gc.freeze` keeps the collector from touching (and so copying) those pages.
+Importing asyncio, aiohttp, grpc and cryptography costs half a second and 60 MB in every process. `kubette up` imports
+them, and all of our programs, before it forks the supervisor, and that the machines; `gc.freeze` keeps the collector
+from touching (and so copying) those pages.
 """
 
 import gc
@@ -41,7 +42,8 @@ LIBRARIES = (
     "cryptography.hazmat.primitives.asymmetric.rsa",
     "cryptography.hazmat.primitives.asymmetric.ec",
 )
-# What our programs import only when they have work, so that their --help is quick. Each machine would do it anew, into pages of its own.
+# What our programs import only when they have work, so that their --help is quick. Each machine would do it anew, into
+# pages of its own.
 AT_WORK = (
     "kubette.etcd.app",
     "kubette.kube_apiserver.app",
@@ -57,11 +59,20 @@ _LATE_MODULE = "runtime/stand_ins/wget.py"
 
 
 def compile_sources() -> None:
-    """pip compiles what it installs, uv leaves it to the first import. Machines see the source read-only, so that each process there would compile anew what is not compiled now."""
+    """pip compiles what it installs, uv leaves it to the first import.
+
+    Machines see the source read-only, so that each process there would compile anew what is not compiled now.
+    """
     package = Path(kubette.__file__).parent
-    if sys.dont_write_bytecode or Path(importlib.util.cache_from_source(str(package / _LATE_MODULE))).exists() or not os.access(package, os.W_OK):
+    if (
+        sys.dont_write_bytecode
+        or Path(importlib.util.cache_from_source(str(package / _LATE_MODULE))).exists()
+        or not os.access(package, os.W_OK)
+    ):
         return
-    done = subprocess.run([sys.executable, "-m", "compileall", "-q", "-j0", str(package)], capture_output=True, text=True, check=False)
+    done = subprocess.run(
+        [sys.executable, "-m", "compileall", "-q", "-j0", str(package)], capture_output=True, text=True, check=False
+    )
     if done.returncode:
         log.warning("Compiling failed", output=done.stdout or done.stderr)
 

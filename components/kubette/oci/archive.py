@@ -1,4 +1,6 @@
-"""Images out of a file: what `docker save` writes (manifest.json) and OCI's layout (index.json), as an archive or a directory."""
+"""Images out of a file: what `docker save` writes (manifest.json) and OCI's layout (index.json), as an archive or a
+directory.
+"""
 
 import contextlib
 import functools
@@ -17,7 +19,10 @@ from kubette.oci.errors import ImageError
 
 @dataclass(frozen=True, slots=True)
 class Packed:
-    """An image that is still in its archive. `digest` is its manifest's, where it has one; `document` is its configuration as written."""
+    """An image that is still in its archive.
+
+    `digest` is its manifest's, where it has one; `document` is its configuration as written.
+    """
 
     names: list[reference.Reference]
     digest: str
@@ -32,13 +37,23 @@ class _Tar:
     def __init__(self, file: IO[bytes]) -> None:
         self._fd = file.fileno()
         try:
-            self._members = {posixpath.normpath(f"/{one.name.lstrip('/')}"): one for one in tarfile.TarFile(fileobj=file)}
+            self._members = {
+                posixpath.normpath(f"/{one.name.lstrip('/')}"): one for one in tarfile.TarFile(fileobj=file)
+            }
         except tarfile.TarError as error:
             raise ImageError(f"not a whole tar archive: {error}") from error
 
     def _link_at(self, path: str) -> str | None:
         found = self._members.get(path)
-        return None if found is None else found.linkname if found.issym() else f"/{found.linkname}" if found.islnk() else None
+        return (
+            None
+            if found is None
+            else found.linkname
+            if found.issym()
+            else f"/{found.linkname}"
+            if found.islnk()
+            else None
+        )
 
     def size(self, name: str) -> int | None:
         found = self._members.get(layers.resolve(name, self._link_at))
@@ -64,7 +79,10 @@ class _Folder:
 
 @contextlib.contextmanager
 def opened(source: Path | IO[bytes], scratch: Path) -> Iterator[list[Packed]]:
-    """The images of a file, a directory or a stream. What cannot be read in place passes through a nameless file in `scratch`."""
+    """The images of a file, a directory or a stream.
+
+    What cannot be read in place passes through a nameless file in `scratch`.
+    """
     with contextlib.ExitStack() as stack:
         if isinstance(source, Path) and source.is_dir():
             yield _images(_Folder(source))
@@ -80,8 +98,11 @@ def opened(source: Path | IO[bytes], scratch: Path) -> Iterator[list[Packed]]:
 
 def _images(files: _Tar | _Folder) -> list[Packed]:
     platform = manifests.platform_of(os.uname().machine)
-    # Docker writes both since release 25; its own list names just what the archive holds, the index also platforms that were left out.
-    if files.size("manifest.json") is not None and isinstance(entries := manifests.document(_read(files, "manifest.json")), list):
+    # Docker writes both since release 25; its own list names just what the archive holds, the index also platforms that
+    # were left out.
+    if files.size("manifest.json") is not None and isinstance(
+        entries := manifests.document(_read(files, "manifest.json")), list
+    ):
         found = [_of_docker(files, entry, platform) for entry in entries]
     elif files.size("index.json") is not None:
         entries = manifests.member(manifests.document(_read(files, "index.json")), "manifests", list)
@@ -97,7 +118,9 @@ def _of_docker(files: _Tar | _Folder, entry: Any, platform: str) -> Packed:
     sources = [_source(files, str(name), "") for name in manifests.member(entry, "Layers", list)]
     written = _read(files, manifests.member(entry, "Config", str))
     configuration = manifests.configuration(written, platform, len(sources))
-    return Packed([_name(str(name)) for name in manifests.member(entry, "RepoTags", list)], "", configuration, sources, written)
+    return Packed(
+        [_name(str(name)) for name in manifests.member(entry, "RepoTags", list)], "", configuration, sources, written
+    )
 
 
 def _of_layout(files: _Tar | _Folder, entry: Any, platform: str) -> Packed:
@@ -107,7 +130,9 @@ def _of_layout(files: _Tar | _Folder, entry: Any, platform: str) -> Packed:
     digest = manifests.blob(entry).digest
     config, blobs = manifests.descend(document(digest), platform, document)
     annotations = manifests.member(entry, "annotations", dict)
-    name = manifests.member(annotations, "io.containerd.image.name", str) or manifests.member(annotations, "org.opencontainers.image.ref.name", str)
+    name = manifests.member(annotations, "io.containerd.image.name", str) or manifests.member(
+        annotations, "org.opencontainers.image.ref.name", str
+    )
     names = [_name(name)] if ":" in name or "/" in name else []  # else it is a tag of nothing
     sources = [_source(files, _blob_path(blob.digest), blob.digest) for blob in blobs]
     written = document(config.digest)

@@ -1,4 +1,6 @@
-"""Pure: what opens a registry, as Docker's config.json and a pull secret write it down, and which entry is for which image."""
+"""Pure: what opens a registry, as Docker's config.json and a pull secret write it down, and which entry is for which
+image.
+"""
 
 import base64
 import fnmatch
@@ -47,7 +49,12 @@ def _parts(address: str) -> tuple[list[str], str, str]:
 def covers(address: str, repository: str) -> bool:
     """The rule of the kubelet's keyring: `*` stands for one label, the port is the same, the path is a beginning."""
     (patterns, port, prefix), (labels, its_port, path) = _parts(address), _parts(repository)
-    return len(patterns) == len(labels) and all(map(fnmatch.fnmatchcase, labels, patterns)) and port == its_port and path.startswith(prefix)
+    return (
+        len(patterns) == len(labels)
+        and all(map(fnmatch.fnmatchcase, labels, patterns))
+        and port == its_port
+        and path.startswith(prefix)
+    )
 
 
 def matching(config: object, repository: str) -> list[Credentials]:

@@ -18,7 +18,11 @@ def lookup(repository: str) -> Credentials:
     path = Path(os.environ.get("DOCKER_CONFIG") or Path.home() / ".docker") / "config.json"
     try:
         config = json.loads(path.read_bytes())
-        own = [name for address, name in manifests.member(config, "credHelpers", dict).items() if credentials.covers(address, repository)]
+        own = [
+            name
+            for address, name in manifests.member(config, "credHelpers", dict).items()
+            if credentials.covers(address, repository)
+        ]
         helper = own[0] if own else manifests.member(config, "credsStore", str)
         written = next(iter(credentials.matching(config, repository)), Credentials())
     except FileNotFoundError:
@@ -31,7 +35,9 @@ def lookup(repository: str) -> Credentials:
 
 def _ask(program: str, server: str) -> Credentials:
     try:
-        done = subprocess.run([program, "get"], input=server, capture_output=True, text=True, timeout=HELPER_TIMEOUT_S, check=False)
+        done = subprocess.run(
+            [program, "get"], input=server, capture_output=True, text=True, timeout=HELPER_TIMEOUT_S, check=False
+        )
         if done.returncode and "credentials not found" in done.stdout:
             return Credentials()
         if done.returncode:

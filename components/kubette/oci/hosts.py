@@ -1,4 +1,6 @@
-"""Where a registry's images are asked for, and whom to trust there: containerd's `certs.d/HOST/hosts.toml`, or Docker's certificate files in its place."""
+"""Where a registry's images are asked for, and whom to trust there: containerd's `certs.d/HOST/hosts.toml`, or Docker's
+certificate files in its place.
+"""
 
 import ipaddress
 import urllib.parse
@@ -54,7 +56,13 @@ def configured(registry: str, folders: Iterable[Path]) -> list[Host]:
                 return _of_file(place, registry)
             if place.is_dir():
                 pairs = [[one.name, one.with_suffix(".key").name] for one in sorted(place.glob("*.cert"))]
-                return [_host(place, default(registry).url, {"ca": [one.name for one in sorted(place.glob("*.crt"))], "client": pairs})]
+                return [
+                    _host(
+                        place,
+                        default(registry).url,
+                        {"ca": [one.name for one in sorted(place.glob("*.crt"))], "client": pairs},
+                    )
+                ]
         except PermissionError:
             continue  # root's own settings
         except OSError as error:
@@ -82,11 +90,15 @@ def _host(place: Path, address: str, settings: Any) -> Host:
     clients = _listed(settings.get("client"))
     return Host(
         url=f"{parts.scheme}://{DOCKER_HUB if parts.netloc == reference.DEFAULT_DOMAIN else parts.netloc}{path}",
-        capabilities=[str(one).lower() for one in manifests.member(settings, "capabilities", list)] or ["pull", "resolve"],
+        capabilities=[str(one).lower() for one in manifests.member(settings, "capabilities", list)]
+        or ["pull", "resolve"],
         authorities=_contents(place, settings.get("ca")),
         client=_contents(place, clients[0]) if clients else "",
         skip_verify=manifests.member(settings, "skip_verify", bool),
-        headers={name: ", ".join(map(str, _listed(value))) for name, value in manifests.member(settings, "header", dict).items()},
+        headers={
+            name: ", ".join(map(str, _listed(value)))
+            for name, value in manifests.member(settings, "header", dict).items()
+        },
     )
 
 

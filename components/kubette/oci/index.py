@@ -1,4 +1,6 @@
-"""The store's table of contents, one file that is replaced whole: which images there are, by which names, and which machine has which."""
+"""The store's table of contents, one file that is replaced whole: which images there are, by which names, and which
+machine has which.
+"""
 
 import json
 import os
@@ -10,7 +12,8 @@ from kubette.oci.errors import ImageError
 from kubette.stdx import files
 
 FILE = "index.json"
-UNSYNCED = "unsynced"  # in a layer's directory until its files are known to be on the disk; holds the id of the boot that wrote them
+# in a layer's directory until its files are known to be on the disk; holds the id of the boot that wrote them
+UNSYNCED = "unsynced"
 
 
 @dataclass(slots=True)
@@ -34,7 +37,8 @@ class Index:
 
     images: dict[str, Image] = field(default_factory=dict)
     names: dict[str, str] = field(default_factory=dict)  # the image that each name meant last
-    machines: dict[str, dict[str, list[str]]] = field(default_factory=dict)  # a machine's images, with the names they have there
+    # a machine's images, with the names they have there
+    machines: dict[str, dict[str, list[str]]] = field(default_factory=dict)
 
     def add(self, image: Image, names: list[str], machines: list[str]) -> None:
         """A name that meant another image moves; that one stays, maybe without a name."""
@@ -42,7 +46,10 @@ class Index:
         self.images[image.id] = image
         self.names.update(dict.fromkeys(names, image.id))
         for machine in machines:
-            held = {key: [name for name in known if name not in names] for key, known in self.machines.get(machine, {}).items()}
+            held = {
+                key: [name for name in known if name not in names]
+                for key, known in self.machines.get(machine, {}).items()
+            }
             self.machines[machine] = {**held, image.id: [*held.get(image.id, []), *names]}
 
     def remove(self, image_id: str) -> None:
@@ -58,7 +65,10 @@ class Index:
 def read(store: Path) -> Index:
     try:
         found = json.loads((store / FILE).read_text())
-        images = {key: Image(**{**one, "configuration": manifests.Configuration(**one["configuration"])}) for key, one in found["images"].items()}
+        images = {
+            key: Image(**{**one, "configuration": manifests.Configuration(**one["configuration"])})
+            for key, one in found["images"].items()
+        }
         return Index(images, found["names"], found["machines"])
     except FileNotFoundError:
         return Index()

@@ -1,6 +1,7 @@
 """Unpacked layers, and the tree that a stack of them makes, read without mounting it.
 
-A layer is a directory with `fs`, its files in the form that overlayfs wants, and `layer.json`. Paths inside a tree begin with a slash; its root is "".
+A layer is a directory with `fs`, its files in the form that overlayfs wants, and `layer.json`. Paths inside a tree
+begin with a slash; its root is "".
 """
 
 import errno
@@ -67,7 +68,8 @@ class Stack:
 
     def __init__(self, lowest_first: Sequence[str]) -> None:
         self.layers: list[tuple[str, Description]] = []
-        # Of a layer that comes twice the upper one says everything; overlayfs refuses the repetition, and overlooks an opaque root.
+        # Of a layer that comes twice the upper one says everything; overlayfs refuses the repetition, and overlooks an
+        # opaque root.
         for layer in dict.fromkeys(reversed(lowest_first)):
             self.layers.append((f"{layer}/fs", describe(layer)))
             if "" in self.layers[-1][1].opaque:
@@ -111,7 +113,9 @@ class Stack:
         return ""
 
     def covered_directories(self) -> dict[str, list[int]]:
-        """Mode, owner and group of directories that an upper layer only implies, and so covers with a plain one: /tmp must stay /tmp."""
+        """Mode, owner and group of directories that an upper layer only implies, and so covers with a plain one: /tmp
+        must stay /tmp.
+        """
         covered = {}
         for path in sorted({path for _, description in self.layers[:-1] for path in description.implied}):
             having = self._having(path)

@@ -1,4 +1,7 @@
-"""Pure: an image's documents: index, manifest and configuration (OCI's image-spec, Docker's schema 2). Nothing in them is trusted."""
+"""Pure: an image's documents: index, manifest and configuration (OCI's image-spec, Docker's schema 2).
+
+Nothing in them is trusted.
+"""
 
 import hashlib
 import json
@@ -95,11 +98,16 @@ def blob(descriptor: object) -> Blob:
 
 
 def descend(content: bytes, platform: str, fetch: Callable[[str], bytes]) -> tuple[Blob, list[Blob]]:
-    """Configuration and layers for a platform, from a manifest or an index; `fetch` answers a manifest by its digest."""
+    """Configuration and layers for a platform, from a manifest or an index;
+    `fetch` answers a manifest by its digest.
+    """
     for _ in range(NESTING_MAX):
         found = document(content)
         if member(found, "schemaVersion", int) == 1:
-            raise ImageError('media type "application/vnd.docker.distribution.manifest.v1+prettyjws" is no longer supported: rebuild the image')
+            raise ImageError(
+                'media type "application/vnd.docker.distribution.manifest.v1+prettyjws" is no longer supported: '
+                "rebuild the image"
+            )
         if "manifests" not in found:
             return blob(member(found, "config", dict)), [blob(layer) for layer in member(found, "layers", list)]
         digest = _choose(member(found, "manifests", list), platform)
@@ -122,7 +130,8 @@ def _platform(named: object) -> str:
 
 def _wrong_platform(offered: set[str], platform: str) -> NotFound:
     return NotFound(
-        f"no match for platform in manifest: not found (the image is for {', '.join(sorted(offered)) or 'none'}, this machine is {platform})"
+        f"no match for platform in manifest: not found (the image is for {', '.join(sorted(offered)) or 'none'}, this "
+        f"machine is {platform})"
     )
 
 

@@ -1,4 +1,6 @@
-"""From a name to an image in the store: mirrors in their order, only the layers that are missing, and the store's own copy when no registry helps."""
+"""From a name to an image in the store: mirrors in their order, only the layers that are missing, and the store's own
+copy when no registry helps.
+"""
 
 import functools
 import os
@@ -24,7 +26,9 @@ class Outcome:
     silent: bool = False  # the registry was waited for in vain
 
 
-def repositories(image: Reference, way: transport.Transport, known: Sequence[hosts.Host], given: Credentials) -> list[registry.Repository]:
+def repositories(
+    image: Reference, way: transport.Transport, known: Sequence[hosts.Host], given: Credentials
+) -> list[registry.Repository]:
     """Where to ask. What the machine knows and the pod gives comes before the host's own settings."""
     places = known or _hosts_of_user(image) or [hosts.default(image.registry)]
 
@@ -68,13 +72,21 @@ def pull(kept: store.Store, image: Reference, places: Sequence[registry.Reposito
         with kept.editing() as contents:
             contents.add(found, list(dict.fromkeys([image.key, by_digest])), [machine])
     waited_s = sum(place.waited_s for place in places)
-    return Outcome(found.id, answering.host.name + (f", after waiting {waited_s:.0f}s for its 429 Too Many Requests" if waited_s else ""))
+    return Outcome(
+        found.id,
+        answering.host.name + (f", after waiting {waited_s:.0f}s for its 429 Too Many Requests" if waited_s else ""),
+    )
 
 
 def stored_copy(kept: store.Store, image: Reference, machine: str, failure: ImageError) -> Outcome:
-    """What the name meant last, if its registry is out of reach; or what was loaded under a name that no registry has. Else raises `failure`."""
+    """What the name meant last, if its registry is out of reach; or what was loaded under a name that no registry has.
+
+    Else raises `failure`.
+    """
     found = kept.find(image.key)
-    if found is None or not (isinstance(failure, Unreachable) or (found.loaded and isinstance(failure, NotFound | Denied))):
+    if found is None or not (
+        isinstance(failure, Unreachable) or (found.loaded and isinstance(failure, NotFound | Denied))
+    ):
         raise failure
     with kept.editing() as contents:
         if found.id not in contents.images:
@@ -115,7 +127,10 @@ def _fetch(kept: store.Store, places: Sequence[registry.Repository], digest: str
 
 
 def _download(places: Sequence[registry.Repository], blob: manifests.Blob, spool: Path) -> streams.Pieces:
-    """A blob from its beginning. What arrives is also written to `spool`, so that a later pull goes on where this one broke."""
+    """A blob from its beginning.
+
+    What arrives is also written to `spool`, so that a later pull goes on where this one broke.
+    """
     with spool.open("a+b") as file:
         file.seek(0)
         yield from streams.of_file(file)

@@ -1,6 +1,7 @@
 """Pure: image references as docker and containerd normalise them (distribution/reference).
 
-`nginx` is `docker.io/library/nginx:latest`; the first component is a registry only if it has a dot or a colon or is `localhost`.
+`nginx` is `docker.io/library/nginx:latest`; the first component is a registry only if it has a dot or a colon or is
+`localhost`.
 """
 
 import re
@@ -9,7 +10,9 @@ from dataclasses import dataclass
 _COMPONENT = re.compile(r"[a-z0-9]+(?:(?:\.|_|__|-+)[a-z0-9]+)*")
 _TAG = re.compile(r"[\w][\w.-]{0,127}", re.ASCII)
 _DIGEST = re.compile(r"[A-Za-z][A-Za-z0-9]*(?:[-_+.][A-Za-z][A-Za-z0-9]*)*:[0-9a-fA-F]{32,}")
-_DOMAIN = re.compile(r"(?:[a-zA-Z0-9](?:[a-zA-Z0-9-]*[a-zA-Z0-9])?)(?:\.[a-zA-Z0-9](?:[a-zA-Z0-9-]*[a-zA-Z0-9])?)*(?::[0-9]+)?")
+_DOMAIN = re.compile(
+    r"(?:[a-zA-Z0-9](?:[a-zA-Z0-9-]*[a-zA-Z0-9])?)(?:\.[a-zA-Z0-9](?:[a-zA-Z0-9-]*[a-zA-Z0-9])?)*(?::[0-9]+)?"
+)
 DEFAULT_DOMAIN = "docker.io"
 OFFICIAL = "library"
 

@@ -1,4 +1,6 @@
-"""One repository at one registry or mirror: the reading half of OCI's distribution-spec, with Docker's token authentication."""
+"""One repository at one registry or mirror: the reading half of OCI's distribution-spec, with Docker's token
+authentication.
+"""
 
 import contextlib
 import email.utils
@@ -50,7 +52,9 @@ class Repository:
         self._credentials = credentials
         self._base = f"{host.url}/{image.path}"
         # A mirror of several registries is told which one is meant.
-        self._query = "" if host.name == hosts.default(image.registry).name else f"?ns={urllib.parse.quote(image.registry)}"
+        self._query = (
+            "" if host.name == hosts.default(image.registry).name else f"?ns={urllib.parse.quote(image.registry)}"
+        )
         self._login = login
         self._authorizations: dict[str, str] = {}  # by origin; no other origin ever sees one
         self._credentials_trouble = ""
@@ -78,7 +82,9 @@ class Repository:
             position = offset if response.status == 206 else 0  # a server may know no ranges
             while position < blob.size:
                 try:
-                    piece = response.read(min(streams.PIECE_BYTES, (offset if position < offset else blob.size) - position))
+                    piece = response.read(
+                        min(streams.PIECE_BYTES, (offset if position < offset else blob.size) - position)
+                    )
                 except (OSError, http.client.HTTPException) as error:
                     raise ImageError(f"read tcp {self.host.name}: {errors.cause(error)}") from error
                 if not piece:
@@ -117,7 +123,9 @@ class Repository:
             if response.status == 429:
                 self.waited_s += delay_s
 
-    def _ask(self, method: str, path: str, headers: dict[str, str], authorizations: dict[str, str]) -> tuple[Response, str]:
+    def _ask(
+        self, method: str, path: str, headers: dict[str, str], authorizations: dict[str, str]
+    ) -> tuple[Response, str]:
         private = {origin: {"Authorization": value} for origin, value in authorizations.items()}
         own = _origin(self._base)
         private[own] = {**self.host.headers, **private.get(own, {})}
@@ -125,13 +133,22 @@ class Repository:
             return self._follow(method, f"{self._base}/{path}{self._query}", headers, private)
         except (transport.NoTls, errors.Unreachable) as error:
             other_port = ":" not in self.host.name
-            if not (self.host.plain_too and self._base.startswith("https:") and (other_port or isinstance(error, transport.NoTls))):
+            if not (
+                self.host.plain_too
+                and self._base.startswith("https:")
+                and (other_port or isinstance(error, transport.NoTls))
+            ):
                 raise
         self._base = self._base.replace("https:", "http:", 1)
         return self._ask(method, path, headers, authorizations)
 
     def _follow(
-        self, method: str, url: str, headers: dict[str, str], private: dict[str, dict[str, str]], body: bytes | None = None
+        self,
+        method: str,
+        url: str,
+        headers: dict[str, str],
+        private: dict[str, dict[str, str]],
+        body: bytes | None = None,
     ) -> tuple[Response, str]:
         """Return the response behind redirects, and its origin.
 
@@ -192,19 +209,32 @@ class Repository:
         form = [("service", challenge.get("service", "")), *(("scope", scope) for scope in scopes)]
         try:
             if known.identity_token:
-                form += [("grant_type", "refresh_token"), ("refresh_token", known.identity_token), ("client_id", "containerd-client")]
+                form += [
+                    ("grant_type", "refresh_token"),
+                    ("refresh_token", known.identity_token),
+                    ("client_id", "containerd-client"),
+                ]
                 method = "POST"
                 headers = {"Content-Type": "application/x-www-form-urlencoded"}
                 response, _ = self._follow(method, realm, headers, {}, urllib.parse.urlencode(form).encode())
             else:
-                method, headers = "GET", {"Authorization": transport.basic(known.username, known.password)} if known else {}
+                method, headers = (
+                    "GET",
+                    {"Authorization": transport.basic(known.username, known.password)} if known else {},
+                )
                 response, _ = self._follow(
-                    method, f"{realm}{'&' if '?' in realm else '?'}{urllib.parse.urlencode(form)}", {}, {_origin(realm): headers}
+                    method,
+                    f"{realm}{'&' if '?' in realm else '?'}{urllib.parse.urlencode(form)}",
+                    {},
+                    {_origin(realm): headers},
                 )
             with response:
                 if response.status != 200:
                     kind = Denied if response.status in (400, 401, 403) else ImageError
-                    raise kind(f"unexpected status from {method} request to {realm}: {response.status} {response.reason}{self._credentials_trouble}")
+                    raise kind(
+                        f"unexpected status from {method} request to {realm}: {response.status} "
+                        f"{response.reason}{self._credentials_trouble}"
+                    )
                 answer = manifests.document(_body(response))
             token: str = manifests.member(answer, "token", str) or manifests.member(answer, "access_token", str)
         except ImageError as error:
@@ -219,7 +249,9 @@ class Repository:
         except (ImageError, ValueError, KeyError, TypeError):
             said = ""
         if response.status == 404:
-            return NotFound(f"{self._image if path.startswith('manifests/') else path}: not found" + (f" ({said})" if said else ""))
+            return NotFound(
+                f"{self._image if path.startswith('manifests/') else path}: not found" + (f" ({said})" if said else "")
+            )
         text = f"unexpected status from {method} request to {self._base}/{path}: {response.status} {response.reason}"
         text += f" - Server message: {said}" if said else ""
         if response.status in (401, 403):
@@ -247,6 +279,10 @@ def _retry_after_s(response: Response) -> float:
     """RFC 9110 §10.2.3: seconds, or a date."""
     text = response.headers.get("Retry-After", "").strip()
     try:
-        return float(text) if text.isdigit() else max(email.utils.parsedate_to_datetime(text).timestamp() - SYSTEM_CLOCK.wall(), 0.0)
+        return (
+            float(text)
+            if text.isdigit()
+            else max(email.utils.parsedate_to_datetime(text).timestamp() - SYSTEM_CLOCK.wall(), 0.0)
+        )
     except ValueError:
         return 0.0

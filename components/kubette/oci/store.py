@@ -1,10 +1,12 @@
 """The one store of a user, for all machines and clusters; many processes write it at once.
 
     index.json        images, names, and who has them (`index`)
-    layers/NAME/      a layer, by the digest of its uncompressed archive; renamed into place when it is whole and verified
+    layers/NAME/      a layer, by the digest of its uncompressed archive; renamed into place when it is whole and
+                      verified
     incoming/         layers that are being made, their locks, and downloads that broke
 
-Who adds holds `lock` shared, who deletes files holds it alone. The directory is closed to other users: there are setuid programs in it.
+Who adds holds `lock` shared, who deletes files holds it alone. The directory is closed to other users: there are setuid
+programs in it.
 """
 
 import contextlib
@@ -28,7 +30,9 @@ LAYERS_AT_ONCE = 3  # containerd's max_concurrent_downloads
 
 @dataclass(frozen=True, slots=True)
 class Source:
-    """A packed layer; `open` is called only when the store lacks it, with a file that is its own and outlasts an interruption."""
+    """A packed layer; `open` is called only when the store lacks it, with a file that is its own and outlasts an
+    interruption.
+    """
 
     blob: manifests.Blob
     open: Callable[[Path], streams.Pieces]
@@ -77,10 +81,14 @@ class Store:
     def unpack(self, configuration: manifests.Configuration, sources: Sequence[Source]) -> index.Image:
         """Make the layers that are missing, side by side, the big ones first."""
         failed = threading.Event()
-        wanted = sorted(dict(zip(configuration.diff_ids, sources, strict=True)).items(), key=lambda one: -one[1].blob.size)
+        wanted = sorted(
+            dict(zip(configuration.diff_ids, sources, strict=True)).items(), key=lambda one: -one[1].blob.size
+        )
         with futures.ThreadPoolExecutor(LAYERS_AT_ONCE) as pool:
             try:
-                for done in futures.as_completed([pool.submit(self._ensure, diff_id, source, failed) for diff_id, source in wanted]):
+                for done in futures.as_completed(
+                    [pool.submit(self._ensure, diff_id, source, failed) for diff_id, source in wanted]
+                ):
                     done.result()
             finally:
                 failed.set()

@@ -2,10 +2,14 @@
 
 At `SOCKET` one JSON object on a line is answered by one; who hangs up has called the work off.
 
-    {"method": "pull", "machine", "image", "credentials", "hosts", "names", "patience_s", "silence"}  ->  {"image_id", "source", "silent"}
-    {"method": "remove", "machine", "image_id"}                                                       ->  {}
-    {"method": "why_stand_in", "image", "urls"}                                                       ->  {"reason"}
-    any                                                                                               ->  {"error", "kind"}
+    {"method": "pull", "machine", "image", "credentials", "hosts", "names", "patience_s", "silence"}
+        -> {"image_id", "source", "silent"}
+    {"method": "remove", "machine", "image_id"}
+        -> {}
+    {"method": "why_stand_in", "image", "urls"}
+        -> {"reason"}
+    any
+        -> {"error", "kind"}
 
 `hosts` is what the machine's certs.d says, `names` its /etc/hosts.
 With `silence`, a registry's recent failure, the store is looked at first.

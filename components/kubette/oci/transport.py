@@ -1,4 +1,6 @@
-"""One HTTP request on a connection of its own: names, proxies, TLS, and a deadline that holds also while a name server is silent."""
+"""One HTTP request on a connection of its own: names, proxies, TLS, and a deadline that holds also while a name server
+is silent.
+"""
 
 import base64
 import contextlib
@@ -44,13 +46,18 @@ class Transport:
     """
 
     def __init__(
-        self, offline: bool = False, patience_s: float = CONNECT_TIMEOUT_S, inner: Callable[[str], tuple[socket.socket, str] | None] = lambda _: None
+        self,
+        offline: bool = False,
+        patience_s: float = CONNECT_TIMEOUT_S,
+        inner: Callable[[str], tuple[socket.socket, str] | None] = lambda _: None,
     ) -> None:
         self._offline = offline
         self._patience_s = patience_s
         self._inner = inner
 
-    def send(self, host: hosts.Host, method: str, url: str, headers: dict[str, str], body: bytes | None = None) -> http.client.HTTPResponse:
+    def send(
+        self, host: hosts.Host, method: str, url: str, headers: dict[str, str], body: bytes | None = None
+    ) -> http.client.HTTPResponse:
         """The response, whatever its status; closing it closes the connection. Raises ImageError."""
         doing = f'failed to do request: {method.title()} "{url.partition("?")[0]}"'  # a query may hold a signature
         try:
@@ -58,10 +65,18 @@ class Transport:
         except ImageError as error:
             raise error.within(doing) from error
         except ssl.SSLCertVerificationError as error:
-            why = "certificate signed by unknown authority" if error.verify_code in (18, 19, 20, 21) else error.verify_message
+            why = (
+                "certificate signed by unknown authority"
+                if error.verify_code in (18, 19, 20, 21)
+                else error.verify_message
+            )
             raise ImageError(f"{doing}: tls: failed to verify certificate: x509: {why}") from error
         except ssl.SSLError as error:
-            if getattr(error, "reason", "") in ("WRONG_VERSION_NUMBER", "RECORD_LAYER_FAILURE", "PACKET_LENGTH_TOO_LONG"):
+            if getattr(error, "reason", "") in (
+                "WRONG_VERSION_NUMBER",
+                "RECORD_LAYER_FAILURE",
+                "PACKET_LENGTH_TOO_LONG",
+            ):
                 raise NoTls(f"{doing}: http: server gave HTTP response to HTTPS client") from error
             raise ImageError(f"{doing}: tls: {errors.cause(error)}") from error
         except (OSError, ValueError, http.client.HTTPException) as error:
@@ -140,11 +155,17 @@ def _proxy_for(url: urllib.parse.SplitResult) -> urllib.parse.SplitResult | None
 def _proxy_headers(proxy: urllib.parse.SplitResult) -> dict[str, str]:
     if not proxy.username:
         return {}
-    return {"Proxy-Authorization": basic(urllib.parse.unquote(proxy.username), urllib.parse.unquote(proxy.password or ""))}
+    return {
+        "Proxy-Authorization": basic(urllib.parse.unquote(proxy.username), urllib.parse.unquote(proxy.password or ""))
+    }
 
 
 def _tunnel(sock: socket.socket, authority: str, proxy: urllib.parse.SplitResult) -> None:
-    lines = [f"CONNECT {authority} HTTP/1.1", f"Host: {authority}", *(f"{name}: {value}" for name, value in _proxy_headers(proxy).items())]
+    lines = [
+        f"CONNECT {authority} HTTP/1.1",
+        f"Host: {authority}",
+        *(f"{name}: {value}" for name, value in _proxy_headers(proxy).items()),
+    ]
     sock.sendall("\r\n".join([*lines, "", ""]).encode())
     with http.client.HTTPResponse(sock, method="CONNECT") as answer:
         try:
@@ -195,7 +216,12 @@ def _lookup(name: str, port: int, timeout_s: float) -> list[tuple[socket.Address
 
     def ask() -> None:
         try:
-            answers.put([(family, address) for family, _, _, _, address in socket.getaddrinfo(name, port, type=socket.SOCK_STREAM)])
+            answers.put(
+                [
+                    (family, address)
+                    for family, _, _, _, address in socket.getaddrinfo(name, port, type=socket.SOCK_STREAM)
+                ]
+            )
         except (OSError, ValueError) as error:
             answers.put(error)
 

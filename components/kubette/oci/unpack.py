@@ -1,6 +1,8 @@
-"""One layer's archive becomes a tree, without a look at other layers: so all are unpacked side by side, and once (containerd's pkg/archive).
+"""One layer's archive becomes a tree, without a look at other layers: so all are unpacked side by side, and once
+(containerd's pkg/archive).
 
-The archive is read while it arrives, before its digest is known to be right. `tarfile` reads the headers; every path is resolved here, inside the tree.
+The archive is read while it arrives, before its digest is known to be right. `tarfile` reads the headers; every path is
+resolved here, inside the tree.
 """
 
 import contextlib
@@ -29,7 +31,10 @@ _FULL = (errno.ENOSPC, errno.EDQUOT)
 
 
 def bytes_allowed(packed: int) -> int:
-    """What a blob may unpack to. Programs and text shrink to a tenth at best; what was made to fill a disk shrinks to a thousandth."""
+    """What a blob may unpack to.
+
+    Programs and text shrink to a tenth at best; what was made to fill a disk shrinks to a thousandth.
+    """
     return (2 << 30) + 100 * packed
 
 
@@ -79,7 +84,9 @@ class _Source:
                 archive.members.clear()
                 yield entry
                 # Some tools end an archive with its last byte of content, without padding.
-                while archive.offset > self._position and self.read(min(archive.offset - self._position, streams.PIECE_BYTES)):
+                while archive.offset > self._position and self.read(
+                    min(archive.offset - self._position, streams.PIECE_BYTES)
+                ):
                     pass
                 archive.offset = self._position
         except (tarfile.TarError, ValueError, IndexError, RecursionError) as error:
@@ -164,7 +171,9 @@ class _Tree:
     def _remove(self, path: str) -> None:
         if path in self._directories:
             shutil.rmtree(self._root + path)
-            self._directories = {known: entry for known, entry in self._directories.items() if not f"{known}/".startswith(f"{path}/")}
+            self._directories = {
+                known: entry for known, entry in self._directories.items() if not f"{known}/".startswith(f"{path}/")
+            }
         else:
             os.unlink(self._root + path)
 
@@ -219,7 +228,9 @@ class _Tree:
         owner = self._nearest(entry.uid), self._nearest(entry.gid, "gid_map")
         if owner != (entry.uid, entry.gid):
             heir = "nobody" if id_maps.NOBODY in owner else "root"
-            self._notes.setdefault(f"files of owners beyond this user's ids belong to {heir}", f"{entry.uid}:{entry.gid}")
+            self._notes.setdefault(
+                f"files of owners beyond this user's ids belong to {heir}", f"{entry.uid}:{entry.gid}"
+            )
         return owner
 
     def _set_attributes(self, target: int | str, entry: tarfile.TarInfo) -> None:
@@ -239,16 +250,22 @@ class _Tree:
                 except OSError as error:
                     if error.errno in _FULL:
                         raise
-                    self._notes.setdefault(f"extended attributes were skipped: {errors.cause(error)}", f"{name} of {entry.name}")
+                    self._notes.setdefault(
+                        f"extended attributes were skipped: {errors.cause(error)}", f"{name} of {entry.name}"
+                    )
         with contextlib.suppress(OverflowError, ValueError):  # a time that no file can have
             os.utime(target, (entry.mtime, entry.mtime))
 
     def finish(self) -> layers.Description:
-        """Whiteouts concern lower layers only, wherever they stood in the archive; directories get their rights and times when they are full."""
+        """Whiteouts concern lower layers only, wherever they stood in the archive; directories get their rights and
+        times when they are full.
+        """
         description = self._description
         directories = self._directories
         description.opaque = sorted((self._opaque | self._whiteouts) & directories.keys())
-        description.whiteouts = sorted(p for p in self._whiteouts if p.rpartition("/")[0] in directories and not os.path.lexists(self._root + p))
+        description.whiteouts = sorted(
+            p for p in self._whiteouts if p.rpartition("/")[0] in directories and not os.path.lexists(self._root + p)
+        )
         try:
             self._mark()
         except OSError as error:

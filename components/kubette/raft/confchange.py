@@ -1,7 +1,7 @@
 """Pure: from one configuration to the next (dissertation §4.3, with learners).
 
-A change of one voter is made at once: any two majorities intersect. More than one go through a joint configuration, in which
-both the old and the new majority must agree.
+A change of one voter is made at once: any two majorities intersect. More than one go through a joint configuration, in
+which both the old and the new majority must agree.
 """
 
 from collections.abc import Sequence
@@ -82,13 +82,19 @@ def _changed(config: Config, changes: Sequence[Change]) -> Config:
             (learners_next if node in config.outgoing else learners).add(node)
     if not voters:
         raise ConfChangeError("removed all voters")
-    return Config(tuple(sorted(voters)), config.outgoing, tuple(sorted(learners)), tuple(sorted(learners_next)), config.auto_leave)
+    return Config(
+        tuple(sorted(voters)), config.outgoing, tuple(sorted(learners)), tuple(sorted(learners_next)), config.auto_leave
+    )
 
 
 def _checked(config: Config) -> Config:
     """The invariants of every configuration."""
     voters = {*config.voters, *config.outgoing}
     assert not voters.intersection(config.learners), f"members both vote and learn: {config}"
-    assert {*config.learners_next} <= {*config.outgoing}, f"a future learner does not vote in the outgoing config: {config}"
-    assert config.joint or not (config.learners_next or config.auto_leave), f"joint-only fields in a simple config: {config}"
+    assert {*config.learners_next} <= {*config.outgoing}, (
+        f"a future learner does not vote in the outgoing config: {config}"
+    )
+    assert config.joint or not (config.learners_next or config.auto_leave), (
+        f"joint-only fields in a simple config: {config}"
+    )
     return config

@@ -1,8 +1,9 @@
 """Pure: the Raft state machine: the rules about terms and votes, and which role gets a message.
 
-The state is in member.py; what differs by role is in follower.py, candidate.py and leader.py. Sections cited: the Raft paper (§) and Ongaro's
-dissertation (diss. §). Beyond the paper, as in etcd: pre-vote (diss. §9.6), check-quorum with stickiness to a leader
-(diss. §6.2, §9.6), ReadIndex (diss. §6.4), leadership transfer (diss. §3.10), learners and joint configurations (diss. §4).
+The state is in member.py; what differs by role is in follower.py, candidate.py and leader.py. Sections cited: the Raft
+paper (§) and Ongaro's dissertation (diss. §). Beyond the paper, as in etcd: pre-vote (diss. §9.6), check-quorum with
+stickiness to a leader (diss. §6.2, §9.6), ReadIndex (diss. §6.4), leadership transfer (diss. §3.10), learners and joint
+configurations (diss. §4).
 """
 
 from collections.abc import Sequence
@@ -58,7 +59,11 @@ class Raft(Member):
         kind = message.type
         if kind is MessageType.VOTE or kind is MessageType.PRE_VOTE:
             forced = message.context == CAMPAIGN_TRANSFER
-            hears_leader = self.options.check_quorum and self.lead != NO_NODE and self.election_elapsed < self.options.election_ticks
+            hears_leader = (
+                self.options.check_quorum
+                and self.lead != NO_NODE
+                and self.election_elapsed < self.options.election_ticks
+            )
             if hears_leader and not forced:
                 # Whoever hears a leader ignores candidates, and keeps its term (diss. §4.2.3).
                 return False
@@ -72,7 +77,8 @@ class Raft(Member):
     def _answer_lower_term(self, message: Message) -> None:
         kind = message.type
         if kind in (MessageType.HEARTBEAT, MessageType.APP) and (self.options.check_quorum or self.options.pre_vote):
-            # A leader of an old term would otherwise never hear of the new one: we ignore its stickiness, it ignores our votes.
+            # A leader of an old term would otherwise never hear of the new one: we ignore its stickiness, it ignores
+            # our votes.
             self.send(Message(MessageType.APP_RESP, to=message.from_))
         elif kind is MessageType.PRE_VOTE:
             # Tell a candidate that is behind what the term is, or it would ask for ever.
@@ -82,9 +88,13 @@ class Raft(Member):
         pre = message.type is MessageType.PRE_VOTE
         answer = MessageType.PRE_VOTE_RESP if pre else MessageType.VOTE_RESP
         # One vote a term, first come first served (§5.2); and only for a log at least as up to date as ours (§5.4.1).
-        free = self.vote == message.from_ or (self.vote == NO_NODE and self.lead == NO_NODE) or (pre and message.term > self.term)
-        # The last of two may not know yet that this member was removed, and cannot lead without its vote. It may lack entries of this log, but none that is
-        # committed: that took its own disk. Not so with more than one left.
+        free = (
+            self.vote == message.from_
+            or (self.vote == NO_NODE and self.lead == NO_NODE)
+            or (pre and message.term > self.term)
+        )
+        # The last of two may not know yet that this member was removed, and cannot lead without its vote. It may lack
+        # entries of this log, but none that is committed: that took its own disk. Not so with more than one left.
         alone = self.has_left and self.tracker.config.all_voters() == [message.from_]
         if free and self.log.is_up_to_date(message.index, message.log_term, committed_only=alone):
             self.send(Message(answer, to=message.from_, term=message.term))
@@ -97,7 +107,9 @@ class Raft(Member):
     # What the driver reports
 
     def apply_conf_change(self, change: ConfChange) -> ConfState:
-        """The entry with this change is being applied: it is in force from now on (on every member at the same index)."""
+        """The entry with this change is being applied: it is in force from now on
+        (on every member at the same index).
+        """
         was_member = self.id in self.tracker.progress
         self._switch_config(confchange.apply(self.tracker.config, change))
         self.has_left = self.id not in self.tracker.progress and (was_member or self.has_left)
@@ -108,7 +120,8 @@ class Raft(Member):
     def vote_persisted(self) -> None:
         """The own vote of this term is on disk: with no other voter it decides.
 
-        Not earlier: learners would hold entries of a term that this member forgets in a crash, and then uses for other entries.
+        Not earlier: learners would hold entries of a term that this member forgets in a crash, and then uses for other
+        entries.
         """
         if self.role is Role.CANDIDATE and self.tracker.tally() is VoteResult.WON:
             leader.take_office(self)

@@ -9,7 +9,10 @@ def entry(value: Entry) -> str:
 
 
 def snapshot(value: Snapshot) -> str:
-    return f"index {value.index} term {value.term} voters {list(value.conf_state.voters)} learners {list(value.conf_state.learners)}"
+    return (
+        f"index {value.index} term {value.term} voters {list(value.conf_state.voters)} learners "
+        f"{list(value.conf_state.learners)}"
+    )
 
 
 def message(value: Message) -> str:

@@ -110,7 +110,9 @@ def append_entries(raft: Member, entries: Sequence[Entry]) -> bool:
     raft.uncommitted_size += size
     term = raft.term
     index = raft.log.last_index
-    raft.log.append([Entry(term, index + position, entry.data, entry.type) for position, entry in enumerate(entries, 1)])
+    raft.log.append(
+        [Entry(term, index + position, entry.data, entry.type) for position, entry in enumerate(entries, 1)]
+    )
     return True
 
 
@@ -127,7 +129,10 @@ def _propose(raft: Member, message: Message) -> None:
         leaves = entry.type is EntryType.CONF_CHANGE_V2 and not entry.data
         if pending > raft.log.applied or raft.tracker.config.joint != leaves:
             # One change at a time: the entry keeps its place, but changes nothing.
-            raft.note(f"{raft.id:x} ignoring conf change: pending at index {pending}, applied {raft.log.applied}, joint {raft.tracker.config.joint}")
+            raft.note(
+                f"{raft.id:x} ignoring conf change: pending at index {pending}, applied {raft.log.applied}, joint "
+                f"{raft.tracker.config.joint}"
+            )
             entries[position - 1] = Entry(0, 0)
         else:
             pending = raft.log.last_index + position
@@ -182,7 +187,11 @@ def _maybe_send_append(raft: Member, node: int, progress: Progress, send_if_empt
         entries = raft.log.slice(progress.next, raft.log.last_index + 1, raft.options.max_size_per_message)
     if not entries and not send_if_empty:
         return False
-    raft.send(Message(MessageType.APP, to=node, index=previous, log_term=previous_term, entries=entries, commit=raft.log.committed))
+    raft.send(
+        Message(
+            MessageType.APP, to=node, index=previous, log_term=previous_term, entries=entries, commit=raft.log.committed
+        )
+    )
     progress.sent_entries(len(entries), sum(map(entry_size, entries)))
     return True
 
@@ -191,7 +200,9 @@ def _maybe_send_snapshot(raft: Member, node: int, progress: Progress) -> bool:
     if not progress.recent_active:
         return False
     snapshot = raft.log.snapshot
-    assert snapshot.index >= raft.log.offset, f"snapshot {snapshot.index} is older than the log's start {raft.log.offset}"
+    assert snapshot.index >= raft.log.offset, (
+        f"snapshot {snapshot.index} is older than the log's start {raft.log.offset}"
+    )
     raft.send(Message(MessageType.SNAP, to=node, snapshot=snapshot))
     progress.become_snapshot(snapshot.index)
     raft.note(f"{raft.id:x} sent snapshot [index: {snapshot.index}, term: {snapshot.term}] to {node:x}")
@@ -297,8 +308,9 @@ def config_changed(raft: Member) -> None:
     """The configuration in force changed under this leader."""
     own = raft.tracker.progress.get(raft.id)
     if own is None or own.is_learner:
-        # Removed or demoted: it led until the change was committed, and now it stops (diss. §4.2.2). Not at once: in a cluster of
-        # two the other must learn that the change is committed, or it would need the vote of a member that is gone.
+        # Removed or demoted: it led until the change was committed, and now it stops (diss. §4.2.2). Not at once: in a
+        # cluster of two the other must learn that the change is committed, or it would need the vote of a member that
+        # is gone.
         raft.election_elapsed = 0
     if _maybe_commit(raft):
         broadcast_append(raft)

@@ -15,11 +15,15 @@ from kubette.raft.messages import NO_LIMIT, Entry, Snapshot, entry_size
 class RaftLog:
     """`entries` start right after (`offset`, `offset_term`), the last compacted position."""
 
-    def __init__(self, snapshot: Snapshot = Snapshot(), entries: Sequence[Entry] = (), offset: tuple[int, int] | None = None) -> None:
+    def __init__(
+        self, snapshot: Snapshot = Snapshot(), entries: Sequence[Entry] = (), offset: tuple[int, int] | None = None
+    ) -> None:
         self.offset, self.offset_term = offset if offset is not None else (snapshot.index, snapshot.term)
         self._entries: list[Entry] = list(entries)
         if self._entries:
-            assert self._entries[0].index == self.offset + 1, f"gap in the log: offset {self.offset}, first entry {self._entries[0].index}"
+            assert self._entries[0].index == self.offset + 1, (
+                f"gap in the log: offset {self.offset}, first entry {self._entries[0].index}"
+            )
         self.snapshot = snapshot  # the newest one: what a member too far behind gets
         self.pending_snapshot: Snapshot | None = None  # received, and not yet persisted and applied
         self.committed = self.applied = snapshot.index
@@ -48,7 +52,9 @@ class RaftLog:
         return self.term(index) == term
 
     def is_up_to_date(self, last_index: int, last_term: int, committed_only: bool = False) -> bool:
-        """Whether a log that ends there is at least as up to date as this one (Raft §5.4.1), or as what is known to be committed of it."""
+        """Whether a log that ends there is at least as up to date as this one (Raft §5.4.1), or as what is known to be
+        committed of it.
+        """
         own = self.committed if committed_only else self.last_index
         return (last_term, last_index) >= (self.term(own) or 0, own)
 
@@ -69,21 +75,27 @@ class RaftLog:
         if not entries:
             return
         after = entries[0].index - 1
-        assert after >= self.committed, f"appending after {after} would replace committed entries (committed {self.committed})"
+        assert after >= self.committed, (
+            f"appending after {after} would replace committed entries (committed {self.committed})"
+        )
         assert after <= self.last_index, f"gap in the log: last {self.last_index}, append after {after}"
         del self._entries[after - self.offset :]
         self._entries.extend(entries)
         self.stable = min(self.stable, after)
 
     def maybe_append(self, index: int, log_term: int, commit: int, entries: Sequence[Entry]) -> int | None:
-        """A leader's append after (index, log_term): the new last index of what it sent, or None if the logs do not match there."""
+        """A leader's append after (index, log_term): the new last index of what it sent, or None if the logs do not
+        match there.
+        """
         if not self.match_term(index, log_term):
             return None
         last_new = index + len(entries)
         conflict = self._find_conflict(entries)
         if conflict:
             # A delayed append that is a prefix of our log changes nothing (Raft §5.3: only a conflict truncates).
-            assert conflict > self.committed, f"entry {conflict} conflicts with committed entry (committed {self.committed})"
+            assert conflict > self.committed, (
+                f"entry {conflict} conflicts with committed entry (committed {self.committed})"
+            )
             self.append(entries[conflict - index - 1 :])
         self.commit_to(min(commit, last_new))
         return last_new
@@ -111,7 +123,8 @@ class RaftLog:
         """Committed never goes back."""
         if index > self.committed:
             assert index <= self.last_index, (
-                f"commit index {index} is beyond the last index {self.last_index}: was the log corrupted, truncated, or lost?"
+                f"commit index {index} is beyond the last index {self.last_index}: was the log corrupted, "
+                "truncated, or lost?"
             )
             self.committed = index
 
@@ -123,7 +136,9 @@ class RaftLog:
         return False
 
     def applied_to(self, index: int) -> None:
-        assert self.applied <= index <= self.committed, f"applied {index} is out of range [{self.applied}, {self.committed}]"
+        assert self.applied <= index <= self.committed, (
+            f"applied {index} is out of range [{self.applied}, {self.committed}]"
+        )
         self.applied = index
 
     def stable_to(self, index: int, term: int) -> None:

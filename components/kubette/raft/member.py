@@ -67,14 +67,18 @@ class Outbox:
 class Member:
     """What follower.py, candidate.py and leader.py work on."""
 
-    def __init__(self, options: Options, log: RaftLog, hard_state: HardState, conf_state: ConfState, rng: random.Random) -> None:
+    def __init__(
+        self, options: Options, log: RaftLog, hard_state: HardState, conf_state: ConfState, rng: random.Random
+    ) -> None:
         assert options.id != NO_NODE, "a member's id cannot be 0"
-        assert options.election_ticks > options.heartbeat_ticks > 0, "election_ticks must be greater than heartbeat_ticks"
+        assert options.election_ticks > options.heartbeat_ticks > 0, (
+            "election_ticks must be greater than heartbeat_ticks"
+        )
         self.options = options
         self.id = options.id
         self.log = log
-        # A torn write may have left entries of a term and not the hard state that goes with them. In that term nobody got this member's vote: it
-        # would have been on disk before.
+        # A torn write may have left entries of a term and not the hard state that goes with them. In that term nobody
+        # got this member's vote: it would have been on disk before.
         self.term = max(hard_state.term, log.last_term)
         self.vote = hard_state.vote if self.term == hard_state.term else NO_NODE
         self.log.commit_to(hard_state.commit)
@@ -124,7 +128,9 @@ class Member:
         for node, old in self.tracker.progress.items():
             # The own log counts only as far as it is on disk.
             match = self.log.stable if node == self.id else 0
-            self.tracker.progress[node] = Progress(self.log.last_index + 1, self.tracker.new_inflights(), match, old.is_learner)
+            self.tracker.progress[node] = Progress(
+                self.log.last_index + 1, self.tracker.new_inflights(), match, old.is_learner
+            )
         self.pending_conf_index = 0
         self.uncommitted_size = 0
         self.read_only = ReadOnly()
@@ -173,7 +179,10 @@ class Member:
             return
         if self._committed_conf_change_waits():
             # Our configuration is not yet the one that the committed log prescribes: we might count the wrong votes.
-            self.note(f"{self.id:x} cannot campaign at term {self.term} since there are still pending configuration changes to apply")
+            self.note(
+                f"{self.id:x} cannot campaign at term {self.term} since there are still pending configuration "
+                "changes to apply"
+            )
             return
         self.campaign(campaign)
 
@@ -192,14 +201,24 @@ class Member:
             request = MessageType.VOTE
             term = self.term
         if self.poll(self.id, granted=True) is VoteResult.WON:
-            # A single voter decides alone. A vote that counts must be on disk, one's own too: see `Raft.vote_persisted`.
+            # A single voter decides alone. A vote that counts must be on disk, one's own too: see
+            # `Raft.vote_persisted`.
             if campaign is Campaign.PRE_ELECTION:
                 self.campaign(Campaign.ELECTION)
             return
         context = CAMPAIGN_TRANSFER if campaign is Campaign.TRANSFER else b""
         for node in self.tracker.config.all_voters():
             if node != self.id:
-                self.send(Message(request, to=node, term=term, index=self.log.last_index, log_term=self.log.last_term, context=context))
+                self.send(
+                    Message(
+                        request,
+                        to=node,
+                        term=term,
+                        index=self.log.last_index,
+                        log_term=self.log.last_term,
+                        context=context,
+                    )
+                )
 
     def poll(self, node: int, granted: bool) -> VoteResult:
         self.tracker.record_vote(node, granted)
@@ -208,7 +227,9 @@ class Member:
     # Messages
 
     def send(self, message: Message) -> None:
-        """Queue a message, with sender (unless it is passed on) and term filled in; promises wait until the disk has them."""
+        """Queue a message, with sender (unless it is passed on) and term filled in; promises wait until the disk has
+        them.
+        """
         kind = message.type
         sender = message.from_ or self.id
         term = message.term
@@ -234,8 +255,19 @@ class Member:
             self.send(Message(MessageType.APP_RESP, to=message.from_, index=last))
             return
         # Hint where the logs may meet, so that the leader skips a whole term at a time (§5.3, last paragraph).
-        hint_index, hint_term = self.log.find_conflict_by_term(min(message.index, self.log.last_index), message.log_term)
-        self.send(Message(MessageType.APP_RESP, to=message.from_, index=message.index, reject=True, reject_hint=hint_index, log_term=hint_term))
+        hint_index, hint_term = self.log.find_conflict_by_term(
+            min(message.index, self.log.last_index), message.log_term
+        )
+        self.send(
+            Message(
+                MessageType.APP_RESP,
+                to=message.from_,
+                index=message.index,
+                reject=True,
+                reject_hint=hint_index,
+                log_term=hint_term,
+            )
+        )
 
     def handle_heartbeat(self, message: Message) -> None:
         self.log.commit_to(message.commit)
@@ -244,7 +276,11 @@ class Member:
     def handle_snapshot(self, message: Message) -> None:
         assert message.snapshot is not None
         restored = self._restore(message.snapshot)
-        self.send(Message(MessageType.APP_RESP, to=message.from_, index=self.log.last_index if restored else self.log.committed))
+        self.send(
+            Message(
+                MessageType.APP_RESP, to=message.from_, index=self.log.last_index if restored else self.log.committed
+            )
+        )
 
     def _restore(self, snapshot: Snapshot) -> bool:
         """Take over a snapshot (§7); False when it tells nothing new or is not for us."""

@@ -134,9 +134,13 @@ RESPONSES = frozenset(
     }
 )
 # These are made by the member itself; one that arrives from the network is a mistake.
-LOCAL = frozenset({MessageType.HUP, MessageType.BEAT, MessageType.UNREACHABLE, MessageType.SNAP_STATUS, MessageType.CHECK_QUORUM})
+LOCAL = frozenset(
+    {MessageType.HUP, MessageType.BEAT, MessageType.UNREACHABLE, MessageType.SNAP_STATUS, MessageType.CHECK_QUORUM}
+)
 # Promises: they may leave only when what they promise is on disk. A request for votes promises the own vote.
-AFTER_PERSIST = frozenset({MessageType.APP_RESP, MessageType.VOTE_RESP, MessageType.PRE_VOTE_RESP, MessageType.VOTE, MessageType.PRE_VOTE})
+AFTER_PERSIST = frozenset(
+    {MessageType.APP_RESP, MessageType.VOTE_RESP, MessageType.PRE_VOTE_RESP, MessageType.VOTE, MessageType.PRE_VOTE}
+)
 
 ENTRY_OVERHEAD = 16  # term, index and type count too, so that empty entries cannot grow without limit
 
@@ -147,4 +151,7 @@ def entry_size(entry: Entry) -> int:
 
 
 class ProposalDropped(Exception):
-    """The proposal surely did not enter the log: no leader, a transfer under way, or too much uncommitted. Try again later."""
+    """The proposal surely did not enter the log: no leader, a transfer under way, or too much uncommitted.
+
+    Try again later.
+    """

@@ -48,7 +48,9 @@ class Ready(NamedTuple):
 class Node:
     """One member. At most one Ready is under way: `ready`, then `advance`; other inputs may come in between."""
 
-    def __init__(self, options: Options, log: RaftLog, hard_state: HardState, conf_state: ConfState, rng: random.Random) -> None:
+    def __init__(
+        self, options: Options, log: RaftLog, hard_state: HardState, conf_state: ConfState, rng: random.Random
+    ) -> None:
         self.raft = Raft(options, log, hard_state, conf_state, rng)
         self._soft_state = SoftState(NO_NODE, Role.FOLLOWER)
         self._hard_state = self.raft.hard_state._replace(term=hard_state.term, vote=hard_state.vote)  # what is on disk
@@ -170,7 +172,9 @@ class Node:
         self.raft.step(Message(MessageType.SNAP_STATUS, from_=node, reject=failed))
 
     def compact(self, index: int, snapshot: Snapshot | None = None) -> None:
-        """Forget entries up to `index`; `snapshot` (durable, at `index` or later) is for members that need them still."""
+        """Forget entries up to `index`; `snapshot`
+        (durable, at `index` or later) is for members that need them still.
+        """
         if snapshot is not None:
             assert snapshot.index >= index, f"snapshot {snapshot.index} does not cover {index}"
             self.raft.log.snapshot = snapshot
@@ -180,7 +184,9 @@ class Node:
     # Outputs
 
     def take_immediate(self) -> tuple[Sequence[Message], Sequence[ReadState]]:
-        """What depends on nothing that is still to be persisted, also while a Ready is under way: requests of a leader, reads."""
+        """What depends on nothing that is still to be persisted, also while a Ready is under way: requests of a leader,
+        reads.
+        """
         out = self.raft.out
         messages = out.messages
         read_states = out.read_states
@@ -226,8 +232,11 @@ class Node:
             messages_after_persist=out.messages_after_persist,
             read_states=out.read_states,
             notes=out.notes,
-            # Who could tell again that a member was removed may be that member, and gone by then: a cluster of two would wait for its vote for ever.
-            must_sync=bool(entries) or hard_state[:2] != self._hard_state[:2] or any(entry.type is not EntryType.NORMAL for entry in committed),
+            # Who could tell again that a member was removed may be that member, and gone by then: a cluster of two
+            # would wait for its vote for ever.
+            must_sync=bool(entries)
+            or hard_state[:2] != self._hard_state[:2]
+            or any(entry.type is not EntryType.NORMAL for entry in committed),
         )
         self._soft_state = soft_state
         self._hard_state = hard_state

@@ -3,7 +3,8 @@
 PROBE: at most one message a heartbeat, until the member's log is found. REPLICATE: optimistic, a window of messages in
 flight. SNAPSHOT: nothing until the snapshot has arrived.
 
-    PROBE ──match found──► REPLICATE ──reject, unreachable──► PROBE ──log too short──► SNAPSHOT ──applied, failed──► PROBE
+    PROBE ──match found──► REPLICATE ──reject, unreachable──► PROBE
+        ──log too short──► SNAPSHOT ──applied, failed──► PROBE
 """
 
 from collections import deque
@@ -51,7 +52,16 @@ class Inflights:
 class Progress:
     """`match` is known to be in the member's log, `next` is what to send next; match < next."""
 
-    __slots__ = ("flow_paused", "inflights", "is_learner", "match", "next", "pending_snapshot", "recent_active", "state")
+    __slots__ = (
+        "flow_paused",
+        "inflights",
+        "is_learner",
+        "match",
+        "next",
+        "pending_snapshot",
+        "recent_active",
+        "state",
+    )
 
     def __init__(self, next_index: int, inflights: Inflights, match: int = 0, is_learner: bool = False) -> None:
         self.match = match

@@ -13,7 +13,9 @@ class VoteResult(Enum):
 
 
 def committed_index(voters: Sequence[int], match: Mapping[int, int]) -> int:
-    """The highest index that a majority has; an empty configuration agrees to anything (it is the other half of a joint one)."""
+    """The highest index that a majority has; an empty configuration agrees to anything (it is the other half of a joint
+    one).
+    """
     if not voters:
         return NO_LIMIT
     acked = sorted(match.get(voter, 0) for voter in voters)

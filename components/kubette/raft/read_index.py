@@ -1,7 +1,7 @@
 """Pure: linearizable reads without a log entry (dissertation §6.4).
 
-The leader notes its commit index, proves by a round of heartbeats that it still leads, and then releases the read. A lease
-would save the round, but trusts clocks: it is not offered.
+The leader notes its commit index, proves by a round of heartbeats that it still leads, and then releases the read. A
+lease would save the round, but trusts clocks: it is not offered.
 """
 
 from dataclasses import dataclass, field

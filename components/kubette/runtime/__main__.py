@@ -11,10 +11,14 @@ from kubette.runtime import config
 class Options(flags.Options):
     """The command line of containerd."""
 
-    address: str = option.string("/run/containerd/containerd.sock", "Address for containerd's GRPC server", shorthand="a")
+    address: str = option.string(
+        "/run/containerd/containerd.sock", "Address for containerd's GRPC server", shorthand="a"
+    )
     root: str = option.string("/var/lib/containerd", "containerd root directory")
     state: str = option.string("/run/containerd", "containerd state directory")
-    log_level: str = option.string("info", "Set the logging level [trace, debug, info, warn, error, fatal, panic]", shorthand="l")
+    log_level: str = option.string(
+        "info", "Set the logging level [trace, debug, info, warn, error, fatal, panic]", shorthand="l"
+    )
     init_socket: str = option.string(init_client.SOCKET_PATH, "Control socket of the machine's init")
     cni_conf_dir: str = option.string("/etc/cni/net.d", "Directory of CNI network configurations")
     cni_state_dir: str = option.string("/var/lib/cni/networks", "Directory of address reservations")
@@ -22,7 +26,9 @@ class Options(flags.Options):
     v: int = option.verbosity()
 
 
-FLAGS = option.flag_set(Options, "containerd", "kubette's container runtime: CRI on containerd's socket, containers as units of init.")
+FLAGS = option.flag_set(
+    Options, "containerd", "kubette's container runtime: CRI on containerd's socket, containers as units of init."
+)
 
 _LEVELS = {"trace": 6, "debug": 4, "info": 0, "warn": 0, "error": 0, "fatal": 0, "panic": 0}
 VERSION_LINE = f"containerd (kubette) v{config.RUNTIME_VERSION}"

@@ -1,4 +1,6 @@
-"""Pure: who a container's process is, by its image's own /etc/passwd and /etc/group (containerd's WithUser and WithAdditionalGIDs)."""
+"""Pure: who a container's process is, by its image's own /etc/passwd and /etc/group (containerd's WithUser and
+WithAdditionalGIDs).
+"""
 
 from dataclasses import dataclass
 
@@ -23,15 +25,32 @@ class Tables:
     def find(self, user: str, group: str = "") -> Account:
         """Each is a name or a number; a number needs no entry."""
         groups = _rows(self.group, 4)
-        row = next((row for row in _rows(self.passwd, 6) if row[2 if user.isdecimal() else 0] == user and row[3].isdecimal()), None)
+        row = next(
+            (row for row in _rows(self.passwd, 6) if row[2 if user.isdecimal() else 0] == user and row[3].isdecimal()),
+            None,
+        )
         if row is None and not user.isdecimal():
-            raise CriError("UNKNOWN", f"failed to create containerd container: unable to find user {user}: no matching entries in passwd file")
+            raise CriError(
+                "UNKNOWN",
+                (
+                    f"failed to create containerd container: unable to find user {user}: no matching "
+                    "entries in passwd file"
+                ),
+            )
         name, _, uid, gid, _, home = row or ("", "", user, "0", "", "")
         if group:
             gid = group if group.isdecimal() else next((row[2] for row in groups if row[0] == group), "")
         if not gid:
-            raise CriError("UNKNOWN", f"failed to create containerd container: unable to find group {group}: no matching entries in group file")
-        return Account(int(uid), int(gid), [int(row[2]) for row in groups if name and name in row[3].split(",")], home or "/")
+            raise CriError(
+                "UNKNOWN",
+                (
+                    f"failed to create containerd container: unable to find group {group}: no matching "
+                    "entries in group file"
+                ),
+            )
+        return Account(
+            int(uid), int(gid), [int(row[2]) for row in groups if name and name in row[3].split(",")], home or "/"
+        )
 
 
 def _rows(text: str, columns: int) -> list[list[str]]:

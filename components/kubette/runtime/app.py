@@ -1,4 +1,6 @@
-"""Wiring: builds every part of the runtime, serves CRI on its socket and streaming on 127.0.0.1 until it is cancelled."""
+"""Wiring: builds every part of the runtime, serves CRI on its socket and streaming on 127.0.0.1 until
+it is cancelled.
+"""
 
 import contextlib
 import os
@@ -41,7 +43,13 @@ STOP_GRACE_S = 1.0
 class _Backend(streaming.Backend):
     """Streaming's way to containers and sandboxes."""
 
-    def __init__(self, pods: sandboxes.Sandboxes, kept: containers.Containers, init: init_units.Units, executor: executions.Executor) -> None:
+    def __init__(
+        self,
+        pods: sandboxes.Sandboxes,
+        kept: containers.Containers,
+        init: init_units.Units,
+        executor: executions.Executor,
+    ) -> None:
         self._executor = executor
         self._sandboxes = pods
         self._containers = kept
@@ -51,7 +59,9 @@ class _Backend(streaming.Backend):
     async def session(self, ticket: streaming.ExecTicket | streaming.AttachTicket) -> AsyncIterator[sessions.Session]:
         container = self._containers.store.require(ticket.container_id, "failed to find container")
         if isinstance(ticket, streaming.ExecTicket):
-            async with self._executor.executing(container.status.pid, self._containers.spec_path(container), ticket.command) as execution:
+            async with self._executor.executing(
+                container.status.pid, self._containers.spec_path(container), ticket.command
+            ) as execution:
                 yield execution
             return
         try:
@@ -97,7 +107,10 @@ def _handler(grpc: Any, method: services.Method, implementation: Any) -> Any:
         async for response in implementation(request):
             yield response
 
-    options = {"request_deserializer": method.request.FromString, "response_serializer": method.response.SerializeToString}
+    options = {
+        "request_deserializer": method.request.FromString,
+        "response_serializer": method.response.SerializeToString,
+    }
     if method.server_streaming:
         return grpc.unary_stream_rpc_method_handler(stream, **options)
     return grpc.unary_unary_rpc_method_handler(unary, **options)
@@ -109,7 +122,10 @@ def _grpc_server(implementations: dict[str, Any]) -> Any:
     import grpc
     import grpc.aio
 
-    sizes = [("grpc.max_receive_message_length", MESSAGE_BYTES_MAX), ("grpc.max_send_message_length", MESSAGE_BYTES_MAX)]
+    sizes = [
+        ("grpc.max_receive_message_length", MESSAGE_BYTES_MAX),
+        ("grpc.max_send_message_length", MESSAGE_BYTES_MAX),
+    ]
     server = grpc.aio.server(options=sizes)
     for service, implementation in implementations.items():
         handlers = {m.name: _handler(grpc, m, getattr(implementation, m.name)) for m in services.methods(service)}
@@ -122,7 +138,9 @@ def _bind_socket(address: str) -> None:
     path.parent.mkdir(parents=True, exist_ok=True)
     with socket.socket(socket.AF_UNIX) as probe:
         if path.exists() and probe.connect_ex(address) == 0:
-            raise StartupError(f"failed to get listener for main endpoint: listen unix {address}: bind: address already in use")
+            raise StartupError(
+                f"failed to get listener for main endpoint: listen unix {address}: bind: address already in use"
+            )
     path.unlink(missing_ok=True)
 
 
@@ -139,16 +157,28 @@ async def serve(settings: settings_module.Settings) -> None:
     catalogue = image_catalogue.entries(image_catalogue.Host(has=lambda program: shutil.which(program) is not None))
     store = images.Images(settings.cri_root / "images.json", catalogue, host_store.HostStore(now))
     broadcast = events.Broadcast()
-    init = init_units.Units(settings.init_socket, lambda unit: service.unit_changed(unit), lambda units: service.units_listed(units))
+    init = init_units.Units(
+        settings.init_socket, lambda unit: service.unit_changed(unit), lambda units: service.units_listed(units)
+    )
     pods = sandboxes.Sandboxes(settings, network, init, now)
     groups = control_groups.Tree.of_machine()
     kept = containers.Containers(settings, pods, store, init, now, programs.PROGRAMS, groups)
     executor = executions.Executor()
     server = streaming.Server(_Backend(pods, kept, init, executor), now)
     service = runtime_service.RuntimeService(
-        pods, kept, network, broadcast, server, executor, now, init.connected.is_set, sorted(groups.controllers - {"io"})
+        pods,
+        kept,
+        network,
+        broadcast,
+        server,
+        executor,
+        now,
+        init.connected.is_set,
+        sorted(groups.controllers - {"io"}),
     )
-    grpc_server = _grpc_server({services.RUNTIME_SERVICE: service, services.IMAGE_SERVICE: image_service.ImageService(store, settings, now)})
+    grpc_server = _grpc_server(
+        {services.RUNTIME_SERVICE: service, services.IMAGE_SERVICE: image_service.ImageService(store, settings, now)}
+    )
     async with tasks.Scope() as scope, server.serving():
         scope.start(init.listen(), name="init")
         # What happened while nobody listened is taken over before anyone may ask.

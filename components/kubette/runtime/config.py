@@ -1,4 +1,6 @@
-"""Where the runtime keeps things: containerd's own places, so that a runbook's `ls /run/containerd` finds what it expects."""
+"""Where the runtime keeps things: containerd's own places, so that a runbook's `ls /run/containerd` finds what it
+expects.
+"""
 
 import shutil
 import sys
@@ -53,5 +55,7 @@ def launcher_command() -> list[str]:
 
 
 def interpreter_paths() -> list[str]:
-    """What a container needs, at the same paths, to run our programs: interpreter, virtual environment, this package, the machine's clock."""
+    """What a container needs, at the same paths, to run our programs: interpreter, virtual environment, this package,
+    the machine's clock.
+    """
     return [str(tree) for tree in (*interpreter.trees(), Path("/nix"), Path(clock.FOLDER)) if tree.exists()]

@@ -1,7 +1,8 @@
 """Containers: transient units of the machine's init, made by the launcher from a specification.
 
-Counterpart of containerd's container_create.go, container_start.go, container_stop.go. What a container is, this module keeps (records); whether it runs and how
-it ended, init knows and tells by events; so the runtime may be killed and restarted at any moment without a container noticing.
+Counterpart of containerd's container_create.go, container_start.go, container_stop.go. What a container is, this module
+keeps (records); whether it runs and how it ended, init knows and tells by events; so the runtime may be killed and
+restarted at any moment without a container noticing.
 """
 
 import asyncio
@@ -23,7 +24,18 @@ from google.protobuf import json_format
 from kubette.component_base import logs
 from kubette.cri import api_pb2
 from kubette.oci import layers, store_protocol
-from kubette.runtime import accounts, cgroups, device_access, images, launch_spec, records, sandboxes, seccomp, units, volume_sources
+from kubette.runtime import (
+    accounts,
+    cgroups,
+    device_access,
+    images,
+    launch_spec,
+    records,
+    sandboxes,
+    seccomp,
+    units,
+    volume_sources,
+)
 from kubette.runtime import config as settings_module
 from kubette.runtime.errors import CriError
 from kubette.runtime.one_id import interception
@@ -53,7 +65,11 @@ class Containers:
         groups: control_groups.Tree,
     ) -> None:
         self.store: records.Store[records.Container] = records.Store(
-            settings.cri_root / "containers", records.Container, api_pb2.ContainerConfig, records.ContainerStatus, "container"
+            settings.cri_root / "containers",
+            records.Container,
+            api_pb2.ContainerConfig,
+            records.ContainerStatus,
+            "container",
         )
         self._settings = settings
         self._sandboxes = pods
@@ -75,20 +91,33 @@ class Containers:
 
     # -- life
 
-    def create(self, sandbox: records.Sandbox, config: api_pb2.ContainerConfig, sandbox_config: api_pb2.PodSandboxConfig) -> str:
+    def create(
+        self, sandbox: records.Sandbox, config: api_pb2.ContainerConfig, sandbox_config: api_pb2.PodSandboxConfig
+    ) -> str:
         """CreateContainer: check everything that can be checked before a process exists, and remember it."""
         meta = config.metadata
         if not sandbox.status.ready:
             raise CriError("UNKNOWN", f'failed to find sandbox id "{sandbox.id}": sandbox container is not running')
         if len(self.store) >= CONTAINERS_MAX:
-            raise CriError("RESOURCE_EXHAUSTED", f"failed to create container: {CONTAINERS_MAX} containers are on this machine already")
+            raise CriError(
+                "RESOURCE_EXHAUSTED",
+                f"failed to create container: {CONTAINERS_MAX} containers are on this machine already",
+            )
         for other in self.of_sandbox(sandbox.id):
             if (other.config.metadata.name, other.config.metadata.attempt) == (meta.name, meta.attempt):
-                name = f"{meta.name}_{sandbox.config.metadata.name}_{sandbox.config.metadata.namespace}_{sandbox.config.metadata.uid}_{meta.attempt}"
-                raise CriError("UNKNOWN", f'failed to reserve container name "{name}": name "{name}" is reserved for "{other.id}"')
+                name = (
+                    f"{meta.name}_{sandbox.config.metadata.name}_{sandbox.config.metadata.namespace}"
+                    f"_{sandbox.config.metadata.uid}_{meta.attempt}"
+                )
+                raise CriError(
+                    "UNKNOWN", f'failed to reserve container name "{name}": name "{name}" is reserved for "{other.id}"'
+                )
         image = self._images.find(config.image.image)
         if image is None:
-            raise CriError("NOT_FOUND", f'failed to create containerd container: failed to resolve image "{config.image.image}": not found')
+            raise CriError(
+                "NOT_FOUND",
+                f'failed to create containerd container: failed to resolve image "{config.image.image}": not found',
+            )
         launch_spec.check_supported(config)
         launch_spec.argv(config, image.entry)
         directory = sandbox_config.log_directory or sandbox.config.log_directory
@@ -110,7 +139,12 @@ class Containers:
         spec = self._specification(container, sandbox, image)
         process = spec["process"]
         status.uid, status.gid, status.groups = int(process["user"]), process["gid"], process["groups"]
-        if image.stored is not None and status.uid == 0 and not id_maps.is_mapped(1) and os.uname().machine in interception.CALLS:
+        if (
+            image.stored is not None
+            and status.uid == 0
+            and not id_maps.is_mapped(1)
+            and os.uname().machine in interception.CALLS
+        ):
             process["agent"] = str(self._settings.agent_socket(container.id))
         if launch_spec.has_default_seccomp(config) and seccomp.is_supported():
             process["seccomp"] = seccomp.default_for(process).hex()
@@ -140,7 +174,9 @@ class Containers:
                 sources[mount.container_path] = {"source": volume_sources.ensure_host_path(mount.host_path)}
         return sources
 
-    def _specification(self, container: records.Container, sandbox: records.Sandbox, image: images.Pulled) -> dict[str, Any]:
+    def _specification(
+        self, container: records.Container, sandbox: records.Sandbox, image: images.Pulled
+    ) -> dict[str, Any]:
         bundle = self._settings.task(container.id)
         namespaces = self._sandboxes.namespaces(sandbox)
         wanted = container.config.linux.security_context.namespace_options
@@ -164,11 +200,15 @@ class Containers:
             "devices": [dataclasses.asdict(device_access.find(device)) for device in container.config.devices],
         }
         content = self._content(container.config, image)
-        return launch_spec.container(container.config, image.entry, image.tag, self._sandboxes.hostname(sandbox), namespaces, places, content)
+        return launch_spec.container(
+            container.config, image.entry, image.tag, self._sandboxes.hostname(sandbox), namespaces, places, content
+        )
 
     def _content(self, config: api_pb2.ContainerConfig, image: images.Pulled) -> launch_spec.Content:
         if image.stored is None:
-            return launch_spec.catalogue_content(image.entry, sys.executable, settings_module.interpreter_paths(), self._entry_points)
+            return launch_spec.catalogue_content(
+                image.entry, sys.executable, settings_module.interpreter_paths(), self._entry_points
+            )
         stack = layers.Stack(image.layers)
         tree = {
             "layers": image.layers,
@@ -176,7 +216,9 @@ class Containers:
             "volumes": launch_spec.own_volumes(config, image.stored.configuration.volumes),
             "refusal_file": str(self._settings.root / store_protocol.NO_OVERLAY),
         }
-        return launch_spec.Content({"image": tree}, {}, accounts.Tables(stack.text("/etc/passwd"), stack.text("/etc/group")))
+        return launch_spec.Content(
+            {"image": tree}, {}, accounts.Tables(stack.text("/etc/passwd"), stack.text("/etc/group"))
+        )
 
     def _target_pid_namespace(self, target_id: str) -> str:
         target = self.store.get(target_id)
@@ -185,7 +227,10 @@ class Containers:
         return f"/proc/{target.status.pid}/ns/pid"
 
     async def start(self, container: records.Container) -> None:
-        """StartContainer. A container whose program cannot be executed has exited with 128, StartError, as containerd shows it."""
+        """StartContainer.
+
+        A container whose program cannot be executed has exited with 128, StartError, as containerd shows it.
+        """
         status = container.status
         if status.state != api_pb2.CONTAINER_CREATED or container.id in self._starting:
             shown = api_pb2.ContainerState.Name(status.state)
@@ -206,7 +251,9 @@ class Containers:
                 Path(status.log_path).parent.mkdir(parents=True, exist_ok=True)
             stdin = "pty" if container.config.tty else "pipe" if container.config.stdin else "null"
             output = f"cri:{status.log_path}" if status.log_path else "null"
-            await sandboxes.launch(self._init, container.unit, f"cri container {container.config.metadata.name}", bundle, stdin, output)
+            await sandboxes.launch(
+                self._init, container.unit, f"cri container {container.config.metadata.name}", bundle, stdin, output
+            )
             status.started_at = self._now_ns()
             status.pid = int((bundle / "pid_file").read_text())
             self.store.save(container)
@@ -261,17 +308,25 @@ class Containers:
             async with asyncio.timeout(KILL_TIMEOUT_S):
                 await exited.wait()
         except TimeoutError as error:
-            raise CriError("DEADLINE_EXCEEDED", f'failed to kill container "{container.id}": context deadline exceeded') from error
+            raise CriError(
+                "DEADLINE_EXCEEDED", f'failed to kill container "{container.id}": context deadline exceeded'
+            ) from error
 
     async def _ask_to_stop(self, container: records.Container, exited: asyncio.Event) -> None:
-        """The stop signal. The kernel throws away what the first process of a pid namespace does not catch, so a program that has just been
-        started and has not got to its handlers would never hear of it: it is told again when it has."""
+        """The stop signal. The kernel throws away what the first process of a pid namespace does not catch, so a
+        program that has just been started and has not got to its handlers would never hear of it: it is told again when
+        it has.
+        """
         number = self.stop_signal(container)
         pid = container.status.pid
         unheard = not _catches(pid, number)
         await self._init.kill(container.unit, number)
         self._signalled.add(container.id)
-        while unheard and not exited.is_set() and self._now_ns() - container.status.started_at < STARTING_S_MAX * 1_000_000_000:
+        while (
+            unheard
+            and not exited.is_set()
+            and self._now_ns() - container.status.started_at < STARTING_S_MAX * 1_000_000_000
+        ):
             await asyncio.sleep(STARTING_LOOK_S)
             if _catches(pid, number):
                 await self._init.kill(container.unit, number)
@@ -286,7 +341,11 @@ class Containers:
         """RemoveContainer, killing it if it runs."""
         if container.id in self._starting:
             raise CriError(
-                "UNKNOWN", f'failed to set removing state for container "{container.id}": container is in starting state, can\'t be removed'
+                "UNKNOWN",
+                (
+                    f'failed to set removing state for container "{container.id}": container is in starting state, '
+                    "can't be removed"
+                ),
             )
         await self.stop(container, 0)
         await self._init.forget(container.unit)
@@ -377,7 +436,13 @@ class Containers:
         exited = self._exited.pop(container.id, None)
         if exited is not None:
             exited.set()
-        log.info("Container exited", container=container.id[:12], name=container.config.metadata.name, exitCode=code, reason=reason)
+        log.info(
+            "Container exited",
+            container=container.id[:12],
+            name=container.config.metadata.name,
+            exitCode=code,
+            reason=reason,
+        )
 
     # -- description
 
@@ -400,7 +465,9 @@ class Containers:
             annotations=dict(container.config.annotations),
             mounts=container.config.mounts,
             log_path=status.log_path,
-            user=api_pb2.ContainerUser(linux=api_pb2.LinuxContainerUser(uid=status.uid, gid=status.gid, supplemental_groups=status.groups)),
+            user=api_pb2.ContainerUser(
+                linux=api_pb2.LinuxContainerUser(uid=status.uid, gid=status.gid, supplemental_groups=status.groups)
+            ),
             stop_signal=_signal_name(self.stop_signal(container)),
         )
         if status.resources:
@@ -431,7 +498,9 @@ def _own_rlimits() -> list[list[int]]:
 
 def signal_number(name: str) -> int:
     """`SIGQUIT`, `quit`, `SIGRTMIN+3` or a number; SIGTERM for what is none."""
-    found = re.fullmatch(r"(?:SIG)?([A-Z][A-Z0-9]*)?([+-]?[0-9]{1,2})?", name.upper().replace("PLUS", "+").replace("MINUS", "-"))
+    found = re.fullmatch(
+        r"(?:SIG)?([A-Z][A-Z0-9]*)?([+-]?[0-9]{1,2})?", name.upper().replace("PLUS", "+").replace("MINUS", "-")
+    )
     number = getattr(signal, f"SIG{found[1]}", 0) + int(found[2] or 0) if found else 0
     return number if 0 < number <= signal.SIGRTMAX else int(signal.SIGTERM)
 

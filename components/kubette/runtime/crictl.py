@@ -1,6 +1,8 @@
-"""`crictl`: the node's tool for looking at pods, containers and images through CRI, with upstream's commands, flags and tables.
+"""`crictl`: the node's tool for looking at pods, containers and images through CRI, with upstream's commands, flags and
+tables.
 
-    crictl [--runtime-endpoint unix:///run/containerd/containerd.sock] [-t 2s] ps|pods|images|inspect|inspectp|inspecti|logs|exec|pull|rmi|stop|rm|stopp|rmp|stats|info|version
+    crictl [--runtime-endpoint unix:///run/containerd/containerd.sock] [-t 2s]
+        ps|pods|images|inspect|inspectp|inspecti|logs|exec|pull|rmi|stop|rm|stopp|rmp|stats|info|version
 
 `exec` runs synchronously; an interactive session is kubectl's business.
 """
@@ -52,14 +54,20 @@ class Client:
         try:
             return getattr(stub, method)(request, timeout=timeout_s or self._timeout_s)
         except self._errors as error:
-            raise Failure(f"rpc error: code = {error.code().name.title().replace('_', '')} desc = {error.details()}") from error
+            raise Failure(
+                f"rpc error: code = {error.code().name.title().replace('_', '')} desc = {error.details()}"
+            ) from error
 
     def container(self, prefix: str) -> api_pb2.Container:
-        found: api_pb2.Container = _one(self.call("ListContainers", api_pb2.ListContainersRequest()).containers, prefix, "container")
+        found: api_pb2.Container = _one(
+            self.call("ListContainers", api_pb2.ListContainersRequest()).containers, prefix, "container"
+        )
         return found
 
     def sandbox(self, prefix: str) -> api_pb2.PodSandbox:
-        found: api_pb2.PodSandbox = _one(self.call("ListPodSandbox", api_pb2.ListPodSandboxRequest()).items, prefix, "pod sandbox")
+        found: api_pb2.PodSandbox = _one(
+            self.call("ListPodSandbox", api_pb2.ListPodSandboxRequest()).items, prefix, "pod sandbox"
+        )
         return found
 
 
@@ -110,12 +118,17 @@ def table(header: Sequence[str], rows: Sequence[Sequence[str]]) -> str:
     """Go's tabwriter as crictl sets it: columns as wide as their widest cell, and at least 20."""
     widths = [max(len(row[i]) for row in (header, *rows)) for i in range(len(header))]
     widths = [max(width + 5, 20) for width in widths]
-    return "\n".join("".join(cell.ljust(width) for cell, width in zip(row[:-1], widths[:-1], strict=True)) + row[-1] for row in (header, *rows))
+    return "\n".join(
+        "".join(cell.ljust(width) for cell, width in zip(row[:-1], widths[:-1], strict=True)) + row[-1]
+        for row in (header, *rows)
+    )
 
 
 def _show(options: Options, message: Any, otherwise: Callable[[], str]) -> str:
     if options.output in ("json", "yaml"):
-        document = json_format.MessageToDict(message, preserving_proto_field_name=False, always_print_fields_with_no_presence=True)
+        document = json_format.MessageToDict(
+            message, preserving_proto_field_name=False, always_print_fields_with_no_presence=True
+        )
         if options.output == "json":
             return json.dumps(document, indent=2)
         import yaml
@@ -148,10 +161,20 @@ def _ps(client: Client, options: Options) -> str:
         state = api_pb2.ContainerState.Name(c.state).removeprefix("CONTAINER_").title()
         image = (c.image_id or c.image_ref).removeprefix("sha256:")[:ID_DIGITS]
         place = [c.pod_sandbox_id[:ID_DIGITS], pod.metadata.name, pod.metadata.namespace]
-        return [c.id[:ID_DIGITS], image, age(c.created_at, now), state, c.metadata.name, str(c.metadata.attempt), *place]
+        return [
+            c.id[:ID_DIGITS],
+            image,
+            age(c.created_at, now),
+            state,
+            c.metadata.name,
+            str(c.metadata.attempt),
+            *place,
+        ]
 
     header = ["CONTAINER", "IMAGE", "CREATED", "STATE", "NAME", "ATTEMPT", "POD ID", "POD", "NAMESPACE"]
-    return _show(options, api_pb2.ListContainersResponse(containers=wanted), lambda: table(header, [row(c) for c in wanted]))
+    return _show(
+        options, api_pb2.ListContainersResponse(containers=wanted), lambda: table(header, [row(c) for c in wanted])
+    )
 
 
 def _pods(client: Client, options: Options) -> str:
@@ -225,20 +248,30 @@ def _each(options: Options, what: Callable[[str], str]) -> str:
 def _inspect(client: Client, options: Options) -> str:
     return _each(
         options,
-        lambda i: _document(client.call("ContainerStatus", api_pb2.ContainerStatusRequest(container_id=client.container(i).id, verbose=True))),
+        lambda i: _document(
+            client.call(
+                "ContainerStatus", api_pb2.ContainerStatusRequest(container_id=client.container(i).id, verbose=True)
+            )
+        ),
     )
 
 
 def _inspectp(client: Client, options: Options) -> str:
     return _each(
         options,
-        lambda i: _document(client.call("PodSandboxStatus", api_pb2.PodSandboxStatusRequest(pod_sandbox_id=client.sandbox(i).id, verbose=True))),
+        lambda i: _document(
+            client.call(
+                "PodSandboxStatus", api_pb2.PodSandboxStatusRequest(pod_sandbox_id=client.sandbox(i).id, verbose=True)
+            )
+        ),
     )
 
 
 def _inspecti(client: Client, options: Options) -> str:
     def one(name: str) -> str:
-        response = client.call("ImageStatus", api_pb2.ImageStatusRequest(image=api_pb2.ImageSpec(image=name), verbose=True))
+        response = client.call(
+            "ImageStatus", api_pb2.ImageStatusRequest(image=api_pb2.ImageSpec(image=name), verbose=True)
+        )
         if not response.HasField("image"):
             raise Failure(f'no such image "{name}" present')
         return _document(response)
@@ -248,7 +281,9 @@ def _inspecti(client: Client, options: Options) -> str:
 
 def _logs(client: Client, options: Options) -> str:
     def one(prefix: str) -> str:
-        path = client.call("ContainerStatus", api_pb2.ContainerStatusRequest(container_id=client.container(prefix).id)).status.log_path
+        path = client.call(
+            "ContainerStatus", api_pb2.ContainerStatusRequest(container_id=client.container(prefix).id)
+        ).status.log_path
         try:
             lines = Path(path).read_bytes().decode(errors="replace").splitlines()
         except OSError as error:
@@ -269,7 +304,9 @@ def _exec(client: Client, options: Options) -> str:
         raise Failure("ID and command are required")
     if not options.sync:
         raise Failure("interactive sessions are not supported: use kubectl exec")
-    request = api_pb2.ExecSyncRequest(container_id=client.container(options.args[0]).id, cmd=options.args[1:], timeout=int(options.timeout))
+    request = api_pb2.ExecSyncRequest(
+        container_id=client.container(options.args[0]).id, cmd=options.args[1:], timeout=int(options.timeout)
+    )
     done = client.call("ExecSync", request, timeout_s=options.timeout + 3600)
     sys.stdout.buffer.write(done.stdout)
     sys.stderr.buffer.write(done.stderr)
@@ -320,7 +357,10 @@ def _rmi(client: Client, options: Options) -> str:
         return _each(options, one)
     images = client.call("ListImages", api_pb2.ListImagesRequest()).images
     if options.prune:
-        used = {c.image_id or status(c.image_ref).id for c in client.call("ListContainers", api_pb2.ListContainersRequest()).containers}
+        used = {
+            c.image_id or status(c.image_ref).id
+            for c in client.call("ListContainers", api_pb2.ListContainersRequest()).containers
+        }
         images = [image for image in images if not image.pinned and image.id not in used]
     return _remove_each([image.id for image in images], one, "the image(s)")
 
@@ -343,13 +383,19 @@ def _rm(client: Client, options: Options) -> str:
         return prefix
 
     if options.all:
-        return _remove_each([c.id for c in client.call("ListContainers", api_pb2.ListContainersRequest()).containers], one, "container(s)")
+        return _remove_each(
+            [c.id for c in client.call("ListContainers", api_pb2.ListContainersRequest()).containers],
+            one,
+            "container(s)",
+        )
     return _each(options, one)
 
 
 def _stopp(client: Client, options: Options) -> str:
     def one(prefix: str) -> str:
-        client.call("StopPodSandbox", api_pb2.StopPodSandboxRequest(pod_sandbox_id=client.sandbox(prefix).id), timeout_s=60)
+        client.call(
+            "StopPodSandbox", api_pb2.StopPodSandboxRequest(pod_sandbox_id=client.sandbox(prefix).id), timeout_s=60
+        )
         return f"Stopped sandbox {prefix}"
 
     return _each(options, one)
@@ -364,7 +410,9 @@ def _rmp(client: Client, options: Options) -> str:
         return f"Removed sandbox {prefix}"
 
     if options.all:
-        return _remove_each([s.id for s in client.call("ListPodSandbox", api_pb2.ListPodSandboxRequest()).items], one, "sandbox(es)")
+        return _remove_each(
+            [s.id for s in client.call("ListPodSandbox", api_pb2.ListPodSandboxRequest()).items], one, "sandbox(es)"
+        )
     return _each(options, one)
 
 
@@ -394,7 +442,9 @@ def _version(client: Client, options: Options) -> str:
     found = client.call("Version", api_pb2.VersionRequest(version="v1"))
     names = ("Version", "RuntimeName", "RuntimeVersion", "RuntimeApiVersion")
     values = (found.version, found.runtime_name, found.runtime_version, found.runtime_api_version)
-    return _show(options, found, lambda: "\n".join(f"{name}:  {value}" for name, value in zip(names, values, strict=True)))
+    return _show(
+        options, found, lambda: "\n".join(f"{name}:  {value}" for name, value in zip(names, values, strict=True))
+    )
 
 
 # Command: function, and which flags it has beside the global ones.

@@ -1,10 +1,13 @@
-"""The parent of further processes in containers (in the place of upstream's shim): an exec costs one fork of a small process.
+"""The parent of further processes in containers (in the place of upstream's shim): an exec costs one fork of a small
+process.
 
-The runtime cannot fork them itself: it has threads, and is ten times as large. It starts this helper at its first exec, and both end together.
-Standard input is a socket; each message on it is one exec, and consists of the descriptors of `Order`.
+The runtime cannot fork them itself: it has threads, and is ten times as large. It starts this helper at its first exec,
+and both end together. Standard input is a socket; each message on it is one exec, and consists of the descriptors of
+`Order`.
 
-Everything is imported beforehand: in a container there may be no Python, or one that is not to be trusted with the machine's rights.
-And as little as can be: `threading` and `logging` (and so setproctitle) have hooks that make each fork a millisecond slower.
+Everything is imported beforehand: in a container there may be no Python, or one that is not to be trusted with the
+machine's rights. And as little as can be: `threading` and `logging` (and so setproctitle) have hooks that make each
+fork a millisecond slower.
 """
 
 import array
@@ -33,8 +36,12 @@ class Order(NamedTuple):
     """The descriptors of one exec."""
 
     life: int  # a socket that is told the exit code, in one byte; when its other end hangs up the process is killed
-    start: int  # a socket that is told TERMINAL with the master's descriptor, or FAILURE and why; its end says that the process runs
-    request: int  # a file of JSON: `pid` of the container's first process, and `process`, `programs`, `cgroups` as in its specification
+    # a socket that is told TERMINAL with the master's descriptor, or FAILURE and why; its end says that the process
+    # runs
+    start: int
+    # a file of JSON: `pid` of the container's first process, and `process`, `programs`, `cgroups` as in its
+    # specification
+    request: int
     stdin: int
     stdout: int
     stderr: int
@@ -190,7 +197,9 @@ def _open_terminal(start: int) -> None:
 
 
 if __name__ == "__main__":
-    process_title.set_command_line(["/usr/bin/containerd-shim-runc-v2", "-namespace", "k8s.io"], os.environ, "containerd-shim")
+    process_title.set_command_line(
+        ["/usr/bin/containerd-shim-runc-v2", "-namespace", "k8s.io"], os.environ, "containerd-shim"
+    )
     launcher.reset_signals()
     signal.signal(signal.SIGPIPE, lambda *_: None)  # unlike SIG_IGN, it does not outlast an exec
     gc.freeze()

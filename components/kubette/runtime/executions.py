@@ -24,7 +24,10 @@ CHUNK_BYTES = 32 << 10
 OUTPUT_BYTES_MAX = 16 << 20
 START_TIMEOUT_S = 30.0
 KILL_WAIT_S = 5.0
-NOT_STARTED = "failed to exec in container: failed to start exec: OCI runtime exec failed: exec failed: unable to start container process"
+NOT_STARTED = (
+    "failed to exec in container: failed to start exec: OCI runtime exec failed: exec failed: unable to start "
+    "container process"
+)
 
 
 async def _ready(fds: Collection[int], write: bool = False) -> None:
@@ -130,7 +133,9 @@ class Execution:
             await _ready([self._ends["life"]])
             self._end = os.read(self._ends["life"], 1)
         if not self._end:
-            raise CriError("UNKNOWN", "failed to exec in container: failed while waiting for exec: its parent has ended")
+            raise CriError(
+                "UNKNOWN", "failed to exec in container: failed while waiting for exec: its parent has ended"
+            )
         return self._end[0]
 
     async def kill(self) -> None:
@@ -161,7 +166,12 @@ class Executor:
             ours, theirs = socket.socketpair(type=socket.SOCK_SEQPACKET)
             ours.setblocking(False)
             with theirs:
-                self._helper = subprocess.Popen([sys.executable, "-m", exec_helper.__name__], stdin=theirs.fileno(), start_new_session=True), ours
+                self._helper = (
+                    subprocess.Popen(
+                        [sys.executable, "-m", exec_helper.__name__], stdin=theirs.fileno(), start_new_session=True
+                    ),
+                    ours,
+                )
         return self._helper[1]
 
     async def _send(self, order: exec_helper.Order) -> None:
@@ -181,7 +191,10 @@ class Executor:
 
     @contextlib.asynccontextmanager
     async def executing(self, pid: int, spec_path: Path, command: Command) -> AsyncIterator[Execution]:
-        """Run a command beside process `pid` for the length of the block; leaving it early kills it. Raises CriError when it cannot be executed."""
+        """Run a command beside process `pid` for the length of the block; leaving it early kills it.
+
+        Raises CriError when it cannot be executed.
+        """
         spec = json.loads(spec_path.read_text())
         process = {**spec["process"], "argv": command.argv, "tty": command.tty}
         if command.tty:
@@ -197,8 +210,13 @@ class Executor:
             finally:
                 await execution.kill()
 
-    async def run_to_end(self, pid: int, spec_path: Path, argv: list[str], timeout_s: float) -> tuple[bytes, bytes, int]:
-        """ExecSync: stdout, stderr, exit code. Raises CriError DEADLINE_EXCEEDED when the time is up; the process is killed."""
+    async def run_to_end(
+        self, pid: int, spec_path: Path, argv: list[str], timeout_s: float
+    ) -> tuple[bytes, bytes, int]:
+        """ExecSync: stdout, stderr, exit code.
+
+        Raises CriError DEADLINE_EXCEEDED when the time is up; the process is killed.
+        """
         collected = {"stdout": bytearray(), "stderr": bytearray()}
         try:
             async with asyncio.timeout(timeout_s or None), self.executing(pid, spec_path, Command(argv)) as execution:
@@ -206,5 +224,8 @@ class Executor:
                     collected[stream] += data[: max(0, OUTPUT_BYTES_MAX - len(collected[stream]))]
                 code = await execution.wait()
         except TimeoutError as error:
-            raise CriError("DEADLINE_EXCEEDED", f"failed to exec in container: timeout {timeout_s:g}s exceeded: context deadline exceeded") from error
+            raise CriError(
+                "DEADLINE_EXCEEDED",
+                f"failed to exec in container: timeout {timeout_s:g}s exceeded: context deadline exceeded",
+            ) from error
         return bytes(collected["stdout"]), bytes(collected["stderr"]), code

@@ -1,7 +1,9 @@
-"""Ports of the machine that lead to a pod: upstream's CNI plugin portmap, in the kernel's packet filter, without a program.
+"""Ports of the machine that lead to a pod: upstream's CNI plugin portmap, in the kernel's packet filter, without a
+program.
 
-Each sandbox has a table of its own, so that opening and closing know nothing of other pods. A port answers on every address of the machine, or on its `hostIP`, from
-outside, from the machine itself (127.0.0.1 too) and from the pod that it leads to.
+Each sandbox has a table of its own, so that opening and closing know nothing of other pods. A port answers on every
+address of the machine, or on its `hostIP`, from outside, from the machine itself (127.0.0.1 too) and from the pod that
+it leads to.
 """
 
 import contextlib

@@ -1,4 +1,6 @@
-"""The host's image store as one machine sees it: read through a read-only mount, changed by requests to the supervisor (`oci/store_protocol.py`)."""
+"""The host's image store as one machine sees it: read through a read-only mount, changed by requests to the supervisor
+(`oci/store_protocol.py`).
+"""
 
 from dataclasses import asdict
 from pathlib import Path
@@ -20,7 +22,9 @@ SILENCE_S = 60.0  # After a registry has timed out, the store's copies are used 
 class HostStore:
     """Outside of a kubette machine there is none: it is empty, and no registry can be reached."""
 
-    def __init__(self, now: clock.Clock, root: Path = Path(store_protocol.STORE), socket: str = store_protocol.SOCKET) -> None:
+    def __init__(
+        self, now: clock.Clock, root: Path = Path(store_protocol.STORE), socket: str = store_protocol.SOCKET
+    ) -> None:
         self._clock = now
         self._root = root
         self._socket = socket
@@ -41,7 +45,9 @@ class HostStore:
             self._images = []
             try:
                 contents, owners = index.read(self._root), id_maps.fingerprint()
-                held = [(contents.images[key], names) for key, names in contents.machines.get(self._machine, {}).items()]
+                held = [
+                    (contents.images[key], names) for key, names in contents.machines.get(self._machine, {}).items()
+                ]
                 self._images = [(image, names) for image, names in held if index.is_usable(self._root, image, owners)]
             except errors.ImageError as error:  # the cluster's own images do not depend on it
                 log.error("Image store was not read", err=error)
@@ -52,12 +58,16 @@ class HostStore:
 
     def usage(self) -> tuple[int, int]:
         """Bytes and inodes of this machine's images; a layer counts once."""
-        found = [layers.describe(layer) for layer in {layer for image, _ in self.images() for layer in self.layers(image)}]
+        found = [
+            layers.describe(layer) for layer in {layer for image, _ in self.images() for layer in self.layers(image)}
+        ]
         return sum(one.bytes for one in found), sum(one.inodes for one in found)
 
     async def pull(self, image: Reference, credentials: Credentials, insisting: bool) -> tuple[str, str]:
         """The image's id, and where it came from in words. Raises ImageError."""
-        self._silent_until = {name: until for name, until in self._silent_until.items() if until > self._clock.monotonic()}
+        self._silent_until = {
+            name: until for name, until in self._silent_until.items() if until > self._clock.monotonic()
+        }
         known_silent = image.registry in self._silent_until and not insisting
         lines = [line.partition("#")[0].split() for line in _text("/etc/hosts").splitlines()]
         try:
@@ -68,7 +78,9 @@ class HostStore:
                 hosts=[asdict(host) for host in hosts.configured(image.registry, hosts.FOLDERS)],
                 names={name: words[0] for words in reversed(lines) for name in words[1:]},
                 patience_s=SECOND_PATIENCE_S if insisting else PATIENCE_S,
-                silence=f'failed to resolve reference "{image}": dial tcp {image.registry}: i/o timeout' if known_silent else "",
+                silence=f'failed to resolve reference "{image}": dial tcp {image.registry}: i/o timeout'
+                if known_silent
+                else "",
             )
         except errors.Silent:
             self._silent_until[image.registry] = self._clock.monotonic() + SILENCE_S

@@ -12,7 +12,10 @@ PAUSE_ID = 65535
 
 
 def become(process: dict[str, Any]) -> None:
-    """An id that the machine does not have is played by the nearest that it has, as with the files of images. Raises OSError."""
+    """An id that the machine does not have is played by the nearest that it has, as with the files of images.
+
+    Raises OSError.
+    """
     wanted = int(process["user"]), process["gid"] or 0
     uid = id_maps.nearest(wanted[0])
     gid = id_maps.nearest(wanted[1], "gid_map")

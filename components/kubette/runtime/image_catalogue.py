@@ -1,12 +1,14 @@
 """Pure: the image catalogue: which programs of the machine play an image's part.
 
-It is for the cluster's own images and for work without a network (`images` has the rule). An entry says what the image's configuration would say (entrypoint,
-command, environment, stop signal, user) and which programs stand at which paths of its tree. A program is one of three: ours by name (a console
-script: `ours`), the machine's own (`host`), or a stand-in for a program the machine does not have. `described` says in words which; the words
-travel in the image's annotations, so that the kubelet's Pulled event can repeat them. Nothing pretends to be what it is not.
-An image has the tags that its makers publish, by the rules of `image_tags`.
+It is for the cluster's own images and for work without a network (`images` has the rule). An entry says what the
+image's configuration would say (entrypoint, command, environment, stop signal, user) and which programs stand at which
+paths of its tree. A program is one of three: ours by name (a console script: `ours`), the machine's own (`host`), or a
+stand-in for a program the machine does not have. `described` says in words which; the words travel in the image's
+annotations, so that the kubelet's Pulled event can repeat them. Nothing pretends to be what it is not. An image has the
+tags that its makers publish, by the rules of `image_tags`.
 
-Digests are the SHA-256 of the entry with its tag: stable over machines, restarts and pulls, as upstream's are over registries.
+Digests are the SHA-256 of the entry with its tag: stable over machines, restarts and pulls, as upstream's are over
+registries.
 """
 
 import hashlib
@@ -24,7 +26,9 @@ VERSION_VARIABLE = "KUBETTE_KUBERNETES_VERSION"
 
 @dataclass(frozen=True, slots=True)
 class Image:
-    """An image's configuration as the runtime needs it; what `config` of an OCI image holds, and what stands for its layers."""
+    """An image's configuration as the runtime needs it; what `config` of an OCI image holds, and what stands for its
+    layers.
+    """
 
     repository: str
     entrypoint: tuple[str, ...] = ()
@@ -56,7 +60,10 @@ class Image:
 
     def environment(self, tag: str) -> dict[str, str]:
         """The image's environment; a program that runs as many releases learns from the tag which one it is."""
-        return {**dict(self.env), **({self.version_variable: tag} if self.version_variable and tag[:1] in "v0123456789" else {})}
+        return {
+            **dict(self.env),
+            **({self.version_variable: tag} if self.version_variable and tag[:1] in "v0123456789" else {}),
+        }
 
 
 @dataclass(frozen=True, slots=True)
@@ -105,7 +112,9 @@ def _shell(repository: str, tags: Tags, command: str, size: int) -> Image:
         repository,
         command=(command,),
         # The machine's wget is GNU's, which does not give up for minutes.
-        programs=(("/usr/local/bin/wget", "kubette.runtime.stand_ins.wget:main"),) if name in ("busybox", "alpine") else (),
+        programs=(("/usr/local/bin/wget", "kubette.runtime.stand_ins.wget:main"),)
+        if name in ("busybox", "alpine")
+        else (),
         size=size,
         tags=tags,
         described=f"the catalogue (the machine's own shell and tools in place of {name}'s)",
@@ -120,7 +129,10 @@ def _web(repository: str, tags: Tags, host: Host) -> Image:
             env=(("PATH", f"/usr/local/apache2/bin:{PATH}"), ("HTTPD_PREFIX", "/usr/local/apache2")),
             working_dir="/usr/local/apache2",
             stop_signal="SIGWINCH",
-            programs=(("/usr/local/apache2/bin/httpd", f"{_WEB}:httpd"), ("/usr/local/bin/httpd-foreground", f"{_WEB}:httpd_foreground")),
+            programs=(
+                ("/usr/local/apache2/bin/httpd", f"{_WEB}:httpd"),
+                ("/usr/local/bin/httpd-foreground", f"{_WEB}:httpd_foreground"),
+            ),
             files=(("/usr/local/apache2/htdocs/index.html", _HTTPD_PAGE), ("/usr/local/apache2/logs/", "")),
             size=57_800_000,
             tags=tags,
@@ -139,7 +151,10 @@ def _web(repository: str, tags: Tags, host: Host) -> Image:
             ("/usr/share/nginx/html/index.html", _WELCOME),
             (
                 "/usr/share/nginx/html/50x.html",
-                "<!DOCTYPE html>\n<html><head><title>Error</title></head><body><h1>An error occurred.</h1></body></html>\n",
+                (
+                    "<!DOCTYPE html>\n<html><head><title>Error</title></head><body><h1>An error "
+                    "occurred.</h1></body></html>\n"
+                ),
             ),
             ("/etc/nginx/conf.d/default.conf", _NGINX_DEFAULT),
             ("/etc/nginx/nginx.conf", _NGINX_CONF),
@@ -148,7 +163,9 @@ def _web(repository: str, tags: Tags, host: Host) -> Image:
         ),
         size=72_100_000,
         tags=tags,
-        described="the catalogue (the machine's nginx)" if real else "the catalogue (a stand-in web server in place of nginx)",
+        described="the catalogue (the machine's nginx)"
+        if real
+        else "the catalogue (a stand-in web server in place of nginx)",
     )
 
 
@@ -184,7 +201,14 @@ def _of_the_machine() -> list[Image]:
         Image("docker.io/library/redis", command=("redis-server",), size=45_900_000, tags=image_tags.REDIS),
         Image("docker.io/library/perl", command=("perl", "-de0"), size=340_000_000, tags=image_tags.PERL),
         Image("docker.io/library/node", command=("node",), size=385_000_000, tags=image_tags.NODE),
-        Image("docker.io/curlimages/curl", entrypoint=("/entrypoint.sh",), command=("curl",), files=curl, size=9_900_000, tags=image_tags.CURL),
+        Image(
+            "docker.io/curlimages/curl",
+            entrypoint=("/entrypoint.sh",),
+            command=("curl",),
+            files=curl,
+            size=9_900_000,
+            tags=image_tags.CURL,
+        ),
     ]
     return [replace(image, described=f"the catalogue (the machine's {image.command[0]})") for image in images]
 
@@ -200,7 +224,9 @@ def entries(host: Host) -> dict[str, Image]:
             "registry.k8s.io/etcd",
             command=("etcd",),
             programs=tuple(
-                (f"{folder}/{name}", f"ours:{name}") for folder in ("/usr/local/bin", "/usr/bin") for name in ("etcd", "etcdctl", "etcdutl")
+                (f"{folder}/{name}", f"ours:{name}")
+                for folder in ("/usr/local/bin", "/usr/bin")
+                for name in ("etcd", "etcdctl", "etcdutl")
             ),
             size=22_900_000,
             version_variable="KUBETTE_ETCD_VERSION",

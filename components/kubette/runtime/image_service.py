@@ -42,7 +42,9 @@ class ImageService:
         auth = request.auth
         entry = {"username": auth.username, "password": auth.password, "auth": auth.auth}
         try:
-            given = credentials.of_entry({**entry, "identitytoken": auth.identity_token, "registrytoken": auth.registry_token})
+            given = credentials.of_entry(
+                {**entry, "identitytoken": auth.identity_token, "registrytoken": auth.registry_token}
+            )
         except errors.ImageError as error:
             raise CriError("INVALID_ARGUMENT", str(error)) from error
         # containerd answers the image's id; the kubelet shows its digest from ImageStatus.
@@ -53,7 +55,8 @@ class ImageService:
         return api_pb2.RemoveImageResponse()
 
     async def ImageFsInfo(self, request: api_pb2.ImageFsInfoRequest) -> api_pb2.ImageFsInfoResponse:
-        # The catalogue's images take no room. Store and machines are in one directory of the host, so on one file system.
+        # The catalogue's images take no room. Store and machines are in one directory of the host, so on one file
+        # system.
         used, inodes = self._store.host.usage()
         usage = api_pb2.FilesystemUsage(
             timestamp=int(self._clock.wall() * 1e9),

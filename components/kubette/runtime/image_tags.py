@@ -1,9 +1,10 @@
 """Pure: which tags an image has.
 
-A registry has some tags and not others, and a typing error in a rollout must fail as it does there (`nginx:1.161`). Nobody asks a registry here, so the
-catalogue knows for each image how its makers name what they publish: from which version line to which, how far the last number goes, the words that
-stand for a version (`latest`, `stable`, `bookworm`) and the variants that may follow either (`-alpine`, `-slim`). The newest line is ahead of today's, so
-that next year's image is found too. `str(tags)` says it all in one line: the error of a failed pull repeats it.
+A registry has some tags and not others, and a typing error in a rollout must fail as it does there (`nginx:1.161`).
+Nobody asks a registry here, so the catalogue knows for each image how its makers name what they publish: from which
+version line to which, how far the last number goes, the words that stand for a version (`latest`, `stable`, `bookworm`)
+and the variants that may follow either (`-alpine`, `-slim`). The newest line is ahead of today's, so that next year's
+image is found too. `str(tags)` says it all in one line: the error of a failed pull repeats it.
 """
 
 import re
@@ -17,7 +18,8 @@ _ANYWHERE = (r"rc\d*", r"20\d{6}(?:\.\d+)?")  # candidates, and snapshots: `nobl
 class Tags:
     """A version, a word or nothing, and any variants behind it, with dashes between them.
 
-    `first` and `last` are version lines, (1, 7) for 1.7; without them there are no versions. `variants` are regular expressions.
+    `first` and `last` are version lines, (1, 7) for 1.7; without them there are no versions. `variants` are regular
+    expressions.
     """
 
     first: tuple[int, int] = (0, 0)
@@ -37,7 +39,11 @@ class Tags:
         return all(any(re.fullmatch(variant, part) for variant in (*self.variants, *_ANYWHERE)) for part in rest)
 
     def _has_version(self, text: str) -> bool:
-        found = _VERSION.fullmatch(text.removeprefix(self.prefix)) if text.startswith(self.prefix) and any(self.last) else None
+        found = (
+            _VERSION.fullmatch(text.removeprefix(self.prefix))
+            if text.startswith(self.prefix) and any(self.last)
+            else None
+        )
         if found is None:
             return False
         major = int(found[1])
@@ -48,7 +54,11 @@ class Tags:
         return self.first <= (major, int(minor)) <= self.last and int(patch or 0) <= self.patch_max
 
     def __str__(self) -> str:
-        lines = [f"{self.prefix}{'.'.join(map(str, self.first))} to {self.prefix}{'.'.join(map(str, self.last))}"] if any(self.last) else []
+        lines = (
+            [f"{self.prefix}{'.'.join(map(str, self.first))} to {self.prefix}{'.'.join(map(str, self.last))}"]
+            if any(self.last)
+            else []
+        )
         return ", ".join([*lines, *self.words])
 
 
@@ -64,16 +74,44 @@ DEBIAN = Tags(
     (14, 15),
     13,
     (
-        "latest", "stable", "oldstable", "oldoldstable", "testing", "unstable", "sid", "experimental", "wheezy", "jessie", "stretch", "buster", "bullseye",
-        "bookworm", "trixie", "forky",
+        "latest",
+        "stable",
+        "oldstable",
+        "oldoldstable",
+        "testing",
+        "unstable",
+        "sid",
+        "experimental",
+        "wheezy",
+        "jessie",
+        "stretch",
+        "buster",
+        "bullseye",
+        "bookworm",
+        "trixie",
+        "forky",
     ),
     ("slim", "backports"),
-)  # fmt: skip
+)
 UBUNTU = Tags(
     (12, 4),
     (27, 10),
     9,
-    ("latest", "rolling", "devel", "trusty", "xenial", "bionic", "focal", "jammy", "noble", "oracular", "plucky", "questing", "resolute"),
+    (
+        "latest",
+        "rolling",
+        "devel",
+        "trusty",
+        "xenial",
+        "bionic",
+        "focal",
+        "jammy",
+        "noble",
+        "oracular",
+        "plucky",
+        "questing",
+        "resolute",
+    ),
 )
 PYTHON = Tags((2, 7), (3, 16), 25, ("latest",), ("slim", _ALPINE, _DEBIAN))
 REDIS = Tags((2, 6), (8, 12), 30, ("latest",), (_ALPINE, _DEBIAN))

@@ -1,4 +1,6 @@
-"""The root tree of a container whose image has layers: an overlay of them, or, where the kernel refuses one, a copy (containerd's `native` snapshotter)."""
+"""The root tree of a container whose image has layers: an overlay of them, or, where the kernel refuses one, a copy
+(containerd's `native` snapshotter).
+"""
 
 import contextlib
 import errno
@@ -37,7 +39,9 @@ def clear_mount_points(root: str) -> None:
 
 
 def volumes(paths: list[str], layer: str, root: str) -> list[dict[str, Any]]:
-    """Mounts for an image's VOLUMEs: they begin with what the image has there, and can be written also when the root cannot."""
+    """Mounts for an image's VOLUMEs: they begin with what the image has there, and can be written also when the root
+    cannot.
+    """
     mounts = []
     for number, path in enumerate(paths):
         source = f"{layer}/volumes/{number}"
@@ -64,10 +68,13 @@ def _overlay(trees: list[str], upper: str, work: str, root: str) -> str:
     os.makedirs(work, exist_ok=True)
     # The options must fit into one page: the numbers of descriptors are the shortest names there are.
     fds = [os.open(path, os.O_PATH) for path in (upper, work, *trees)]
-    options = f"upperdir={fds[0]},workdir={fds[1]},lowerdir={':'.join(map(str, fds[2:]))},index=off" + ("" if id_maps.is_whole() else ",userxattr")
+    options = f"upperdir={fds[0]},workdir={fds[1]},lowerdir={':'.join(map(str, fds[2:]))},index=off" + (
+        "" if id_maps.is_whole() else ",userxattr"
+    )
     os.chdir("/proc/self/fd")
     try:
-        # Without `volatile` (Linux 5.10) each container's end syncs the host's whole disk, for a layer that is never mounted again.
+        # Without `volatile` (Linux 5.10) each container's end syncs the host's whole disk, for a layer that is never
+        # mounted again.
         with contextlib.suppress(OSError):
             syscalls.mount("overlay", root, "overlay", 0, f"{options},volatile")
             return ""
@@ -134,4 +141,6 @@ def _copy_content(source: str, target: str, size: int) -> None:
                 if error.errno == errno.ENXIO:  # only a hole is left
                     return
                 raise
-            position += os.sendfile(writing.fileno(), reading.fileno(), position, reading.seek(position, os.SEEK_HOLE) - position)
+            position += os.sendfile(
+                writing.fileno(), reading.fileno(), position, reading.seek(position, os.SEEK_HOLE) - position
+            )

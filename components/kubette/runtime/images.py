@@ -1,4 +1,5 @@
-"""The images that are on this machine, and the rule by which a name becomes one (counterpart of containerd's image store).
+"""The images that are on this machine, and the rule by which a name becomes one (counterpart of containerd's image
+store).
 
 1. The cluster's own images are the catalogue's, always.
 2. Every other image is asked of its registry, and the registry's answer counts.
@@ -26,7 +27,10 @@ IMAGES_MAX = 1000  # more than the kubelet's garbage collection ever leaves
 
 @dataclass(frozen=True, slots=True)
 class Pulled:
-    """An image on the machine. `stored` and `layers` are a real one's; `tag` is the one that an entry of the catalogue was pulled by."""
+    """An image on the machine.
+
+    `stored` and `layers` are a real one's; `tag` is the one that an entry of the catalogue was pulled by.
+    """
 
     id: str
     names: Sequence[str]
@@ -55,7 +59,10 @@ class Pulled:
         """As CRI shows it."""
         user = self.entry.user.partition(":")[0] or "0"
         is_number = user.isdecimal() and len(user) <= 10
-        words = [*([f"provided by {self.entry.described}"] if self.entry.described else []), *(self.stored.notes if self.stored else ())]
+        words = [
+            *([f"provided by {self.entry.described}"] if self.entry.described else []),
+            *(self.stored.notes if self.stored else ()),
+        ]
         told = "; ".join(words).encode(errors="replace").decode()  # names of files are any bytes
         annotations = {services.PROVIDED_BY: told} if told else {}
         if self.stored is None and not image_catalogue.is_the_clusters_own(self.entry):
@@ -125,10 +132,19 @@ class Images:
         return Pulled(image.id, names, entry, stored=image, layers=self.host.layers(image))
 
     def find(self, text: str) -> Pulled | None:
-        """By id (whole, or a prefix of at least 12 digits as crictl shows), name or digest; None when it is not here."""
+        """By id (whole, or a prefix of at least 12 digits as crictl shows), name or digest;
+        None when it is not here.
+        """
         bare = text.removeprefix("sha256:")
         key = _key(text)
-        return next((one for one in self if key in one.names or (len(bare) >= 12 and one.id.removeprefix("sha256:").startswith(bare))), None)
+        return next(
+            (
+                one
+                for one in self
+                if key in one.names or (len(bare) >= 12 and one.id.removeprefix("sha256:").startswith(bare))
+            ),
+            None,
+        )
 
     async def pull(self, text: str, credentials: Credentials = Credentials()) -> str:
         """Returns the image's id. Raises CriError in containerd's words."""
@@ -171,10 +187,17 @@ class Images:
         entry = self._entry(wanted)
         known = self._catalogue.get(wanted.repository)
         if entry is None:
-            has = f"has these tags: {known.tags}" if known is not None and known.tags is not None else "does not have it"
-            raise errors.NotFound(f'failed to resolve reference "{wanted}": {wanted}: not found ({why and f"{why}, and "}the image catalogue {has})')
+            has = (
+                f"has these tags: {known.tags}" if known is not None and known.tags is not None else "does not have it"
+            )
+            raise errors.NotFound(
+                f'failed to resolve reference "{wanted}": {wanted}: not found ({why and f"{why}, and "}the image '
+                f"catalogue {has})"
+            )
         if len(self._played) >= IMAGES_MAX:
-            raise CriError("RESOURCE_EXHAUSTED", f"failed to pull image: {IMAGES_MAX} images are on this machine already")
+            raise CriError(
+                "RESOURCE_EXHAUSTED", f"failed to pull image: {IMAGES_MAX} images are on this machine already"
+            )
         pulled = _of_catalogue(entry, wanted.repository, wanted.tag or "latest", why and f", because {why}")
         self._played[pulled.tags[0]] = pulled
         self._save()

@@ -1,7 +1,8 @@
 """Addresses of pods: upstream's host-local plugin, its files included.
 
-`<directory>/<address>` holds the sandbox that owns the address and its interface; `last_reserved_ip.0` makes allocation go round robin, so that an address
-is not handed to the next pod while others still remember the last. The files survive restarts and reboots; a reservation ends with its release.
+`<directory>/<address>` holds the sandbox that owns the address and its interface; `last_reserved_ip.0` makes allocation
+go round robin, so that an address is not handed to the next pod while others still remember the last. The files survive
+restarts and reboots; a reservation ends with its release.
 """
 
 import ipaddress
@@ -41,7 +42,11 @@ class HostLocal:
             (self._directory / "last_reserved_ip.0").write_text(address)
             return address
         raise CriError(
-            "UNKNOWN", f"failed to allocate for range 0: no IP addresses available in range set: {self.gateway}-{ipaddress.IPv4Address(last)}"
+            "UNKNOWN",
+            (
+                "failed to allocate for range 0: no IP addresses available in range set: "
+                f"{self.gateway}-{ipaddress.IPv4Address(last)}"
+            ),
         )
 
     def _last(self) -> int:

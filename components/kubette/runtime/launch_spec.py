@@ -1,6 +1,8 @@
-"""Pure: what the launcher is told: a CRI configuration and an image in, one JSON-able dict out (the OCI runtime specification's place).
+"""Pure: what the launcher is told: a CRI configuration and an image in, one JSON-able dict out (the OCI runtime
+specification's place).
 
-Kept apart from the runtime's I/O so that every rule about namespaces, users, capabilities and paths is a plain function of its input.
+Kept apart from the runtime's I/O so that every rule about namespaces, users, capabilities and paths is a plain function
+of its input.
 """
 
 import posixpath
@@ -14,8 +16,8 @@ from kubette.runtime.errors import CriError
 
 # containerd's own lists, used when the kubelet gives none (proc mount type Default gives them).
 MASKED_PATHS = [
-    "/proc/asound", "/proc/acpi", "/proc/kcore", "/proc/keys", "/proc/latency_stats", "/proc/timer_list", "/proc/timer_stats", "/proc/sched_debug", "/proc/scsi",
-    "/sys/firmware", "/sys/devices/virtual/powercap",
+    "/proc/asound", "/proc/acpi", "/proc/kcore", "/proc/keys", "/proc/latency_stats", "/proc/timer_list",
+    "/proc/timer_stats", "/proc/sched_debug", "/proc/scsi", "/sys/firmware", "/sys/devices/virtual/powercap",
 ]  # fmt: skip
 READONLY_PATHS = ["/proc/bus", "/proc/fs", "/proc/irq", "/proc/sys", "/proc/sysrq-trigger"]
 # containerd 2's enable_unprivileged_ports and enable_unprivileged_icmp.
@@ -42,8 +44,9 @@ nogroup:x:65534:
 CATALOGUE_ACCOUNTS = accounts.Tables(_PASSWD, _GROUP)
 _NSSWITCH = "passwd: files\ngroup: files\nhosts: files dns\n"
 DIRECTORIES = {
-    "/etc": 0o755, "/home": 0o755, "/media": 0o755, "/mnt": 0o755, "/opt": 0o755, "/root": 0o700, "/run": 0o755, "/srv": 0o755, "/tmp": 0o1777, "/var": 0o755,
-    "/var/cache": 0o755, "/var/lib": 0o755, "/var/log": 0o755, "/var/tmp": 0o1777,
+    "/etc": 0o755, "/home": 0o755, "/media": 0o755, "/mnt": 0o755, "/opt": 0o755, "/root": 0o700, "/run": 0o755,
+    "/srv": 0o755, "/tmp": 0o1777, "/var": 0o755, "/var/cache": 0o755, "/var/lib": 0o755, "/var/log": 0o755,
+    "/var/tmp": 0o1777,
 }  # fmt: skip
 
 
@@ -64,7 +67,9 @@ def hosts_file(hostname: str, address: str) -> str:
     return "\n".join([*lines, *([f"{address}\t{hostname}"] if address else [])]) + "\n"
 
 
-def sandbox(config: api_pb2.PodSandboxConfig, network_namespace: str | None, hostname: str, files: dict[str, str]) -> dict[str, Any]:
+def sandbox(
+    config: api_pb2.PodSandboxConfig, network_namespace: str | None, hostname: str, files: dict[str, str]
+) -> dict[str, Any]:
     """The pause process: it holds ipc, uts and, when shared, pid. `files` names pid_file, error_file and pause."""
     options = config.linux.security_context.namespace_options
     own_network = options.network != api_pb2.NODE
@@ -86,7 +91,9 @@ def sandbox(config: api_pb2.PodSandboxConfig, network_namespace: str | None, hos
 
 
 def argv(config: api_pb2.ContainerConfig, image: image_catalogue.Image) -> list[str]:
-    """Docker's table of entrypoint, cmd and Kubernetes' command, args: a command replaces both, args alone replace the image's command."""
+    """Docker's table of entrypoint, cmd and Kubernetes' command, args: a command replaces both, args alone replace the
+    image's command.
+    """
     entrypoint = list(config.command) or list(image.entrypoint)
     arguments = list(config.args)
     if not arguments and not config.command:
@@ -96,7 +103,9 @@ def argv(config: api_pb2.ContainerConfig, image: image_catalogue.Image) -> list[
     return [*entrypoint, *arguments]
 
 
-def environment(config: api_pb2.ContainerConfig, image: image_catalogue.Image, tag: str, hostname: str) -> dict[str, str]:
+def environment(
+    config: api_pb2.ContainerConfig, image: image_catalogue.Image, tag: str, hostname: str
+) -> dict[str, str]:
     """The runtime's defaults, the image's variables, then the pod's. A later value wins."""
     values = {"PATH": image_catalogue.PATH}
     if config.tty:
@@ -107,13 +116,23 @@ def environment(config: api_pb2.ContainerConfig, image: image_catalogue.Image, t
     return values
 
 
-def process(config: api_pb2.ContainerConfig, image: image_catalogue.Image, tables: accounts.Tables = CATALOGUE_ACCOUNTS) -> dict[str, Any]:
+def process(
+    config: api_pb2.ContainerConfig, image: image_catalogue.Image, tables: accounts.Tables = CATALOGUE_ACCOUNTS
+) -> dict[str, Any]:
     """Who the container's processes are: shared by its first process and by exec."""
     context = config.linux.security_context
     its_user, _, its_group = image.user.partition(":")
-    user = context.run_as_username or (str(context.run_as_user.value) if context.HasField("run_as_user") else its_user or "0")
+    user = context.run_as_username or (
+        str(context.run_as_user.value) if context.HasField("run_as_user") else its_user or "0"
+    )
     # The kubelet repeats the image's user, without its group.
-    group = str(context.run_as_group.value) if context.HasField("run_as_group") else its_group if user == (its_user or "0") else ""
+    group = (
+        str(context.run_as_group.value)
+        if context.HasField("run_as_group")
+        else its_group
+        if user == (its_user or "0")
+        else ""
+    )
     account = tables.find(user, group)
     member_of = () if context.supplemental_groups_policy == api_pb2.Strict else account.member_of
     added = capabilities.recognized(context.capabilities.add_capabilities)
@@ -143,7 +162,10 @@ def check_supported(config: api_pb2.ContainerConfig) -> None:
     if context.seccomp.profile_type == api_pb2.SecurityProfile.Localhost and not context.privileged:
         raise CriError(
             "UNKNOWN",
-            f'failed to generate seccomp spec opts: cannot load seccomp profile "{context.seccomp.localhost_ref}": this runtime has only RuntimeDefault',
+            (
+                f'failed to generate seccomp spec opts: cannot load seccomp profile "{context.seccomp.localhost_ref}": '
+                "this runtime has only RuntimeDefault"
+            ),
         )
     if context.HasField("apparmor") and context.apparmor.profile_type != api_pb2.SecurityProfile.Unconfined:
         raise CriError("UNKNOWN", "failed to generate apparmor spec opts: apparmor is not supported")
@@ -172,14 +194,18 @@ def _mount(mount: api_pb2.Mount) -> dict[str, Any]:
     }
 
 
-def program_files(image: image_catalogue.Image, interpreter: str, entry_points: dict[str, str]) -> tuple[dict[str, dict[str, Any]], dict[str, str]]:
+def program_files(
+    image: image_catalogue.Image, interpreter: str, entry_points: dict[str, str]
+) -> tuple[dict[str, dict[str, Any]], dict[str, str]]:
     """The files that stand for an image's programs, and which of them can be started warm (path -> module:function)."""
     files: dict[str, dict[str, Any]] = {}
     warm: dict[str, str] = {}
     for path, program in image.programs:
         target = entry_points.get(program.removeprefix("ours:"), "") if program.startswith("ours:") else program
         if not target:
-            raise CriError("UNKNOWN", f"the catalogue names the program {program}, which is not installed on this machine")
+            raise CriError(
+                "UNKNOWN", f"the catalogue names the program {program}, which is not installed on this machine"
+            )
         files[path] = {"content": programs.script(target, interpreter), "mode": 0o755}
         warm[path] = target
     return files, warm
@@ -205,19 +231,27 @@ def image_files(image: image_catalogue.Image) -> dict[str, dict[str, Any]]:
 
 @dataclass(frozen=True, slots=True)
 class Content:
-    """What an image puts into a container: its part of the specification's `root`, the programs that start warm, and its users."""
+    """What an image puts into a container: its part of the specification's `root`, the programs that start warm, and
+    its users.
+    """
 
     root: dict[str, Any]
     programs: dict[str, str]
     tables: accounts.Tables
 
 
-def catalogue_content(image: image_catalogue.Image, interpreter: str, binds: list[str], entry_points: dict[str, str]) -> Content:
+def catalogue_content(
+    image: image_catalogue.Image, interpreter: str, binds: list[str], entry_points: dict[str, str]
+) -> Content:
     program, warm = program_files(image, interpreter, entry_points)
     directories = dict(DIRECTORIES)
     if any(path.startswith("/root/") for path in binds):
         directories["/root"] = 0o711  # the interpreter lies below it: other users must pass
-    return Content({"directories": directories, "binds": binds, "files": {**image_files(image), **program}}, warm, CATALOGUE_ACCOUNTS)
+    return Content(
+        {"directories": directories, "binds": binds, "files": {**image_files(image), **program}},
+        warm,
+        CATALOGUE_ACCOUNTS,
+    )
 
 
 def own_volumes(config: api_pb2.ContainerConfig, declared: list[str]) -> list[str]:
@@ -247,7 +281,9 @@ def container(
     taken = {m["target"].rstrip("/") for m in mounts}
     for target, source in places["etc"].items():
         if target not in taken:
-            mounts.insert(0, {"source": source, "target": target, "readonly": context.readonly_rootfs, "propagation": "rprivate"})
+            mounts.insert(
+                0, {"source": source, "target": target, "readonly": context.readonly_rootfs, "propagation": "rprivate"}
+            )
     return {
         "kind": "container",
         "hostname": "",

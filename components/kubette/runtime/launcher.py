@@ -2,9 +2,10 @@
 
     kubette-runc create SPEC.json                 ExecStart of a container's unit (Type=forking, PIDFile=)
 
-`create` joins or makes the namespaces, forks the container's first process and waits until that process has been executed or has failed; a
-failure's text goes to the spec's `error_file`. The first process is PID 1 of its own PID namespace and, once the launcher is gone, a child of the
-machine's init, which holds its pipes and its exit. Little is imported: `exec_helper` shares the last steps, and has to stay small.
+`create` joins or makes the namespaces, forks the container's first process and waits until that process has been
+executed or has failed; a failure's text goes to the spec's `error_file`. The first process is PID 1 of its own PID
+namespace and, once the launcher is gone, a child of the machine's init, which holds its pipes and its exit. Little is
+imported: `exec_helper` shares the last steps, and has to stay small.
 """
 
 import contextlib
@@ -130,7 +131,8 @@ def run(process: dict[str, Any], programs: dict[str, str], ready: Callable[[], N
     """Become the program: our own without exec (their imports are shared pages already), any other by exec."""
     environment: dict[str, str] = process["env"]
     argv: list[str] = process["argv"]
-    # A C string ends at a NUL. Python's own error for one would come too late for a program of ours, which has been reported as started by then.
+    # A C string ends at a NUL. Python's own error for one would come too late for a program of ours, which has been
+    # reported as started by then.
     for name, value in environment.items():
         if "\0" in name + value:
             raise LaunchError(f'invalid environment variable "{name}": value contains nul byte (\\x00)')
@@ -190,7 +192,9 @@ def _chdir(process: dict[str, Any], create: bool) -> None:
             os.makedirs(directory, exist_ok=True)
         os.chdir(directory)
     except OSError as error:
-        raise LaunchError(f'mkdir/chdir to cwd ("{directory}") set in config.json failed: {os.strerror(error.errno or 0).lower()}') from error
+        raise LaunchError(
+            f'mkdir/chdir to cwd ("{directory}") set in config.json failed: {os.strerror(error.errno or 0).lower()}'
+        ) from error
 
 
 def prepare(process: dict[str, Any], create_cwd: bool, agent: socket.socket | None) -> None:
@@ -212,7 +216,9 @@ def prepare(process: dict[str, Any], create_cwd: bool, agent: socket.socket | No
     try:
         identity.become(process)
     except OSError as error:
-        raise LaunchError(f"unable to setup user {process['user']}:{process['gid']}: {os.strerror(error.errno or 0).lower()}") from error
+        raise LaunchError(
+            f"unable to setup user {process['user']}:{process['gid']}: {os.strerror(error.errno or 0).lower()}"
+        ) from error
     if process["no_new_privs"]:
         _filter_calls(process)
 
@@ -260,7 +266,8 @@ def _first_process(spec: dict[str, Any], report: int, agent: socket.socket | Non
 def _pause(spec: dict[str, Any], report: int) -> NoReturn:
     """Become the program that holds the sandbox's namespaces.
 
-    SIGCHLD stays ignored across exec, so that as PID 1 of a shared PID namespace it reaps orphans, as upstream's pause does.
+    SIGCHLD stays ignored across exec, so that as PID 1 of a shared PID namespace it reaps orphans, as upstream's pause
+    does.
     """
     signal.signal(signal.SIGCHLD, signal.SIG_IGN)
     if spec["process"]["oom_score_adj"] is not None:

@@ -1,7 +1,8 @@
 """A small rtnetlink client: bridges, veth pairs, addresses, routes. Enough for a pod's network, and nothing more.
 
-Counterpart of vishvananda/netlink in upstream's CNI plugins. pyroute2 does all of this and more, for 15 MB resident in a process that lives as
-long as its machine; these are five messages. A `Netlink` speaks to the network namespace it was opened in, wherever the thread goes after.
+Counterpart of vishvananda/netlink in upstream's CNI plugins. pyroute2 does all of this and more, for 15 MB resident in
+a process that lives as long as its machine; these are five messages. A `Netlink` speaks to the network namespace it was
+opened in, wherever the thread goes after.
 """
 
 import errno
@@ -85,7 +86,9 @@ class Netlink:
     def __enter__(self) -> "Netlink":
         return self
 
-    def __exit__(self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None) -> None:
+    def __exit__(
+        self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
+    ) -> None:
         self._socket.close()
 
     def _call(self, kind: int, flags: int, body: bytes, what: str) -> bytes:
@@ -120,7 +123,16 @@ class Netlink:
         """rtnl_link_stats64's first eight counters of a link."""
         answer = self._call(_RTM_GETLINK, 0, _link() + _name(name), f"find link {name}")
         stats = attributes(answer[16:]).get(_IFLA_STATS64, b"\0" * 64)
-        names = ("rx_packets", "tx_packets", "rx_bytes", "tx_bytes", "rx_errors", "tx_errors", "rx_dropped", "tx_dropped")
+        names = (
+            "rx_packets",
+            "tx_packets",
+            "rx_bytes",
+            "tx_bytes",
+            "rx_errors",
+            "tx_errors",
+            "rx_dropped",
+            "tx_dropped",
+        )
         return dict(zip(names, struct.unpack_from("=8Q", stats), strict=True))
 
     def add_bridge(self, name: str) -> None:
@@ -168,7 +180,9 @@ class Netlink:
     def add_route(self, destination: str, prefix_length: int, index: int, gateway: str = "") -> None:
         """An IPv4 route, on the link itself or by a gateway; `0.0.0.0`/0 is the default route."""
         scope = _SCOPE_UNIVERSE if gateway else _SCOPE_LINK
-        body = struct.pack("=BBBBBBBBI", socket.AF_INET, prefix_length, 0, 0, _TABLE_MAIN, _PROTOCOL_STATIC, scope, _UNICAST, 0)
+        body = struct.pack(
+            "=BBBBBBBBI", socket.AF_INET, prefix_length, 0, 0, _TABLE_MAIN, _PROTOCOL_STATIC, scope, _UNICAST, 0
+        )
         if prefix_length:
             body += _attribute(_RTA_DST, socket.inet_aton(destination))
         if gateway:

@@ -1,9 +1,10 @@
 """The network of pods on this machine: what upstream does by CNI with the plugins bridge, host-local and portmap.
 
-The configuration is a real conflist, `/etc/cni/net.d/10-kubette.conflist`, written when the kubelet tells the pod CIDR (as containerd does with
-`conf_template`); without one the network is not ready, in containerd's words. Each pod has a veth to the bridge `cni0`, whose address is the first of
-the CIDR. A pod reaches everything, its neighbours on the same machine too, through that address (the routes of the ptp plugin): so every packet to a
-service and every answer passes the machine's own routing, where kube-proxy's rules see both, without the br_netfilter module.
+The configuration is a real conflist, `/etc/cni/net.d/10-kubette.conflist`, written when the kubelet tells the pod CIDR
+(as containerd does with `conf_template`); without one the network is not ready, in containerd's words. Each pod has a
+veth to the bridge `cni0`, whose address is the first of the CIDR. A pod reaches everything, its neighbours on the same
+machine too, through that address (the routes of the ptp plugin): so every packet to a service and every answer passes
+the machine's own routing, where kube-proxy's rules see both, without the br_netfilter module.
 """
 
 import json
@@ -48,7 +49,10 @@ class PodNetwork:
     """Attaches sandboxes' namespaces. Directories are parameters so that tests have their own."""
 
     def __init__(
-        self, configuration: Path = Path("/etc/cni/net.d"), state: Path = Path("/var/lib/cni/networks"), namespaces: Path = Path("/run/netns")
+        self,
+        configuration: Path = Path("/etc/cni/net.d"),
+        state: Path = Path("/var/lib/cni/networks"),
+        namespaces: Path = Path("/run/netns"),
     ) -> None:
         self._configuration = configuration / "10-kubette.conflist"
         self._state = state
@@ -137,12 +141,14 @@ class PodNetwork:
             index = link.index(host_end)
             assert index is not None, "the veth was just made"
             link.set_up(index, master=bridge)
-            # Where br_netfilter is at work, the bridge itself forwards what kube-proxy sends to another pod: also a pod's request to its own service.
+            # Where br_netfilter is at work, the bridge itself forwards what kube-proxy sends to another pod: also a
+            # pod's request to its own service.
             link.set_hairpin(index)
         with syscalls.in_network_namespace(namespace), netlink.Netlink() as link:
             index = link.index(INTERFACE)
             assert index is not None, "the veth's other end is in the pod"
-            # The hardware address follows from the address (upstream's GenerateHardwareAddr4): a neighbour's ARP entry stays right after reuse.
+            # The hardware address follows from the address (upstream's GenerateHardwareAddr4): a neighbour's ARP entry
+            # stays right after reuse.
             link.set_hardware_address(index, b"\x0a\x58" + socket.inet_aton(address))
             link.set_up(index)
             link.add_address(index, address, 32)
@@ -159,7 +165,11 @@ class PodNetwork:
             link.set_hardware_address(index, b"\x0a\x58" + socket.inet_aton(addresses.gateway))
         link.add_address(index, addresses.gateway, addresses.subnet.prefixlen)
         link.set_up(index)
-        for name, value in (("ip_forward", "1"), (f"conf/{BRIDGE}/send_redirects", "0"), ("conf/all/send_redirects", "0")):
+        for name, value in (
+            ("ip_forward", "1"),
+            (f"conf/{BRIDGE}/send_redirects", "0"),
+            ("conf/all/send_redirects", "0"),
+        ):
             try:
                 Path(f"/proc/sys/net/ipv4/{name}").write_text(value)
             except OSError as error:

@@ -11,7 +11,11 @@ DIAL_TIMEOUT_S = 10.0
 
 
 async def dial(namespace: str, port: int) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:
-    """A TCP connection to `localhost:port` inside the namespace (the machine's own when there is none): IPv4, then IPv6. Raises OSError."""
+    """A TCP connection to `localhost:port` inside the namespace (the machine's own when there is none): IPv4, then
+    IPv6.
+
+    Raises OSError.
+    """
     failures = []
     for family, host, name in ((socket.AF_INET, "127.0.0.1", "tcp4 127.0.0.1"), (socket.AF_INET6, "::1", "tcp6 [::1]")):
         try:
@@ -19,7 +23,10 @@ async def dial(namespace: str, port: int) -> tuple[asyncio.StreamReader, asyncio
         except OSError as error:
             reason = "i/o timeout" if isinstance(error, TimeoutError) else os.strerror(error.errno or 0).lower()
             failures.append(f"dial {name}:{port}: connect: {reason}")
-    raise OSError(f'failed to connect to localhost:{port} inside namespace "{os.path.basename(namespace)}", IPv4: {failures[0]} IPv6 {failures[1]}')
+    raise OSError(
+        f'failed to connect to localhost:{port} inside namespace "{os.path.basename(namespace)}", IPv4: {failures[0]} '
+        f"IPv6 {failures[1]}"
+    )
 
 
 async def _dial(namespace: str, family: int, host: str, port: int) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:

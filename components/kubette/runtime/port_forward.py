@@ -1,7 +1,8 @@
 """port-forward over an upgraded connection (kubelet's pkg/cri/streaming/portforward).
 
-SPDY, plain or tunnelled in a WebSocket as kubectl does since 1.31: per connection of the user's a pair of streams, `error` and `data`, with the headers `port` and
-`requestid`. Plain WebSocket (the Python and JavaScript clients): per port two channels, data and error, each begun by the port's number.
+SPDY, plain or tunnelled in a WebSocket as kubectl does since 1.31: per connection of the user's a pair of streams,
+`error` and `data`, with the headers `port` and `requestid`. Plain WebSocket (the Python and JavaScript clients): per
+port two channels, data and error, each begun by the port's number.
 """
 
 import asyncio
@@ -32,7 +33,11 @@ async def serve(request: wire.Request, dial: Dial, ports: tuple[int, ...]) -> No
     if request.is_spdy:
         if wire.choose(request.listed("x-stream-protocol-version"), (SPDY_PROTOCOL, "")) is None:
             await request.refuse(
-                403, f"unable to upgrade: unable to negotiate protocol: client supports {request.listed('x-stream-protocol-version')}"
+                403,
+                (
+                    "unable to upgrade: unable to negotiate protocol: client supports "
+                    f"{request.listed('x-stream-protocol-version')}"
+                ),
             )
             return
         await _forward_spdy(wire.SpdyServer(await request.accept_spdy(SPDY_PROTOCOL)), dial)
@@ -81,7 +86,9 @@ async def _expire(waiting: dict[str, wire.SpdyStream], request_id: str, stream: 
         await stream.reset()
 
 
-async def _forward_pair(server: wire.SpdyServer, data: wire.SpdyStream, error: wire.SpdyStream, port: int, dial: Dial) -> None:
+async def _forward_pair(
+    server: wire.SpdyServer, data: wire.SpdyStream, error: wire.SpdyStream, port: int, dial: Dial
+) -> None:
     try:
         reader, writer = await dial(port)
     except (OSError, CriError, TimeoutError) as problem:

@@ -1,7 +1,7 @@
 """What the runtime remembers of sandboxes and containers, on disk and in memory.
 
-Each has a directory with `config` (the kubelet's request, as protobuf) and `status` (JSON), as containerd keeps them: so that a runtime that
-was killed knows, when it comes back, everything that init does not.
+Each has a directory with `config` (the kubelet's request, as protobuf) and `status` (JSON), as containerd keeps them:
+so that a runtime that was killed knows, when it comes back, everything that init does not.
 """
 
 import json
@@ -141,7 +141,10 @@ class Store(Generic[R]):
         record = self.get(prefix)
         if record is None:
             raise CriError(
-                "NOT_FOUND", f'an error occurred when try to find {self._what} "{prefix}": not found' if not doing else f"{doing}: not found"
+                "NOT_FOUND",
+                f'an error occurred when try to find {self._what} "{prefix}": not found'
+                if not doing
+                else f"{doing}: not found",
             )
         return record
 

@@ -1,7 +1,8 @@
 """exec and attach over an upgraded connection (kubelet's pkg/cri/streaming/remotecommand).
 
-Channels of the WebSocket protocols: 0 stdin, 1 stdout, 2 stderr, 3 error, 4 resize; v5 adds 255, which half-closes the channel it names. On SPDY each is a stream with the
-header `streamtype`. From v4 on the error channel ends with a Status in JSON that carries the exit code; before, with a text or nothing.
+Channels of the WebSocket protocols: 0 stdin, 1 stdout, 2 stderr, 3 error, 4 resize; v5 adds 255, which half-closes the
+channel it names. On SPDY each is a stream with the header `streamtype`. From v4 on the error channel ends with a Status
+in JSON that carries the exit code; before, with a text or nothing.
 """
 
 import asyncio
@@ -21,8 +22,22 @@ STDERR = 2
 ERROR = 3
 RESIZE = 4
 CLOSE = 255
-WEBSOCKET_PROTOCOLS = ("v5.channel.k8s.io", "v4.channel.k8s.io", "v4.base64.channel.k8s.io", "channel.k8s.io", "base64.channel.k8s.io", "")
-SPDY_PROTOCOLS = ("v5.channel.k8s.io", "v4.channel.k8s.io", "v3.channel.k8s.io", "v2.channel.k8s.io", "channel.k8s.io", "")
+WEBSOCKET_PROTOCOLS = (
+    "v5.channel.k8s.io",
+    "v4.channel.k8s.io",
+    "v4.base64.channel.k8s.io",
+    "channel.k8s.io",
+    "base64.channel.k8s.io",
+    "",
+)
+SPDY_PROTOCOLS = (
+    "v5.channel.k8s.io",
+    "v4.channel.k8s.io",
+    "v3.channel.k8s.io",
+    "v2.channel.k8s.io",
+    "channel.k8s.io",
+    "",
+)
 # How long a client may take to open its streams (upstream's streamCreationTimeout).
 STREAM_CREATION_S = 30.0
 # How long a client may take to hang up after it has been told the end.
@@ -90,13 +105,22 @@ async def serve(
         protocol = wire.choose(request.listed("x-stream-protocol-version"), SPDY_PROTOCOLS)
         if protocol is None:
             await request.refuse(
-                403, f"unable to upgrade: unable to negotiate protocol: client supports {request.listed('x-stream-protocol-version')}"
+                403,
+                (
+                    "unable to upgrade: unable to negotiate protocol: client supports "
+                    f"{request.listed('x-stream-protocol-version')}"
+                ),
             )
             return
         client = _SpdyClient(wire.SpdyServer(await request.accept_spdy(protocol)), protocol)
         await client.collect(command)
     else:
-        await request.refuse(400, "you must specify at least 1 of stdin, stdout, stderr" if request.method == "GET" else "Upgrade request required")
+        await request.refuse(
+            400,
+            "you must specify at least 1 of stdin, stdout, stderr"
+            if request.method == "GET"
+            else "Upgrade request required",
+        )
         return
     await _carry(client, open_session, command, reports_exit)
 

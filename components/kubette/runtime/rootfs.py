@@ -1,10 +1,11 @@
 """A container's root tree, built by the launcher inside the container's own mount namespace.
 
 A real image brings its own (`image_tree`), and nothing of the machine's is in it.
-For one of the catalogue the root is a plain writable directory (the container's layer); the machine's system directories are laid into it read-only, `/usr` as an
-overlay so that an image's own files and volume mounts can lie inside it. Where the kernel forbids that overlay (an overlay below it
-already, an old kernel), a *skeleton* of links takes its place along the paths that must be writable. No mount made here is seen by the machine,
-and all of them go when the container's last process goes.
+For one of the catalogue the root is a plain writable directory (the container's layer); the machine's system
+directories are laid into it read-only, `/usr` as an overlay so that an image's own files and volume mounts can lie
+inside it. Where the kernel forbids that overlay (an overlay below it already, an old kernel), a *skeleton* of links
+takes its place along the paths that must be writable. No mount made here is seen by the machine, and all of them go
+when the container's last process goes.
 """
 
 import contextlib
@@ -23,8 +24,9 @@ from kubette.stdx import beneath, host_paths
 SYSTEM_DIRECTORIES = tuple(name for name in host_paths.SYSTEM_DIRECTORIES if name != "usr")
 # Configuration of the host's programs without which they do not run; all else in /etc is the container's.
 SHARED_ETC = (
-    "ssl", "pki", "alternatives", "ca-certificates", "ca-certificates.conf", "ld.so.cache", "ld.so.conf", "ld.so.conf.d", "localtime", "mime.types",
-    "terminfo", "protocols", "services", "static", f"python{sys.version_info.major}.{sys.version_info.minor}",
+    "ssl", "pki", "alternatives", "ca-certificates", "ca-certificates.conf", "ld.so.cache", "ld.so.conf",
+    "ld.so.conf.d", "localtime", "mime.types", "terminfo", "protocols", "services", "static",
+    f"python{sys.version_info.major}.{sys.version_info.minor}",
 )  # fmt: skip
 HIDDEN = "/.system"  # The links of a skeleton lead below this directory.
 DEVICES = kernel_mounts.DEVICES
@@ -42,14 +44,17 @@ def _make_target(root: str, path: str, source: str) -> str:
 
 
 def _own_directories(lower: str, upper: str, writable: list[str]) -> None:
-    """Make the directories that are to be written into ours. The kernel copies up no directory whose owner the user namespace does not map,
-    and the host's root is not mapped for an ordinary user; a directory that is in the upper layer already needs no copy."""
+    """Make the directories that are to be written into ours. The kernel copies up no directory whose owner the user
+    namespace does not map, and the host's root is not mapped for an ordinary user; a directory that is in the upper
+    layer already needs no copy.
+    """
     for path in writable:
         here = ""
         parts = os.path.dirname(path)[len(lower) :].strip("/").split("/") if path.startswith(lower + "/") else []
         for part in parts:
             here = f"{here}/{part}"
-            # Where the lower tree has no directory, the overlay can make one; what it reaches by a link has a path of its own.
+            # Where the lower tree has no directory, the overlay can make one; what it reaches by a link has a path of
+            # its own.
             if os.path.islink(lower + here) or not os.path.isdir(lower + here):
                 break
             os.makedirs(upper + here, exist_ok=True)
@@ -67,7 +72,9 @@ def _overlay(lower: str, target: str, layers: list[str], writable: list[str]) ->
                 os.makedirs(work, exist_ok=True)
                 os.chmod(upper, stat.S_IMODE(os.stat(lower).st_mode))
                 _own_directories(lower, upper, writable)
-                syscalls.mount("overlay", target, "overlay", 0, f"lowerdir={lower},upperdir={upper},workdir={work}{options}")
+                syscalls.mount(
+                    "overlay", target, "overlay", 0, f"lowerdir={lower},upperdir={upper},workdir={work}{options}"
+                )
                 return True
             except OSError:
                 continue
@@ -167,7 +174,11 @@ def _volumes(root: str, mounts: list[dict[str, Any]], shared: dict[str, int]) ->
         if not os.path.exists(source):
             raise OSError(errno.ENOENT, f"{failure}: no such file or directory")
         # A subPath lies where other containers write.
-        with beneath.opened(volume["source"]) if beneath.MARK in volume["source"] else contextlib.nullcontext(source) as pinned:
+        with (
+            beneath.opened(volume["source"])
+            if beneath.MARK in volume["source"]
+            else contextlib.nullcontext(source) as pinned
+        ):
             try:
                 target = _make_target(root, volume["target"], pinned)
             except OSError as error:
@@ -243,11 +254,16 @@ def build_for_pause(program: str) -> None:
 
 
 def build(spec: dict[str, Any]) -> None:
-    """Build the tree of `spec["root"]` and make it this mount namespace's root. The caller is alone in a new mount namespace."""
+    """Build the tree of `spec["root"]` and make it this mount namespace's root.
+
+    The caller is alone in a new mount namespace.
+    """
     tree = spec["root"]
-    # Changes of the machine's mounts reach the container (volumes mounted later), none of ours goes back, except by rshared volumes.
-    # Those are taken while they still are the machine's peers.
-    shared = {m["target"]: syscalls.clone_tree(m["source"]) for m in spec["mounts"] if m.get("propagation") == "rshared"}
+    # Changes of the machine's mounts reach the container (volumes mounted later), none of ours goes back, except by
+    # rshared volumes. Those are taken while they still are the machine's peers.
+    shared = {
+        m["target"]: syscalls.clone_tree(m["source"]) for m in spec["mounts"] if m.get("propagation") == "rshared"
+    }
     syscalls.mount("", "/", "", syscalls.MS_REC | syscalls.MS_SLAVE)
     layer = tree["layer"]
     root = tree["rootfs"]

@@ -1,7 +1,7 @@
 """runtime.v1.RuntimeService: each call found, carried out, and answered with containerd's errors.
 
-The class holds no state of its own: it joins sandboxes, containers, network, sessions and statistics. Streaming calls only hand out addresses of the
-streaming server.
+The class holds no state of its own: it joins sandboxes, containers, network, sessions and statistics. Streaming calls
+only hand out addresses of the streaming server.
 """
 
 import json
@@ -10,7 +10,18 @@ from typing import Any
 
 from kubette.cri import api_pb2
 from kubette.runtime import config as settings_module
-from kubette.runtime import containers, events, executions, pod_network, records, sandboxes, seccomp, sessions, stats, streaming
+from kubette.runtime import (
+    containers,
+    events,
+    executions,
+    pod_network,
+    records,
+    sandboxes,
+    seccomp,
+    sessions,
+    stats,
+    streaming,
+)
 from kubette.runtime.errors import CriError
 from kubette.stdx import clock, tasks
 
@@ -68,16 +79,23 @@ class RuntimeService:
         response = api_pb2.StatusResponse(
             status=api_pb2.RuntimeStatus(conditions=[runtime, network]),
             runtime_handlers=[
-                api_pb2.RuntimeHandler(name=name, features=api_pb2.RuntimeHandlerFeatures(recursive_read_only_mounts=True)) for name in ("", "runc")
+                api_pb2.RuntimeHandler(
+                    name=name, features=api_pb2.RuntimeHandlerFeatures(recursive_read_only_mounts=True)
+                )
+                for name in ("", "runc")
             ],
             features=api_pb2.RuntimeFeatures(supplemental_groups_policy=True),
         )
         if request.verbose:
             profiles = "RuntimeDefault" if seccomp.is_supported() else "unsupported"
-            response.info["config"] = json.dumps({"podCIDR": self._network.pod_cidr(), "enforcedLimits": self._enforced, "seccomp": profiles})
+            response.info["config"] = json.dumps(
+                {"podCIDR": self._network.pod_cidr(), "enforcedLimits": self._enforced, "seccomp": profiles}
+            )
         return response
 
-    async def UpdateRuntimeConfig(self, request: api_pb2.UpdateRuntimeConfigRequest) -> api_pb2.UpdateRuntimeConfigResponse:
+    async def UpdateRuntimeConfig(
+        self, request: api_pb2.UpdateRuntimeConfigRequest
+    ) -> api_pb2.UpdateRuntimeConfigResponse:
         self._network.set_pod_cidr(request.runtime_config.network_config.pod_cidr)
         return api_pb2.UpdateRuntimeConfigResponse()
 
@@ -111,7 +129,9 @@ class RuntimeService:
             await self._sandboxes.remove(sandbox)
             self._events.publish(
                 api_pb2.ContainerEventResponse(
-                    container_id=sandbox.id, container_event_type=api_pb2.CONTAINER_DELETED_EVENT, created_at=self._now_ns()
+                    container_id=sandbox.id,
+                    container_event_type=api_pb2.CONTAINER_DELETED_EVENT,
+                    created_at=self._now_ns(),
                 )
             )
         return api_pb2.RemovePodSandboxResponse()
@@ -130,7 +150,12 @@ class RuntimeService:
                 "netNsClosed": not sandbox.status.network_namespace,
             }
             response.info["info"] = json.dumps(
-                {**info, "runtimeType": "io.containerd.runc.v2", "unit": sandbox.unit, "netns": sandbox.status.network_namespace}
+                {
+                    **info,
+                    "runtimeType": "io.containerd.runc.v2",
+                    "unit": sandbox.unit,
+                    "netns": sandbox.status.network_namespace,
+                }
             )
         return response
 
@@ -146,7 +171,9 @@ class RuntimeService:
                 items.append(self._sandboxes.list_message(sandbox))
         return api_pb2.ListPodSandboxResponse(items=items)
 
-    async def UpdatePodSandboxResources(self, request: api_pb2.UpdatePodSandboxResourcesRequest) -> api_pb2.UpdatePodSandboxResourcesResponse:
+    async def UpdatePodSandboxResources(
+        self, request: api_pb2.UpdatePodSandboxResourcesRequest
+    ) -> api_pb2.UpdatePodSandboxResourcesResponse:
         sandbox = self._sandbox(request.pod_sandbox_id, "failed to find sandbox")
         sandbox.config.linux.resources.CopyFrom(request.resources)
         sandbox.config.linux.overhead.CopyFrom(request.overhead)
@@ -213,15 +240,21 @@ class RuntimeService:
                 "runtimeType": "io.containerd.runc.v2",
                 "unit": container.unit,
             }
-            response.info["info"] = json.dumps({**info, "snapshotKey": container.id, "runtimeSpec": {k: v for k, v in spec.items() if k != "root"}})
+            response.info["info"] = json.dumps(
+                {**info, "snapshotKey": container.id, "runtimeSpec": {k: v for k, v in spec.items() if k != "root"}}
+            )
         return response
 
-    async def UpdateContainerResources(self, request: api_pb2.UpdateContainerResourcesRequest) -> api_pb2.UpdateContainerResourcesResponse:
+    async def UpdateContainerResources(
+        self, request: api_pb2.UpdateContainerResourcesRequest
+    ) -> api_pb2.UpdateContainerResourcesResponse:
         container = self._container(request.container_id)
         self._containers.update_resources(container, request.linux)
         return api_pb2.UpdateContainerResourcesResponse()
 
-    async def ReopenContainerLog(self, request: api_pb2.ReopenContainerLogRequest) -> api_pb2.ReopenContainerLogResponse:
+    async def ReopenContainerLog(
+        self, request: api_pb2.ReopenContainerLogRequest
+    ) -> api_pb2.ReopenContainerLogResponse:
         container = self._running(request.container_id)
         await self._containers.reopen_log(container)
         return api_pb2.ReopenContainerLogResponse()
@@ -255,7 +288,9 @@ class RuntimeService:
         sandbox = self._sandbox(request.pod_sandbox_id, "failed to find sandbox")
         if not sandbox.status.ready:
             raise CriError("UNKNOWN", "sandbox container is not running")
-        return api_pb2.PortForwardResponse(url=self._streaming.url("portforward", streaming.PortForwardTicket(sandbox.id, tuple(request.port))))
+        return api_pb2.PortForwardResponse(
+            url=self._streaming.url("portforward", streaming.PortForwardTicket(sandbox.id, tuple(request.port)))
+        )
 
     # -- statistics and events
 
@@ -263,7 +298,9 @@ class RuntimeService:
         container = self._container(request.container_id)
         return api_pb2.ContainerStatsResponse(stats=self._stats.container(container, self._containers.layer(container)))
 
-    async def ListContainerStats(self, request: api_pb2.ListContainerStatsRequest) -> api_pb2.ListContainerStatsResponse:
+    async def ListContainerStats(
+        self, request: api_pb2.ListContainerStatsRequest
+    ) -> api_pb2.ListContainerStatsResponse:
         wanted = request.filter
         found = [
             self._stats.container(c, self._containers.layer(c))
@@ -279,7 +316,9 @@ class RuntimeService:
         sandbox = self._sandbox(request.pod_sandbox_id, "an error occurred when trying to find sandbox")
         return api_pb2.PodSandboxStatsResponse(stats=self._pod_stats(sandbox))
 
-    async def ListPodSandboxStats(self, request: api_pb2.ListPodSandboxStatsRequest) -> api_pb2.ListPodSandboxStatsResponse:
+    async def ListPodSandboxStats(
+        self, request: api_pb2.ListPodSandboxStatsRequest
+    ) -> api_pb2.ListPodSandboxStatsResponse:
         wanted = request.filter
         found = [
             self._pod_stats(s)
@@ -292,13 +331,21 @@ class RuntimeService:
         running = [c for c in self._containers.of_sandbox(sandbox.id) if c.status.state == api_pb2.CONTAINER_RUNNING]
         return self._stats.sandbox(sandbox, [(c, self._containers.layer(c)) for c in running])
 
-    async def ListMetricDescriptors(self, request: api_pb2.ListMetricDescriptorsRequest) -> api_pb2.ListMetricDescriptorsResponse:
+    async def ListMetricDescriptors(
+        self, request: api_pb2.ListMetricDescriptorsRequest
+    ) -> api_pb2.ListMetricDescriptorsResponse:
         return api_pb2.ListMetricDescriptorsResponse(descriptors=stats.DESCRIPTORS)
 
-    async def ListPodSandboxMetrics(self, request: api_pb2.ListPodSandboxMetricsRequest) -> api_pb2.ListPodSandboxMetricsResponse:
-        return api_pb2.ListPodSandboxMetricsResponse(pod_metrics=[stats.metrics(self._pod_stats(s)) for s in self._sandboxes.store if s.status.ready])
+    async def ListPodSandboxMetrics(
+        self, request: api_pb2.ListPodSandboxMetricsRequest
+    ) -> api_pb2.ListPodSandboxMetricsResponse:
+        return api_pb2.ListPodSandboxMetricsResponse(
+            pod_metrics=[stats.metrics(self._pod_stats(s)) for s in self._sandboxes.store if s.status.ready]
+        )
 
-    async def GetContainerEvents(self, request: api_pb2.GetEventsRequest) -> AsyncIterator[api_pb2.ContainerEventResponse]:
+    async def GetContainerEvents(
+        self, request: api_pb2.GetEventsRequest
+    ) -> AsyncIterator[api_pb2.ContainerEventResponse]:
         async for event in self._events.stream():
             yield event
 
@@ -331,7 +378,11 @@ class RuntimeService:
                 self._sandboxes.unit_gone(sandbox)
         for container in self._containers.store:
             unit = units.get(container.unit)
-            ended = self._containers.unit_missing(container) if unit is None else self._containers.unit_changed(container, unit)
+            ended = (
+                self._containers.unit_missing(container)
+                if unit is None
+                else self._containers.unit_changed(container, unit)
+            )
             if ended:
                 self._publish(container.id, container.status.sandbox_id, api_pb2.CONTAINER_STOPPED_EVENT)
         self._network.release_leftovers({s.id for s in self._sandboxes.store})
@@ -344,11 +395,15 @@ class RuntimeService:
     def _publish(self, container_id: str, sandbox_id: str, kind: api_pb2.ContainerEventType) -> None:
         if not self._events.watched:
             return
-        event = api_pb2.ContainerEventResponse(container_id=container_id, container_event_type=kind, created_at=self._now_ns())
+        event = api_pb2.ContainerEventResponse(
+            container_id=container_id, container_event_type=kind, created_at=self._now_ns()
+        )
         sandbox = self._sandboxes.store.get(sandbox_id)
         if sandbox is not None:
             event.pod_sandbox_status.CopyFrom(self._sandboxes.status_message(sandbox))
-            event.containers_statuses.extend(self._containers.status_message(c) for c in self._containers.of_sandbox(sandbox.id))
+            event.containers_statuses.extend(
+                self._containers.status_message(c) for c in self._containers.of_sandbox(sandbox.id)
+            )
         self._events.publish(event)
 
     def _sandbox(self, prefix: str, doing: str) -> records.Sandbox:

@@ -1,7 +1,9 @@
-"""Pod sandboxes: a pause process that holds the pod's namespaces, a pinned network namespace, an address, and the pod's files in /etc.
+"""Pod sandboxes: a pause process that holds the pod's namespaces, a pinned network namespace, an address, and the pod's
+files in /etc.
 
-Counterpart of containerd's sandbox_run.go, sandbox_stop.go, sandbox_remove.go. A sandbox is ready exactly as long as its pause process lives, which init
-tells; so a reboot makes every sandbox NotReady, as on a real node, and the kubelet makes new ones.
+Counterpart of containerd's sandbox_run.go, sandbox_stop.go, sandbox_remove.go. A sandbox is ready exactly as long as
+its pause process lives, which init tells; so a reboot makes every sandbox NotReady, as on a real node, and the kubelet
+makes new ones.
 """
 
 import json
@@ -23,7 +25,9 @@ log = logs.logger(__name__)
 
 SANDBOXES_MAX = 1000
 SHM_BYTES = 64 << 20  # docker's and containerd's default
-_CREATE_FAILED = "failed to create containerd task: failed to create shim task: OCI runtime create failed: runc create failed"
+_CREATE_FAILED = (
+    "failed to create containerd task: failed to create shim task: OCI runtime create failed: runc create failed"
+)
 
 
 def pause_program(directory: Path = Path("/run")) -> str:
@@ -38,7 +42,9 @@ def pause_program(directory: Path = Path("/run")) -> str:
 class Sandboxes:
     """Makes, stops, removes and describes sandboxes."""
 
-    def __init__(self, settings: settings_module.Settings, network: PodNetwork, init: units.Units, now: clock.Clock) -> None:
+    def __init__(
+        self, settings: settings_module.Settings, network: PodNetwork, init: units.Units, now: clock.Clock
+    ) -> None:
         self.store: records.Store[records.Sandbox] = records.Store(
             settings.cri_root / "sandboxes", records.Sandbox, api_pb2.PodSandboxConfig, records.SandboxStatus, "sandbox"
         )
@@ -67,7 +73,9 @@ class Sandboxes:
         return (sandbox.config.hostname if own else "") or socket.gethostname()
 
     def namespaces(self, sandbox: records.Sandbox) -> dict[str, str | None]:
-        """What a container of the sandbox joins; pid is the container's own unless the pod shares one or uses the machine's."""
+        """What a container of the sandbox joins; pid is the container's own unless the pod shares one or uses the
+        machine's.
+        """
         options = sandbox.config.linux.security_context.namespace_options
         held = f"/proc/{sandbox.status.pid}/ns"
         own_network = options.network != api_pb2.NODE
@@ -98,11 +106,15 @@ class Sandboxes:
         if not meta.name or not meta.uid or not meta.namespace:
             raise CriError("INVALID_ARGUMENT", "sandbox config must include metadata")
         if len(self.store) >= SANDBOXES_MAX:
-            raise CriError("RESOURCE_EXHAUSTED", f"failed to create sandbox: {SANDBOXES_MAX} sandboxes are on this machine already")
+            raise CriError(
+                "RESOURCE_EXHAUSTED", f"failed to create sandbox: {SANDBOXES_MAX} sandboxes are on this machine already"
+            )
         name = _name(meta)
         for other in self.store:
             if _name(other.config.metadata) == name:
-                raise CriError("UNKNOWN", f'failed to reserve sandbox name "{name}": name "{name}" is reserved for "{other.id}"')
+                raise CriError(
+                    "UNKNOWN", f'failed to reserve sandbox name "{name}": name "{name}" is reserved for "{other.id}"'
+                )
         status = records.SandboxStatus(created_at=int(self._clock.wall() * 1e9), runtime_handler=handler)
         sandbox = records.Sandbox(secrets.token_hex(32), config, status)
         self.store.add(sandbox)
@@ -132,7 +144,13 @@ class Sandboxes:
         if options.ipc != api_pb2.NODE:
             shm = Path(self.shm(sandbox))
             shm.mkdir(parents=True, mode=0o1777)
-            syscalls.mount("shm", str(shm), "tmpfs", syscalls.MS_NOSUID | syscalls.MS_NODEV | syscalls.MS_NOEXEC, f"mode=1777,size={SHM_BYTES}")
+            syscalls.mount(
+                "shm",
+                str(shm),
+                "tmpfs",
+                syscalls.MS_NOSUID | syscalls.MS_NODEV | syscalls.MS_NOEXEC,
+                f"mode=1777,size={SHM_BYTES}",
+            )
         (bundle / "pause").symlink_to(pause_program(self._settings.cri_state))
         places = {name: str(bundle / name) for name in ("pause", "pid_file", "error_file")}
         spec = launch_spec.sandbox(config, status.network_namespace or None, self.hostname(sandbox), places)
@@ -140,13 +158,23 @@ class Sandboxes:
             if reason := sysctls.refusal(name, spec["namespaces"]):
                 raise CriError("UNKNOWN", f"{_CREATE_FAILED}: {reason}: unknown")
         files.write_atomic(bundle / "config.json", json.dumps(spec))
-        await launch(self._init, sandbox.unit, f"cri sandbox {config.metadata.namespace}/{config.metadata.name}", bundle, "null", "journal")
+        await launch(
+            self._init,
+            sandbox.unit,
+            f"cri sandbox {config.metadata.namespace}/{config.metadata.name}",
+            bundle,
+            "null",
+            "journal",
+        )
         status.pid = int((bundle / "pid_file").read_text())
         status.ready = True
         self.store.save(sandbox)
 
     async def stop(self, sandbox: records.Sandbox) -> None:
-        """Kill the pause process and give the network back; doing it again is no error. The containers are stopped already."""
+        """Kill the pause process and give the network back; doing it again is no error.
+
+        The containers are stopped already.
+        """
         sandbox.status.ready = False
         await self._take_back(sandbox)
         self.store.save(sandbox)
@@ -192,7 +220,9 @@ class Sandboxes:
             state=sandbox.state,
             created_at=sandbox.status.created_at,
             network=api_pb2.PodSandboxNetworkStatus(ip=sandbox.status.ip),
-            linux=api_pb2.LinuxPodSandboxStatus(namespaces=api_pb2.Namespace(options=sandbox.config.linux.security_context.namespace_options)),
+            linux=api_pb2.LinuxPodSandboxStatus(
+                namespaces=api_pb2.Namespace(options=sandbox.config.linux.security_context.namespace_options)
+            ),
             labels=sandbox.labels,
             annotations=dict(sandbox.config.annotations),
             runtime_handler=sandbox.status.runtime_handler,
@@ -211,9 +241,11 @@ class Sandboxes:
 
 
 async def launch(init: units.Units, unit: str, description: str, bundle: Path, stdin: str, stdout: str) -> None:
-    """Have init run the launcher for the bundle's specification. Raises CriError with the launcher's text when the container does not start.
+    """Have init run the launcher for the bundle's specification. Raises CriError with the launcher's text when the
+    container does not start.
 
-    Whatever it raises, the caller ends the unit. It is cancelled when who asked is gone: a kubelet that is restarted, for instance.
+    Whatever it raises, the caller ends the unit. It is cancelled when who asked is gone: a kubelet that is restarted,
+    for instance.
     """
     (bundle / "error_file").unlink(missing_ok=True)
     failure = ""
@@ -257,7 +289,12 @@ def _name(meta: api_pb2.PodSandboxMetadata) -> str:
 
 def _ports(config: api_pb2.PodSandboxConfig) -> list[dict[str, Any]]:
     return [
-        {"protocol": api_pb2.Protocol.Name(p.protocol), "host_port": p.host_port, "container_port": p.container_port, "host_ip": p.host_ip}
+        {
+            "protocol": api_pb2.Protocol.Name(p.protocol),
+            "host_port": p.host_port,
+            "container_port": p.container_port,
+            "host_ip": p.host_ip,
+        }
         for p in config.port_mappings
         if p.host_port
     ]

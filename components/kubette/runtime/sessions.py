@@ -1,4 +1,5 @@
-"""One conversation with a process in a container: exec starts it, attach finds it running. What streaming carries, whatever the protocol.
+"""One conversation with a process in a container: exec starts it, attach finds it running. What streaming carries,
+whatever the protocol.
 
 Exec is in `executions`; attaching goes through init, which holds the container's pipes.
 """
@@ -44,7 +45,10 @@ class Command:
 
 
 class Attached:
-    """A container's own streams, through init. With `is_input_once` its input ends with the first who gave some; else it stays open for the next."""
+    """A container's own streams, through init.
+
+    With `is_input_once` its input ends with the first who gave some; else it stays open for the next.
+    """
 
     def __init__(self, attachment: init_client.Attachment, exit_code: Any, is_input_once: bool) -> None:
         self._attachment = attachment

@@ -1,7 +1,8 @@
 """Pure: SPDY/3.1 as the streaming endpoints of Kubernetes speak it (the server's side of moby/spdystream).
 
-`Connection.feed` takes bytes and answers events; its methods answer the bytes to send. Flow control is announced by neither side of spdystream and ignored
-by both; so it is here. Header blocks are compressed with the dictionary of SPDY/3 (draft-mbelshe-httpbis-spdy-00, 2.6.10.1), one zlib stream a direction.
+`Connection.feed` takes bytes and answers events; its methods answer the bytes to send. Flow control is announced by
+neither side of spdystream and ignored by both; so it is here. Header blocks are compressed with the dictionary of
+SPDY/3 (draft-mbelshe-httpbis-spdy-00, 2.6.10.1), one zlib stream a direction.
 """
 
 import struct
@@ -24,17 +25,21 @@ HEADER_BYTES_MAX = 64 << 10
 STREAMS_MAX = 1000
 
 _WORDS = (
-    "options head post put delete trace accept accept-charset accept-encoding accept-language accept-ranges age allow authorization cache-control "
-    "connection content-base content-encoding content-language content-length content-location content-md5 content-range content-type date etag expect "
-    "expires from host if-match if-modified-since if-none-match if-range if-unmodified-since last-modified location max-forwards pragma "
-    "proxy-authenticate proxy-authorization range referer retry-after server te trailer transfer-encoding upgrade user-agent vary via warning "
-    "www-authenticate method get status 200_OK version HTTP/1.1 url public set-cookie keep-alive origin"
+    "options head post put delete trace accept accept-charset accept-encoding accept-language accept-ranges age allow "
+    "authorization cache-control connection content-base content-encoding content-language content-length "
+    "content-location content-md5 content-range content-type date etag expect expires from host if-match "
+    "if-modified-since if-none-match if-range if-unmodified-since last-modified location max-forwards pragma "
+    "proxy-authenticate proxy-authorization range referer retry-after server te trailer transfer-encoding upgrade "
+    "user-agent vary via warning www-authenticate method get status 200_OK version HTTP/1.1 url public set-cookie "
+    "keep-alive origin"
 )
 _TAIL = (
-    "100101201202205206300302303304305306307402405406407408409410411412413414415416417502504505203 Non-Authoritative Information204 No Content301 Moved "
-    "Permanently400 Bad Request401 Unauthorized403 Forbidden404 Not Found500 Internal Server Error501 Not Implemented503 Service UnavailableJan Feb Mar Apr "
-    "May Jun Jul Aug Sept Oct Nov Dec 00:00:00 Mon, Tue, Wed, Thu, Fri, Sat, Sun, GMTchunked,text/html,image/png,image/jpg,image/gif,application/xml,"
-    "application/xhtml+xml,text/plain,text/javascript,publicprivatemax-age=gzip,deflate,sdchcharset=utf-8charset=iso-8859-1,utf-,*,enq=0."
+    "100101201202205206300302303304305306307402405406407408409410411412413414415416417502504505203 Non-Authoritative "
+    "Information204 No Content301 Moved Permanently400 Bad Request401 Unauthorized403 Forbidden404 Not Found500 "
+    "Internal Server Error501 Not Implemented503 Service UnavailableJan Feb Mar Apr May Jun Jul Aug Sept Oct Nov Dec "
+    "00:00:00 Mon, Tue, Wed, Thu, Fri, Sat, Sun, GMTchunked,text/html,image/png,image/jpg,image/gif,application/xml,"
+    "application/xhtml+xml,text/plain,text/javascript,publicprivatemax-age=gzip,deflate,"
+    "sdchcharset=utf-8charset=iso-8859-1,utf-,*,enq=0."
 )
 DICTIONARY = b"".join(struct.pack("!I", len(w)) + w.replace("_", " ").encode() for w in _WORDS.split()) + _TAIL.encode()
 

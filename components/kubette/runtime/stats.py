@@ -1,7 +1,9 @@
-"""Usage of containers and pods, from /proc: CPU by processes' own clocks, memory by their proportional share, network by the pod's interface.
+"""Usage of containers and pods, from /proc: CPU by processes' own clocks, memory by their proportional share, network
+by the pod's interface.
 
-Cgroups are not asked: without root there are none to ask, and the figures must mean the same on every machine. Processes belong to a container by its
-PID namespace, or, where it shares one, by descent. What a process shares with others (a warm-started program shares most of it) counts proportionally.
+Cgroups are not asked: without root there are none to ask, and the figures must mean the same on every machine.
+Processes belong to a container by its PID namespace, or, where it shares one, by descent. What a process shares with
+others (a warm-started program shares most of it) counts proportionally.
 """
 
 import os
@@ -104,7 +106,9 @@ class Collector:
         anonymous = sum(share[1] for share in shares)
         swapped = sum(share[2] for share in shares)
         cpu = api_pb2.CpuUsage(timestamp=now_ns, usage_core_nano_seconds=_value(cpu_ns), usage_nano_cores=_value(rate))
-        memory = api_pb2.MemoryUsage(timestamp=now_ns, working_set_bytes=_value(used), usage_bytes=_value(used), rss_bytes=_value(anonymous))
+        memory = api_pb2.MemoryUsage(
+            timestamp=now_ns, working_set_bytes=_value(used), usage_bytes=_value(used), rss_bytes=_value(anonymous)
+        )
         return cpu, memory, api_pb2.SwapUsage(timestamp=now_ns, swap_usage_bytes=_value(swapped)), len(members)
 
     def container(self, container: records.Container, layer: Path) -> api_pb2.ContainerStats:
@@ -113,7 +117,10 @@ class Collector:
         used, inodes = _layer_usage(layer)
         return api_pb2.ContainerStats(
             attributes=api_pb2.ContainerAttributes(
-                id=container.id, metadata=container.config.metadata, labels=container.labels, annotations=dict(container.config.annotations)
+                id=container.id,
+                metadata=container.config.metadata,
+                labels=container.labels,
+                annotations=dict(container.config.annotations),
             ),
             cpu=cpu,
             memory=memory,
@@ -126,7 +133,9 @@ class Collector:
             ),
         )
 
-    def sandbox(self, sandbox: records.Sandbox, containers: list[tuple[records.Container, Path]]) -> api_pb2.PodSandboxStats:
+    def sandbox(
+        self, sandbox: records.Sandbox, containers: list[tuple[records.Container, Path]]
+    ) -> api_pb2.PodSandboxStats:
         """PodSandboxStats: the pause process and the pod's containers."""
         cpu, memory, _, count = self._usage(sandbox.id, sandbox.status.pid)
         parts = [self.container(container, layer) for container, layer in containers]
@@ -136,14 +145,22 @@ class Collector:
             getattr(memory, name).value += sum(getattr(p.memory, name).value for p in parts)
         count += sum(len(self._members(c.status.pid)) for c, _ in containers)
         linux = api_pb2.LinuxPodSandboxStats(
-            cpu=cpu, memory=memory, process=api_pb2.ProcessUsage(timestamp=cpu.timestamp, process_count=_value(count)), containers=parts
+            cpu=cpu,
+            memory=memory,
+            process=api_pb2.ProcessUsage(timestamp=cpu.timestamp, process_count=_value(count)),
+            containers=parts,
         )
         interface = _interface(sandbox)
         if interface is not None:
-            linux.network.CopyFrom(api_pb2.NetworkUsage(timestamp=cpu.timestamp, default_interface=interface, interfaces=[interface]))
+            linux.network.CopyFrom(
+                api_pb2.NetworkUsage(timestamp=cpu.timestamp, default_interface=interface, interfaces=[interface])
+            )
         return api_pb2.PodSandboxStats(
             attributes=api_pb2.PodSandboxAttributes(
-                id=sandbox.id, metadata=sandbox.config.metadata, labels=sandbox.labels, annotations=dict(sandbox.config.annotations)
+                id=sandbox.id,
+                metadata=sandbox.config.metadata,
+                labels=sandbox.labels,
+                annotations=dict(sandbox.config.annotations),
             ),
             linux=linux,
         )

@@ -1,8 +1,9 @@
 """The streaming server: where exec, attach and port-forward go after CRI has handed out an address.
 
-It listens on 127.0.0.1 only. An address carries a token that is good for one connection within a minute (upstream's streaming request cache); kubelet and API
-server pass the upgraded connection through as bytes, so that this module meets the user's own client: WebSocket (v5, v4 and older sub-protocols), SPDY/3.1,
-and SPDY tunnelled in a WebSocket. After the head of one request the connection is no HTTP any more.
+It listens on 127.0.0.1 only. An address carries a token that is good for one connection within a minute (upstream's
+streaming request cache); kubelet and API server pass the upgraded connection through as bytes, so that this module
+meets the user's own client: WebSocket (v5, v4 and older sub-protocols), SPDY/3.1, and SPDY tunnelled in a WebSocket.
+After the head of one request the connection is no HTTP any more.
 """
 
 import asyncio
@@ -121,4 +122,6 @@ class Server:
             dial: Callable[[int], Awaitable[Any]] = lambda port: self._backend.dial(ticket.sandbox_id, port)  # noqa: E731
             await port_forward.serve(request, dial, ticket.ports)
         else:
-            await remote_command.serve(request, lambda: self._backend.session(ticket), ticket.command, isinstance(ticket, ExecTicket))
+            await remote_command.serve(
+                request, lambda: self._backend.session(ticket), ticket.command, isinstance(ticket, ExecTicket)
+            )

@@ -1,7 +1,7 @@
 """The Linux system calls of container making that Python 3.11 does not offer: mount, namespaces, capabilities, prctl.
 
-Thin and typed; every failure is an OSError with the call's name. Used by the launcher (one thread) and, for `in_network_namespace`,
-by the runtime's loop thread.
+Thin and typed; every failure is an OSError with the call's name. Used by the launcher (one thread) and, for
+`in_network_namespace`, by the runtime's loop thread.
 """
 
 import ctypes
@@ -66,7 +66,9 @@ def _check(result: int, call: str) -> int:
 
 def mount(source: str, target: str, kind: str = "", flags: int = 0, data: str = "") -> None:
     """mount(2)."""
-    code = _libc().mount(source.encode(), target.encode(), kind.encode() or None, ctypes.c_ulong(flags), data.encode() or None)
+    code = _libc().mount(
+        source.encode(), target.encode(), kind.encode() or None, ctypes.c_ulong(flags), data.encode() or None
+    )
     _check(code, f"mount {source or kind} to {target}")
 
 
@@ -76,7 +78,9 @@ def umount(target: str, flags: int = MNT_DETACH) -> None:
 
 
 def bind(source: str, target: str, readonly: bool = False, recursive: bool = True) -> None:
-    """Bind `source` over `target`; `readonly` covers the mount itself, as runc's does (its submounts keep their own flags)."""
+    """Bind `source` over `target`; `readonly` covers the mount itself, as runc's does (its submounts keep their own
+    flags).
+    """
     mount(source, target, "", MS_BIND | (MS_REC if recursive else 0))
     if readonly:
         remount_readonly(target)
@@ -90,7 +94,9 @@ def clone_tree(source: str, recursive: bool = True) -> int:
 
 def attach_tree(fd: int, target: str) -> None:
     """move_mount(2)."""
-    _check(_libc().syscall(_MOVE_MOUNT, fd, b"", _AT_FDCWD, target.encode(), _FROM_DESCRIPTOR), f"move_mount to {target}")
+    _check(
+        _libc().syscall(_MOVE_MOUNT, fd, b"", _AT_FDCWD, target.encode(), _FROM_DESCRIPTOR), f"move_mount to {target}"
+    )
 
 
 def remount_readonly(target: str) -> None:

@@ -1,7 +1,7 @@
 """init as the runtime sees it: one connection that carries calls and events, made again when it is lost.
 
-PID 1 outlives the runtime, so events may have happened while nobody listened: `listen` begins with the list of units and then follows the
-events (snapshot, then ordered changes, as everywhere in this project).
+PID 1 outlives the runtime, so events may have happened while nobody listened: `listen` begins with the list of units
+and then follows the events (snapshot, then ordered changes, as everywhere in this project).
 """
 
 import asyncio
@@ -21,7 +21,12 @@ RECONNECT_S = 0.5
 class Units:
     """Calls and events of the machine's init. `listen` must run for calls to work."""
 
-    def __init__(self, socket_path: str, changed: Callable[[dict[str, Any]], None], listed: Callable[[dict[str, dict[str, Any]]], None]) -> None:
+    def __init__(
+        self,
+        socket_path: str,
+        changed: Callable[[dict[str, Any]], None],
+        listed: Callable[[dict[str, dict[str, Any]]], None],
+    ) -> None:
         self._path = socket_path
         self._changed = changed
         self._listed = listed
@@ -61,7 +66,8 @@ class Units:
     async def start(self, name: str, properties: dict[str, Any]) -> None:
         """Make a unit and wait until it has started. Raises InitError.
 
-        Whoever is cancelled meanwhile gets to know when init is ready with it: a unit can be ended when all its processes are known.
+        Whoever is cancelled meanwhile gets to know when init is ready with it: a unit can be ended when all its
+        processes are known.
         """
         await tasks.uninterrupted(self.call("StartTransientUnit", name=name, properties=properties))
 

@@ -1,6 +1,7 @@
 """Upgraded connections: the HTTP head, then messages of a WebSocket or the bytes of a SPDY connection.
 
-A `Request` answers 101 and gives a `Bytes` (SPDY, plain or tunnelled in a WebSocket) or a `Messages` (WebSocket); both have back-pressure by `drain`.
+A `Request` answers 101 and gives a `Bytes` (SPDY, plain or tunnelled in a WebSocket) or a `Messages` (WebSocket); both
+have back-pressure by `drain`.
 """
 
 import asyncio
@@ -18,7 +19,8 @@ from kubette.runtime import spdy
 log = logs.logger(__name__)
 
 READ_BYTES = 64 << 10
-# What upstream's server takes (the limit of golang.org/x/net/websocket): the Python client sends what it is given as one message.
+# What upstream's server takes (the limit of golang.org/x/net/websocket): the Python client sends what it is given as
+# one message.
 MESSAGE_BYTES_MAX = 32 << 20
 PROTOCOL_ERRORS = (spdy.ProtocolError, ValueError)
 
@@ -51,7 +53,9 @@ class Request:
         return Bytes(self._client.reader, self._client.writer)
 
     async def _switch(self, headers: dict[str, str]) -> None:
-        await self._client.answer(101, [("Connection", "Upgrade"), *((name, value) for name, value in headers.items() if value)])
+        await self._client.answer(
+            101, [("Connection", "Upgrade"), *((name, value) for name, value in headers.items() if value)]
+        )
 
 
 def report(error: BaseException) -> None:
@@ -95,7 +99,9 @@ class Messages:
 
     async def send(self, data: bytes, text: bool = False) -> None:
         if self._frames.state is ConnectionState.OPEN:
-            self._writer.write(self._frames.send(events.TextMessage(data.decode()) if text else events.BytesMessage(data)))
+            self._writer.write(
+                self._frames.send(events.TextMessage(data.decode()) if text else events.BytesMessage(data))
+            )
             await self._writer.drain()
 
     async def close(self, code: int = CloseReason.NORMAL_CLOSURE, reason: str = "") -> None:
@@ -177,7 +183,10 @@ class SpdyStream:
 
 
 class SpdyServer:
-    """The server's end of a SPDY connection over raw or tunnelled bytes. Iterating reads the connection and yields the streams the client opens."""
+    """The server's end of a SPDY connection over raw or tunnelled bytes.
+
+    Iterating reads the connection and yields the streams the client opens.
+    """
 
     def __init__(self, transport: Bytes | Messages) -> None:
         self._transport = transport

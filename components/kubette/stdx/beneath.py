@@ -1,6 +1,8 @@
-"""Paths below a directory that somebody else writes to, opened so that no link leads out of it, whenever it is put there (openat2's RESOLVE_NO_SYMLINKS).
+"""Paths below a directory that somebody else writes to, opened so that no link leads out of it, whenever it is put
+there (openat2's RESOLVE_NO_SYMLINKS).
 
-As text such a path is `FOLDER/./REST`: to everybody else the same path, to us the place from which on there must be no link.
+As text such a path is `FOLDER/./REST`: to everybody else the same path, to us the place from which on there must be no
+link.
 """
 
 import contextlib
@@ -14,7 +16,10 @@ MARK = "/./"
 
 @contextlib.contextmanager
 def opened(path: str, folder_mode: int | None = None) -> Iterator[str]:
-    """A name that means this very file while the block runs. With `folder_mode` what is missing is made. Raises OSError, ELOOP for a link."""
+    """A name that means this very file while the block runs.
+
+    With `folder_mode` what is missing is made. Raises OSError, ELOOP for a link.
+    """
     folder, _, rest = path.partition(MARK)
     here = os.open(folder, os.O_PATH | os.O_CLOEXEC)
     try:

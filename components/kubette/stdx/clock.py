@@ -1,7 +1,8 @@
 """The one place where the program asks what time it is.
 
-`monotonic` is real time, for what waits for a network, a disk or a process. `wall` is the time of day of the machine, which `kubette clock` moves;
-where nobody has moved it, as on the host, it is the kernel's. Waits that follow the cluster's clock are in `cluster_time`.
+`monotonic` is real time, for what waits for a network, a disk or a process. `wall` is the time of day of the machine,
+which `kubette clock` moves; where nobody has moved it, as on the host, it is the kernel's. Waits that follow the
+cluster's clock are in `cluster_time`.
 """
 
 import datetime

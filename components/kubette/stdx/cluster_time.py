@@ -1,11 +1,13 @@
-"""Waiting on the cluster's clock: for what Kubernetes itself lets take time (a back-off, a toleration, a schedule), never for an answer.
+"""Waiting on the cluster's clock: for what Kubernetes itself lets take time (a back-off, a toleration, a schedule),
+never for an answer.
 
-Cluster time is real time plus a lead that only grows. An `Alarm` is a timer of the event loop that is set anew when the clock is.
-A process hears of that by the bell, a named pipe that it keeps open for reading: when a writer comes and goes, the kernel tells every reader that
-the pipe was hung up. So there is no daemon and no polling, and no inotify instance, of which a user has fewer than his clusters have processes.
+Cluster time is real time plus a lead that only grows. An `Alarm` is a timer of the event loop that is set anew when the
+clock is. A process hears of that by the bell, a named pipe that it keeps open for reading: when a writer comes and
+goes, the kernel tells every reader that the pipe was hung up. So there is no daemon and no polling, and no inotify
+instance, of which a user has fewer than his clusters have processes.
 
-Heartbeats stay in real time, since their senders may know nothing of this clock. So whoever judges silence by cluster time also waits for
-SILENCE_S_MIN of real silence: no step, however long, kills the living.
+Heartbeats stay in real time, since their senders may know nothing of this clock. So whoever judges silence by cluster
+time also waits for SILENCE_S_MIN of real silence: no step, however long, kills the living.
 """
 
 import asyncio
@@ -29,7 +31,9 @@ def lead_s() -> float:
 
 
 def less_skipped(delay_s: float, skipped_s: float) -> float:
-    """For a delay that was reckoned at some moment of a piece of work, during which time was skipped: better too early than a step too late."""
+    """For a delay that was reckoned at some moment of a piece of work, during which time was skipped: better too early
+    than a step too late.
+    """
     return max(delay_s - skipped_s, min(delay_s, HURRIED_S_MIN))
 
 
@@ -96,7 +100,10 @@ async def sleep(seconds: float) -> None:
 
 @contextlib.contextmanager
 def followed(loop: asyncio.AbstractEventLoop) -> Iterator[None]:
-    """While the block runs, this process hears when the clock is set. Outside a cluster there is no bell, and nothing to hear."""
+    """While the block runs, this process hears when the clock is set.
+
+    Outside a cluster there is no bell, and nothing to hear.
+    """
     bell = -1
 
     def listen() -> None:

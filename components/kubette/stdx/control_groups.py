@@ -1,6 +1,8 @@
-"""Limits and counters of a machine's cgroups, the same for version 1 (a hierarchy for each controller) and version 2 (one for all).
+"""Limits and counters of a machine's cgroups, the same for version 1 (a hierarchy for each controller) and version 2
+(one for all).
 
-A group is named by its path, as /proc/PID/cgroup shows it. What the machine has no controller for is left out; `Tree.controllers` says what it has.
+A group is named by its path, as /proc/PID/cgroup shows it. What the machine has no controller for is left out;
+`Tree.controllers` says what it has.
 """
 
 import contextlib
@@ -109,7 +111,11 @@ class Tree:
         self.version = 2 if mount_point and (mount_point / "cgroup.controllers").exists() else 1
         roots: dict[str, Path] = {}
         if mount_point and self.version == 2:
-            roots = {name: mount_point for name in _text(mount_point / "cgroup.subtree_control").split() if name in CONTROLLERS}
+            roots = {
+                name: mount_point
+                for name in _text(mount_point / "cgroup.subtree_control").split()
+                if name in CONTROLLERS
+            }
         elif mount_point:
             roots = {name: mount_point / old for name, old in CONTROLLERS.items()}
         self._roots = {name: root for name, root in roots.items() if os.access(root / "cgroup.procs", os.W_OK)}
@@ -205,7 +211,9 @@ class Tree:
     def remove(self, group: str) -> None:
         """With the groups inside; those that still have a process stay."""
         # On cgroup v1 containers also have cgroups in the hierarchies that limit nothing.
-        roots = {root for own in self._roots.values() for root in ([own] if self.version == 2 else own.parent.iterdir())}
+        roots = {
+            root for own in self._roots.values() for root in ([own] if self.version == 2 else own.parent.iterdir())
+        }
         for root in roots:
             for folder, _, _ in os.walk(root / _relative(group), topdown=False):
                 with contextlib.suppress(OSError):
@@ -218,14 +226,20 @@ class Tree:
         return next((path for _, names, path in lines if wanted in names.split(",")), "")
 
     def _lines(self, controller: str, group: str, name: str) -> list[list[str]]:
-        return [line.split() for line in _text(self._folder(controller, group) / name).splitlines()] if controller in self._roots else []
+        return (
+            [line.split() for line in _text(self._folder(controller, group) / name).splitlines()]
+            if controller in self._roots
+            else []
+        )
 
     def has_killed_for_memory(self, group: str) -> bool:
         lines = self._lines("memory", group, "memory.events" if self.version == 2 else "memory.oom_control")
         return any(name == "oom_kill" and count != "0" for name, count in lines)
 
     def throttling(self, group: str) -> tuple[int, int, float] | None:
-        """Periods, those of them in which it was held back, and for how many seconds; None for a group that never had a quota."""
+        """Periods, those of them in which it was held back, and for how many seconds; None for a group that never had a
+        quota.
+        """
         counted = {name: int(count) for name, count in self._lines("cpu", group, "cpu.stat")}
         if not counted.get("nr_periods"):
             return None
@@ -239,7 +253,9 @@ class Tree:
         """By device (`8:0`), under the names of version 2: `rios`, `wios`, `rbytes`, `wbytes`."""
         found: dict[str, dict[str, int]] = {}
         for device, *pairs in self._lines("io", group, "io.stat"):
-            found[device] = {name: int(count) for name, _, count in (pair.partition("=") for pair in pairs) if count.isdigit()}
+            found[device] = {
+                name: int(count) for name, _, count in (pair.partition("=") for pair in pairs) if count.isdigit()
+            }
         for unit, name in (("ios", "blkio.throttle.io_serviced"), ("bytes", "blkio.throttle.io_service_bytes")):
             for device, kind, *counts in self._lines("io", group, name):
                 if kind in ("Read", "Write"):

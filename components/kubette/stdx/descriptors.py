@@ -1,6 +1,7 @@
 """Descriptors of processes, and of files that are in memory alone.
 
-`os` has both, unless Python was built for Linux systems older than they are, as those of conda-forge and of uv are: then the kernel is asked directly.
+`os` has both, unless Python was built for Linux systems older than they are, as those of conda-forge and of uv are:
+then the kernel is asked directly.
 """
 
 import os

@@ -1,7 +1,9 @@
-"""Pure: YAML as Go's programs read and write it (sigs.k8s.io/yaml over go-yaml v2, a port of libyaml): the same documents are refused in the same words,
-and a scalar means what it means there: `y` and `on` are true, `0o17` and `017` are 15, `=`, dates and `12:30` are text, and all is what JSON can say.
+"""Pure: YAML as Go's programs read and write it (sigs.k8s.io/yaml over go-yaml v2, a port of libyaml): the same
+documents are refused in the same words, and a scalar means what it means there: `y` and `on` are true, `0o17` and `017`
+are 15, `=`, dates and `12:30` are text, and all is what JSON can say.
 
-A program's configuration is the first document of its file; what stands behind it is for others. Documents without content do not count.
+A program's configuration is the first document of its file; what stands behind it is for others. Documents without
+content do not count.
 """
 
 import functools
@@ -34,7 +36,9 @@ class YamlError(ValueError):
 
 @dataclass(frozen=True, slots=True)
 class Document:
-    """One of a file's, with the line where its content begins (from 1), and the complaints of a strict reader: `line 6: key "a" already set in map`."""
+    """One of a file's, with the line where its content begins (from 1), and the complaints of a strict reader:
+    `line 6: key "a" already set in map`.
+    """
 
     value: Any
     line: int = 1
@@ -42,7 +46,10 @@ class Document:
 
 
 def load(content: str | bytes, strict: bool = False) -> Any:
-    """The first document; None where there is none. Raises YamlError, with `strict` also for a key that is given twice (else the last one counts)."""
+    """The first document; None where there is none.
+
+    Raises YamlError, with `strict` also for a key that is given twice (else the last one counts).
+    """
     first = next(documents(content), None)
     return _value(first, strict) if first else None
 
@@ -245,7 +252,10 @@ def _dumper() -> Any:
 
 
 def _words(error: Exception, text: str = "") -> str:
-    """What go-yaml says of the same mistake in `text`. It counts lines from 0, but for its scanner's, and does not speak of line 0."""
+    """What go-yaml says of the same mistake in `text`.
+
+    It counts lines from 0, but for its scanner's, and does not speak of line 0.
+    """
     from yaml.composer import ComposerError
     from yaml.reader import ReaderError
     from yaml.scanner import ScannerError

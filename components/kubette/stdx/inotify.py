@@ -1,7 +1,7 @@
 """Being told of changed files by the kernel (Linux inotify), as an awaitable.
 
-One `Watcher` watches any number of paths; `wait` returns when something happened since the last `wait`. What happened is not told:
-whoever waits reads the files again (level-triggered), so that a lost or doubled event does no harm.
+One `Watcher` watches any number of paths; `wait` returns when something happened since the last `wait`. What happened
+is not told: whoever waits reads the files again (level-triggered), so that a lost or doubled event does no harm.
 """
 
 import asyncio

@@ -1,9 +1,11 @@
-"""The kernel's packet filter by netlink, without a program: tables, chains, sets and rules of nf_tables, written in one transaction.
+"""The kernel's packet filter by netlink, without a program: tables, chains, sets and rules of nf_tables, written in one
+transaction.
 
-Counterpart of libnftnl, for IPv4 and for what our processes write: who may talk to whom, and ports that lead elsewhere. A rule is a list of expressions that
-load something into a register, compare it, and end in a verdict; the functions here make one each. What is written shows in `nft list ruleset`.
-pyroute2 can do this too, for 15 MB resident in processes that live as long as their machine. It works in every network namespace whose owner
-one is, so for an ordinary user too.
+Counterpart of libnftnl, for IPv4 and for what our processes write: who may talk to whom, and ports that lead elsewhere.
+A rule is a list of expressions that load something into a register, compare it, and end in a verdict; the functions
+here make one each. What is written shows in `nft list ruleset`. pyroute2 can do this too, for 15 MB resident in
+processes that live as long as their machine. It works in every network namespace whose owner one is, so for an ordinary
+user too.
 """
 
 import errno
@@ -282,7 +284,9 @@ def jump(chain: str) -> Expression:
 def lead_to(address: str, port: int) -> Expression:
     """DNAT, in a chain of the kind nat."""
     where = _value(_REGISTER, socket.inet_aton(address)) + _value(_NEXT_REGISTER, struct.pack("!H", port))
-    return where + _expression("nat", _number(1, 1), _number(2, socket.AF_INET), _number(3, _REGISTER), _number(5, _NEXT_REGISTER))
+    return where + _expression(
+        "nat", _number(1, 1), _number(2, socket.AF_INET), _number(3, _REGISTER), _number(5, _NEXT_REGISTER)
+    )
 
 
 def hand_to(address: str, port: int) -> Expression:
@@ -320,7 +324,10 @@ def is_new() -> Expression:
 
 
 def intrudes_on_loopback() -> Expression:
-    """Passes what others send to this machine's loopback themselves, which `route_localnet` lets in. What was led there from a port is not meant."""
+    """Passes what others send to this machine's loopback themselves, which `route_localnet` lets in.
+
+    What was led there from a port is not meant.
+    """
     from_elsewhere = source() + differs(LOOPBACK) + destination() + equals(LOOPBACK)
     return from_elsewhere + is_new() + led_elsewhere() + equals(bytes(4))
 
@@ -329,7 +336,10 @@ def intrudes_on_loopback() -> Expression:
 
 
 class Batch:
-    """Changes to one table that the kernel makes together, or not at all. What is referred to must have been made before."""
+    """Changes to one table that the kernel makes together, or not at all.
+
+    What is referred to must have been made before.
+    """
 
     def __init__(self, table: str, family: int = socket.AF_INET) -> None:
         self._table = table
@@ -359,11 +369,16 @@ class Batch:
         self._add(_NEWCHAIN, _CREATE, _text(1, self._table), _text(3, name), where, _number(5, ACCEPT), _text(7, kind))
 
     def rule(self, chain: str, *expressions: Expression, comment: str = "") -> None:
-        note = [_attribute(7, b"\0" + bytes([len(text) + 1]) + text + b"\0")] if (text := comment.encode()[:120]) else []
+        note = (
+            [_attribute(7, b"\0" + bytes([len(text) + 1]) + text + b"\0")] if (text := comment.encode()[:120]) else []
+        )
         self._add(_NEWRULE, _CREATE | _APPEND, _text(1, self._table), _text(2, chain), _nest(4, *expressions), *note)
 
     def empty(self, maps: Iterable[str]) -> None:
-        """Take every rule of the table away, and the elements of these maps. Chains stay, and sets with what they remember."""
+        """Take every rule of the table away, and the elements of these maps.
+
+        Chains stay, and sets with what they remember.
+        """
         self._add(_DELRULE, 0, _text(1, self._table))
         for name in maps:
             self._add(_DELSETELEM, 0, _text(1, self._table), _text(2, name))
@@ -377,7 +392,9 @@ class Batch:
 
     def addresses_for(self, name: str, seconds: int) -> None:
         """A set of addresses that rules put there, each for some time."""
-        self._set(name, _SET_TIMEOUT | _SET_FROM_PACKETS, _TYPE_ADDRESS, 4, _attribute(11, struct.pack("!Q", seconds * 1000)))
+        self._set(
+            name, _SET_TIMEOUT | _SET_FROM_PACKETS, _TYPE_ADDRESS, 4, _attribute(11, struct.pack("!Q", seconds * 1000))
+        )
 
     def _set(self, name: str, flags: int, key_type: int, key_length: int, *more: bytes) -> None:
         kind = (_text(1, self._table), _text(2, name), _number(3, flags), _number(4, key_type), _number(5, key_length))
@@ -385,7 +402,13 @@ class Batch:
 
     def _elements(self, name: str, elements: Sequence[bytes]) -> None:
         for start in range(0, len(elements), _ELEMENTS_MAX):
-            self._add(_NEWSETELEM, _CREATE, _text(1, self._table), _text(2, name), _nest(3, *elements[start : start + _ELEMENTS_MAX]))
+            self._add(
+                _NEWSETELEM,
+                _CREATE,
+                _text(1, self._table),
+                _text(2, name),
+                _nest(3, *elements[start : start + _ELEMENTS_MAX]),
+            )
 
     def address_ranges(self, name: str, ranges: Iterable[Range]) -> None:
         """A set of ranges that neither touch nor overlap."""
@@ -394,13 +417,17 @@ class Batch:
         for first, last in ranges:
             elements.append(_nest(1, _nest(1, _attribute(1, struct.pack("!I", first)))))
             if last < 0xFFFFFFFF:
-                elements.append(_nest(1, _nest(1, _attribute(1, struct.pack("!I", last + 1))), _number(3, _ELEMENT_IS_END)))
+                elements.append(
+                    _nest(1, _nest(1, _attribute(1, struct.pack("!I", last + 1))), _number(3, _ELEMENT_IS_END))
+                )
         self._elements(name, elements)
 
     def address_pairs(self, name: str, pairs: Iterable[tuple[str, str]]) -> None:
         """A set of sources with destinations."""
         self._set(name, 0, _TYPE_ADDRESS << 6 | _TYPE_ADDRESS, 8)
-        self._elements(name, [_nest(1, _nest(1, _attribute(1, socket.inet_aton(a) + socket.inet_aton(b)))) for a, b in pairs])
+        self._elements(
+            name, [_nest(1, _nest(1, _attribute(1, socket.inet_aton(a) + socket.inet_aton(b)))) for a, b in pairs]
+        )
 
     def verdict_map(self, name: str, key: tuple[int, int]) -> None:
         """From keys of a kind (ADDRESS, PORT, SERVICE) to chains."""
@@ -408,20 +435,32 @@ class Batch:
 
     def add_jumps(self, name: str, jumps: Iterable[tuple[bytes, str]]) -> None:
         """Into a map of verdicts: for a key, jump to a chain."""
-        self._elements(name, [_nest(1, _nest(1, _attribute(1, key)), _nest(2, _verdict(_JUMP, chain))) for key, chain in jumps])
+        self._elements(
+            name, [_nest(1, _nest(1, _attribute(1, key)), _nest(2, _verdict(_JUMP, chain))) for key, chain in jumps]
+        )
 
     def commit(self) -> None:
         """In the network namespace of the calling thread. Raises OSError; nothing has changed then."""
         parts = [_message(_BATCH_BEGIN, _REQUEST, 0, b"", resource=_NFNL_SUBSYS_NFTABLES)]
         for number, (kind, flags, body) in enumerate(self._messages, 1):
             acknowledge = _ACK if number == len(self._messages) else 0
-            parts.append(_message(_NFNL_SUBSYS_NFTABLES << 8 | kind, _REQUEST | flags | acknowledge, number, body, family=self._family))
+            parts.append(
+                _message(
+                    _NFNL_SUBSYS_NFTABLES << 8 | kind, _REQUEST | flags | acknowledge, number, body, family=self._family
+                )
+            )
         parts.append(_message(_BATCH_END, _REQUEST, len(parts), b"", resource=_NFNL_SUBSYS_NFTABLES))
         _exchange(b"".join(parts), len(self._messages), f"write the packet filter's table {self._table}")
 
 
-def _message(kind: int, flags: int, sequence: int, body: bytes, resource: int = 0, family: int = socket.AF_UNSPEC) -> bytes:
-    return struct.pack("=IHHII", 20 + len(body), kind, flags, sequence, 0) + struct.pack("!BBH", family, 0, resource) + body
+def _message(
+    kind: int, flags: int, sequence: int, body: bytes, resource: int = 0, family: int = socket.AF_UNSPEC
+) -> bytes:
+    return (
+        struct.pack("=IHHII", 20 + len(body), kind, flags, sequence, 0)
+        + struct.pack("!BBH", family, 0, resource)
+        + body
+    )
 
 
 def _exchange(data: bytes, last: int, what: str) -> None:
@@ -470,7 +509,9 @@ def read_chains(table: str) -> dict[str, Leads]:
             elif kind == "lookup" and 3 in fields:
                 leads.maps.add(_name(fields[1]))
             elif kind == "nat" and len(address := registers.get(fields.get(3, b""), b"")) == 4:
-                leads.destinations.add((socket.inet_ntoa(address), int.from_bytes(registers.get(fields.get(5, b""), b"")[:2])))
+                leads.destinations.add(
+                    (socket.inet_ntoa(address), int.from_bytes(registers.get(fields.get(5, b""), b"")[:2]))
+                )
     return chains
 
 

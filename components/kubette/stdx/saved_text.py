@@ -1,4 +1,5 @@
-"""Pure: the text of a file as people save it: with a byte order mark, as UTF-16 (Notepad, PowerShell's `>`), with the line ends of other systems.
+"""Pure: the text of a file as people save it: with a byte order mark, as UTF-16 (Notepad, PowerShell's `>`), with the
+line ends of other systems.
 
 Whoever opens a file that a person may have written reads it through here, or through `go_yaml`, which does.
 """
@@ -13,7 +14,10 @@ class TextError(ValueError):
 
 
 def decode(content: bytes) -> str:
-    """The text, its lines ending in a line feed and nothing else. Raises TextError for what is in no Unicode encoding."""
+    """The text, its lines ending in a line feed and nothing else.
+
+    Raises TextError for what is in no Unicode encoding.
+    """
     encoding = _encoding(content)
     try:
         text = content.decode(encoding)
@@ -39,7 +43,9 @@ def decode_leniently(content: bytes) -> str:
 
 
 def _encoding(content: bytes) -> str:
-    """By the mark; without one, by the empty half of the first character: configuration begins with a letter of ASCII."""
+    """By the mark; without one, by the empty half of the first character:
+    configuration begins with a letter of ASCII.
+    """
     first = content[:2]
     if first == _LITTLE or (len(first) == 2 and first[0] and not first[1]):
         return "utf-16-le"

@@ -6,4 +6,6 @@ from collections.abc import Sequence
 def table(rows: Sequence[tuple[str, ...]]) -> str:
     """Columns as kubectl prints them: three spaces apart."""
     widths = [max(len(row[i]) for row in rows) for i in range(len(rows[0]))]
-    return "\n".join("   ".join(cell.ljust(width) for cell, width in zip(row, widths, strict=True)).rstrip() for row in rows)
+    return "\n".join(
+        "   ".join(cell.ljust(width) for cell, width in zip(row, widths, strict=True)).rstrip() for row in rows
+    )

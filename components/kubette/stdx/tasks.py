@@ -1,7 +1,7 @@
 """Tasks that live in scopes: the sole user of `create_task`.
 
-`Scope` is for parts that run for ever. The standard library's TaskGroup is for work that ends: it waits for its tasks when its block is left, and wraps
-what they raise in a group, which no `except StartupError` would see.
+`Scope` is for parts that run for ever. The standard library's TaskGroup is for work that ends: it waits for its tasks
+when its block is left, and wraps what they raise in a group, which no `except StartupError` would see.
 `guard` keeps an eternal activity alive: what it raises is reported and it is started again after a pause.
 """
 
@@ -13,9 +13,10 @@ from typing import Any
 class Scope:
     """Owns tasks. Leaving the scope cancels all of them and waits until they are gone.
 
-    A task that fails ends the scope, so that a process never runs on half of its parts: its exception comes out of `wait`, and where nobody waits,
-    the block is interrupted and it comes out of that. Tasks that have nothing to do with each other, as connections have, get a scope
-    with a `report`: that is told of each failure, and the others go on.
+    A task that fails ends the scope, so that a process never runs on half of its parts: its exception comes out of
+    `wait`, and where nobody waits, the block is interrupted and it comes out of that. Tasks that have nothing to do
+    with each other, as connections have, get a scope with a `report`: that is told of each failure, and the others go
+    on.
     """
 
     def __init__(self, report: Callable[[BaseException], None] | None = None) -> None:
@@ -80,7 +81,10 @@ class Scope:
 
 
 async def together(works: Iterable[Awaitable[object]]) -> None:
-    """All at once, and none is broken off because another fails. When all have ended, the first failure is raised, as itself."""
+    """All at once, and none is broken off because another fails.
+
+    When all have ended, the first failure is raised, as itself.
+    """
     for outcome in await asyncio.gather(*works, return_exceptions=True):
         if isinstance(outcome, BaseException):
             raise outcome
@@ -96,7 +100,9 @@ async def uninterrupted(work: Coroutine[Any, Any, object]) -> None:
         raise
 
 
-async def guard(work: Callable[[], Awaitable[None]], report: Callable[[BaseException], None], pause_s: float = 1.0) -> None:
+async def guard(
+    work: Callable[[], Awaitable[None]], report: Callable[[BaseException], None], pause_s: float = 1.0
+) -> None:
     """Run `work` for ever: report what it raises, pause, start it again."""
     while True:
         try:

@@ -65,9 +65,13 @@ def _silent() -> Progress:
 
 
 def _prepare(cluster_dir: layout.Layout, config: ClusterConfig, state: layout.Layout) -> None:
-    """Create a cluster in `cluster_dir`, stop it so that its next boot has nothing to wait for, and move it to `state`."""
+    """Create a cluster in `cluster_dir`, stop it so that its next boot has nothing to wait for,
+    and move it to `state`.
+    """
     try:
-        cluster = lifecycle.create(dataclasses.replace(config, name=cluster_dir.root.name, api_port=ANY_PORT), _silent())
+        cluster = lifecycle.create(
+            dataclasses.replace(config, name=cluster_dir.root.name, api_port=ANY_PORT), _silent()
+        )
         api = Api(cluster_dir.kubeconfig)
         serving.wait_rolled_out(api)
         serving.wait(api, _started(cluster_dir))
@@ -81,7 +85,10 @@ def _prepare(cluster_dir: layout.Layout, config: ClusterConfig, state: layout.La
 
 def _started(cluster_dir: layout.Layout) -> float:
     with client.Control(cluster_dir) as control:
-        return min(clocks.read(cluster_dir, machine["name"]).wall_at(machine["startedAt"]) for machine in control.status()["machines"])
+        return min(
+            clocks.read(cluster_dir, machine["name"]).wall_at(machine["startedAt"])
+            for machine in control.status()["machines"]
+        )
 
 
 def _stop_leaders(cluster_dir: layout.Layout) -> None:

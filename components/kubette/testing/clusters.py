@@ -1,4 +1,7 @@
-"""The fixture `kubette_cluster`: who owns which cluster, for how long, and which is "the test's". From its first use on it is a plugin itself."""
+"""The fixture `kubette_cluster`: who owns which cluster, for how long, and which is "the test's".
+
+From its first use on it is a plugin itself.
+"""
 
 import contextlib
 import functools
@@ -73,14 +76,18 @@ class Clusters:
     def __repr__(self) -> str:
         return "<kubette_cluster>"
 
-    def __call__(self, config: ClusterConfig | None = None, /, *, scope: str | None = None, **settings: object) -> Cluster:
+    def __call__(
+        self, config: ClusterConfig | None = None, /, *, scope: str | None = None, **settings: object
+    ) -> Cluster:
         """See the fixture."""
         __tracebackhide__ = True
         with _in_one_line():
             wanted = shape.config(settings, config)
             if scope is not None:
                 return self._hand_out(self._share(scope, wanted))
-            return self._own(self._order(wanted, self._setting_up[-1].node if self._setting_up else self._position.item))
+            return self._own(
+                self._order(wanted, self._setting_up[-1].node if self._setting_up else self._position.item)
+            )
 
     def current(self) -> Cluster:
         """The last that the test, or else one of its fixtures, has asked for. A test that has none gets one."""
@@ -138,7 +145,9 @@ class Clusters:
         """Whether a test outside of the owner is to come that may ask for a cluster."""
         current = self._position.item
         to_come = itertools.dropwhile(lambda item: item is not current, current.session.items)
-        return any("kubette_cluster" in getattr(item, "fixturenames", ()) and owner not in item.listchain() for item in to_come)
+        return any(
+            "kubette_cluster" in getattr(item, "fixturenames", ()) and owner not in item.listchain() for item in to_come
+        )
 
     def _share(self, scope: str, config: ClusterConfig) -> Cluster:
         if scope not in _NODES:
@@ -162,7 +171,9 @@ class Clusters:
         return self._hand_out(cluster)
 
     def _made(self, order: Order) -> Cluster:
-        self._alive.append(Cluster(order.wait(), self._project, lambda source: self._own(self._daemon().fork(source.cluster_dir))))
+        self._alive.append(
+            Cluster(order.wait(), self._project, lambda source: self._own(self._daemon().fork(source.cluster_dir)))
+        )
         return self._alive[-1]
 
     def _hand_out(self, cluster: Cluster) -> Cluster:

@@ -1,7 +1,8 @@
-"""The daemon that boots a run's clusters (`ps` shows `kubette: keeper RUN`). It removes them when pytest has ended, however that was.
+"""The daemon that boots a run's clusters (`ps` shows `kubette: keeper RUN`). It removes them when pytest has ended,
+however that was.
 
-It has imported every program once, and has one thread: a child of it boots a cluster as `kubette up` does, without the second of imports.
-An order is a JSON object with a descriptor, on which one line answers: null, or why it failed.
+It has imported every program once, and has one thread: a child of it boots a cluster as `kubette up` does, without the
+second of imports. An order is a JSON object with a descriptor, on which one line answers: null, or why it failed.
 """
 
 import contextlib

@@ -96,4 +96,6 @@ class Orders:
         self._daemon.wait()
         os.close(self._lock)
         if self._run.folder.exists():
-            raise ClusterError("\n  ".join(["clusters of this run are left, for the next run to remove", *tail(self._run.log)]))
+            raise ClusterError(
+                "\n  ".join(["clusters of this run are left, for the next run to remove", *tail(self._run.log)])
+            )

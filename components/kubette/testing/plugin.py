@@ -24,7 +24,12 @@ class _Position:
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
-    parser.addini("kubette_boot_ahead", "Boot the next cluster while this one is in use (default: true; never with xdist).", "bool", default=True)
+    parser.addini(
+        "kubette_boot_ahead",
+        "Boot the next cluster while this one is in use (default: true; never with xdist).",
+        "bool",
+        default=True,
+    )
 
 
 def pytest_configure(config: pytest.Config) -> None:
@@ -35,7 +40,8 @@ def pytest_configure(config: pytest.Config) -> None:
 def kubette_cluster(pytestconfig: pytest.Config) -> Iterator[Clusters]:
     """Call it for a fresh cluster, with the fields of ClusterConfig: kubette_cluster(control_planes=3, workers=1).
 
-    The cluster lives as long as the test or fixture that called. With scope="class", "module" or "session" all who ask there share one.
+    The cluster lives as long as the test or fixture that called. With scope="class", "module" or "session" all who ask
+    there share one.
     """
     from kubette.stdx import linux_only
 
@@ -44,7 +50,9 @@ def kubette_cluster(pytestconfig: pytest.Config) -> Iterator[Clusters]:
     from kubette.testing.clusters import Clusters
 
     boots_ahead = pytestconfig.getini("kubette_boot_ahead") and not hasattr(pytestconfig, "workerinput")
-    clusters = Clusters(cast(_Position, pytestconfig.pluginmanager.get_plugin("kubette-position")), pytestconfig.rootpath, boots_ahead)
+    clusters = Clusters(
+        cast(_Position, pytestconfig.pluginmanager.get_plugin("kubette-position")), pytestconfig.rootpath, boots_ahead
+    )
     pytestconfig.pluginmanager.register(clusters)
     yield clusters
     pytestconfig.pluginmanager.unregister(clusters)
@@ -65,7 +73,10 @@ def helm(kubette_cluster: Clusters) -> Program:
 
 @pytest.fixture
 def chaos(kubette_cluster: Clusters) -> Iterator[Chaos]:
-    """Faults in the test's cluster: with chaos.kill("etcd", leader=True): ... What is left in force is healed when the test ends."""
+    """Faults in the test's cluster: with chaos.kill("etcd", leader=True): ...
+
+    What is left in force is healed when the test ends.
+    """
     with kubette_cluster.faults() as faults:
         yield faults
 
@@ -76,5 +87,8 @@ def api_client(kubette_cluster: Clusters) -> Any:
     import importlib.util
 
     if importlib.util.find_spec("kubernetes") is None:
-        pytest.fail("the fixture api_client is the official client's ApiClient, which is not installed: pip install kubernetes", pytrace=False)
+        pytest.fail(
+            "the fixture api_client is the official client's ApiClient, which is not installed: pip install kubernetes",
+            pytrace=False,
+        )
     return kubette_cluster.following(lambda cluster: cluster.api_client)

@@ -1,6 +1,7 @@
 """Prepared states: stopped clusters that are only ever copied, in `$KUBETTE_HOME/.pytest/prepared/SHAPE/SOURCE/`.
 
-A state gets its name by a rename when it is whole. Whoever makes, copies or removes one holds the lock of its shape, so that of many workers one prepares and the others wait.
+A state gets its name by a rename when it is whole. Whoever makes, copies or removes one holds the lock of its shape, so
+that of many workers one prepares and the others wait.
 """
 
 import contextlib

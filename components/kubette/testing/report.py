@@ -1,4 +1,7 @@
-"""What the report of a failed test tells of a cluster. Logs are read from the machines' disks, so that they are there when the API is not."""
+"""What the report of a failed test tells of a cluster.
+
+Logs are read from the machines' disks, so that they are there when the API is not.
+"""
 
 import datetime
 import shlex
@@ -17,7 +20,11 @@ LINES_OF_SYSTEM = 5
 ROWS_MAX = 40
 LOGS_MAX = 30
 ANSWER_TIMEOUT_S = 20.0
-_LOOKS = (("nodes",), ("pods", "--all-namespaces", "--output=wide"), ("events", "--all-namespaces", "--sort-by=.metadata.resourceVersion"))
+_LOOKS = (
+    ("nodes",),
+    ("pods", "--all-namespaces", "--output=wide"),
+    ("events", "--all-namespaces", "--sort-by=.metadata.resourceVersion"),
+)
 
 
 def sections(cluster: Cluster) -> list[tuple[str, str]]:
@@ -41,7 +48,10 @@ def _looks(cluster: Cluster) -> Iterator[tuple[str, list[str]]]:
 
 def _faults(cluster: Cluster) -> list[str]:
     return [
-        f"{datetime.datetime.fromtimestamp(one['time'], datetime.UTC):%H:%M:%S.%f} {one['event']}: {one['command']}: {one['proof']}"
+        (
+            f"{datetime.datetime.fromtimestamp(one['time'], datetime.UTC):%H:%M:%S.%f} {one['event']}: "
+            f"{one['command']}: {one['proof']}"
+        )
         for one in faults.read(cluster.cluster_dir)[-ROWS_MAX:]
     ]
 
@@ -50,21 +60,38 @@ def _system_logs(cluster: Cluster) -> Iterator[tuple[str, list[str]]]:
     for root in sorted(cluster.cluster_dir.root.glob("machines/*"))[:LOGS_MAX]:
         lines = journal.tail(root, "", 2 * LINES_OF_SYSTEM)
         for folder in sorted(root.glob("var/log/pods/kube-system_*/*")):
-            lines += [f"{folder.name}: {diagnosis.content(line)}" for log in _runs(folder)[-1:] for line in tail(log, LINES_OF_SYSTEM)]
+            lines += [
+                f"{folder.name}: {diagnosis.content(line)}"
+                for log in _runs(folder)[-1:]
+                for line in tail(log, LINES_OF_SYSTEM)
+            ]
         yield f"journal and system pods of {root.name}", lines
 
 
 def _own_logs(cluster: Cluster) -> Iterator[tuple[str, list[str]]]:
-    folders = [one for one in sorted(cluster.cluster_dir.root.glob("machines/*/var/log/pods/*/*")) if not one.parent.name.startswith("kube-system_")]
+    folders = [
+        one
+        for one in sorted(cluster.cluster_dir.root.glob("machines/*/var/log/pods/*/*"))
+        if not one.parent.name.startswith("kube-system_")
+    ]
     for folder in folders[:LOGS_MAX]:
         pod = "/".join(folder.parent.name.split("_")[:2])
         for log in _runs(folder)[-2:]:  # the one before tells why a container crashed
             restarted = f" after restart {log.stem}" if int(log.stem) else ""
-            yield f"log of {pod}, container {folder.name}{restarted}", [diagnosis.content(line) for line in tail(log, LINES_OF_OWN)]
+            yield (
+                f"log of {pod}, container {folder.name}{restarted}",
+                [diagnosis.content(line) for line in tail(log, LINES_OF_OWN)],
+            )
     for started in cluster.started:
         code = started.process.poll()
-        yield f"output of {shlex.join(started.command)}", tail(started.log, LINES_OF_OWN) + ([] if code is None else [f"(exit code {code})"])
+        yield (
+            f"output of {shlex.join(started.command)}",
+            tail(started.log, LINES_OF_OWN) + ([] if code is None else [f"(exit code {code})"]),
+        )
 
 
 def _runs(folder: Path) -> list[Path]:
-    return sorted((log for log in folder.glob("*.log") if log.stem.isdecimal() and not log.is_symlink()), key=lambda log: int(log.stem))
+    return sorted(
+        (log for log in folder.glob("*.log") if log.stem.isdecimal() and not log.is_symlink()),
+        key=lambda log: int(log.stem),
+    )

@@ -1,4 +1,8 @@
-"""A run is one pytest process that uses clusters. It has a directory in `$KUBETTE_HOME/.pytest/runs/`, locked while it or its daemon lives, and its clusters bear its name."""
+"""A run is one pytest process that uses clusters.
+
+It has a directory in `$KUBETTE_HOME/.pytest/runs/`, locked while it or its daemon lives, and its clusters bear its
+name.
+"""
 
 import contextlib
 import fcntl

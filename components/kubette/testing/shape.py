@@ -51,7 +51,9 @@ def _check_allowed(keywords: Mapping[str, object]) -> None:
 def flags(keywords: Mapping[str, object]) -> tuple[str, ...]:
     """Return the flags of `kubette up` that ask for the same cluster."""
     _check_allowed(keywords)
-    return tuple(f"--{keyword.replace('_', '-')}={_text(value)}" for keyword, value in sorted({**DEFAULTS, **keywords}.items()))
+    return tuple(
+        f"--{keyword.replace('_', '-')}={_text(value)}" for keyword, value in sorted({**DEFAULTS, **keywords}.items())
+    )
 
 
 def _text(value: object) -> str:

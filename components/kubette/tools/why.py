@@ -46,9 +46,15 @@ def _explanation(cluster_dir: layout.Layout, cluster: spec.Cluster, pod: Object)
         running = {one["name"]: one["pid"] for one in control.status()["machines"] if one["state"] == "running"}
     problem = f'no kube-scheduler on a control plane runs with the profile "{pod["spec"]["schedulerName"]}"'
     for machine in (one.name for one in cluster.control_planes if one.name in running):
-        done = on_machines.run(running[machine], functools.partial(calls.Programs(_PROGRAMS).call, ["why", json.dumps(pod)]), TIMEOUT_S)
+        done = on_machines.run(
+            running[machine], functools.partial(calls.Programs(_PROGRAMS).call, ["why", json.dumps(pod)]), TIMEOUT_S
+        )
         last = done.output.rstrip().rpartition("\n")[2]
-        answer: Object = {"error": f"no answer in {TIMEOUT_S:g}s" if done.code == on_machines.TIMED_OUT else last} if done.code else json.loads(last)
+        answer: Object = (
+            {"error": f"no answer in {TIMEOUT_S:g}s" if done.code == on_machines.TIMED_OUT else last}
+            if done.code
+            else json.loads(last)
+        )
         if "nodes" in answer:
             return answer
         if answer:
@@ -60,16 +66,25 @@ def render(answer: Object, is_wide: bool) -> str:
     nodes = answer["nodes"]
     own = answer["nodeName"]
     fitting = [node for node in nodes if "scores" in node]
-    where = f"is on {own}. If {answer['schedulerName']} decided again now" if own else f"has no node. For {answer['schedulerName']}"
+    where = (
+        f"is on {own}. If {answer['schedulerName']} decided again now"
+        if own
+        else f"has no node. For {answer['schedulerName']}"
+    )
     parts = [f"Pod {answer['pod']} {where}, {len(fitting)} of {len(nodes)} nodes {'would ' if own else ''}fit."]
     if answer["schedulingGates"]:
-        parts.append(f"It is not tried before its scheduling gates are removed: {', '.join(answer['schedulingGates'])}.")
+        parts.append(
+            f"It is not tried before its scheduling gates are removed: {', '.join(answer['schedulingGates'])}."
+        )
 
     def shown(group: list[Object], rows: int) -> list[Object]:
         return [node for index, node in enumerate(group) if is_wide or index < rows or node["name"] == own]
 
     if fitting:
-        rows = [(node["name"], *map(str, (node["total"], *node["scores"].values()))) for node in shown(fitting, _SCORED_ROWS)]
+        rows = [
+            (node["name"], *map(str, (node["total"], *node["scores"].values())))
+            for node in shown(fitting, _SCORED_ROWS)
+        ]
         more = f"\n({len(fitting) - len(rows)} more; -o wide shows all)" if len(rows) < len(fitting) else ""
         parts.append(table([("NODE", "TOTAL", *fitting[0]["scores"]), *rows]) + more)
     refusals: dict[tuple[str, str], list[Object]] = {}

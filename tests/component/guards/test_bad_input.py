@@ -1,4 +1,6 @@
-"""What the API server answers to requests that are too large, too deep, malformed or contradictory: a refusal, and nothing is stored."""
+"""What the API server answers to requests that are too large, too deep, malformed or contradictory: a refusal, and
+nothing is stored.
+"""
 
 import base64
 import contextlib
@@ -47,25 +49,34 @@ def test_a_body_ends_at_three_mebibytes_however_it_is_sent(api: Guarded) -> None
     chunks = (b"%x\r\n%b\r\n" % (MIB, b" " * MIB)) * 4  # and no last one
     with api.connection() as connection:
         with contextlib.suppress(OSError):
-            connection.sendall(b"POST %b HTTP/1.1\r\n%bTransfer-Encoding: chunked\r\n\r\n%b" % (MAPS.encode(), HEAD, chunks))
+            connection.sendall(
+                b"POST %b HTTP/1.1\r\n%bTransfer-Encoding: chunked\r\n\r\n%b" % (MAPS.encode(), HEAD, chunks)
+            )
         assert connection.recv(12) == b"HTTP/1.1 413"
 
 
 @pytest.mark.parametrize(
-    "body", [gzip.compress(with_field(b'"data": {}')), gzip.compress(b" " * 8 * MIB), b"no gzip"], ids=["object", "spaces", "no gzip"]
+    "body",
+    [gzip.compress(with_field(b'"data": {}')), gzip.compress(b" " * 8 * MIB), b"no gzip"],
+    ids=["object", "spaces", "no gzip"],
 )
 def test_a_compressed_body_is_not_unpacked(api: Guarded, body: bytes) -> None:
     assert api("POST", MAPS, body, headers=[("Content-Encoding", "gzip")]).status == 400
 
 
 def test_what_is_too_large_for_etcd_is_not_stored(api: Guarded) -> None:
-    large = {"metadata": {"name": "large"}, "spec": {"containers": [{"name": "c", "image": "x", "args": ["x" * (MIB * 7 // 4)]}]}}
+    large = {
+        "metadata": {"name": "large"},
+        "spec": {"containers": [{"name": "c", "image": "x", "args": ["x" * (MIB * 7 // 4)]}]},
+    }
     assert "request is too large" in api("POST", f"{CORE}/pods", large).body["message"]
     assert api("GET", f"{CORE}/pods/large").status == 404
 
 
 @pytest.mark.parametrize("content_type", ["application/json", YAML])
-@pytest.mark.parametrize("nested", [b"[" * 10_001 + b"]" * 10_001, b'{"a":' * 100_000 + b"1" + b"}" * 100_000, b"[" * 3_000_000], ids=short)
+@pytest.mark.parametrize(
+    "nested", [b"[" * 10_001 + b"]" * 10_001, b'{"a":' * 100_000 + b"1" + b"}" * 100_000, b"[" * 3_000_000], ids=short
+)
 def test_nesting_has_an_end(api: Guarded, nested: bytes, content_type: str) -> None:
     assert api("POST", MAPS, with_field(b'"unknown": ' + nested), content_type=content_type).status == 400
 
@@ -76,14 +87,19 @@ def test_nesting_that_upstream_takes_is_taken_or_refused_without_a_failure(api: 
     revision = with_field(b'"revision": 1, "data": ' + nested)
     assert api("POST", "/apis/apps/v1/namespaces/default/controllerrevisions?dryRun=All", revision).status in (201, 400)
     managed = (
-        b'{"metadata": {"name": "new", "managedFields": [{"fieldsType": "FieldsV1", "operation": "Update", "apiVersion": "v1", "fieldsV1": %b}]}}'
+        b'{"metadata": {"name": "new", "managedFields": [{"fieldsType": "FieldsV1", "operation": "Update", '
+        b'"apiVersion": "v1", "fieldsV1": %b}]}}'
     )
-    assert api("POST", f"{MAPS}?dryRun=All", managed % nested.replace(b'"a"', b'"f:a"').replace(b"1", b"{}")).status in (201, 400)
+    assert api(
+        "POST", f"{MAPS}?dryRun=All", managed % nested.replace(b'"a"', b'"f:a"').replace(b"1", b"{}")
+    ).status in (201, 400)
     for content_type in (MERGE, "application/strategic-merge-patch+json"):
         assert api("PATCH", f"{KEPT}?dryRun=All", nested, content_type=content_type).status in (200, 400)
 
 
-@pytest.mark.parametrize("number", [b"9" * 5000, b"1e999", b"NaN", b"Infinity", b"%d" % 2**63, b"%d" % 2**31, b"1.5"], ids=short)
+@pytest.mark.parametrize(
+    "number", [b"9" * 5000, b"1e999", b"NaN", b"Infinity", b"%d" % 2**63, b"%d" % 2**31, b"1.5"], ids=short
+)
 def test_a_number_must_fit_its_field(api: Guarded, number: bytes) -> None:
     lease = with_field(b'"spec": {"leaseTransitions": %b}' % number)
     assert api("POST", "/apis/coordination.k8s.io/v1/namespaces/default/leases", lease).status == 400
@@ -92,7 +108,9 @@ def test_a_number_must_fit_its_field(api: Guarded, number: bytes) -> None:
 LAUGHS = "a0: &a0 [x, x]\n" + "".join(f"a{n}: &a{n} [{', '.join([f'*a{n - 1}'] * 9)}]\n" for n in range(1, 7))
 
 
-@pytest.mark.parametrize("text", [LAUGHS, "a: &a [*a]\n", "a: *unknown\n", "data: !!python/object/apply:os.getpid []\n"], ids=short)
+@pytest.mark.parametrize(
+    "text", [LAUGHS, "a: &a [*a]\n", "a: *unknown\n", "data: !!python/object/apply:os.getpid []\n"], ids=short
+)
 def test_yaml_neither_multiplies_nor_runs(api: Guarded, text: str) -> None:
     document = f"apiVersion: v1\nkind: ConfigMap\nmetadata: {{name: new}}\n{text}".encode()
     assert api("POST", MAPS, document, content_type=YAML).status == 400
@@ -109,7 +127,11 @@ def test_a_json_patch_is_bounded_in_steps_and_in_what_it_copies(api: Guarded) ->
         {"op": "add", "path": "/x", "value": ["x" * 1000]},
         *[{"op": "copy", "from": "/x", "path": "/x/-"}] * 13,
     ]  # 8 MB: a server without the guard survives it
-    patches = [[{"op": "test", "path": "/data/a", "value": "b"}] * 10_001, doubling, [{"op": "test", "path": "/no/such", "value": 1}]]
+    patches = [
+        [{"op": "test", "path": "/data/a", "value": "b"}] * 10_001,
+        doubling,
+        [{"op": "test", "path": "/no/such", "value": 1}],
+    ]
     assert [api("PATCH", KEPT, patch, content_type=JSON_PATCH).status for patch in patches] == [413, 422, 422]
 
 
@@ -130,7 +152,10 @@ def test_what_would_grow_to_a_hundred_mebibytes_and_more_leaves_the_server_small
     assert api("POST", MAPS, gzip.compress(b" " * 100 * MIB, 1), headers=[("Content-Encoding", "gzip")]).status == 400
     laughs = LAUGHS + f"a7: [{', '.join(['*a6'] * 100)}]\n"
     assert api("POST", MAPS, f"metadata: {{name: new}}\n{laughs}".encode(), content_type=YAML).status == 400
-    doubling = [{"op": "add", "path": "/x", "value": ["x" * 1000]}, *[{"op": "copy", "from": "/x", "path": "/x/-"}] * 17]
+    doubling = [
+        {"op": "add", "path": "/x", "value": ["x" * 1000]},
+        *[{"op": "copy", "from": "/x", "path": "/x/-"}] * 17,
+    ]
     assert api("PATCH", KEPT, doubling, content_type=JSON_PATCH).status == 422
     assert peak_mib(pid) - before < 50
 
@@ -138,14 +163,23 @@ def test_what_would_grow_to_a_hundred_mebibytes_and_more_leaves_the_server_small
 def test_a_patch_does_not_change_who_an_object_is(api: Guarded) -> None:
     changes = ({"name": "other"}, {"namespace": "kube-system"}, {"resourceVersion": "1"}, {"uid": "1"})
     codes = [api("PATCH", KEPT, {"metadata": metadata}, content_type=MERGE).status for metadata in changes]
-    assert codes == [400, 400, 409, 422 if api.is_real else 409]  # our controllers send a uid as a precondition, and wait for a conflict
+    # our controllers send a uid as a precondition, and wait for a conflict
+    assert codes == [400, 400, 409, 422 if api.is_real else 409]
 
 
 def test_what_is_immutable_is_so_for_every_patch(api: Guarded) -> None:
     secret = {"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "fixed"}, "immutable": True}
     api.create(f"{CORE}/secrets", secret)
     for content_type in (MERGE, APPLY):
-        assert api("PATCH", f"{CORE}/secrets/fixed?fieldManager=test", secret | {"data": {"a": "Yg=="}}, content_type=content_type).status == 422
+        assert (
+            api(
+                "PATCH",
+                f"{CORE}/secrets/fixed?fieldManager=test",
+                secret | {"data": {"a": "Yg=="}},
+                content_type=content_type,
+            ).status
+            == 422
+        )
 
 
 def test_repeated_and_unknown_fields_are_named(api: Guarded) -> None:
@@ -171,8 +205,20 @@ def test_bytes_that_are_no_text_in_an_address_find_nothing(api: Guarded, name: s
 
 
 def test_a_header_that_is_no_text_is_no_failure(api: Guarded) -> None:
-    for name in (b"Audit-Id", b"User-Agent", b"Impersonate-User", b"Accept", b"Content-Type", b"X-Forwarded-For", b"Authorization"):
-        sent = b"POST %b?dryRun=All HTTP/1.1\r\n%b: \xff\xfe\r\n%bConnection: close\r\nContent-Length: 2\r\n\r\n{}" % (MAPS.encode(), name, HEAD)
+    for name in (
+        b"Audit-Id",
+        b"User-Agent",
+        b"Impersonate-User",
+        b"Accept",
+        b"Content-Type",
+        b"X-Forwarded-For",
+        b"Authorization",
+    ):
+        sent = b"POST %b?dryRun=All HTTP/1.1\r\n%b: \xff\xfe\r\n%bConnection: close\r\nContent-Length: 2\r\n\r\n{}" % (
+            MAPS.encode(),
+            name,
+            HEAD,
+        )
         assert api.said(sent)[9:10] == b"4", name
     assert api.said(b"GET %b/\xff HTTP/1.1\r\n%bConnection: close\r\n\r\n" % (MAPS.encode(), HEAD))[9:10] == b"4"
 
@@ -191,7 +237,9 @@ def test_a_name_cannot_lead_elsewhere(api: Guarded, name: str) -> None:
 
 def test_no_spelling_of_a_path_leads_out_of_what_was_authorized(api: Guarded) -> None:
     api.create("/api/v1/namespaces/kube-system/secrets", {"metadata": {"name": "hidden"}})
-    reader = api.grant("reader", {"verbs": ["get", "list"], "resources": ["configmaps", "secrets"]}, namespace="default")
+    reader = api.grant(
+        "reader", {"verbs": ["get", "list"], "resources": ["configmaps", "secrets"]}, namespace="default"
+    )
     for path in (
         f"{CORE}/../kube-system/secrets/hidden",
         f"{CORE}/secrets/..%2fkube-system%2fhidden",
@@ -231,7 +279,13 @@ def test_a_continue_token_reads_nothing_beside_its_list(api: Guarded) -> None:
 
 @pytest.mark.parametrize(
     ("query", "code"),
-    [("timeout=abc", 400), ("timeout=1000000h", 200), (f"timeout={'9' * 400}h", 400), ("timeoutSeconds=abc", 400), (f"timeoutSeconds={2**63}", 400)],
+    [
+        ("timeout=abc", 400),
+        ("timeout=1000000h", 200),
+        (f"timeout={'9' * 400}h", 400),
+        ("timeoutSeconds=abc", 400),
+        (f"timeoutSeconds={2**63}", 400),
+    ],
     ids=short,
 )
 def test_a_timeout_must_be_one(api: Guarded, query: str, code: int) -> None:
@@ -258,14 +312,19 @@ def test_a_long_selector_is_answered_or_refused(api: Guarded) -> None:
 )
 def test_a_request_whose_end_is_in_doubt_ends_its_connection(api: Guarded, rest: bytes) -> None:
     behind = b"DELETE %b HTTP/1.1\r\n%bConnection: close\r\n\r\n" % (KEPT.encode(), HEAD)
-    codes = re.findall(rb"HTTP/1\.[01] (\d+)", api.said(b"POST %b HTTP/1.1\r\n%b%b%b" % (MAPS.encode(), HEAD, rest, behind)))
+    codes = re.findall(
+        rb"HTTP/1\.[01] (\d+)", api.said(b"POST %b HTTP/1.1\r\n%b%b%b" % (MAPS.encode(), HEAD, rest, behind))
+    )
     assert len(codes) <= 1  # none: it was reset while the request was still being sent
     assert all(int(code) in api.refusing(400, 431) for code in codes)
 
 
 def test_a_long_extension_of_a_chunk_makes_no_object(api: Guarded) -> None:
     chunks = b"2;" + b"x" * MIB + b"\r\n{}\r\n0\r\n\r\n"
-    said = api.said(b"POST %b HTTP/1.1\r\n%bConnection: close\r\nTransfer-Encoding: chunked\r\n\r\n%b" % (MAPS.encode(), HEAD, chunks))
+    said = api.said(
+        b"POST %b HTTP/1.1\r\n%bConnection: close\r\nTransfer-Encoding: chunked\r\n\r\n%b"
+        % (MAPS.encode(), HEAD, chunks)
+    )
     assert not said or int(said[9:12]) in api.refusing(400, 422)
 
 
@@ -273,7 +332,9 @@ def test_no_request_hides_in_a_body_of_two_lengths_or_in_a_folded_header(api: Gu
     hidden = b"DELETE %b HTTP/1.1\r\n%b\r\n" % (KEPT.encode(), HEAD)
     chunked = b"%x\r\n%b\r\n0\r\n\r\n" % (len(hidden), hidden)
     for lengths in (b"Content-Length: 4\r\nTransfer-Encoding: chunked", b"Transfer-Encoding:\r\n chunked"):
-        said = api.said(b"POST %b HTTP/1.1\r\n%bConnection: close\r\n%b\r\n\r\n%b" % (MAPS.encode(), HEAD, lengths, chunked))
+        said = api.said(
+            b"POST %b HTTP/1.1\r\n%bConnection: close\r\n%b\r\n\r\n%b" % (MAPS.encode(), HEAD, lengths, chunked)
+        )
         assert re.findall(rb"HTTP/1\.[01] (\d+)", said) == [b"400"]
 
 
@@ -303,10 +364,19 @@ def mounting(source: Object, **mount: str) -> Object:
         ("pods", pod_with({"name": "../c"})),
         ("pods", pod_with({"env": [{"name": "A\0B"}]})),
         ("configmaps", {"metadata": {"name": "new"}, "data": {"../x": ""}}),
-        ("endpoints", {"metadata": {"name": "new"}, "subsets": [{"addresses": [{"ip": "127.0.0.1"}], "ports": [{"port": 1}]}]}),
-        ("endpoints", {"metadata": {"name": "new"}, "subsets": [{"addresses": [{"ip": "169.254.1.1"}], "ports": [{"port": 1}]}]}),
+        (
+            "endpoints",
+            {"metadata": {"name": "new"}, "subsets": [{"addresses": [{"ip": "127.0.0.1"}], "ports": [{"port": 1}]}]},
+        ),
+        (
+            "endpoints",
+            {"metadata": {"name": "new"}, "subsets": [{"addresses": [{"ip": "169.254.1.1"}], "ports": [{"port": 1}]}]},
+        ),
         ("services", {"metadata": {"name": "new"}, "spec": {"ports": [{"port": 1}], "externalIPs": ["127.0.0.1"]}}),
-        ("services", {"metadata": {"name": "new"}, "spec": {"type": "NodePort", "ports": [{"port": 1, "nodePort": 10250}]}}),
+        (
+            "services",
+            {"metadata": {"name": "new"}, "spec": {"type": "NodePort", "ports": [{"port": 1, "nodePort": 10250}]}},
+        ),
     ],
 )
 def test_paths_and_addresses_that_lead_to_the_node_are_invalid(api: Guarded, resource: str, obj: Object) -> None:
@@ -314,6 +384,11 @@ def test_paths_and_addresses_that_lead_to_the_node_are_invalid(api: Guarded, res
 
 
 def test_the_address_and_the_node_port_of_a_service_are_its_own(api: Guarded) -> None:
-    first = api.create(f"{CORE}/services", {"metadata": {"name": "first"}, "spec": {"type": "NodePort", "ports": [{"port": 1}]}})["spec"]
-    for spec in ({"clusterIP": first["clusterIP"], "ports": [{"port": 1}]}, {"type": "NodePort", "ports": first["ports"]}):
+    first = api.create(
+        f"{CORE}/services", {"metadata": {"name": "first"}, "spec": {"type": "NodePort", "ports": [{"port": 1}]}}
+    )["spec"]
+    for spec in (
+        {"clusterIP": first["clusterIP"], "ports": [{"port": 1}]},
+        {"type": "NodePort", "ports": first["ports"]},
+    ):
         assert api("POST", f"{CORE}/services", {"metadata": {"name": "second"}, "spec": spec}).status == 422

@@ -43,11 +43,17 @@ def url_safe(data: bytes) -> str:
 
 
 def test_who_has_no_credentials_gets_health_and_version_alone(api: Guarded) -> None:
-    assert [api("GET", path, token="").status for path in ("/livez", "/version", f"{CORE}/pods", "/api", "/metrics")] == [200, 200, 403, 403, 403]
+    assert [
+        api("GET", path, token="").status for path in ("/livez", "/version", f"{CORE}/pods", "/api", "/metrics")
+    ] == [200, 200, 403, 403, 403]
     assert "system:anonymous" in api("GET", f"{CORE}/pods", token="").body["message"]
 
 
-@pytest.mark.parametrize("token", ["wrong", "admintoke", "admintokenn", "x" * 60_000, "tökén", "a.b.c", "..", "é.é.é"], ids=lambda token: token[:12])
+@pytest.mark.parametrize(
+    "token",
+    ["wrong", "admintoke", "admintokenn", "x" * 60_000, "tökén", "a.b.c", "..", "é.é.é"],
+    ids=lambda token: token[:12],
+)
 def test_a_wrong_token_is_refused_even_where_anonymous_is_served(api: Guarded, token: str) -> None:
     assert api("GET", "/version", token=token).status == 401
 
@@ -55,7 +61,10 @@ def test_a_wrong_token_is_refused_even_where_anonymous_is_served(api: Guarded, t
 @pytest.mark.parametrize("encoded", ["a", "!!!", url_safe(b"\xff\xfe"), url_safe(b"wrong")])
 def test_a_wrong_token_as_a_subprotocol_is_refused(api: Guarded, encoded: str) -> None:
     offered = ("Sec-WebSocket-Protocol", f"base64url.bearer.authorization.k8s.io.{encoded}, binary.k8s.io")
-    assert api("GET", "/version", token="", headers=[offered, ("Connection", "Upgrade"), ("Upgrade", "websocket")]).status == 401
+    assert (
+        api("GET", "/version", token="", headers=[offered, ("Connection", "Upgrade"), ("Upgrade", "websocket")]).status
+        == 401
+    )
 
 
 def test_many_wrong_tokens_lock_nobody_out(api: Guarded) -> None:
@@ -63,7 +72,9 @@ def test_many_wrong_tokens_lock_nobody_out(api: Guarded) -> None:
     assert api.name_of(token="usertoken") == "user"
 
 
-def test_a_certificate_counts_only_in_its_time_for_its_purpose_and_from_its_authority(api: Guarded, tmp_path: Path) -> None:
+def test_a_certificate_counts_only_in_its_time_for_its_purpose_and_from_its_authority(
+    api: Guarded, tmp_path: Path
+) -> None:
     def code(issued: pki.Issued) -> int:
         try:
             return api("GET", "/version", token="", certificate=issued).status
@@ -121,7 +132,9 @@ def test_a_token_of_an_account_counts_only_as_it_was_signed(api: Guarded) -> Non
     assert api.name_of(token=signed({})) == "system:serviceaccount:default:default"
     wrong = {
         "no algorithm": unsigned("none") + ".",
-        "the public key as a secret": f"{unsigned('HS256')}.{url_safe(hmac.digest(public, unsigned('HS256').encode(), 'sha256'))}",
+        "the public key as a secret": (
+            f"{unsigned('HS256')}.{url_safe(hmac.digest(public, unsigned('HS256').encode(), 'sha256'))}"
+        ),
         "another key's id": signed({}, "unknown"),
         "issuer": signed({"iss": f"{ISSUER}.example"}),
         "audience": signed({"aud": ["vault"]}),
@@ -167,10 +180,15 @@ def test_each_part_of_an_impersonation_needs_its_right(api: Guarded) -> None:
     assert api.name_of(certificate=deputy, headers=[("Impersonate-Group", "system:masters")]) in api.refusing(400)
 
 
-def bootstrap_token(api: Guarded, token_id: str, namespace: str = "kube-system", secret: str = "0123456789abcdef", **more: str) -> str:
+def bootstrap_token(
+    api: Guarded, token_id: str, namespace: str = "kube-system", secret: str = "0123456789abcdef", **more: str
+) -> str:
     data = {"token-id": token_id, "token-secret": secret, "usage-bootstrap-authentication": "true"}
     data |= {name.replace("_", "-"): value for name, value in more.items()}
-    api.create(f"/api/v1/namespaces/{namespace}/secrets", named(f"bootstrap-token-{token_id}", type="bootstrap.kubernetes.io/token", stringData=data))
+    api.create(
+        f"/api/v1/namespaces/{namespace}/secrets",
+        named(f"bootstrap-token-{token_id}", type="bootstrap.kubernetes.io/token", stringData=data),
+    )
     return f"{token_id}.{secret}"
 
 
@@ -197,9 +215,17 @@ def test_nobody_writes_a_role_that_is_more_than_his_own(api: Guarded) -> None:
     roles, pods = f"{RBAC}/namespaces/default/roles", {"apiGroups": [""], "resources": ["pods"], "verbs": ["get"]}
     author = api.grant("author", {**RBAC_GROUP, "verbs": ["create", "patch"], "resources": ["roles"]}, pods)
     api.create(roles, named("modest", rules=[pods]), headers=author)
-    for more in ({"verbs": ["delete"]}, {"verbs": ["*"]}, {"resources": ["*"]}, {"resources": ["pods/exec"]}, {"apiGroups": ["*"]}):
+    for more in (
+        {"verbs": ["delete"]},
+        {"verbs": ["*"]},
+        {"resources": ["*"]},
+        {"resources": ["pods/exec"]},
+        {"apiGroups": ["*"]},
+    ):
         assert api("POST", roles, named("greedy", rules=[pods | more]), headers=author).status == 403
-        assert api("PATCH", f"{roles}/modest", {"rules": [pods | more]}, headers=author, content_type=MERGE).status == 403
+        assert (
+            api("PATCH", f"{roles}/modest", {"rules": [pods | more]}, headers=author, content_type=MERGE).status == 403
+        )
     assert api("GET", f"{roles}/modest").body["rules"] == [pods]
     trusted = api.grant("trusted", {**RBAC_GROUP, "verbs": ["create", "escalate"], "resources": ["roles"]})
     api.create(roles, named("greedy", rules=[pods | {"verbs": ["*"]}]), headers=trusted)
@@ -212,7 +238,12 @@ def test_a_stronger_role_is_bound_only_by_who_may_bind_it_and_a_binding_keeps_it
         {**RBAC_GROUP, "verbs": ["create"], "resources": ["rolebindings"]},
         {**RBAC_GROUP, "verbs": ["bind"], "resources": ["clusterroles"], "resourceNames": ["system:node"]},
     )
-    assert api("POST", bindings, named("b", roleRef={"kind": "ClusterRole", "name": "cluster-admin"}), headers=binder).status == 403
+    assert (
+        api(
+            "POST", bindings, named("b", roleRef={"kind": "ClusterRole", "name": "cluster-admin"}), headers=binder
+        ).status
+        == 403
+    )
     api.create(bindings, named("b", roleRef={"kind": "ClusterRole", "name": "system:node"}), headers=binder)
     assert api("PATCH", f"{bindings}/b", {"roleRef": {"name": "cluster-admin"}}, content_type=MERGE).status == 422
 
@@ -220,13 +251,32 @@ def test_a_stronger_role_is_bound_only_by_who_may_bind_it_and_a_binding_keeps_it
 def test_a_role_in_a_namespace_reaches_nothing_of_the_cluster(api: Guarded) -> None:
     tenant = api.grant("tenant", {"apiGroups": ["*"], "verbs": ["*"], "resources": ["*"]}, namespace="default")
     names = {"plural": "moons", "kind": "Moon"}
-    version = {"name": "v1", "served": True, "storage": True, "schema": {"openAPIV3Schema": {"type": "object"}}, "subresources": {"status": {}}}
-    definition = named("moons.example.com", spec={"group": "example.com", "scope": "Cluster", "names": names, "versions": [version]})
+    version = {
+        "name": "v1",
+        "served": True,
+        "storage": True,
+        "schema": {"openAPIV3Schema": {"type": "object"}},
+        "subresources": {"status": {}},
+    }
+    definition = named(
+        "moons.example.com", spec={"group": "example.com", "scope": "Cluster", "names": names, "versions": [version]}
+    )
     api.create("/apis/apiextensions.k8s.io/v1/customresourcedefinitions", definition)
-    eventually(lambda: api("POST", "/apis/example.com/v1/moons", named("far", apiVersion="example.com/v1", kind="Moon")).status == 201)
+    eventually(
+        lambda: (
+            api("POST", "/apis/example.com/v1/moons", named("far", apiVersion="example.com/v1", kind="Moon")).status
+            == 201
+        )
+    )
     api.create("/api/v1/nodes", named("far"))
     for place in (f"{CORE}/nodes", "/apis/example.com/v1/namespaces/default/moons"):
-        for method, tail in (("GET", ""), ("GET", "/far"), ("DELETE", "/far"), ("GET", "/far/status"), ("PATCH", "/far/status")):
+        for method, tail in (
+            ("GET", ""),
+            ("GET", "/far"),
+            ("DELETE", "/far"),
+            ("GET", "/far/status"),
+            ("PATCH", "/far/status"),
+        ):
             answer = api(method, place + tail, {} if method == "PATCH" else None, headers=tenant, content_type=MERGE)
             assert answer.status == 404, (method, place + tail)
     assert api("GET", f"{CORE}/nodes/far/proxy/pods", headers=tenant).status == 404
@@ -248,7 +298,12 @@ def test_a_right_on_one_secret_shows_no_other(api: Guarded) -> None:
     lister = api.grant("lister", {"verbs": ["list"], "resources": ["secrets"], "resourceNames": ["mine"]})
     for query in ("", "fieldSelector=metadata.name=mine", "watch=1&fieldSelector=metadata.name=mine"):
         assert api("GET", f"{CORE}/secrets?{query}", headers=getter).status == 403
-    for selector in ("metadata.name=mine", "metadata.name!=mine", "metadata.name=mine,metadata.name=theirs", "metadata.name=mine&fieldSelector="):
+    for selector in (
+        "metadata.name=mine",
+        "metadata.name!=mine",
+        "metadata.name=mine,metadata.name=theirs",
+        "metadata.name=mine&fieldSelector=",
+    ):
         answer = api("GET", f"{CORE}/secrets?fieldSelector={selector}", headers=lister)
         assert answer.status == 403 or {one["metadata"]["name"] for one in answer.body["items"]} <= {"mine"}, selector
 
@@ -261,7 +316,10 @@ def node(guarded_server: Guarded) -> list[tuple[str, str]]:
         api.create("/api/v1/nodes", named(name))
         api.create(LEASES, named(name))
         api.create(f"{CORE}/secrets", named(f"of-{name}"))
-        api.create(f"{CORE}/pods", pod(f"on-{name}", nodeName=name, volumes=[{"name": "v", "secret": {"secretName": f"of-{name}"}}]))
+        api.create(
+            f"{CORE}/pods",
+            pod(f"on-{name}", nodeName=name, volumes=[{"name": "v", "secret": {"secretName": f"of-{name}"}}]),
+        )
     kubelet = acting_as("system:node:a", "system:nodes")
     eventually(lambda: api("GET", f"{CORE}/secrets/of-a", headers=kubelet).status == 200)
     return kubelet
@@ -287,11 +345,15 @@ OWNER = {"apiVersion": "v1", "kind": "Node", "name": "b", "uid": "1"}
         (f"{LEASES}/b", {"spec": {"holderIdentity": "a"}}, 403),
     ],
 )
-def test_a_kubelet_changes_only_what_is_its_own(api: Guarded, node: list[tuple[str, str]], path: str, patch: Object, code: int) -> None:
+def test_a_kubelet_changes_only_what_is_its_own(
+    api: Guarded, node: list[tuple[str, str]], path: str, patch: Object, code: int
+) -> None:
     assert api("PATCH", path, patch, headers=node, content_type=MERGE).status == code
 
 
-def test_a_kubelet_creates_only_mirror_pods_of_its_own_that_refer_to_nothing(api: Guarded, node: list[tuple[str, str]]) -> None:
+def test_a_kubelet_creates_only_mirror_pods_of_its_own_that_refer_to_nothing(
+    api: Guarded, node: list[tuple[str, str]]
+) -> None:
     owner = OWNER | {"name": "a", "uid": api("GET", "/api/v1/nodes/a").body["metadata"]["uid"], "controller": True}
 
     def code(annotations: Object = MIRROR, **spec: Any) -> int:
@@ -300,9 +362,18 @@ def test_a_kubelet_creates_only_mirror_pods_of_its_own_that_refer_to_nothing(api
         return api("POST", f"{CORE}/pods?dryRun=All", made, headers=node).status
 
     assert code() == 201
-    sources = [{"secret": {"secretName": "of-b"}}, {"configMap": {"name": "x"}}, {"persistentVolumeClaim": {"claimName": "x"}}]
+    sources = [
+        {"secret": {"secretName": "of-b"}},
+        {"configMap": {"name": "x"}},
+        {"persistentVolumeClaim": {"claimName": "x"}},
+    ]
     assert [code(volumes=[{"name": "v", **source}]) for source in sources] == [403] * 3
-    assert [code({}), code(nodeName="b"), code(serviceAccountName="default"), code(imagePullSecrets=[{"name": "of-b"}])] == [403] * 4
+    assert [
+        code({}),
+        code(nodeName="b"),
+        code(serviceAccountName="default"),
+        code(imagePullSecrets=[{"name": "of-b"}]),
+    ] == [403] * 4
 
 
 def test_a_kubelet_gets_secrets_and_tokens_of_its_own_pods_alone(api: Guarded, node: list[tuple[str, str]]) -> None:
@@ -311,27 +382,46 @@ def test_a_kubelet_gets_secrets_and_tokens_of_its_own_pods_alone(api: Guarded, n
         request = {"spec": {"boundObjectRef": {"apiVersion": "v1", "kind": "Pod", "name": name, **uid}}}
         return api("POST", f"{CORE}/serviceaccounts/default/token", request, headers=node).status
 
-    assert [api("GET", path, headers=node).status for path in (f"{CORE}/secrets/of-b", f"{CORE}/secrets", "/api/v1/secrets")] == [403] * 3
+    assert [
+        api("GET", path, headers=node).status for path in (f"{CORE}/secrets/of-b", f"{CORE}/secrets", "/api/v1/secrets")
+    ] == [403] * 3
     assert (token_for("on-a"), token_for("on-b"), token_for("on-a", has_uid=False)) == (201, 403, 403)
 
 
 @pytest.mark.parametrize("who", [("a", "system:nodes"), ("system:node:", "system:nodes"), ("system:node:a",)])
-def test_a_kubelet_is_known_by_name_and_group_together(api: Guarded, node: list[tuple[str, str]], who: tuple[str, ...]) -> None:
+def test_a_kubelet_is_known_by_name_and_group_together(
+    api: Guarded, node: list[tuple[str, str]], who: tuple[str, ...]
+) -> None:
     assert api("GET", "/api/v1/nodes/a", headers=acting_as(*who)).status == 403
 
 
 def signing_request(name: str, organization: str) -> Object:
-    subject = x509.Name([x509.NameAttribute(x509.NameOID.COMMON_NAME, name), x509.NameAttribute(x509.NameOID.ORGANIZATION_NAME, organization)])
-    request = x509.CertificateSigningRequestBuilder().subject_name(subject).sign(ec.generate_private_key(ec.SECP256R1()), hashes.SHA256())
+    subject = x509.Name(
+        [
+            x509.NameAttribute(x509.NameOID.COMMON_NAME, name),
+            x509.NameAttribute(x509.NameOID.ORGANIZATION_NAME, organization),
+        ]
+    )
+    request = (
+        x509.CertificateSigningRequestBuilder()
+        .subject_name(subject)
+        .sign(ec.generate_private_key(ec.SECP256R1()), hashes.SHA256())
+    )
     encoded = base64.b64encode(request.public_bytes(serialization.Encoding.PEM)).decode()
-    return named(name, spec={"request": encoded, "signerName": "kubernetes.io/kube-apiserver-client", "usages": ["client auth"]})
+    return named(
+        name, spec={"request": encoded, "signerName": "kubernetes.io/kube-apiserver-client", "usages": ["client auth"]}
+    )
 
 
 def test_nobody_asks_to_be_a_master_and_only_who_may_approves_for_a_signer(api: Guarded) -> None:
     assert api("POST", CSRS, signing_request("eve", "system:masters")).status == 403
     made = api.create(CSRS, signing_request("ann", "staff"))
     made["status"] = {"conditions": [{"type": "Approved", "status": "True"}]}
-    approval = {"apiGroups": ["certificates.k8s.io"], "verbs": ["update"], "resources": ["certificatesigningrequests/approval"]}
+    approval = {
+        "apiGroups": ["certificates.k8s.io"],
+        "verbs": ["update"],
+        "resources": ["certificatesigningrequests/approval"],
+    }
     signers = {"apiGroups": ["certificates.k8s.io"], "verbs": ["approve"], "resources": ["signers"]}
     for user, signer, code in (("clerk", "example.com/*", 403), ("notary", made["spec"]["signerName"], 200)):
         headers = api.grant(user, approval, signers | {"resourceNames": [signer]})
@@ -339,10 +429,15 @@ def test_nobody_asks_to_be_a_master_and_only_who_may_approves_for_a_signer(api: 
 
 
 def test_a_joining_machine_may_ask_for_its_certificate_and_nothing_else(api: Guarded) -> None:
-    role, group = {"kind": "ClusterRole", "name": "system:node-bootstrapper"}, {"kind": "Group", "name": "system:bootstrappers"}
+    role, group = (
+        {"kind": "ClusterRole", "name": "system:node-bootstrapper"},
+        {"kind": "Group", "name": "system:bootstrappers"},
+    )
     api.create(f"{RBAC}/clusterrolebindings", named("joining", roleRef=role, subjects=[group]))
     token = bootstrap_token(api, "joiner")
-    made = eventually(lambda: api("POST", CSRS, signing_request("joiner", "x"), token=token), lambda answer: answer.status == 201).body
+    made = eventually(
+        lambda: api("POST", CSRS, signing_request("joiner", "x"), token=token), lambda answer: answer.status == 201
+    ).body
     for method, path, body in (
         ("GET", "/api/v1/namespaces/kube-system/secrets/bootstrap-token-joiner", None),
         ("GET", "/api/v1/nodes", None),
@@ -357,7 +452,9 @@ def test_a_namespace_that_is_going_takes_nothing_and_those_of_the_system_stay(ap
     api.create("/api/v1/namespaces", named("going"))
     api("DELETE", "/api/v1/namespaces/going")
     eventually(lambda: api("POST", "/api/v1/namespaces/going/configmaps?dryRun=All", named("late")).status == 403)
-    assert [api("DELETE", f"/api/v1/namespaces/{name}").status for name in ("default", "kube-system", "kube-public")] == [403] * 3
+    assert [
+        api("DELETE", f"/api/v1/namespaces/{name}").status for name in ("default", "kube-system", "kube-public")
+    ] == [403] * 3
 
 
 def test_nothing_is_admitted_past_a_webhook_that_is_away(api: Guarded) -> None:
@@ -368,7 +465,9 @@ def test_nothing_is_admitted_past_a_webhook_that_is_away(api: Guarded) -> None:
         "sideEffects": "None",
         "admissionReviewVersions": ["v1"],
     }
-    api.create("/apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations", named("away", webhooks=[webhook]))
+    api.create(
+        "/apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations", named("away", webhooks=[webhook])
+    )
     eventually(lambda: api("POST", f"{CORE}/limitranges?dryRun=All", named("unseen")).status == 500)
     assert "failed calling webhook" in api("POST", f"{CORE}/limitranges", named("unseen")).body["message"]
     assert api("GET", f"{CORE}/limitranges/unseen").status == 404
@@ -376,7 +475,10 @@ def test_nothing_is_admitted_past_a_webhook_that_is_away(api: Guarded) -> None:
 
 def test_the_proxy_of_a_node_does_not_lead_to_the_servers_own_loopback(api: Guarded) -> None:
     for name, address in (("by-address", "127.0.0.1"), ("by-name", "localhost")):
-        status = {"addresses": [{"type": "Hostname", "address": address}], "daemonEndpoints": {"kubeletEndpoint": {"Port": api.port}}}
+        status = {
+            "addresses": [{"type": "Hostname", "address": address}],
+            "daemonEndpoints": {"kubeletEndpoint": {"Port": api.port}},
+        }
         api.create("/api/v1/nodes", named(name, status=status))
         answer = api("GET", f"/api/v1/nodes/{name}/proxy/version")
         assert (answer.status, answer.body["message"]) == (400, "address not allowed")
@@ -389,7 +491,11 @@ def test_no_secret_reaches_a_log_or_an_error(api: Guarded) -> None:
     token = api.create(f"{CORE}/serviceaccounts/default/token", {"spec": {}})["status"]["token"]
     refusals = [
         api("POST", f"{CORE}/secrets", named("kept", data={"password": encoded})),
-        api("POST", f"{CORE}/secrets", named("wrong", type="kubernetes.io/dockerconfigjson", data={".dockerconfigjson": encoded})),
+        api(
+            "POST",
+            f"{CORE}/secrets",
+            named("wrong", type="kubernetes.io/dockerconfigjson", data={".dockerconfigjson": encoded}),
+        ),
         api("POST", f"{CORE}/secrets", named("wrong", data={"../key": encoded})),
         api("POST", f"{CORE}/secrets", named("wrong", data={"password": canary})),
         api("GET", f"{CORE}/secrets/kept", token=canary),
@@ -400,4 +506,6 @@ def test_no_secret_reaches_a_log_or_an_error(api: Guarded) -> None:
     api.said(f"GET / HTTP/1.1\r\nAuthorization: Bearer {canary}\x00\r\n\r\n".encode())
     api.assert_unharmed()
     written = api.server.log() + api.audit_log() + json.dumps([answer.body for answer in refusals])
-    assert [secret for secret in (canary, encoded, token.split(".")[2][:40], api.server.token) if secret in written] == []
+    assert [
+        secret for secret in (canary, encoded, token.split(".")[2][:40], api.server.token) if secret in written
+    ] == []

@@ -1,4 +1,6 @@
-"""`by_libraries.py LIBRARY GROUP`: makes a widget of size 1, scales it to 2, deletes it, and prints what its watch saw."""
+"""`by_libraries.py LIBRARY GROUP`: makes a widget of size 1, scales it to 2, deletes it,
+and prints what its watch saw.
+"""
 
 import asyncio
 import json
@@ -6,7 +8,12 @@ import sys
 from typing import Any
 
 LIBRARY, GROUP = sys.argv[1:]
-WIDGET = {"apiVersion": f"{GROUP}/v1", "kind": "Widget", "metadata": {"name": "one", "namespace": "default"}, "spec": {"size": 1}}
+WIDGET = {
+    "apiVersion": f"{GROUP}/v1",
+    "kind": "Widget",
+    "metadata": {"name": "one", "namespace": "default"},
+    "spec": {"size": 1},
+}
 WHERE = (GROUP, "v1", "default", "widgets")
 SCALE = {"spec": {"replicas": 2}}
 seen: list[Any] = []
@@ -39,7 +46,9 @@ async def asynchronous() -> None:
             if event["type"] == "DELETED":
                 return
             if event["type"] == "ADDED":
-                await api.patch_namespaced_custom_object_scale(*WHERE, "one", SCALE, _content_type="application/merge-patch+json")
+                await api.patch_namespaced_custom_object_scale(
+                    *WHERE, "one", SCALE, _content_type="application/merge-patch+json"
+                )
                 await api.delete_namespaced_custom_object(*WHERE, "one")
 
 

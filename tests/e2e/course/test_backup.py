@@ -1,4 +1,5 @@
-"""Rows B01-B18: backup and restore, typed as in the course on one control plane and a worker, in both styles. One story: etcd's directory changes on the way.
+"""Rows B01-B18: backup and restore, typed as in the course on one control plane and a worker, in both styles. One
+story: etcd's directory changes on the way.
 
 Three control planes (B20) and an etcd of its own machine (B19) are in files of their own.
 """
@@ -63,12 +64,16 @@ def test_b01_a_folder_of_manifests_is_applied_twice(kubectl: Kubectl, tmp_path: 
 
 
 def test_b02_all_objects_in_one_file_are_applied_again(cluster: Cluster, kubectl: Kubectl) -> None:
-    """The file is as `get` wrote it, with all that the server had given the objects: those that are there and have changed since are refused, what is not there is made."""
+    """The file is as `get` wrote it, with all that the server had given the objects: those that are there and have
+    changed since are refused, what is not there is made.
+    """
     web(kubectl)
     cluster.typed("controlplane", "kubectl get all --all-namespaces -o yaml > all-deploy-services.yaml")
     listed = yaml.safe_load(cluster.typed("controlplane", "cat all-deploy-services.yaml"))
     assert (
-        {"Deployment", "ReplicaSet", "Pod", "Service", "DaemonSet"} >= {item["kind"] for item in listed["items"]} > {"Deployment", "Pod", "Service"}
+        {"Deployment", "ReplicaSet", "Pod", "Service", "DaemonSet"}
+        >= {item["kind"] for item in listed["items"]}
+        > {"Deployment", "Pod", "Service"}
     )
 
     def specs() -> dict[str, Any]:
@@ -80,29 +85,46 @@ def test_b02_all_objects_in_one_file_are_applied_again(cluster: Cluster, kubectl
     kubectl.wait("delete", "pod", "-l", "app=blue")
     said = cluster.typed("controlplane", "kubectl apply -f all-deploy-services.yaml || true").splitlines()
     assert {"deployment.apps/blue created", "service/blue created"} <= set(said)
-    # Old pods and replica sets belong to a deployment that is no more: the collector takes them, and the new one makes its own.
+    # Old pods and replica sets belong to a deployment that is no more: the collector takes them, and the new one makes
+    # its own.
     kubectl("rollout", "status", "deployment/blue", "--timeout=60s", timeout_s=70)
     assert specs() == before
     owner = kubectl.jsonpath("{.metadata.uid}", "deployment", "blue")
-    eventually(lambda: set(kubectl.jsonpath("{.items[*].metadata.ownerReferences[0].uid}", "replicasets").split()), lambda seen: seen == {owner}, 40)
+    eventually(
+        lambda: set(kubectl.jsonpath("{.items[*].metadata.ownerReferences[0].uid}", "replicasets").split()),
+        lambda seen: seen == {owner},
+        40,
+    )
 
 
 def test_b03_a_generic_client_saves_a_namespace_and_brings_it_back(cluster: Cluster, kubectl: Kubectl) -> None:
-    """Velero in short: what there is by discovery, its objects by pages, created again in a namespace of another name."""
+    """Velero in short: what there is by discovery, its objects by pages,
+    created again in a namespace of another name.
+    """
     web(kubectl)
     for number in range(5):
         kubectl("create", "configmap", f"page-{number}", f"--from-literal=number={number}")
     target = f"{kubectl.namespace}-restored"[-60:].strip("-")
     saved: dict[str, list[Any]] = {}
     with api.Api(cluster.kubeconfig) as call:
-        groups = [f"/apis/{version['groupVersion']}" for group in call("GET", "/apis")["groups"] for version in group["versions"]]
+        groups = [
+            f"/apis/{version['groupVersion']}"
+            for group in call("GET", "/apis")["groups"]
+            for version in group["versions"]
+        ]
         for base in ("/api/v1", *groups):
             for resource in call("GET", base)["resources"]:
-                if not resource["namespaced"] or not {"list", "create"} <= set(resource["verbs"]) or "/" in resource["name"]:
+                if (
+                    not resource["namespaced"]
+                    or not {"list", "create"} <= set(resource["verbs"])
+                    or "/" in resource["name"]
+                ):
                     continue
                 more = ""
                 while more is not None:
-                    page = call("GET", f"{base}/namespaces/{kubectl.namespace}/{resource['name']}?limit=2&continue={more}")
+                    page = call(
+                        "GET", f"{base}/namespaces/{kubectl.namespace}/{resource['name']}?limit=2&continue={more}"
+                    )
                     saved.setdefault(f"{base}/{resource['name']}", []).extend(page["items"] or [])
                     more = page["metadata"].get("continue") or None
         assert len(saved["/api/v1/configmaps"]) == 6  # a namespace has kube-root-ca.crt of its own
@@ -112,9 +134,17 @@ def test_b03_a_generic_client_saves_a_namespace_and_brings_it_back(cluster: Clus
             for item in saved[path]:
                 if item["metadata"]["name"] == "kube-root-ca.crt":
                     continue
-                metadata = {key: value for key, value in item["metadata"].items() if key in ("name", "labels", "annotations")}
-                spec = {key: value for key, value in (item.get("spec") or {}).items() if not key.startswith("clusterIP")}
-                call("POST", f"{base}/namespaces/{target}/{plural}", {**item, "metadata": metadata, **({"spec": spec} if spec else {})})
+                metadata = {
+                    key: value for key, value in item["metadata"].items() if key in ("name", "labels", "annotations")
+                }
+                spec = {
+                    key: value for key, value in (item.get("spec") or {}).items() if not key.startswith("clusterIP")
+                }
+                call(
+                    "POST",
+                    f"{base}/namespaces/{target}/{plural}",
+                    {**item, "metadata": metadata, **({"spec": spec} if spec else {})},
+                )
     restored = kubectl.in_namespace(target)
     restored("rollout", "status", "deployment/blue", "--timeout=60s", timeout_s=70)
     assert restored.jsonpath("{.data.number}", "configmap", "page-4") == "4"
@@ -125,7 +155,9 @@ def test_b04_the_data_directory_is_seen_and_has_etcds_layout(style: str, cluster
     assert "--data-dir=/var/lib/etcd\n" in cluster.typed("controlplane", f"cat {control_plane.file_of(style, 'etcd')}")
     assert cluster.typed("controlplane", "ls /var/lib/etcd/member").split() == ["snap", "wal"]
     assert "db" in cluster.typed("controlplane", "ls /var/lib/etcd/member/snap").split()
-    assert re.search(r"^\S{16}-\S{16}\.wal$", cluster.typed("controlplane", "ls /var/lib/etcd/member/wal"), re.MULTILINE)
+    assert re.search(
+        r"^\S{16}-\S{16}\.wal$", cluster.typed("controlplane", "ls /var/lib/etcd/member/wal"), re.MULTILINE
+    )
 
 
 def test_b05_snapshot_save_and_status(style: str, cluster: Cluster) -> None:
@@ -140,13 +172,18 @@ def test_b05_snapshot_save_and_status(style: str, cluster: Cluster) -> None:
     heads = [[cell.strip().upper() for cell in text.splitlines()[1].strip("|").split("|")] for text in shown]
     assert heads[0] == ["HASH", "REVISION", "TOTAL KEYS", "TOTAL SIZE"]
     rows = [[cell.strip() for cell in text.splitlines()[3].strip("|").split("|")] for text in shown]
-    # Releases count the size in other words: 4.1 MB. From 3.6 on the keys are those that clients see, before that all records.
+    # Releases count the size in other words: 4.1 MB. From 3.6 on the keys are those that clients see, before that all
+    # records.
     assert rows[0][:2] == rows[1][:2] == rows[2][:2]
     assert 0 < int(rows[1][2]) == int(rows[2][2]) <= int(rows[0][2])
     assert before <= int(rows[0][1]) <= after, "leases are renewed all the time"
-    cluster.typed("controlplane", "cp snapshot.db bad.db && printf x | dd of=bad.db bs=1 seek=9000 conv=notrunc status=none")
+    cluster.typed(
+        "controlplane", "cp snapshot.db bad.db && printf x | dd of=bad.db bs=1 seek=9000 conv=notrunc status=none"
+    )
     for at, program in enumerate(("etcdctl", "/usr/bin/etcdutl")):
-        said = cluster.refused("controlplane", f"ETCDCTL_API=3 {program} snapshot restore bad.db --data-dir=/tmp/bad-{at}")
+        said = cluster.refused(
+            "controlplane", f"ETCDCTL_API=3 {program} snapshot restore bad.db --data-dir=/tmp/bad-{at}"
+        )
         assert "expected sha256 [" in said
     cluster.typed("controlplane", "rm -rf snapshot.db bad.db /tmp/bad-*")
 
@@ -154,7 +191,9 @@ def test_b05_snapshot_save_and_status(style: str, cluster: Cluster) -> None:
 def test_b06_the_api_server_is_stopped_and_started(style: str, cluster: Cluster) -> None:
     kubectl = cluster.kubectl
     if style == "kubeadm":
-        assert "Unit kube-apiserver.service not loaded." in cluster.refused("controlplane", "service kube-apiserver stop")
+        assert "Unit kube-apiserver.service not loaded." in cluster.refused(
+            "controlplane", "service kube-apiserver stop"
+        )
         control_plane.stop(cluster, style, "kube-apiserver")
     else:
         cluster.typed("controlplane", "service kube-apiserver stop")
@@ -175,7 +214,9 @@ def test_b06_the_api_server_is_stopped_and_started(style: str, cluster: Cluster)
 def test_b11_the_namespaces_and_etcds_pod(style: str, cluster: Cluster) -> None:
     namespaces = [line.split()[0] for line in cluster.kubectl("get", "ns", "--no-headers").splitlines()]
     assert {"default", "kube-node-lease", "kube-public", "kube-system"} <= set(namespaces)
-    pods = [line.split()[0] for line in cluster.kubectl("get", "pods", "-n", "kube-system", "--no-headers").splitlines()]
+    pods = [
+        line.split()[0] for line in cluster.kubectl("get", "pods", "-n", "kube-system", "--no-headers").splitlines()
+    ]
     assert ("etcd-controlplane" in pods) == (style == "kubeadm")
 
 
@@ -205,7 +246,10 @@ def test_b14_wrong_certificates_and_a_wrong_port_time_out_and_the_server_says_wh
     }
     # All four at once: each takes its five seconds.
     lines = [
-        f"(ETCDCTL_API=3 etcdctl --endpoints=https://127.0.0.1:{port} {flags} get k >/tmp/wrong-{at} 2>&1; echo $? >>/tmp/wrong-{at}) &"
+        (
+            f"(ETCDCTL_API=3 etcdctl --endpoints=https://127.0.0.1:{port} {flags} get k >/tmp/wrong-{at} 2>&1; echo $? "
+            f">>/tmp/wrong-{at}) &"
+        )
         for at, (flags, port) in enumerate(wrong.values())
     ]
     cluster.typed("controlplane", "\n".join([*lines, "wait"]))
@@ -214,8 +258,14 @@ def test_b14_wrong_certificates_and_a_wrong_port_time_out_and_the_server_says_wh
         assert "context deadline exceeded" in said, f"{what}: {said}"
         assert said.split()[-1] != "0", f"{what}: {said}"
     log = etcd_log(cluster, style)
-    for cause in ("tls: client didn't provide a certificate", "x509: certificate signed by unknown authority", "remote error: tls: "):
-        assert any("rejected connection on client endpoint" in line and cause in line for line in log.splitlines()), log[-3000:]
+    for cause in (
+        "tls: client didn't provide a certificate",
+        "x509: certificate signed by unknown authority",
+        "remote error: tls: ",
+    ):
+        assert any("rejected connection on client endpoint" in line and cause in line for line in log.splitlines()), (
+            log[-3000:]
+        )
 
 
 @pytest.mark.style("systemd")
@@ -228,7 +278,8 @@ def test_b07_b08_b09_b10_b15_restore_as_a_unit(cluster: Cluster, style: str) -> 
     cluster.typed(on, "service kube-apiserver stop")
     target = f"--name controlplane --data-dir /var/lib/etcd-from-backup --initial-cluster controlplane={PEER}"
     restore = (
-        f"ETCDCTL_API=3 etcdctl snapshot restore snapshot.db {target} --initial-cluster-token etcd-cluster-1 --initial-advertise-peer-urls {PEER}"
+        f"ETCDCTL_API=3 etcdctl snapshot restore snapshot.db {target} --initial-cluster-token etcd-cluster-1 "
+        f"--initial-advertise-peer-urls {PEER}"
     )
     assert "added member" in cluster.typed(on, restore)
     assert 'data-dir "/var/lib/etcd-from-backup" exists' in cluster.refused(on, restore)
@@ -250,11 +301,20 @@ def test_b07_b08_b09_b10_b15_restore_as_a_unit(cluster: Cluster, style: str) -> 
     # Controllers and kubelets list again: new pods come, and those of what never was are gone from the machines.
     kubectl("scale", "deployment", "before", "--replicas=3")
     kubectl("rollout", "status", "deployment/before", "--timeout=120s", timeout_s=130)
-    eventually(lambda: cluster.typed("node01", "crictl pods"), lambda pods: "later-" not in pods, 60, "the pods of what never was are gone")
+    eventually(
+        lambda: cluster.typed("node01", "crictl pods"),
+        lambda pods: "later-" not in pods,
+        60,
+        "the pods of what never was are gone",
+    )
     # B15: the disk is lost too. What restored it before does so again.
     cluster.typed(on, "rm -rf /var/lib/etcd-from-backup")
     cluster("machine", "reboot", on)
-    shown = eventually(lambda: cluster.typed(on, "kubectl get deployments,services,pods"), lambda said: "service/kubernetes" in said, 120)
+    shown = eventually(
+        lambda: cluster.typed(on, "kubectl get deployments,services,pods"),
+        lambda said: "service/kubernetes" in said,
+        120,
+    )
     assert "before" not in shown
     cluster.typed(on, "systemctl stop etcd && rm -rf /var/lib/etcd-from-backup")
     cluster.typed(on, f"{restore} && systemctl start etcd")
@@ -270,7 +330,8 @@ def test_b13_b15_b16_b17_b18_the_machine_that_lost_everything(cluster: Cluster, 
     saved = cluster.typed(
         on,
         "ETCDCTL_API=3 etcdctl --endpoints=https://[127.0.0.1]:2379 --cacert=/etc/kubernetes/pki/etcd/ca.crt "
-        f"--cert=/etc/kubernetes/pki/etcd/server.crt --key=/etc/kubernetes/pki/etcd/server.key snapshot save {SNAPSHOT}",
+        "--cert=/etc/kubernetes/pki/etcd/server.crt --key=/etc/kubernetes/pki/etcd/server.key "
+        f"snapshot save {SNAPSHOT}",
     )
     assert f"Snapshot saved at {SNAPSHOT}\n" in saved
     cluster.typed(on, "rm -rf /var/lib/etcd")
@@ -284,15 +345,22 @@ def test_b13_b15_b16_b17_b18_the_machine_that_lost_everything(cluster: Cluster, 
     assert "blue" not in shown
     # While the API server runs, and without certificates.
     cluster.typed(on, f"ETCDCTL_API=3 etcdctl --data-dir /var/lib/etcd-from-backup snapshot restore {SNAPSHOT}")
-    cluster.typed(on, "sed -i 's#path: /var/lib/etcd$#path: /var/lib/etcd-from-backup#' /etc/kubernetes/manifests/etcd.yaml")
+    cluster.typed(
+        on, "sed -i 's#path: /var/lib/etcd$#path: /var/lib/etcd-from-backup#' /etc/kubernetes/manifests/etcd.yaml"
+    )
     # The API server lets a request wait for its etcd for a minute.
     eventually(lambda: kubectl("get", "deployment", "blue", timeout_s=90), timeout_s=120)
     assert "--data-dir=/var/lib/etcd " in control_plane.process(cluster, "etcd") + " "
     mounted = cluster.typed(
-        on, "grep -A2 volumes -m1 -n /etc/kubernetes/manifests/etcd.yaml; grep etcd-from-backup /etc/kubernetes/manifests/etcd.yaml"
+        on,
+        (
+            "grep -A2 volumes -m1 -n /etc/kubernetes/manifests/etcd.yaml; grep etcd-from-backup "
+            "/etc/kubernetes/manifests/etcd.yaml"
+        ),
     )
     assert mounted.count("etcd-from-backup") == 1
-    # On an idle machine within a minute, with nothing done by hand. The kubelet replaces mirror pods that tell of older manifests: for a moment one may be missing.
+    # On an idle machine within a minute, with nothing done by hand. The kubelet replaces mirror pods that tell of older
+    # manifests: for a moment one may be missing.
     ready = ["wait", "--for=condition=Ready", *(f"pod/{component}-{on}" for component in CONTROL_PLANE)]
     eventually(lambda: kubectl("-n", "kube-system", *ready), timeout_s=120)
     kubectl("rollout", "status", "deployment/blue", "--timeout=60s", timeout_s=70)
@@ -312,9 +380,16 @@ def test_b16_a_restore_with_bumped_revisions_tells_everyone_who_remembers(style:
     etcdctl(cluster, style, f"snapshot save {SNAPSHOT}")
     known = revision(cluster, style)
     kubectl("create", "configmap", "never-was")
-    target = f"--name=controlplane --initial-cluster=controlplane={PEER} --initial-advertise-peer-urls={PEER} --data-dir={folder}"
+    target = (
+        f"--name=controlplane --initial-cluster=controlplane={PEER} --initial-advertise-peer-urls={PEER} "
+        f"--data-dir={folder}"
+    )
     cluster.typed(on, f"etcdutl snapshot restore {SNAPSHOT} {target} --bump-revision=1000000 --mark-compacted")
-    script = f"s#path: /var/lib/etcd.*#path: {folder}#" if style == "kubeadm" else f"s#--data-dir=/var/lib/etcd.*#--data-dir={folder}#"
+    script = (
+        f"s#path: /var/lib/etcd.*#path: {folder}#"
+        if style == "kubeadm"
+        else f"s#--data-dir=/var/lib/etcd.*#--data-dir={folder}#"
+    )
     control_plane.edit(cluster, style, "etcd", script)
     assert revision(cluster, style) >= before + 1000000
     said = cluster.refused(on, real_etcdctl.line(style, f"get / --prefix --limit=1 --rev={known}"))

@@ -13,7 +13,10 @@ pytestmark = [pytest.mark.more, pytest.mark.needs("etcdctl")]
 
 ETCD = "etcd-server"
 PKI = "/etc/kubernetes/pki/etcd"
-LINE = f"ETCDCTL_API=3 etcdctl --endpoints=https://127.0.0.1:2379 --cacert={PKI}/ca.crt --cert={PKI}/server.crt --key={PKI}/server.key"
+LINE = (
+    f"ETCDCTL_API=3 etcdctl --endpoints=https://127.0.0.1:2379 --cacert={PKI}/ca.crt --cert={PKI}/server.crt "
+    f"--key={PKI}/server.key"
+)
 NEW = "/var/lib/etcd-data-new"
 
 
@@ -53,7 +56,13 @@ def test_b19_an_external_etcd_is_restored(cluster2: Cluster) -> None:
     assert "Snapshot saved at /opt/cluster2.db" in cluster2.typed(ETCD, f"{LINE} snapshot save /opt/cluster2.db")
     kubectl("delete", "deployment", "critical")
     cluster2.typed(ETCD, f"ETCDCTL_API=3 etcdctl snapshot restore /opt/cluster2.db --data-dir {NEW}")
-    cluster2.typed(ETCD, f"sed -i 's#--data-dir=/var/lib/etcd-data$#--data-dir={NEW}#' /etc/systemd/system/etcd.service && systemctl daemon-reload")
+    cluster2.typed(
+        ETCD,
+        (
+            f"sed -i 's#--data-dir=/var/lib/etcd-data$#--data-dir={NEW}#' /etc/systemd/system/etcd.service && "
+            "systemctl daemon-reload"
+        ),
+    )
     # What root restored is root's.
     assert "etcd.service failed" in cluster2.refused(ETCD, "systemctl restart etcd")
     assert "permission denied" in cluster2.typed(ETCD, "journalctl -u etcd --no-pager")

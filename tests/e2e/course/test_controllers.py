@@ -1,6 +1,8 @@
-"""Rows C01 and C06: one process hosts all controllers, and each of them does its work: one behaviour a controller, by its name in `--help`.
+"""Rows C01 and C06: one process hosts all controllers, and each of them does its work: one behaviour a controller, by
+its name in `--help`.
 
-What they work on is there at once, so that they do so side by side. The process begins anew after that: some look when they begin, and then once an hour.
+What they work on is there at once, so that they do so side by side. The process begins anew after that: some look when
+they begin, and then once an hour.
 """
 
 import base64
@@ -46,14 +48,28 @@ class World:
 
     def see(self, expected: str, template: str, *what: str, timeout_s: float = 60) -> None:
         """Until a part of an object is as expected."""
-        eventually(lambda: self.kubectl.jsonpath(template, *what), lambda seen: seen == expected, timeout_s, f"{' '.join(what)}: {expected}")
+        eventually(
+            lambda: self.kubectl.jsonpath(template, *what),
+            lambda seen: seen == expected,
+            timeout_s,
+            f"{' '.join(what)}: {expected}",
+        )
 
     def gone(self, *what: str, timeout_s: float = 60) -> None:
-        eventually(lambda: self.kubectl.run("get", *what).returncode, lambda code: code != 0, timeout_s, f"{' '.join(what)} goes")
+        eventually(
+            lambda: self.kubectl.run("get", *what).returncode,
+            lambda code: code != 0,
+            timeout_s,
+            f"{' '.join(what)} goes",
+        )
 
 
 def pod_spec(command: str = "sleep 100000", **more: Any) -> Object:
-    return {"containers": [{"name": "main", "image": "busybox", "command": ["sh", "-c", command]}], "terminationGracePeriodSeconds": 0, **more}
+    return {
+        "containers": [{"name": "main", "image": "busybox", "command": ["sh", "-c", command]}],
+        "terminationGracePeriodSeconds": 0,
+        **more,
+    }
 
 
 def thing(api_version: str, kind: str, name: str, /, metadata: Object | None = None, **fields: Any) -> Object:
@@ -67,7 +83,11 @@ def workload(kind: str, name: str, **spec: Any) -> Object:
 
 
 def claim(name: str, volume: str, storage_class: str = "", size: str = "1Gi") -> Object:
-    wanted = {"accessModes": ["ReadWriteOnce"], "storageClassName": storage_class, "resources": {"requests": {"storage": size}}}
+    wanted = {
+        "accessModes": ["ReadWriteOnce"],
+        "storageClassName": storage_class,
+        "resources": {"requests": {"storage": size}},
+    }
     return thing("v1", "PersistentVolumeClaim", name, spec={**wanted, "volumeName": volume})
 
 
@@ -89,9 +109,17 @@ def token_secret(name: str, account: str) -> Object:
 def objects() -> list[Object]:
     job = {"backoffLimit": 0, "template": {"spec": pod_spec("exit 0", restartPolicy="Never")}}
     labels = {"app": "replication"}
-    mounts_a_driver = pod_spec(nodeName="node01", volumes=[{"name": "disk", "persistentVolumeClaim": {"claimName": "disk"}}])
+    mounts_a_driver = pod_spec(
+        nodeName="node01", volumes=[{"name": "disk", "persistentVolumeClaim": {"claimName": "disk"}}]
+    )
     # It asks for more than any volume has: else it may take the one that another claim names and has not got yet.
-    template = {"spec": {"accessModes": ["ReadWriteOnce"], "storageClassName": "", "resources": {"requests": {"storage": "5Gi"}}}}
+    template = {
+        "spec": {
+            "accessModes": ["ReadWriteOnce"],
+            "storageClassName": "",
+            "resources": {"requests": {"storage": "5Gi"}},
+        }
+    }
     brings_a_claim = pod_spec(volumes=[{"name": "scratch", "ephemeral": {"volumeClaimTemplate": template}}])
     return [
         workload("Deployment", "deployment", replicas=2),
@@ -99,7 +127,9 @@ def objects() -> list[Object]:
         workload("DaemonSet", "daemonset"),
         workload("StatefulSet", "statefulset", replicas=1, serviceName="statefulset"),
         thing(
-            "v1", "ReplicationController", "replication",
+            "v1",
+            "ReplicationController",
+            "replication",
             spec={"replicas": 1, "selector": labels, "template": {"metadata": {"labels": labels}, "spec": pod_spec()}},
         ),
         thing("batch/v1", "Job", "job", spec=job),
@@ -108,36 +138,83 @@ def objects() -> list[Object]:
         thing("v1", "Service", "service", spec={"selector": {"app": "deployment"}, "ports": [{"port": 80}]}),
         thing("v1", "Service", "outside", spec={"ports": [{"port": 80}]}),
         thing("v1", "Endpoints", "outside", subsets=[{"addresses": [{"ip": "192.0.2.7"}], "ports": [{"port": 80}]}]),
-        thing("policy/v1", "PodDisruptionBudget", "budget", spec={"minAvailable": 1, "selector": {"matchLabels": {"app": "deployment"}}}),
+        thing(
+            "policy/v1",
+            "PodDisruptionBudget",
+            "budget",
+            spec={"minAvailable": 1, "selector": {"matchLabels": {"app": "deployment"}}},
+        ),
         thing("v1", "ResourceQuota", "quota", spec={"hard": {"replicationcontrollers": "5"}}),
         thing(
-            "autoscaling/v2", "HorizontalPodAutoscaler", "autoscaler",
-            spec={"minReplicas": 2, "maxReplicas": 4, "scaleTargetRef": {"apiVersion": "apps/v1", "kind": "StatefulSet", "name": "statefulset"}},
+            "autoscaling/v2",
+            "HorizontalPodAutoscaler",
+            "autoscaler",
+            spec={
+                "minReplicas": 2,
+                "maxReplicas": 4,
+                "scaleTargetRef": {"apiVersion": "apps/v1", "kind": "StatefulSet", "name": "statefulset"},
+            },
         ),
-        volume("c06-volume"), claim("claim", "c06-volume"),
-        thing("storage.k8s.io/v1", "StorageClass", "c06-grows", provisioner="kubernetes.io/no-provisioner", allowVolumeExpansion=True),
-        volume("c06-small", "c06-grows"), claim("small", "c06-small", "c06-grows"),
-        volume("c06-disk", csi={"driver": "disks.example.com", "volumeHandle": "1"}), claim("disk", "c06-disk"),
+        volume("c06-volume"),
+        claim("claim", "c06-volume"),
+        thing(
+            "storage.k8s.io/v1",
+            "StorageClass",
+            "c06-grows",
+            provisioner="kubernetes.io/no-provisioner",
+            allowVolumeExpansion=True,
+        ),
+        volume("c06-small", "c06-grows"),
+        claim("small", "c06-small", "c06-grows"),
+        volume("c06-disk", csi={"driver": "disks.example.com", "volumeHandle": "1"}),
+        claim("disk", "c06-disk"),
         thing("v1", "Pod", "with-a-disk", spec=mounts_a_driver),
         thing("v1", "Pod", "with-scratch", spec=brings_a_claim),
-        *(thing("v1", "Pod", f"done-{number}", spec=pod_spec("exit 0", restartPolicy="Never", nodeName="node01")) for number in range(4)),
-        thing("storage.k8s.io/v1", "VolumeAttributesClass", "c06-gold", driverName="disks.example.com", parameters={"iops": "4000"}),
+        *(
+            thing("v1", "Pod", f"done-{number}", spec=pod_spec("exit 0", restartPolicy="Never", nodeName="node01"))
+            for number in range(4)
+        ),
+        thing(
+            "storage.k8s.io/v1",
+            "VolumeAttributesClass",
+            "c06-gold",
+            driverName="disks.example.com",
+            parameters={"iops": "4000"},
+        ),
         thing("networking.k8s.io/v1", "ServiceCIDR", "c06-more", spec={"cidrs": ["10.112.0.0/24"]}),
-        thing("v1", "ServiceAccount", "robot"), token_secret("robot-token", "robot"),
-        thing("v1", "ServiceAccount", "of-old", secrets=[{"name": "of-old-token"}]), token_secret("of-old-token", "of-old"),
-        thing("rbac.authorization.k8s.io/v1", "ClusterRole", "c06-part", {"labels": {"c06/part": "true"}}, rules=[{"apiGroups": [""], "resources": ["pods"], "verbs": ["get"]}]),
-        thing("rbac.authorization.k8s.io/v1", "ClusterRole", "c06-whole", aggregationRule={"clusterRoleSelectors": [{"matchLabels": {"c06/part": "true"}}]}, rules=[]),
-    ]  # fmt: skip
+        thing("v1", "ServiceAccount", "robot"),
+        token_secret("robot-token", "robot"),
+        thing("v1", "ServiceAccount", "of-old", secrets=[{"name": "of-old-token"}]),
+        token_secret("of-old-token", "of-old"),
+        thing(
+            "rbac.authorization.k8s.io/v1",
+            "ClusterRole",
+            "c06-part",
+            {"labels": {"c06/part": "true"}},
+            rules=[{"apiGroups": [""], "resources": ["pods"], "verbs": ["get"]}],
+        ),
+        thing(
+            "rbac.authorization.k8s.io/v1",
+            "ClusterRole",
+            "c06-whole",
+            aggregationRule={"clusterRoleSelectors": [{"matchLabels": {"c06/part": "true"}}]},
+            rules=[],
+        ),
+    ]
 
 
 OF_THE_CLUSTER = (
-    "clusterrole/c06-part", "clusterrole/c06-whole", "clusterrolebinding/c06", "storageclass/c06-grows", "volumeattributesclass/c06-gold",
-    "servicecidr/c06-more", "csr/c06-ann", "csr/c06-node", "pv/c06-volume", "pv/c06-small", "pv/c06-disk",
+    "clusterrole/c06-part", "clusterrole/c06-whole", "clusterrolebinding/c06", "storageclass/c06-grows",
+    "volumeattributesclass/c06-gold", "servicecidr/c06-more", "csr/c06-ann", "csr/c06-node", "pv/c06-volume",
+    "pv/c06-small", "pv/c06-disk",
 )  # fmt: skip
 
 
 def request(cluster: Cluster, name: str, subject: str, signer: str, *usages: str) -> Object:
-    line = f"openssl req -new -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -keyout /dev/null -subj {subject} 2>/dev/null"
+    line = (
+        "openssl req -new -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -keyout /dev/null -subj "
+        f"{subject} 2>/dev/null"
+    )
     encoded = base64.b64encode(cluster.typed("node01", line).encode()).decode()
     spec = {"request": encoded, "signerName": f"kubernetes.io/{signer}", "usages": ["digital signature", *usages]}
     return thing("certificates.k8s.io/v1", "CertificateSigningRequest", name, spec=spec)
@@ -152,13 +229,31 @@ def world(style: str, cluster: Cluster) -> Iterator[World]:
     kubectl.apply(*objects(), request(cluster, "c06-ann", "/CN=ann", "kube-apiserver-client", "client auth"))
     # What somebody looks at when it begins: a request that was denied long ago, and a token that nobody has used since.
     kubectl.apply(request(cluster, "c06-old", "/CN=old", "kube-apiserver-client", "client auth"))
-    denied = {"type": "Denied", "status": "True", "reason": "No", "message": "", "lastUpdateTime": LONG_AGO, "lastTransitionTime": LONG_AGO}
+    denied = {
+        "type": "Denied",
+        "status": "True",
+        "reason": "No",
+        "message": "",
+        "lastUpdateTime": LONG_AGO,
+        "lastTransitionTime": LONG_AGO,
+    }
     old = {**kubectl.json("get", "csr", "c06-old"), "status": {"conditions": [denied]}}
-    kubectl("replace", "--raw", "/apis/certificates.k8s.io/v1/certificatesigningrequests/c06-old/approval", "-f", "-", stdin=json.dumps(old))
+    kubectl(
+        "replace",
+        "--raw",
+        "/apis/certificates.k8s.io/v1/certificatesigningrequests/c06-old/approval",
+        "-f",
+        "-",
+        stdin=json.dumps(old),
+    )
     tracking = ("configmap", "kube-apiserver-legacy-service-account-token-tracking", "-n", "kube-system")
     since = admin.jsonpath("{.data.since}", *tracking)
     admin("patch", *tracking, "-p", '{"data": {"since": "2020-01-01"}}')
-    eventually(lambda: kubectl.jsonpath("{.data.token}", "secret", "of-old-token"), timeout_s=60, what="a token to be forgotten")
+    eventually(
+        lambda: kubectl.jsonpath("{.data.token}", "secret", "of-old-token"),
+        timeout_s=60,
+        what="a token to be forgotten",
+    )
     with control_plane.edited(cluster, style, MANAGER, control_plane.with_flags(style, *FLAGS, *FLAGS_OF_STYLE[style])):
         yield World(cluster, kubectl)
     admin("patch", *tracking, "-p", json.dumps({"data": {"since": since}}))
@@ -187,14 +282,32 @@ sees("deployment-controller", "2", "{.status.readyReplicas}", "deployment", "dep
 sees("replicaset-controller", "1", "{.status.readyReplicas}", "replicaset", "replicaset")
 sees("replicationcontroller-controller", "1", "{.status.readyReplicas}", "rc", "replication")
 sees("daemonset-controller", "2", "{.status.numberReady}", "daemonset", "daemonset")
-sees("statefulset-controller", "statefulset-0 statefulset-1", "{.items[*].metadata.name}", "pods", "-l", "app=statefulset")
+sees(
+    "statefulset-controller",
+    "statefulset-0 statefulset-1",
+    "{.items[*].metadata.name}",
+    "pods",
+    "-l",
+    "app=statefulset",
+)
 sees("job-controller", "1", "{.status.succeeded}", "job", "job")
 sees("disruption-controller", "1", "{.status.disruptionsAllowed}", "poddisruptionbudget", "budget")
 sees("resourcequota-controller", "1", "{.status.used.replicationcontrollers}", "resourcequota", "quota")
 # Services
-sees("endpoints-controller", "ready ready 80", "{range .subsets[0].addresses[*]}ready {end}{.subsets[0].ports[0].port}", "endpoints", "service")
 sees(
-    "endpointslice-controller", "true true", "{.items[0].endpoints[*].conditions.ready}", "endpointslices", "-l", "kubernetes.io/service-name=service"
+    "endpoints-controller",
+    "ready ready 80",
+    "{range .subsets[0].addresses[*]}ready {end}{.subsets[0].ports[0].port}",
+    "endpoints",
+    "service",
+)
+sees(
+    "endpointslice-controller",
+    "true true",
+    "{.items[0].endpoints[*].conditions.ready}",
+    "endpointslices",
+    "-l",
+    "kubernetes.io/service-name=service",
 )
 sees(
     "endpointslice-mirroring-controller",
@@ -207,7 +320,9 @@ sees(
 sees("service-cidr-controller", "True", "{.status.conditions[?(@.type=='Ready')].status}", "servicecidr", "c06-more")
 # Volumes
 sees("persistentvolume-binder-controller", "Bound c06-volume", "{.status.phase} {.spec.volumeName}", "pvc", "claim")
-sees("ephemeral-volume-controller", "with-scratch", "{.metadata.ownerReferences[0].name}", "pvc", "with-scratch-scratch")
+sees(
+    "ephemeral-volume-controller", "with-scratch", "{.metadata.ownerReferences[0].name}", "pvc", "with-scratch-scratch"
+)
 sees(
     "persistentvolume-attach-detach-controller",
     "disks.example.com node01",
@@ -235,8 +350,21 @@ def deletes_a_finished_job(world: World) -> None:
 @does("cronjob-controller")
 def makes_up_for_a_missed_minute(world: World) -> None:
     stamp = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(time.time() - 90))
-    world.kubectl("patch", "cronjob", "cronjob", "--subresource=status", "--type=merge", "-p", json.dumps({"status": {"lastScheduleTime": stamp}}))
-    eventually(lambda: world.kubectl.jsonpath("{.items[*].metadata.name}", "jobs"), lambda seen: "cronjob-" in seen, 70, "the job of a minute")
+    world.kubectl(
+        "patch",
+        "cronjob",
+        "cronjob",
+        "--subresource=status",
+        "--type=merge",
+        "-p",
+        json.dumps({"status": {"lastScheduleTime": stamp}}),
+    )
+    eventually(
+        lambda: world.kubectl.jsonpath("{.items[*].metadata.name}", "jobs"),
+        lambda seen: "cronjob-" in seen,
+        70,
+        "the job of a minute",
+    )
 
 
 @does("persistentvolumeclaim-protection-controller")
@@ -265,7 +393,10 @@ def keeps_a_volume_while_a_claim_has_it(world: World) -> None:
 def says_who_expands_a_claim(world: World) -> None:
     world.see("Bound", "{.status.phase}", "pvc", "small")
     world.kubectl("patch", "pvc", "small", "-p", '{"spec": {"resources": {"requests": {"storage": "2Gi"}}}}')
-    eventually(lambda: world.kubectl("describe", "pvc", "small"), lambda text: "waiting for an external controller to expand this PVC" in text)
+    eventually(
+        lambda: world.kubectl("describe", "pvc", "small"),
+        lambda text: "waiting for an external controller to expand this PVC" in text,
+    )
 
 
 @does("volumeattributesclass-protection-controller")
@@ -295,7 +426,10 @@ def taints_a_node_by_its_state(world: World) -> None:
 def evicts_what_does_not_tolerate_a_taint(world: World) -> None:
     pinned = {"nodeSelector": {"kubernetes.io/hostname": "node02"}}
     stays = {"tolerations": [{"key": "c06", "operator": "Exists"}]}
-    world.kubectl.apply(thing("v1", "Pod", "leaves", spec=pod_spec(**pinned)), thing("v1", "Pod", "stays", spec=pod_spec(**pinned, **stays)))
+    world.kubectl.apply(
+        thing("v1", "Pod", "leaves", spec=pod_spec(**pinned)),
+        thing("v1", "Pod", "stays", spec=pod_spec(**pinned, **stays)),
+    )
     world.kubectl.wait("condition=Ready", "pod/leaves", "pod/stays")
     world.kubectl("taint", "node", "node02", "c06=yes:NoExecute")
     try:
@@ -309,7 +443,9 @@ def evicts_what_does_not_tolerate_a_taint(world: World) -> None:
 @does("pod-garbage-collector-controller")
 def deletes_finished_pods_beyond_the_threshold(world: World) -> None:
     done = ("pods", "--field-selector=status.phase=Succeeded")
-    eventually(lambda: world.kubectl.jsonpath("{.items[*].metadata.name}", *done).split(), lambda names: len(names) <= 2, 60)
+    eventually(
+        lambda: world.kubectl.jsonpath("{.items[*].metadata.name}", *done).split(), lambda names: len(names) <= 2, 60
+    )
 
 
 @does("garbage-collector-controller")
@@ -339,9 +475,16 @@ def replaces_the_authority(world: World) -> None:
 
 @does("serviceaccount-token-controller")
 def fills_a_secret_with_a_token_that_is_believed(world: World) -> None:
-    encoded = eventually(lambda: world.kubectl.jsonpath("{.data.token}", "secret", "robot-token"), what="a token for robot")
-    line = f"curl -sk -H 'Authorization: Bearer {base64.b64decode(encoded).decode()}' https://127.0.0.1:6443/api/v1/namespaces/{NAMESPACE}/pods"
-    assert f'User \\"system:serviceaccount:{NAMESPACE}:robot\\" cannot list resource' in world.cluster.typed("controlplane", line)
+    encoded = eventually(
+        lambda: world.kubectl.jsonpath("{.data.token}", "secret", "robot-token"), what="a token for robot"
+    )
+    line = (
+        f"curl -sk -H 'Authorization: Bearer {base64.b64decode(encoded).decode()}' "
+        f"https://127.0.0.1:6443/api/v1/namespaces/{NAMESPACE}/pods"
+    )
+    assert f'User \\"system:serviceaccount:{NAMESPACE}:robot\\" cannot list resource' in world.cluster.typed(
+        "controlplane", line
+    )
 
 
 @does("legacy-serviceaccount-token-cleaner-controller")
@@ -361,7 +504,13 @@ def signs_what_was_approved(world: World) -> None:
 def approves_a_nodes_own_certificate(world: World) -> None:
     role = "system:certificates.k8s.io:certificatesigningrequests:selfnodeclient"
     world.kubectl("create", "clusterrolebinding", "c06", f"--clusterrole={role}", "--group=system:nodes")
-    wanted = request(world.cluster, "c06-node", "/O=system:nodes/CN=system:node:node01", "kube-apiserver-client-kubelet", "client auth")
+    wanted = request(
+        world.cluster,
+        "c06-node",
+        "/O=system:nodes/CN=system:node:node01",
+        "kube-apiserver-client-kubelet",
+        "client auth",
+    )
     kubeconfig = "$(ps -o args= -C kubelet | grep -o -- '--kubeconfig=[^ ]*')"
     world.cluster.typed("node01", f"kubectl {kubeconfig} create -f - <<'END'\n{json.dumps(wanted)}\nEND")
     world.see("Approved", "{.status.conditions[0].type}", "csr", "c06-node")
@@ -382,10 +531,14 @@ def bootstrap_token(world: World) -> str:
 @does("bootstrap-signer-controller")
 def signs_what_a_new_node_reads_first(world: World) -> None:
     admin = world.cluster.kubectl.in_namespace("kube-public")
-    own = admin.run("create", "configmap", "cluster-info", "--from-literal=kubeconfig=x").returncode == 0  # kubeadm has made one
+    # kubeadm has made one
+    own = admin.run("create", "configmap", "cluster-info", "--from-literal=kubeconfig=x").returncode == 0
     secret = bootstrap_token(world)
     try:
-        eventually(lambda: "jws-kubeconfig-c06c06" in admin.json("get", "configmap", "cluster-info")["data"], what="cluster-info signed")
+        eventually(
+            lambda: "jws-kubeconfig-c06c06" in admin.json("get", "configmap", "cluster-info")["data"],
+            what="cluster-info signed",
+        )
     finally:
         admin("delete", "secret", secret, "-n", "kube-system")
         if own:
@@ -405,19 +558,40 @@ def _a_policy_is_told_of_a_field_that_its_kind_has_not(world: World) -> None:
     rule = {"apiGroups": ["apps"], "apiVersions": ["v1"], "operations": ["CREATE"], "resources": ["deployments"]}
     spec = {"matchConstraints": {"resourceRules": [rule]}, "validations": [{"expression": "object.replicas > 1"}]}
     world.kubectl.apply(
-        {"apiVersion": "admissionregistration.k8s.io/v1", "kind": "ValidatingAdmissionPolicy", "metadata": {"name": "c06"}, "spec": spec}
+        {
+            "apiVersion": "admissionregistration.k8s.io/v1",
+            "kind": "ValidatingAdmissionPolicy",
+            "metadata": {"name": "c06"},
+            "spec": spec,
+        }
     )
     try:
-        world.see("spec.validations[0].expression", "{.status.typeChecking.expressionWarnings[*].fieldRef}", "validatingadmissionpolicy", "c06")
+        world.see(
+            "spec.validations[0].expression",
+            "{.status.typeChecking.expressionWarnings[*].fieldRef}",
+            "validatingadmissionpolicy",
+            "c06",
+        )
     finally:
         world.kubectl("delete", "validatingadmissionpolicy", "c06")
 
 
 def test_c06_one_process_hosts_them_all(world: World) -> None:
     typed = world.cluster.typed("controlplane", f"{MANAGER} --help")
-    (offered,) = [line.strip().removeprefix("All controllers: ") for line in typed.splitlines() if "All controllers: " in line]
+    (offered,) = [
+        line.strip().removeprefix("All controllers: ") for line in typed.splitlines() if "All controllers: " in line
+    ]
     assert set(offered.split(", ")) == BEHAVIOURS.keys()
-    assert len([line for line in world.cluster.typed("controlplane", "ps -eo args").splitlines() if line.split()[0].endswith(MANAGER)]) == 1
+    assert (
+        len(
+            [
+                line
+                for line in world.cluster.typed("controlplane", "ps -eo args").splitlines()
+                if line.split()[0].endswith(MANAGER)
+            ]
+        )
+        == 1
+    )
 
 
 @pytest.mark.parametrize("controller", BEHAVIOURS)
@@ -427,7 +601,13 @@ def test_c06_each_controller_does_its_work(controller: str, world: World) -> Non
 
 def test_c01_nodes_are_looked_at_every_five_seconds(world: World) -> None:
     """The time between two looks, by the manager's own metric; a second more or less."""
-    world.kubectl("create", "clusterrolebinding", "c01", "--clusterrole=system:monitoring", f"--serviceaccount={NAMESPACE}:default")
+    world.kubectl(
+        "create",
+        "clusterrolebinding",
+        "c01",
+        "--clusterrole=system:monitoring",
+        f"--serviceaccount={NAMESPACE}:default",
+    )
     try:
         token = world.kubectl("create", "token", "default").strip()
         line = f"curl -sk -H 'Authorization: Bearer {token}' https://127.0.0.1:10257/metrics | grep {LOOKS}"

@@ -1,6 +1,8 @@
-"""Rows O05-O15: drain, cordon and uncordon, as typed in the course. O01-O04 (nodes that are lost) are in test_lost_nodes.py.
+"""Rows O05-O15: drain, cordon and uncordon, as typed in the course. O01-O04 (nodes that are lost) are in
+test_lost_nodes.py.
 
-A drain looks at every pod of its node, so each test waits first until pods of tests before it are gone, and makes every node schedulable again.
+A drain looks at every pod of its node, so each test waits first until pods of tests before it are gone, and makes every
+node schedulable again.
 """
 
 from collections.abc import Iterator
@@ -20,11 +22,16 @@ UNSCHEDULABLE = {"key": "node.kubernetes.io/unschedulable", "effect": "NoSchedul
 def pods_on(kubectl: Kubectl, node: str = "") -> dict[str, str]:
     """The pods of the test that run (or begin to), on one node or all: name to node."""
     found = kubectl.json("get", "pods", *([f"--field-selector=spec.nodeName={node}"] if node else []))["items"]
-    return {p["metadata"]["name"]: p["spec"].get("nodeName", "") for p in found if "deletionTimestamp" not in p["metadata"]}
+    return {
+        p["metadata"]["name"]: p["spec"].get("nodeName", "") for p in found if "deletionTimestamp" not in p["metadata"]
+    }
 
 
 def wait_places(kubectl: Kubectl, *nodes: str) -> None:
-    """Until the deployment's pods are on these nodes, one on each that is named. Just after a drain its status may still tell of those that went."""
+    """Until the deployment's pods are on these nodes, one on each that is named.
+
+    Just after a drain its status may still tell of those that went.
+    """
 
     def places() -> list[str]:
         return sorted(node for name, node in pods_on(kubectl).items() if not name.startswith("agent-"))
@@ -40,19 +47,33 @@ def row(kubectl: Kubectl, node: str) -> str:
 def pod(name: str, node: str, **spec: Any) -> dict[str, Any]:
     containers = [{"name": "main", "image": "busybox", "command": ["sh", "-c", "trap exit TERM; sleep 100000 & wait"]}]
     pinned = {"nodeSelector": {"kubernetes.io/hostname": node}}
-    return {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": name}, "spec": {"containers": containers, **pinned, **spec}}
+    return {
+        "apiVersion": "v1",
+        "kind": "Pod",
+        "metadata": {"name": name},
+        "spec": {"containers": containers, **pinned, **spec},
+    }
 
 
 def blue(replicas: int) -> dict[str, Any]:
     """A deployment whose pods are as far apart as they can."""
     labels = {"app": "blue"}
-    spread = {"maxSkew": 1, "topologyKey": "kubernetes.io/hostname", "whenUnsatisfiable": "ScheduleAnyway", "labelSelector": {"matchLabels": labels}}
+    spread = {
+        "maxSkew": 1,
+        "topologyKey": "kubernetes.io/hostname",
+        "whenUnsatisfiable": "ScheduleAnyway",
+        "labelSelector": {"matchLabels": labels},
+    }
     spec = {"containers": [{"name": "nginx", "image": "nginx"}], "topologySpreadConstraints": [spread]}
     return {
         "apiVersion": "apps/v1",
         "kind": "Deployment",
         "metadata": {"name": "blue"},
-        "spec": {"replicas": replicas, "selector": {"matchLabels": labels}, "template": {"metadata": {"labels": labels}, "spec": spec}},
+        "spec": {
+            "replicas": replicas,
+            "selector": {"matchLabels": labels},
+            "template": {"metadata": {"labels": labels}, "spec": spec},
+        },
     }
 
 
@@ -61,7 +82,11 @@ def nodes_of_our_own(cluster: Cluster, kubectl: Kubectl) -> Iterator[None]:
     admin, ours = cluster.kubectl, {SYSTEM, kubectl.namespace}
 
     def foreign() -> list[str]:
-        return [p["metadata"]["namespace"] for p in admin.json("get", "pods", "-A")["items"] if p["metadata"]["namespace"] not in ours]
+        return [
+            p["metadata"]["namespace"]
+            for p in admin.json("get", "pods", "-A")["items"]
+            if p["metadata"]["namespace"] not in ours
+        ]
 
     eventually(foreign, lambda found: not found, 120, "pods of tests before this one are gone")
     yield
@@ -78,7 +103,9 @@ def test_o05_o06_o07_drain_reboot_and_uncordon(cluster: Cluster, kubectl: Kubect
     (name,) = pods_on(kubectl, "node01")
     with (
         kubectl.follow("drain", "node01", "--ignore-daemonsets") as lines,
-        kubectl.follow("get", "pods", "-w", "-o", "jsonpath={.metadata.name}={.metadata.deletionGracePeriodSeconds}{'\\n'}") as seen,
+        kubectl.follow(
+            "get", "pods", "-w", "-o", "jsonpath={.metadata.name}={.metadata.deletionGracePeriodSeconds}{'\\n'}"
+        ) as seen,
     ):
         lines.until("node/node01 cordoned")
         lines.until("Cannot evict pod as it would violate the pod's disruption budget.")
@@ -126,7 +153,10 @@ def test_o08_o14_cordon_keeps_what_runs_and_lets_nothing_in(kubectl: Kubectl) ->
     kubectl.apply(blue(3))
     kubectl("rollout", "status", "deployment/blue", "--timeout=60s")
     assert pods_on(kubectl, "node02") == {"hr-app": "node02"}
-    assert kubectl.jsonpath("{.metadata.uid} {.status.phase} {.status.containerStatuses[0].restartCount}", "pod", "hr-app") == f"{uid} Running 0"
+    assert (
+        kubectl.jsonpath("{.metadata.uid} {.status.phase} {.status.containerStatuses[0].restartCount}", "pod", "hr-app")
+        == f"{uid} Running 0"
+    )
     assert kubectl("cordon", "node02") == "node/node02 already cordoned\n"
 
 
@@ -138,19 +168,30 @@ def test_o09_o10_o11_the_hands_on_with_controlplane_and_node01(style: str, clust
         agent = {"selector": {"matchLabels": labels}, "template": template}
         kubectl.apply({"apiVersion": "apps/v1", "kind": "DaemonSet", "metadata": {"name": "agent"}, "spec": agent})
         kubectl("rollout", "status", "daemonset/agent", "--timeout=60s")
-        daemon = f"{kubectl.namespace}/{kubectl.jsonpath('{.items[0].metadata.name}', 'pods', '--field-selector=spec.nodeName=node01')}"
+        daemon = (
+            f"{kubectl.namespace}/"
+            f"{kubectl.jsonpath('{.items[0].metadata.name}', 'pods', '--field-selector=spec.nodeName=node01')}"
+        )
     else:
         (name,) = (
             p["metadata"]["name"]
-            for p in admin.json("get", "pods", "-n", SYSTEM, "-l", "k8s-app=kube-proxy", "--field-selector=spec.nodeName=node01")["items"]
+            for p in admin.json(
+                "get", "pods", "-n", SYSTEM, "-l", "k8s-app=kube-proxy", "--field-selector=spec.nodeName=node01"
+            )["items"]
         )
         daemon = f"{SYSTEM}/{name}"
-    assert kubectl("taint", "nodes", "controlplane", f"{CONTROL_PLANE_TAINT}:NoSchedule-") == "node/controlplane untainted\n"
+    assert (
+        kubectl("taint", "nodes", "controlplane", f"{CONTROL_PLANE_TAINT}:NoSchedule-")
+        == "node/controlplane untainted\n"
+    )
     try:
         kubectl("cordon", "node02")  # the course's cluster has two machines
         kubectl.apply(blue(2))
         kubectl("rollout", "status", "deployment/blue", "--timeout=60s")
-        assert {node for name, node in pods_on(kubectl).items() if name.startswith("blue-")} == {"controlplane", "node01"}
+        assert {node for name, node in pods_on(kubectl).items() if name.startswith("blue-")} == {
+            "controlplane",
+            "node01",
+        }
         refused = kubectl.refused("drain", "node01")
         assert f"cannot delete DaemonSet-managed Pods (use --ignore-daemonsets to ignore): {daemon}" in refused
         done = kubectl.run("drain", "node01", "--ignore-daemonsets")
@@ -168,7 +209,9 @@ def test_o09_o10_o11_the_hands_on_with_controlplane_and_node01(style: str, clust
 
 
 def test_o12_o13_o15_what_a_drain_refuses_to_delete(kubectl: Kubectl) -> None:
-    """hr-app belongs to nothing, and a cache is lost with its pod: each is refused by name, and goes when one says so."""
+    """hr-app belongs to nothing, and a cache is lost with its pod:
+    each is refused by name, and goes when one says so.
+    """
     volume = {"volumes": [{"name": "cache", "emptyDir": {}}]}
     kubectl.apply(pod("hr-app", "node01"), pod("cache", "node01", **volume))
     kubectl.wait("condition=Ready", "pod", "--all")

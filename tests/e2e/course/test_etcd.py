@@ -1,7 +1,8 @@
-"""Rows E01-E13: etcd, its client, and what Kubernetes keeps there. Those of several members (E14-E16, and the unit of E11) are in test_etcd_members.py.
+"""Rows E01-E13: etcd, its client, and what Kubernetes keeps there. Those of several members (E14-E16, and the unit of
+E11) are in test_etcd_members.py.
 
-For the first nine it is one etcd without flags, of an ordinary user, in a directory of node01; the client is the real one. That etcd is of no cluster, so these
-run in one style only.
+For the first nine it is one etcd without flags, of an ordinary user, in a directory of node01; the client is the real
+one. That etcd is of no cluster, so these run in one style only.
 """
 
 import json
@@ -37,7 +38,9 @@ class Standalone:
 def etcd(style: str, cluster: Cluster) -> Iterator[Standalone]:
     real_etcdctl.install(cluster, "node01")
     shell = Standalone(cluster)
-    cluster.typed("node01", f"mkdir {FOLDER} && cd {FOLDER} && cp /usr/bin/etcd /usr/local/bin/etcdctl . && chown -R nobody .")
+    cluster.typed(
+        "node01", f"mkdir {FOLDER} && cd {FOLDER} && cp /usr/bin/etcd /usr/local/bin/etcdctl . && chown -R nobody ."
+    )
     shell.typed("(setpriv --reuid=nobody --regid=nogroup --clear-groups ./etcd >log 2>&1 </dev/null & echo $! >pid)")
     eventually(lambda: shell.typed("./etcdctl endpoint health 2>&1 || true"), lambda said: "is healthy" in said, 60)
     yield shell
@@ -46,7 +49,9 @@ def etcd(style: str, cluster: Cluster) -> Iterator[Standalone]:
 
 @pytest.mark.style("systemd")
 def test_e01_a_process_without_flags_and_without_root(etcd: Standalone) -> None:
-    assert "127.0.0.1:2379 is healthy: successfully committed proposal: took = " in etcd.typed("./etcdctl endpoint health")
+    assert "127.0.0.1:2379 is healthy: successfully committed proposal: took = " in etcd.typed(
+        "./etcdctl endpoint health"
+    )
     assert etcd.typed("ps -o user= -C etcd").split() == ["nobody"]
     assert etcd.typed("ls default.etcd/member").split() == ["snap", "wal"]
 
@@ -87,7 +92,8 @@ def test_e04_e09_put_and_get_a_key_value_pair(etcd: Standalone) -> None:
     assert seen == "PUT\nkey1\nvalue1\nPUT\nkey1\nvalue2\n"
 
 
-# Each line does its whole work; `true` ends what would go on. A password is checked while etcdctl dials, and takes its time.
+# Each line does its whole work; `true` ends what would go on. A password is checked while etcdctl dials, and takes its
+# time.
 SUBCOMMANDS = """
 ./etcdctl put a 1
 ./etcdctl get a
@@ -95,7 +101,8 @@ printf 'value("a") = "1"\\n\\nput a 2\\n\\n\\n' | ./etcdctl txn -i
 ./etcdctl del a
 timeout 0.5 ./etcdctl watch a --rev=1 || true
 lease=$(./etcdctl lease grant 60 | cut -d' ' -f2)
-./etcdctl lease keep-alive --once $lease && ./etcdctl lease list && ./etcdctl lease timetolive $lease && ./etcdctl lease revoke $lease
+./etcdctl lease keep-alive --once $lease && ./etcdctl lease list && ./etcdctl lease timetolive $lease && ./etcdctl \
+lease revoke $lease
 ./etcdctl lock l echo locked
 timeout 0.5 ./etcdctl elect e me || true
 timeout 0.5 ./etcdctl elect -l e || true
@@ -107,10 +114,14 @@ timeout 0.5 ./etcdctl elect -l e || true
 ./etcdctl move-leader $(./etcdctl member list | cut -d, -f1) || true
 timeout 0.5 ./etcdctl make-mirror --dest-insecure-transport --prefix m --dest-prefix copy 127.0.0.1:2379 || true
 ./etcdctl snapshot save s.db && ./etcdctl snapshot status s.db && ./etcdctl snapshot restore s.db --data-dir restored
-./etcdctl role add r && ./etcdctl role grant-permission r readwrite k && ./etcdctl role list && ./etcdctl role get r && ./etcdctl role revoke-permission r k
-./etcdctl user add root:pw && ./etcdctl user add u:pw && ./etcdctl user list && ./etcdctl user grant-role u r && ./etcdctl user get u
-./etcdctl user grant-role root root && ./etcdctl user revoke-role u r && ./etcdctl user delete u && ./etcdctl role delete r
-./etcdctl auth enable && ./etcdctl --dial-timeout=20s --user root:pw get a && ./etcdctl --dial-timeout=20s --user root:pw auth disable
+./etcdctl role add r && ./etcdctl role grant-permission r readwrite k && ./etcdctl role list && ./etcdctl role get r \
+&& ./etcdctl role revoke-permission r k
+./etcdctl user add root:pw && ./etcdctl user add u:pw && ./etcdctl user list && ./etcdctl user grant-role u r && \
+./etcdctl user get u
+./etcdctl user grant-role root root && ./etcdctl user revoke-role u r && ./etcdctl user delete u && \
+./etcdctl role delete r
+./etcdctl auth enable && ./etcdctl --dial-timeout=20s --user root:pw get a && ./etcdctl --dial-timeout=20s --user \
+root:pw auth disable
 ./etcdctl user delete root
 timeout -s INT {check_s} ./etcdctl check perf || true
 """
@@ -174,14 +185,20 @@ def test_e11_a_client_without_a_certificate_of_the_authority_is_refused(style: s
     others = f"--cert={pair.format('.crt')} --key={pair.format('.key')}"
     for wrong in (authority, f"{authority} {others}"):
         said = cluster.refused(
-            "controlplane", f"ETCDCTL_API=3 etcdctl --endpoints=https://127.0.0.1:2379 {wrong} --command-timeout=1s --dial-timeout=1s {question}"
+            "controlplane",
+            (
+                f"ETCDCTL_API=3 etcdctl --endpoints=https://127.0.0.1:2379 {wrong} --command-timeout=1s "
+                f"--dial-timeout=1s {question}"
+            ),
         )
         assert "/registry" not in said
 
 
 @pytest.mark.style("kubeadm")
 def test_e12_etcd_is_a_pod_of_the_system(cluster: Cluster) -> None:
-    (line,) = (line for line in cluster.kubectl("get", "pods", "-n", "kube-system").splitlines() if line.startswith("etcd-"))
+    (line,) = (
+        line for line in cluster.kubectl("get", "pods", "-n", "kube-system").splitlines() if line.startswith("etcd-")
+    )
     assert line.split()[:3] == ["etcd-controlplane", "1/1", "Running"]
 
 
@@ -193,7 +210,10 @@ def test_e13_the_keys_are_seen_from_inside_the_pod(cluster: Cluster, judge: Call
     refused = kubectl.run("exec", "etcd-controlplane", "-n", "kube-system", "--", "etcdctl", *line.split())
     assert refused.returncode != 0
     assert "context deadline exceeded" in refused.stderr
-    certificates = "--cacert /etc/kubernetes/pki/etcd/ca.crt --cert /etc/kubernetes/pki/etcd/server.crt --key /etc/kubernetes/pki/etcd/server.key"
+    certificates = (
+        "--cacert /etc/kubernetes/pki/etcd/ca.crt --cert /etc/kubernetes/pki/etcd/server.crt --key "
+        "/etc/kubernetes/pki/etcd/server.key"
+    )
     inside = ("exec", "etcd-controlplane", "-n", "kube-system", "--", "sh", "-c")
     # The image's, and the real one, brought there.
     kubectl("cp", "-n", "kube-system", judge("etcdctl"), "etcd-controlplane:/tmp/etcdctl")

@@ -1,6 +1,8 @@
-"""Rows E14-E16: etcd of several members, each a process of node01 as the course's `controller-0=…,controller-1=…` has them. Of three control planes: test_ha.py.
+"""Rows E14-E16: etcd of several members, each a process of node01 as the course's `controller-0=…,controller-1=…` has
+them. Of three control planes: test_ha.py.
 
-The members speak plain HTTP on ports of their own; the client is the real one. At the end E11's unit, on two machines and with certificates.
+The members speak plain HTTP on ports of their own; the client is the real one. At the end E11's unit, on two machines
+and with certificates.
 """
 
 import re
@@ -45,18 +47,27 @@ class Members:
 
     def flags(self, n: int, initial_cluster: str, state: str = "new") -> str:
         return (
-            f"--name controller-{n} --initial-advertise-peer-urls {self.peer(n)} --listen-peer-urls {self.peer(n)} --listen-client-urls {self.client(n)} "
-            f"--advertise-client-urls {self.client(n)} --initial-cluster-token etcd-cluster-0 --initial-cluster {initial_cluster} --initial-cluster-state {state}{self.more}"
+            f"--name controller-{n} --initial-advertise-peer-urls {self.peer(n)} --listen-peer-urls {self.peer(n)} "
+            f"--listen-client-urls {self.client(n)} --advertise-client-urls {self.client(n)} --initial-cluster-token "
+            f"etcd-cluster-0 --initial-cluster {initial_cluster} --initial-cluster-state {state}{self.more}"
         )
 
     def start(self, *numbers: int, initial: Sequence[int] = (), state: str = "new") -> None:
         """`etcd …` of each; waits until each one answers, also a learner."""
         initial_cluster = self.initial_cluster(initial or numbers)
-        lines = [f"(etcd {self.flags(n, initial_cluster, state)} >>log-{n} 2>&1 </dev/null & echo $! >pid-{n})" for n in numbers]
+        lines = [
+            f"(etcd {self.flags(n, initial_cluster, state)} >>log-{n} 2>&1 </dev/null & echo $! >pid-{n})"
+            for n in numbers
+        ]
         self.typed("; ".join(lines))
         for n in numbers:
             ask = f"etcdctl --endpoints={self.client(n)} {SILENT} endpoint status 2>&1 || tail -n 3 log-{n}"
-            eventually(lambda ask=ask: self.typed(ask), lambda said: f"{self.client(n)}, " in said, 40, f"controller-{n} answers")  # type: ignore[misc]
+            eventually(
+                lambda ask=ask: self.typed(ask),
+                lambda said: f"{self.client(n)}, " in said,
+                40,
+                f"controller-{n} answers",
+            )  # type: ignore[misc]
 
     def kill(self, *numbers: int) -> None:
         self.typed("; ".join(f"kill -9 $(cat pid-{n}); tail --pid=$(cat pid-{n}) -f /dev/null" for n in numbers))
@@ -65,7 +76,9 @@ class Members:
         return f"etcdctl --endpoints={','.join(self.client(n) for n in numbers)} {SILENT} {words}"
 
     def ask(self, words: str, *numbers: int) -> str:
-        """The client's answer, once there is one: a busy machine may lose its leader at any time, and with it what was asked."""
+        """The client's answer, once there is one: a busy machine may lose its leader at any time, and with it what was
+        asked.
+        """
         line = f"{self.etcdctl(words, *numbers)} 2>complaints || {{ cat complaints; exit 1; }}"
         return eventually(lambda: self.typed(line), timeout_s=40, what=words)
 
@@ -96,15 +109,22 @@ def test_e14_e15_three_members_have_one_leader_and_survive_one(members: Members)
         members.ask(f"put from {n}", n)
         assert [members.ask("get from --print-value-only", m) for m in (0, 1, 2)] == [f"{n}\n"] * 3
     members.kill(first)
-    eventually(lambda: members.typed(members.etcdctl("put key1 value2", *others)), lambda said: said == "OK\n", 20, "a write after the next election")
+    eventually(
+        lambda: members.typed(members.etcdctl("put key1 value2", *others)),
+        lambda said: said == "OK\n",
+        20,
+        "a write after the next election",
+    )
     (second,) = eventually(lambda: members.leaders(others[0]), lambda found: len(found) == 1)
     assert second != first
     # Two of three are gone: no writes, no linearizable reads; what the last one has can be read as that.
     last = next(n for n in others if n != second)
-    assert members.ask("get key1", last) == "key1\nvalue2\n"  # it knows that this is decided; alone it would not learn it any more
+    # it knows that this is decided; alone it would not learn it any more
+    assert members.ask("get key1", last) == "key1\nvalue2\n"
     members.kill(second)
     eventually(
-        lambda: members.refused(members.etcdctl("put key1 value3", last)), lambda said: "context deadline exceeded" in said or "etcdserver" in said
+        lambda: members.refused(members.etcdctl("put key1 value3", last)),
+        lambda said: "context deadline exceeded" in said or "etcdserver" in said,
     )
     members.refused(members.etcdctl("get key1", last))
     assert members.typed(members.etcdctl("get key1 --consistency=s", last)) == "key1\nvalue2\n"
@@ -128,7 +148,9 @@ def test_e15_a_wrong_or_missing_peer_is_refused(members: Members) -> None:
     members.typed("true")
     missing = members.refused(start.format(members.flags(0, members.initial_cluster([1, 2])))).replace("\\", "")
     assert 'couldn\'t find local name "controller-0" in the initial cluster configuration' in missing
-    wrong = members.refused(start.format(members.flags(0, members.initial_cluster([0, 1]).replace(members.peer(0), "http://127.0.0.1:1"))))
+    wrong = members.refused(
+        start.format(members.flags(0, members.initial_cluster([0, 1]).replace(members.peer(0), "http://127.0.0.1:1")))
+    )
     assert "but missing from --initial-advertise-peer-urls=http://127.0.0.1:12380" in wrong
     members.start(0)
     stranger = members.refused(start.format(members.flags(1, members.initial_cluster([0, 1]), "existing")))
@@ -144,22 +166,37 @@ def test_e14_e16_members_are_added_promoted_moved_and_removed(members: Members) 
         """Once `wanted` is in it: the member that is asked may hear of a change a moment after the others."""
 
         def cells() -> list[str]:
-            return next(([cell.strip() for cell in line.split("|")[1:-1]] for line in listed().splitlines() if f" {name} " in line), [])
+            return next(
+                (
+                    [cell.strip() for cell in line.split("|")[1:-1]]
+                    for line in listed().splitlines()
+                    if f" {name} " in line
+                ),
+                [],
+            )
 
         return eventually(cells, lambda found: wanted in found, what=f"{name} with {wanted}")
 
-    members.more = " --election-timeout=5000"  # one leader, on a busy machine too: who changes the members has to hear whether it was done
+    # one leader, on a busy machine too: who changes the members has to hear whether it was done
+    members.more = " --election-timeout=5000"
     members.start(0, 1, 2)
     for n in (3, 4):
         # etcd lets nobody join before its voters have been connected for five seconds.
-        add = members.etcdctl(f"{PATIENT} member add controller-{n} --learner --peer-urls={members.peer(n)} 2>&1 || true", 0, 1, 2)
+        add = members.etcdctl(
+            f"{PATIENT} member add controller-{n} --learner --peer-urls={members.peer(n)} 2>&1 || true", 0, 1, 2
+        )
         said = eventually(lambda add=add: members.typed(add), lambda said: "added to cluster" in said, 60)  # type: ignore[misc]
         assert re.search(r"Member +[0-9a-f]{15,16} added to cluster +[0-9a-f]{15,16}", said)
         assert 'ETCD_INITIAL_CLUSTER_STATE="existing"' in said
         members.start(n, initial=range(n + 1), state="existing")
         identity = row(f"controller-{n}", "true")[0]  # IS LEARNER
         promote = members.etcdctl(f"{PATIENT} member promote {identity} 2>&1 || true", 0, 1, 2)
-        eventually(lambda promote=promote: members.typed(promote), lambda said: "promoted" in said, 60, "the learner has caught up")  # type: ignore[misc]
+        eventually(
+            lambda promote=promote: members.typed(promote),
+            lambda said: "promoted" in said,
+            60,
+            "the learner has caught up",
+        )  # type: ignore[misc]
         assert row(f"controller-{n}", "false")[0] == identity
     assert len(eventually(lambda: members.leaders(0), lambda found: len(found) == 1)) == 1
     table = members.ask("endpoint status --cluster -w table", 0)
@@ -171,7 +208,9 @@ def test_e14_e16_members_are_added_promoted_moved_and_removed(members: Members) 
     members.ask(f"{PATIENT} member update {fourth} --peer-urls=http://127.0.0.1:12999", 0, 1, 2)
     assert row("controller-3", "http://127.0.0.1:12999")[0] == fourth
     for identity in (fourth, fifth):
-        assert f"Member {identity:>16} removed from cluster" in members.ask(f"{PATIENT} member remove {identity}", 0, 1, 2)
+        assert f"Member {identity:>16} removed from cluster" in members.ask(
+            f"{PATIENT} member remove {identity}", 0, 1, 2
+        )
     eventually(lambda: listed("simple"), lambda said: said.count("started") == 3, what="three are left")
 
 
@@ -226,13 +265,24 @@ def test_e11_the_slides_unit_starts_as_it_is_written(cluster: Cluster) -> None:
             real_etcdctl.install(cluster, machine)
             addresses = " ".join(f"CONTROLLER{n}_IP={ip}" for n, ip in enumerate(CONTROLLERS.values()))
             cluster.typed(
-                machine, f"ln -s /usr/bin/etcd /usr/local/bin/etcd; ETCD_NAME=controller-{number} INTERNAL_IP={address} {addresses}\n{UNIT}"
+                machine,
+                (
+                    f"ln -s /usr/bin/etcd /usr/local/bin/etcd; ETCD_NAME=controller-{number} INTERNAL_IP={address} "
+                    f"{addresses}\n{UNIT}"
+                ),
             )
-            cluster.typed(machine, "sudo systemctl daemon-reload && sudo systemctl enable etcd && sudo systemctl start etcd")
-        authority, client = "--cacert=/etc/etcd/ca.pem", "--cert=/etc/etcd/kubernetes.pem --key=/etc/etcd/kubernetes-key.pem"
+            cluster.typed(
+                machine, "sudo systemctl daemon-reload && sudo systemctl enable etcd && sudo systemctl start etcd"
+            )
+        authority, client = (
+            "--cacert=/etc/etcd/ca.pem",
+            "--cert=/etc/etcd/kubernetes.pem --key=/etc/etcd/kubernetes-key.pem",
+        )
         etcdctl = f"sudo ETCDCTL_API=3 etcdctl --endpoints=https://127.0.0.1:2379 {authority}"
         healthy = f"{etcdctl} {client} endpoint health --cluster 2>&1"
-        eventually(lambda: cluster.typed("node01", healthy), lambda said: said.count("is healthy") == 2, 40, "two members")
+        eventually(
+            lambda: cluster.typed("node01", healthy), lambda said: said.count("is healthy") == 2, 40, "two members"
+        )
         for machine in CONTROLLERS:
             assert "Active: active (running)" in cluster.typed(machine, "systemctl status etcd")
             running = control_plane.process(cluster, "etcd", machine)
@@ -249,6 +299,10 @@ def test_e11_the_slides_unit_starts_as_it_is_written(cluster: Cluster) -> None:
     finally:
         for machine in CONTROLLERS:
             cluster.typed(
-                machine, "systemctl disable --now etcd; rm -rf /etc/etcd /var/lib/etcd /usr/local/bin/etcd /etc/systemd/system/etcd.service"
+                machine,
+                (
+                    "systemctl disable --now etcd; rm -rf /etc/etcd /var/lib/etcd /usr/local/bin/etcd "
+                    "/etc/systemd/system/etcd.service"
+                ),
             )
             cluster.typed(machine, "systemctl daemon-reload")

@@ -49,12 +49,16 @@ def test_e14_the_members_of_three_masters_have_one_leader(style: str, cluster: C
 
     for machine in MACHINES:  # a busy one may be electing just now
         eventually(
-            lambda: are_leaders(machine), lambda found: found == ["false", "false", "true"], what=f"{machine} sees three members and one leader"
+            lambda: are_leaders(machine),
+            lambda found: found == ["false", "false", "true"],
+            what=f"{machine} sees three members and one leader",
         )
 
 
 def losses(cluster: Cluster, machine: str) -> list[str]:
-    """What kubectl complains of, which asks and asks, from the moment that the API server of a machine is killed until it is back."""
+    """What kubectl complains of, which asks and asks, from the moment that the API server of a machine is killed until
+    it is back.
+    """
     failures: list[str] = []
     over = threading.Event()
 
@@ -83,15 +87,28 @@ def losses(cluster: Cluster, machine: str) -> list[str]:
 
 
 def is_ready(cluster: Cluster, machine: str) -> None:
-    eventually(lambda: cluster.typed(machine, "curl -sk https://127.0.0.1:6443/readyz || true"), lambda said: said == "ok", 60)
+    eventually(
+        lambda: cluster.typed(machine, "curl -sk https://127.0.0.1:6443/readyz || true"), lambda said: said == "ok", 60
+    )
 
 
 def test_a11_any_api_server_may_die(style: str, cluster: Cluster) -> None:
-    """Each in turn (from scratch one of them): at most one request is lost each time. Behind them there is one active manager and one scheduler."""
+    """Each in turn (from scratch one of them): at most one request is lost each time.
+
+    Behind them there is one active manager and one scheduler.
+    """
     for lease in ("kube-controller-manager", "kube-scheduler"):
         holder = ("{.spec.holderIdentity}", "lease", lease)
-        eventually(lambda: cluster.kubectl.in_namespace("kube-system").jsonpath(*holder).rpartition("_")[0], lambda found: found in MACHINES, 60)
-    eventually(lambda: cluster.kubectl.jsonpath("{.subsets[*].addresses[*].ip}", "endpoints", "kubernetes").split(), lambda ips: len(ips) == 3, 40)
+        eventually(
+            lambda: cluster.kubectl.in_namespace("kube-system").jsonpath(*holder).rpartition("_")[0],
+            lambda found: found in MACHINES,
+            60,
+        )
+    eventually(
+        lambda: cluster.kubectl.jsonpath("{.subsets[*].addresses[*].ip}", "endpoints", "kubernetes").split(),
+        lambda ips: len(ips) == 3,
+        40,
+    )
     for machine in MACHINES:
         is_ready(cluster, machine)
     balancer = cluster.home / cluster.name / "logs" / "gateway.log"
@@ -118,16 +135,30 @@ def test_b20_three_members_are_restored_from_one_snapshot(style: str, cluster: C
     for machine, address in MACHINES.items():
         if machine != "controlplane":
             cluster.typed(machine, f"ssh controlplane cat {SNAPSHOT} >{SNAPSHOT}")
-        target = f"--name {machine} --initial-cluster {initial} --initial-advertise-peer-urls https://{address}:2380 --data-dir {FOLDER}"
-        cluster.typed(machine, f"ETCDCTL_API=3 etcdctl snapshot restore {SNAPSHOT} {target} --initial-cluster-token etcd-cluster-1")
+        target = (
+            f"--name {machine} --initial-cluster {initial} --initial-advertise-peer-urls https://{address}:2380 "
+            f"--data-dir {FOLDER}"
+        )
+        cluster.typed(
+            machine,
+            f"ETCDCTL_API=3 etcdctl snapshot restore {SNAPSHOT} {target} --initial-cluster-token etcd-cluster-1",
+        )
     for machine in names:
         control_plane.stop(cluster, style, "kube-apiserver", machine)
 
     def goes_back(machine: str) -> None:
         control_plane.stop(cluster, style, "etcd", machine)
-        script = f"s#path: /var/lib/etcd$#path: {FOLDER}#" if style == "kubeadm" else f"s#--data-dir=/var/lib/etcd$#--data-dir={FOLDER}#"
+        script = (
+            f"s#path: /var/lib/etcd$#path: {FOLDER}#"
+            if style == "kubeadm"
+            else f"s#--data-dir=/var/lib/etcd$#--data-dir={FOLDER}#"
+        )
         file = f"{control_plane.AWAY}/etcd.yaml" if style == "kubeadm" else control_plane.file_of(style, "etcd")
-        start = f"mv {file} {control_plane.MANIFESTS}/" if style == "kubeadm" else "systemctl daemon-reload && systemctl start --no-block etcd"
+        start = (
+            f"mv {file} {control_plane.MANIFESTS}/"
+            if style == "kubeadm"
+            else "systemctl daemon-reload && systemctl start --no-block etcd"
+        )
         cluster.typed(machine, f"sed -i '{script}' {file} && {start}")
 
     *renewed, last = names
@@ -143,7 +174,9 @@ def test_b20_three_members_are_restored_from_one_snapshot(style: str, cluster: C
     goes_back(last)
     eventually(lambda: cluster.typed(last, healthy), timeout_s=60)
     seen = eventually(
-        lambda: statuses(cluster, style, names), lambda found: len({status["leader"] for status in found} - {0}) == 1, what="one leader"
+        lambda: statuses(cluster, style, names),
+        lambda found: len({status["leader"] for status in found} - {0}) == 1,
+        what="one leader",
     )
     assert len({status["header"]["cluster_id"] for status in seen}) == 1
     now = member_ids(cluster, style)

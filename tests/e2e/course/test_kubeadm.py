@@ -1,4 +1,7 @@
-"""Row N05, and the end of K04: six typed commands make three control planes and three workers out of bare machines. What those do is in test_ha.py."""
+"""Row N05, and the end of K04: six typed commands make three control planes and three workers out of bare machines.
+
+What those do is in test_ha.py.
+"""
 
 import re
 import threading
@@ -45,8 +48,14 @@ def test_k04_kubeadm_expects_a_kubelet_and_deploys_none(ha: Cluster) -> None:
     """On a machine where the program is not to be found, and whose unit does not begin by itself."""
     ha.typed("node03", "systemctl disable kubelet")
     said = ha.refused("node03", "unshare -m sh -c 'mount --bind /dev/null /usr/bin/kubelet && kubeadm init'")
-    assert "[WARNING Service-Kubelet]: kubelet service is not enabled, please run 'systemctl enable kubelet.service'\n" in said
-    assert "[ERROR KubeletVersion]: couldn't get kubelet version: cannot execute 'kubelet --version': executable file not found in $PATH\n" in said
+    assert (
+        "[WARNING Service-Kubelet]: kubelet service is not enabled, please run 'systemctl enable kubelet.service'\n"
+        in said
+    )
+    assert (
+        "[ERROR KubeletVersion]: couldn't get kubelet version: cannot execute 'kubelet --version': executable file "
+        "not found in $PATH\n"
+    ) in said
     ha.typed("node03", "systemctl enable kubelet.service")
     assert ha.typed("node03", "find /etc/kubernetes -type f") == ""  # nothing was begun
 
@@ -71,16 +80,25 @@ def test_n05_three_masters_and_three_workers_from_six_commands(ha: Cluster) -> N
         window.start()
     for window in windows:
         window.join()
-    assert {machine for machine, text in done.items() if "This node has joined the cluster" in text} == lines.keys(), done
+    assert {machine for machine, text in done.items() if "This node has joined the cluster" in text} == lines.keys(), (
+        done
+    )
     ha.kubeconfig.write_text(ha("kubeconfig"))
     # A worker's line ends when its kubelet has a certificate; that registers the node then.
     nodes = {*CONTROL_PLANES, *WORKERS}
-    eventually(lambda: set(ha.kubectl.jsonpath("{.items[*].metadata.name}", "nodes").split()), lambda there: there == nodes, 60)
+    eventually(
+        lambda: set(ha.kubectl.jsonpath("{.items[*].metadata.name}", "nodes").split()), lambda there: there == nodes, 60
+    )
     ha.kubectl.wait("condition=Ready", "node", "--all", timeout_s=120)
-    assert "nodefs.available<0%" in ha.typed("node01", "ps -o args= -C kubelet")  # how full this disk is does not matter to the pods
+    # how full this disk is does not matter to the pods
+    assert "nodefs.available<0%" in ha.typed("node01", "ps -o args= -C kubelet")
     for machine in CONTROL_PLANES:
         first = ["super-admin.conf"] if machine == "controlplane" else []
-        assert set(ha.typed(machine, "cd /etc/kubernetes; ls *.conf; find pki -type f").split()) == {*KUBECONFIGS, *first, *PKI}
+        assert set(ha.typed(machine, "cd /etc/kubernetes; ls *.conf; find pki -type f").split()) == {
+            *KUBECONFIGS,
+            *first,
+            *PKI,
+        }
     assert ha.typed("node01", "cd /etc/kubernetes; find * -type f").split() == ["kubelet.conf", "pki/ca.crt"]
     # The kubelet of a control plane asks the API server beside it, and a worker's asks them all.
     for machine, server in (("controlplane02", "192.168.56.12:6443"), ("node01", ENDPOINT)):
@@ -88,7 +106,11 @@ def test_n05_three_masters_and_three_workers_from_six_commands(ha: Cluster) -> N
     # What a node more would have to type.
     line = ha.typed("controlplane", "kubeadm token create --print-join-command")
     assert re.fullmatch(
-        rf"kubeadm join {ENDPOINT} --token [a-z0-9]{{6}}\.[a-z0-9]{{16}} --discovery-token-ca-cert-hash sha256:[0-9a-f]{{64}} ?\n", line
+        (
+            rf"kubeadm join {ENDPOINT} --token [a-z0-9]{{6}}\.[a-z0-9]{{16}} --discovery-token-ca-cert-hash "
+            r"sha256:[0-9a-f]{64} ?\n"
+        ),
+        line,
     )
     # And what takes one of them back to where it began.
     said = ha.typed("node03", "kubeadm reset --force")

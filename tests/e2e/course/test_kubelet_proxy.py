@@ -37,7 +37,8 @@ def test_k01_a_kubelet_registers_its_node_and_renews_its_lease(cluster: Cluster)
     assert leases.jsonpath("{.items[*].spec.holderIdentity}", "leases").split() == list(MACHINES)
     with leases.follow("get", "lease", "controlplane", "-w", "-o", "jsonpath={.spec.renewTime}{'\\n'}") as times:
         first = times.until("T")
-        # A node whose object is gone is registered by its kubelet when that starts. Drained first: it gets another pod network, where pods of the old one are not reached.
+        # A node whose object is gone is registered by its kubelet when that starts. Drained first: it gets another pod
+        # network, where pods of the old one are not reached.
         cluster.kubectl("drain", "node02", "--ignore-daemonsets", "--delete-emptydir-data", "--force", timeout_s=120)
         cluster.kubectl("delete", "node", "node02")
         leases.wait("delete", "lease/node02")
@@ -54,26 +55,42 @@ def test_k01_a_kubelet_registers_its_node_and_renews_its_lease(cluster: Cluster)
 def test_k02_an_image_is_fetched_or_backed_off_and_so_is_a_bad_command(kubectl: Kubectl, is_long: bool) -> None:
 
     def described(name: str, *words: str, timeout_s: float = 40) -> None:
-        eventually(lambda: kubectl("describe", "pod", name), lambda text: all(word in text for word in words), timeout_s, f"{name}: {words}")
+        eventually(
+            lambda: kubectl("describe", "pod", name),
+            lambda text: all(word in text for word in words),
+            timeout_s,
+            f"{name}: {words}",
+        )
 
     # Followed from the beginning: each delay is shown for as long as it lasts, and never again.
     waiting = "jsonpath={.status.containerStatuses[*].state.waiting.message}{'\\n'}"
     with kubectl.follow("get", "pods", "--selector=app=bad", "-w", "-o", waiting) as messages:
-        kubectl.apply(pod("good", image="nginx"), pod("unknown", image="registry.example/nothing:1"), pod("bad", command="exit 1"))
+        kubectl.apply(
+            pod("good", image="nginx"), pod("unknown", image="registry.example/nothing:1"), pod("bad", command="exit 1")
+        )
         described("good", "Pulling", "Successfully pulled image", "Created", "Started")
         described("unknown", "Failed to pull image", "ErrImagePull", "Back-off pulling image", "ImagePullBackOff")
         described("bad", "CrashLoopBackOff", "Back-off restarting failed container main in pod bad_")
-        for delay, timeout_s in (("10s", 20), *((("20s", 30), ("40s", 60), ("1m20s", 100), ("2m40s", 200), ("5m0s", 400)) if is_long else ())):
+        for delay, timeout_s in (
+            ("10s", 20),
+            *((("20s", 30), ("40s", 60), ("1m20s", 100), ("2m40s", 200), ("5m0s", 400)) if is_long else ()),
+        ):
             messages.until(f"back-off {delay} restarting failed container=main pod=bad_{kubectl.namespace}(", timeout_s)
 
 
 def test_k03_it_watches_its_pods_and_opens_them(cluster: Cluster, kubectl: Kubectl, tmp_path: Path) -> None:
     # On a busy machine a second, the default, may be too short for a probe.
     ready = {"exec": {"command": ["cat", "/tmp/ready"]}, "periodSeconds": 1, "timeoutSeconds": 10}
-    alive = {"exec": {"command": ["test", "!", "-e", "/tmp/dead"]}, "periodSeconds": 1, "failureThreshold": 1, "timeoutSeconds": 10}
+    alive = {
+        "exec": {"command": ["test", "!", "-e", "/tmp/dead"]},
+        "periodSeconds": 1,
+        "failureThreshold": 1,
+        "timeoutSeconds": 10,
+    }
     script = "echo begun; touch /tmp/begun; while read line; do echo said $line; done; sleep 100000"
     kubectl.apply(
-        pod("watched", command=script, stdin=True, readinessProbe=ready, livenessProbe=alive), pod("web", image="nginx", command="exec nginx")
+        pod("watched", command=script, stdin=True, readinessProbe=ready, livenessProbe=alive),
+        pod("web", image="nginx", command="exec nginx"),
     )
     kubectl.wait("jsonpath={.status.phase}=Running", "pod/watched")
     assert kubectl.jsonpath("{.status.conditions[?(@.type=='Ready')].status}", "pod", "watched") == "False"
@@ -83,7 +100,9 @@ def test_k03_it_watches_its_pods_and_opens_them(cluster: Cluster, kubectl: Kubec
     kubectl.wait("condition=Ready", "pod/watched", "pod/web")
     with kubectl.follow("logs", "-f", "watched") as lines:
         lines.until("begun")
-        with subprocess.Popen(kubectl.command("attach", "-i", "watched"), stdin=subprocess.PIPE, text=True, env=cluster.environment) as attached:
+        with subprocess.Popen(
+            kubectl.command("attach", "-i", "watched"), stdin=subprocess.PIPE, text=True, env=cluster.environment
+        ) as attached:
             assert attached.stdin
             attached.stdin.write("hello\n")
             attached.stdin.flush()
@@ -141,13 +160,17 @@ def test_k06_static_pods_follow_their_files(cluster: Cluster) -> None:
         write(3000)
         write(4000, ".hidden")
         eventually(lambda: runs(3000), timeout_s=60)
-        kubectl.wait("create", "pod/static-node01")  # the kubelet does not wait for the mirror before it starts the containers
+        # the kubelet does not wait for the mirror before it starts the containers
+        kubectl.wait("create", "pod/static-node01")
         kubectl.wait("condition=Ready", "pod/static-node01")
         # The mirror is for looking: deleted, it comes back, and the container never went.
         before = cluster.typed("node01", "pgrep -f '^sleep 3000$'")
         uid = kubectl.jsonpath("{.metadata.uid}", "pod", "static-node01")
         kubectl("delete", "pod", "static-node01", "--wait=false")
-        eventually(lambda: kubectl.run("get", "pod", "static-node01", "-o", "jsonpath={.metadata.uid}").stdout, lambda now: now and now != uid)
+        eventually(
+            lambda: kubectl.run("get", "pod", "static-node01", "-o", "jsonpath={.metadata.uid}").stdout,
+            lambda now: now and now != uid,
+        )
         assert cluster.typed("node01", "pgrep -f '^sleep 3000$'") == before
         assert not runs(4000)
         write(3001)
@@ -164,7 +187,12 @@ def test_k06_static_pods_follow_their_files(cluster: Cluster) -> None:
         assert "etcd" in cluster.typed("controlplane", "crictl ps")
 
 
-READY = {"exec": {"command": ["test", "!", "-e", "/tmp/busy"]}, "periodSeconds": 1, "failureThreshold": 1, "timeoutSeconds": 10}
+READY = {
+    "exec": {"command": ["test", "!", "-e", "/tmp/busy"]},
+    "periodSeconds": 1,
+    "failureThreshold": 1,
+    "timeoutSeconds": 10,
+}
 
 
 def test_p01_a_service_keeps_its_address_while_pods_come_and_go(cluster: Cluster, kubectl: Kubectl) -> None:
@@ -188,7 +216,10 @@ def test_p01_a_service_keeps_its_address_while_pods_come_and_go(cluster: Cluster
     kubectl("delete", "pod", "-l", "app=database", "--grace-period=1")
     # `rollout status` would be content with what the deployment knew before.
     eventually(
-        lambda: kubectl.jsonpath("{.items[*].status.podIP}", "pods", "-l", "app=database"), lambda now: now and now != before, 60, "another pod"
+        lambda: kubectl.jsonpath("{.items[*].status.podIP}", "pods", "-l", "app=database"),
+        lambda now: now and now != before,
+        60,
+        "another pod",
     )
     assert kubectl.jsonpath("{.spec.clusterIP}", "service", "database") == address
     eventually(page, lambda text: "Welcome to nginx!" in text, 60)
@@ -239,11 +270,18 @@ def test_p02_p05_rules_node_ports_and_names(cluster: Cluster, kubectl: Kubectl) 
     both(from_the_host)
     found = eventually(lambda: kubectl.exec("client", "nslookup web"), lambda text: address in text)
     assert f"web.{kubectl.namespace}.svc.cluster.local" in found
-    eventually(lambda: kubectl.exec("client", "nslookup headless"), lambda text: all(f"Address: {ip}\n" in text for ip in pods))
+    eventually(
+        lambda: kubectl.exec("client", "nslookup headless"), lambda text: all(f"Address: {ip}\n" in text for ip in pods)
+    )
     # Each question may go to the other one of the two DNS servers, or be lost.
-    own_name, unknown = f"name = web.{kubectl.namespace}.svc.cluster.local.", "** server can't find no.such.svc.cluster.local: NXDOMAIN"
+    own_name, unknown = (
+        f"name = web.{kubectl.namespace}.svc.cluster.local.",
+        "** server can't find no.such.svc.cluster.local: NXDOMAIN",
+    )
     eventually(lambda: kubectl.exec("client", f"nslookup {address}"), lambda text: own_name in text)
-    eventually(lambda: kubectl.exec("client", "nslookup no.such.svc.cluster.local. || true"), lambda text: unknown in text)
+    eventually(
+        lambda: kubectl.exec("client", "nslookup no.such.svc.cluster.local. || true"), lambda text: unknown in text
+    )
 
 
 @pytest.mark.style("systemd")
@@ -259,7 +297,9 @@ def test_p03_it_is_restarted_after_five_seconds(cluster: Cluster) -> None:
     eventually(lambda: int(show("NRestarts")), lambda now: now == count + 1, timeout_s=60)
     assert show("MainPID") != before
     assert "Active: active (running)" in cluster.typed("node01", "systemctl status kube-proxy")
-    assert f"Scheduled restart job, restart counter is at {count + 1}." in cluster.typed("node01", "journalctl -u kube-proxy --no-pager")
+    assert f"Scheduled restart job, restart counter is at {count + 1}." in cluster.typed(
+        "node01", "journalctl -u kube-proxy --no-pager"
+    )
 
 
 @pytest.mark.style("kubeadm")

@@ -35,7 +35,10 @@ def without_power(cluster: Cluster, *machines: str) -> Iterator[None]:
     finally:
         for machine in machines:
             cluster("machine", "start", machine)
-        ready = "{range .items[*]}{.metadata.name}={.status.conditions[?(@.type=='Ready')].status} {.spec.taints[*].effect};{end}"
+        ready = (
+            "{range .items[*]}{.metadata.name}={.status.conditions[?(@.type=='Ready')].status} "
+            "{.spec.taints[*].effect};{end}"
+        )
         eventually(
             lambda: cluster.kubectl.jsonpath(ready, "nodes"),
             lambda seen: all(f"{machine}=True ;" in seen for machine in machines),
@@ -60,16 +63,26 @@ def restarts(pod: dict[str, Any]) -> int:
     return sum(int(s["restartCount"]) for s in pod["status"].get("containerStatuses") or [])
 
 
-def test_o02_o03_o04_c02_c03_c04_a_node_is_lost_and_comes_back(style: str, cluster: Cluster, kubectl: Kubectl, is_long: bool) -> None:
-    """blue has a replica elsewhere, green is alone: what tolerates the loss for 300 s is there again as it was, what does not is gone or elsewhere."""
+def test_o02_o03_o04_c02_c03_c04_a_node_is_lost_and_comes_back(
+    style: str, cluster: Cluster, kubectl: Kubectl, is_long: bool
+) -> None:
+    """blue has a replica elsewhere, green is alone: what tolerates the loss for 300 s is there again as it was, what
+    does not is gone or elsewhere.
+    """
     is_by_flag = style == "systemd" and not is_long
     tolerated = None if is_long or is_by_flag else TOLERATION_S
-    kubectl.apply(deployment("blue", 2, tolerated), bare_pod("green", "node01", tolerated), bare_pod("steady", "node01", 600 if is_by_flag else None))
+    kubectl.apply(
+        deployment("blue", 2, tolerated),
+        bare_pod("green", "node01", tolerated),
+        bare_pod("steady", "node01", 600 if is_by_flag else None),
+    )
     kubectl("expose", "deployment", "blue", "--port=80")
     kubectl("expose", "pod", "green", "--port=80")
     kubectl("rollout", "status", "deployment/blue", "--timeout=60s")
     kubectl.wait("condition=Ready", "pod", "--all")
-    eventually(lambda: (ready_endpoints(kubectl, "blue"), ready_endpoints(kubectl, "green")), lambda seen: seen == (2, 1))
+    eventually(
+        lambda: (ready_endpoints(kubectl, "blue"), ready_endpoints(kubectl, "green")), lambda seen: seen == (2, 1)
+    )
     before = pods(kubectl, "node01")
     assert len(before) == 3
     steady = next(pod for pod in before.values() if pod["metadata"]["name"] == "steady")
@@ -81,7 +94,9 @@ def test_o02_o03_o04_c02_c03_c04_a_node_is_lost_and_comes_back(style: str, clust
             with without_power(cluster, "node01"):
                 time.sleep(120)  # the row's own two minutes
             eventually(
-                lambda: {uid: restarts(pod) for uid, pod in pods(kubectl, "node01").items()}, lambda seen: seen == dict.fromkeys(before, 1), 60
+                lambda: {uid: restarts(pod) for uid, pod in pods(kubectl, "node01").items()},
+                lambda seen: seen == dict.fromkeys(before, 1),
+                60,
             )
             kubectl.wait("condition=Ready", "pod", "--all", timeout_s=60)
         with without_power(cluster, "node01"):
@@ -93,30 +108,51 @@ def test_o02_o03_o04_c02_c03_c04_a_node_is_lost_and_comes_back(style: str, clust
             assert (ready["reason"], ready["message"]) == ("NodeStatusUnknown", "Kubelet stopped posting node status.")
             silent_s = seconds(last_sign, ready["lastTransitionTime"])
             assert grace(is_long) - 1 <= silent_s <= (46 if is_long else 600), silent_s
-            assert "NotReady" in next(line for line in kubectl("get", "nodes").splitlines() if line.startswith("node01 "))
+            assert "NotReady" in next(
+                line for line in kubectl("get", "nodes").splitlines() if line.startswith("node01 ")
+            )
             effects = {"NoSchedule", "NoExecute"}
-            eventually(lambda: {t["effect"] for t in kubectl.json("get", "node", "node01")["spec"].get("taints") or []}, lambda seen: seen >= effects)
+            eventually(
+                lambda: {t["effect"] for t in kubectl.json("get", "node", "node01")["spec"].get("taints") or []},
+                lambda seen: seen >= effects,
+            )
             # O02: the service of blue goes on, that of green is gone.
-            eventually(lambda: (ready_endpoints(kubectl, "blue"), ready_endpoints(kubectl, "green")), lambda seen: seen in ((1, 0), (2, 0)))
+            eventually(
+                lambda: (ready_endpoints(kubectl, "blue"), ready_endpoints(kubectl, "green")),
+                lambda seen: seen in ((1, 0), (2, 0)),
+            )
             address = kubectl.jsonpath("{.spec.clusterIP}", "service", "blue")
-            eventually(lambda: cluster.run("ssh", "node02", "--", "curl", "-s", "-m", "2", f"http://{address}").stdout, lambda page: "nginx" in page)
+            eventually(
+                lambda: cluster.run("ssh", "node02", "--", "curl", "-s", "-m", "2", f"http://{address}").stdout,
+                lambda page: "nginx" in page,
+            )
             # C03, C04, O04: after what they tolerate, blue is made elsewhere, green only ends.
             eventually(lambda: ready_endpoints(kubectl, "blue"), lambda count: count == 2, 400 if is_long else 60)
             evicted = [p for p in pods(kubectl, "node01").values() if p["metadata"].get("deletionTimestamp")]
             names = {p["metadata"]["labels"]["app"] for p in evicted}
             assert names == ({"blue", "green", "steady"} if is_long else {"blue", "green"})
             tainted = no_execute(kubectl, "node01")
-            for pod in evicted:  # they ask for 30 s of grace, which nobody grants: the mark is that much later than the eviction
-                asked = seconds(tainted, pod["metadata"]["deletionTimestamp"]) - pod["metadata"]["deletionGracePeriodSeconds"]
+            # they ask for 30 s of grace, which nobody grants: the mark is that much later than the eviction
+            for pod in evicted:
+                asked = (
+                    seconds(tainted, pod["metadata"]["deletionTimestamp"])
+                    - pod["metadata"]["deletionGracePeriodSeconds"]
+                )
                 assert asked >= (300 if is_long else TOLERATION_S) - 1, pod["metadata"]
             if is_long:  # C03's 340 s, ten more or less, until there is another one
-                made = max(pod["metadata"]["creationTimestamp"] for pod in pods(kubectl).values() if pod["metadata"]["labels"]["app"] == "blue")
+                made = max(
+                    pod["metadata"]["creationTimestamp"]
+                    for pod in pods(kubectl).values()
+                    if pod["metadata"]["labels"]["app"] == "blue"
+                )
                 assert 330 <= seconds(last_sign, made) <= 350, seconds(last_sign, made)
             # Of the dead node's pods nobody says that they have ended: Terminating until its kubelet is back.
             shown = next(line for line in kubectl("get", "pods").splitlines() if line.startswith("green "))
             assert "Terminating" in shown
         gone = {p["metadata"]["uid"] for p in evicted}
-        eventually(lambda: gone & pods(kubectl).keys(), lambda left: not left, 60, "evicted pods end when the kubelet is back")
+        eventually(
+            lambda: gone & pods(kubectl).keys(), lambda left: not left, 60, "evicted pods end when the kubelet is back"
+        )
         now = pods(kubectl)
         assert {p["spec"]["nodeName"] for p in now.values() if p["metadata"]["labels"]["app"] == "blue"} == {"node02"}
         assert not [p for p in now.values() if p["metadata"]["labels"]["app"] == "green"]  # for ever
@@ -124,6 +160,8 @@ def test_o02_o03_o04_c02_c03_c04_a_node_is_lost_and_comes_back(style: str, clust
             assert pods(kubectl, "node01") == {}  # the returned node is empty
         else:  # O03: within its five minutes a pod is the very same, once restarted
             eventually(
-                lambda: {uid: restarts(pod) for uid, pod in pods(kubectl, "node01").items()}, lambda seen: seen == {steady["metadata"]["uid"]: 1}, 60
+                lambda: {uid: restarts(pod) for uid, pod in pods(kubectl, "node01").items()},
+                lambda seen: seen == {steady["metadata"]["uid"]: 1},
+                60,
             )
             kubectl.wait("condition=Ready", "pod/steady")

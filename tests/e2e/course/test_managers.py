@@ -1,5 +1,7 @@
-"""Rows C08, C09 and S03-S05: kube-controller-manager and kube-scheduler as processes. What the controllers do is in test_controllers.py (C01, C06) and
-test_lost_nodes.py (C02-C05), what the scheduler does in test_scheduling.py (S02) and test_trace.py (S01)."""
+"""Rows C08, C09 and S03-S05: kube-controller-manager and kube-scheduler as processes. What the controllers do is in
+test_controllers.py (C01, C06) and test_lost_nodes.py (C02-C05), what the scheduler does in test_scheduling.py (S02) and
+test_trace.py (S01).
+"""
 
 import pytest
 
@@ -12,7 +14,9 @@ MACHINES = {"controlplane", "node01", "node02"}
 
 
 def test_c08_c09_controllers_are_chosen_in_its_file(style: str, cluster: Cluster, kubectl: Kubectl) -> None:
-    """What stands in the file is what `ps` shows; a controller that is switched off does nothing, and goes on where it was when it is switched on."""
+    """What stands in the file is what `ps` shows; a controller that is switched off does nothing, and goes on where it
+    was when it is switched on.
+    """
     component = "kube-controller-manager"
     options = control_plane.options(cluster, style, component)
     assert len(options) > 10
@@ -27,7 +31,9 @@ def test_c08_c09_controllers_are_chosen_in_its_file(style: str, cluster: Cluster
 
     kubectl("create", "deployment", "web", "--image=nginx", "--replicas=1")
     kubectl("rollout", "status", "deployment/web", "--timeout=60s", timeout_s=70)
-    with control_plane.edited(cluster, style, component, control_plane.with_flags(style, "--controllers=*,-replicaset-controller")):
+    with control_plane.edited(
+        cluster, style, component, control_plane.with_flags(style, "--controllers=*,-replicaset-controller")
+    ):
         assert "--controllers=*,-replicaset-controller" in control_plane.process(cluster, component)
         kubectl("scale", "deployment", "web", "--replicas=2")
         # The deployment controller is at work (its replica set wants two), the one of replica sets is not.
@@ -60,11 +66,18 @@ def test_s03_it_runs_as_a_service_and_reads_its_configuration(cluster: Cluster, 
     kubectl("run", "web", *image)
     try:
         # A second profile: nobody else takes care of pods that ask for it.
-        cluster.typed("controlplane", f"printf 'profiles:\\n- schedulerName: default-scheduler\\n- schedulerName: second\\n' >> {file}")
+        cluster.typed(
+            "controlplane",
+            f"printf 'profiles:\\n- schedulerName: default-scheduler\\n- schedulerName: second\\n' >> {file}",
+        )
         cluster.typed("controlplane", "systemctl restart kube-scheduler")
         kubectl.wait("condition=Ready", "pod/web", timeout_s=60)
-        scheduled = ("get", "events", "--field-selector=involvedObject.name=web,reason=Scheduled")  # written beside the binding, maybe later
-        eventually(lambda: [event["reportingComponent"] for event in kubectl.json(*scheduled)["items"]], lambda by_whom: by_whom == ["second"])
+        # written beside the binding, maybe later
+        scheduled = ("get", "events", "--field-selector=involvedObject.name=web,reason=Scheduled")
+        eventually(
+            lambda: [event["reportingComponent"] for event in kubectl.json(*scheduled)["items"]],
+            lambda by_whom: by_whom == ["second"],
+        )
         # A word that no scheduler knows is refused by name.
         cluster.typed("controlplane", f"echo 'paralelism: 16' >> {file}; systemctl restart kube-scheduler")
         said = eventually(
@@ -87,11 +100,17 @@ def test_s04_without_its_file_pods_wait(style: str, cluster: Cluster, kubectl: K
     kubectl("rollout", "status", "deployment/web", "--timeout=60s", timeout_s=70)
 
 
-@pytest.mark.parametrize("component", ["etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler", "kubelet", "kube-proxy"])
+@pytest.mark.parametrize(
+    "component", ["etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler", "kubelet", "kube-proxy"]
+)
 def test_s05_ps_shows_each_with_its_flags(component: str, style: str, cluster: Cluster) -> None:
-    """As typed, `ps -aux | grep NAME`: a process of its own on each machine where it belongs, whose flags are those of its file."""
+    """As typed, `ps -aux | grep NAME`: a process of its own on each machine where it belongs, whose flags are those of
+    its file.
+    """
     lines = {machine: control_plane.process(cluster, component, machine) for machine in sorted(MACHINES)}
-    assert {machine for machine, line in lines.items() if line} == (MACHINES if component in ("kubelet", "kube-proxy") else {"controlplane"})
+    assert {machine for machine, line in lines.items() if line} == (
+        MACHINES if component in ("kubelet", "kube-proxy") else {"controlplane"}
+    )
     for machine, line in lines.items():
         if line:
             options = control_plane.options(cluster, style, component, machine)

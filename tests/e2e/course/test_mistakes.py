@@ -1,7 +1,7 @@
 """What learners get wrong: they are told so in upstream's words, and `kubette doctor` says why and what to do.
 
-Others have their place beside the row they belong to: etcdctl's certificates and ports (B14), a restore onto a directory that is not empty (B07), a minor that is
-skipped (R09), a quorum that would be lost (B19).
+Others have their place beside the row they belong to: etcdctl's certificates and ports (B14), a restore onto a
+directory that is not empty (B07), a minor that is skipped (R09), a quorum that would be lost (B19).
 """
 
 import base64
@@ -23,13 +23,20 @@ CLIENT = {
     "systemd": ("var/lib/kubernetes/etcd-client.crt", "etc/etcd/ca.crt"),
 }
 AUTHORITY = {"kubeadm": "etc/kubernetes/pki/ca.crt", "systemd": "var/lib/kubernetes/ca.crt"}
-LOG = {"kubeadm": "crictl logs $(crictl ps -q --name kube-apiserver) 2>&1 | tail -n 50", "systemd": "journalctl -u kube-apiserver -n 50 --no-pager"}
+LOG = {
+    "kubeadm": "crictl logs $(crictl ps -q --name kube-apiserver) 2>&1 | tail -n 50",
+    "systemd": "journalctl -u kube-apiserver -n 50 --no-pager",
+}
 
 
 def found(cluster: Cluster, condition: str) -> str:
     """What the doctor says of it, all on one line; empty when it finds no such thing."""
     findings = json.loads(cluster.run("doctor", "-o", "json").stdout)["findings"]
-    return "; ".join(f"{each['where']}: {each['what']} ({each['why']}): {each['remedy']}" for each in findings if each["id"] == condition)
+    return "; ".join(
+        f"{each['where']}: {each['what']} ({each['why']}): {each['remedy']}"
+        for each in findings
+        if each["id"] == condition
+    )
 
 
 @contextmanager
@@ -47,11 +54,14 @@ def test_a_typo_in_a_static_pods_manifest(cluster: Cluster, style: str) -> None:
     file = f"{control_plane.MANIFESTS}/kube-scheduler.yaml"
     with edited(cluster, "controlplane", file, "s/^spec:/spec/"):
         refused = f"{file}: couldn't parse as pod(yaml: line 10: could not find expected ':'), please check config file"
-        eventually(lambda: refused in cluster.typed("controlplane", "journalctl -u kubelet -n 20 --no-pager"), timeout_s=40)
+        eventually(
+            lambda: refused in cluster.typed("controlplane", "journalctl -u kubelet -n 20 --no-pager"), timeout_s=40
+        )
         reason = found(cluster, "manifest-unparsable")
         assert "could not find expected ':'" in reason
         assert f"vi {file}" in reason
-        eventually(lambda: control_plane.is_up(cluster, "kube-scheduler"))  # what the kubelet cannot read takes nothing away
+        # what the kubelet cannot read takes nothing away
+        eventually(lambda: control_plane.is_up(cluster, "kube-scheduler"))
     with edited(cluster, "controlplane", file, "s/hostNetwork:/hostNetwrk:/"):
         assert 'unknown field "spec.hostNetwrk"' in found(cluster, "manifest-unknown-field")
     eventually(lambda: control_plane.is_up(cluster, "kube-scheduler"), timeout_s=40)
@@ -62,7 +72,8 @@ def test_a_typo_in_the_kubelets_configuration(cluster: Cluster, style: str) -> N
     with edited(cluster, "node01", file, "s/^kind: KubeletConfiguration/kind KubeletConfiguration/"):
         cluster.run("ssh", "node01", "--", "systemctl", "restart", "kubelet")
         refused = (
-            f"failed to load kubelet config file, path: {file}, error: failed to load Kubelet config file {file}, error failed to decode: yaml: line "
+            f"failed to load kubelet config file, path: {file}, error: failed to load Kubelet config file {file}, "
+            "error failed to decode: yaml: line "
         )
         eventually(lambda: refused in cluster.typed("node01", "journalctl -u kubelet -n 20 --no-pager"), timeout_s=40)
         reason = eventually(lambda: found(cluster, "kubelet-config-invalid"), timeout_s=40)
@@ -107,7 +118,10 @@ def test_joining_with_a_wrong_hash_or_an_expired_token(cluster: Cluster, style: 
     pin = join.split()[-1]
     unsafe = "couldn't validate the identity of the API Server: "
     said = cluster.refused("node02", join.replace(pin, "sha256:" + "0" * 64))
-    assert f'{unsafe}cluster CA found in cluster-info ConfigMap is invalid: none of the public keys "{pin}" are pinned' in said
+    assert (
+        f'{unsafe}cluster CA found in cluster-info ConfigMap is invalid: none of the public keys "{pin}" are pinned'
+        in said
+    )
     reason = found(cluster, "node-not-joined")
     assert f"the --discovery-token-ca-cert-hash of this cluster is {pin}" in reason
 
@@ -116,19 +130,23 @@ def test_joining_with_a_wrong_hash_or_an_expired_token(cluster: Cluster, style: 
 
     def traces() -> str:
         """Two controllers: one deletes the token, the other what it signed."""
-        return kubectl("get", "secrets", "-n", "kube-system") + kubectl("get", "configmap", "cluster-info", "-n", "kube-public", "-o", "yaml")
+        return kubectl("get", "secrets", "-n", "kube-system") + kubectl(
+            "get", "configmap", "cluster-info", "-n", "kube-public", "-o", "yaml"
+        )
 
     eventually(traces, lambda text: f"-{identity}" not in text, 40, "the token is gone")
     bootstrap = f"{{apiServerEndpoint: '192.168.56.11:6443', token: {expired}, caCertHashes: ['{pin}']}}"
     config = (
-        f"{{apiVersion: kubeadm.k8s.io/v1beta4, kind: JoinConfiguration, timeouts: {{discovery: 2s}}, discovery: {{bootstrapToken: {bootstrap}}}}}"
+        "{apiVersion: kubeadm.k8s.io/v1beta4, kind: JoinConfiguration, timeouts: {discovery: 2s}, discovery: "
+        f"{{bootstrapToken: {bootstrap}}}}}"
     )
     said = cluster.refused("node02", f'echo "{config}" > /root/join.yaml; kubeadm join --config /root/join.yaml')
     assert f'{unsafe}could not find a JWS signature in the cluster-info ConfigMap for token ID "{identity}"' in said
     assert identity not in found(cluster, "node-not-joined")
 
     cluster.typed("node02", join)
-    kubectl.wait("create", "node/node02", timeout_s=60)  # join ends when the kubelet has its certificate; that registers the node then
+    # join ends when the kubelet has its certificate; that registers the node then
+    kubectl.wait("create", "node/node02", timeout_s=60)
     kubectl.wait("condition=Ready", "node/node02", timeout_s=60)
 
 
@@ -138,7 +156,9 @@ def test_draining_the_last_node(cluster: Cluster, style: str) -> None:
     kubectl("rollout", "status", "deployment/last", "--timeout=60s", timeout_s=70)
     try:
         for node in ("node01", "node02"):
-            assert f"node/{node} drained" in kubectl("drain", node, "--ignore-daemonsets", "--delete-emptydir-data", "--force")
+            assert f"node/{node} drained" in kubectl(
+                "drain", node, "--ignore-daemonsets", "--delete-emptydir-data", "--force"
+            )
         reason = eventually(lambda: found(cluster, "pod-unschedulable"), lambda text: "pod/last-" in text, 40)
         assert "2 node(s) were unschedulable" in reason
         assert "nodes are cordoned" in reason

@@ -1,4 +1,7 @@
-"""Row S02: a pod that wants ten CPUs, and four nodes of 4, 4, 12 and 16. Nodes are objects: these four have no machine."""
+"""Row S02: a pod that wants ten CPUs, and four nodes of 4, 4, 12 and 16.
+
+Nodes are objects: these four have no machine.
+"""
 
 import json
 from collections.abc import Callable, Iterator
@@ -56,8 +59,13 @@ def test_s02_the_node_with_most_room_left_is_chosen(four_nodes: Cluster) -> None
     kubectl.apply(pod("twenty", 20))
     found = "0/4 nodes are available: 4 Insufficient cpu."
     eventually(
-        lambda: kubectl("get", "events", "--field-selector=involvedObject.name=twenty"), lambda text: "FailedScheduling" in text and found in text
+        lambda: kubectl("get", "events", "--field-selector=involvedObject.name=twenty"),
+        lambda text: "FailedScheduling" in text and found in text,
     )
     kubectl.apply(pod("ten", 10))
-    eventually(lambda: kubectl.jsonpath("{.spec.nodeName}", "pod", "ten"), lambda name: name == "node-4", what="the one of 16 CPUs")
+    eventually(
+        lambda: kubectl.jsonpath("{.spec.nodeName}", "pod", "ten"),
+        lambda name: name == "node-4",
+        what="the one of 16 CPUs",
+    )
     assert kubectl.jsonpath("{.spec.nodeName}", "pod", "twenty") == ""

@@ -1,4 +1,6 @@
-"""Rows A07 and S01: the course's picture for one pod as it happened, by `kubette trace`; and what the scheduler writes, by the audit log."""
+"""Rows A07 and S01: the course's picture for one pod as it happened, by `kubette trace`; and what the scheduler writes,
+by the audit log.
+"""
 
 import json
 import re
@@ -12,7 +14,16 @@ from harness.eventually import eventually
 from harness.kubectl import Kubectl
 
 AUDIT_LOG = "/var/log/kubernetes/audit/audit.log"
-PICTURE = ["asked for", "authenticated", "authorized", "admitted", "written", "noticed by the scheduler", "bound", "noticed by the kubelet"]
+PICTURE = [
+    "asked for",
+    "authenticated",
+    "authorized",
+    "admitted",
+    "written",
+    "noticed by the scheduler",
+    "bound",
+    "noticed by the kubelet",
+]
 ON_THE_NODE = ["pulling", "pulled", "created", "started", "reported"]
 
 
@@ -32,7 +43,8 @@ def test_a07_one_pod_from_the_request_to_the_report(style: str, cluster: Cluster
     told = traced(cluster, kubectl, "pod/web")
     names = [step["step"] for step in told["steps"]]
     assert [name for name in names if name in PICTURE] == PICTURE
-    assert [name for name in names if name in ON_THE_NODE] in (ON_THE_NODE, ON_THE_NODE[1:])  # an image that is there is not pulled
+    # an image that is there is not pulled
+    assert [name for name in names if name in ON_THE_NODE] in (ON_THE_NODE, ON_THE_NODE[1:])
     assert names.index("noticed by the kubelet") <= names.index("pulled")
     times = [step["time"] for step in told["steps"]]
     assert times == sorted(times)
@@ -78,7 +90,9 @@ def test_a07_a_pod_of_a_deployment(style: str, cluster: Cluster, kubectl: Kubect
     assert told["name"].startswith("web-")
     assert steps["replicaset written"]["by"] == "system:serviceaccount:kube-system:deployment-controller"
     assert steps["asked for"]["by"] == "system:serviceaccount:kube-system:replicaset-controller"
-    assert 'RBAC: allowed by ClusterRoleBinding "system:controller:replicaset-controller"' in steps["authorized"]["what"]
+    assert (
+        'RBAC: allowed by ClusterRoleBinding "system:controller:replicaset-controller"' in steps["authorized"]["what"]
+    )
     assert (
         steps["deployment written"]["details"]["revision"]
         < steps["replicaset written"]["details"]["revision"]
@@ -92,19 +106,31 @@ def test_a07_a_pod_of_a_deployment(style: str, cluster: Cluster, kubectl: Kubect
         kubectl("create", "configmap", "later")
         refused = cluster.run("trace", pod, "-n", kubectl.namespace)
         assert refused.returncode == 1
-        assert f"no audit record of the creation of pod/{pod} in namespace {kubectl.namespace}: it was created at " in refused.stderr
+        assert (
+            f"no audit record of the creation of pod/{pod} in namespace {kubectl.namespace}: it was created at "
+            in refused.stderr
+        )
         assert ", and the audit log begins at " in refused.stderr
     finally:
         cluster.typed("controlplane", f"cat /root/audit.log >> {AUDIT_LOG} && rm /root/audit.log")
 
 
-def test_s01_the_scheduler_writes_bindings_and_nothing_else_of_pods(style: str, cluster: Cluster, kubectl: Kubectl) -> None:
+def test_s01_the_scheduler_writes_bindings_and_nothing_else_of_pods(
+    style: str, cluster: Cluster, kubectl: Kubectl
+) -> None:
     del style
     kubectl("create", "deployment", "web", "--image=nginx", "--replicas=2")
     kubectl("rollout", "status", "deployment/web", "--timeout=60s")
     lines = cluster.typed("controlplane", f'grep \'"username":"system:kube-scheduler"\' {AUDIT_LOG}').splitlines()
-    events = [event for event in map(json.loads, lines) if event["stage"] == "ResponseComplete" and event["verb"] not in ("get", "list", "watch")]
-    did = {(event["verb"], "/".join(filter(None, (event["objectRef"]["resource"], event["objectRef"].get("subresource"))))) for event in events}
+    events = [
+        event
+        for event in map(json.loads, lines)
+        if event["stage"] == "ResponseComplete" and event["verb"] not in ("get", "list", "watch")
+    ]
+    did = {
+        (event["verb"], "/".join(filter(None, (event["objectRef"]["resource"], event["objectRef"].get("subresource")))))
+        for event in events
+    }
     assert ("create", "pods/binding") in did
     # Besides: that it could not place a pod yet is a condition of it; events; and who leads.
     assert did <= {("create", "pods/binding"), ("patch", "pods/status"), ("create", "events"), ("patch", "events")}

@@ -1,4 +1,5 @@
-"""Rows U01-U20 and R05, R06, R09: a cluster of v1.30.0 is upgraded by kubeadm, line for line as the course types it. One story: each test goes on where the one before stopped.
+"""Rows U01-U20 and R05, R06, R09: a cluster of v1.30.0 is upgraded by kubeadm, line for line as the course types it.
+One story: each test goes on where the one before stopped.
 
 While it lasts a service is asked fifty times a second (U01, U02).
 """
@@ -27,9 +28,15 @@ class Lab:
     prober: Prober
 
     def run(self, machine: str, line: str) -> subprocess.CompletedProcess[str]:
-        """A line typed on a machine, whatever its outcome; again when the Job by which kubeadm tries the cluster first was not done in its fifteen seconds."""
+        """A line typed on a machine, whatever its outcome; again when the Job by which kubeadm tries the cluster first
+        was not done in its fifteen seconds.
+        """
         command = ("ssh", machine, "--", "bash", "-c", f"exec 2>&1; {line}")
-        return eventually(lambda: self.cluster.run(*command, timeout_s=300), lambda done: "did not complete in 15s" not in done.stdout, 120)
+        return eventually(
+            lambda: self.cluster.run(*command, timeout_s=300),
+            lambda done: "did not complete in 15s" not in done.stdout,
+            120,
+        )
 
     def typed(self, machine: str, line: str, answer: str = "") -> str:
         """What a line printed that succeeds; `answer` to what it asks."""
@@ -51,19 +58,28 @@ class Lab:
     def places(self) -> dict[str, str]:
         """Pod of blue that stays to the machine it is on."""
         pods = self.cluster.kubectl.json("get", "pods", "-l", "app=blue")["items"]
-        return {pod["metadata"]["name"]: pod["spec"].get("nodeName", "") for pod in pods if not pod["metadata"].get("deletionTimestamp")}
+        return {
+            pod["metadata"]["name"]: pod["spec"].get("nodeName", "")
+            for pod in pods
+            if not pod["metadata"].get("deletionTimestamp")
+        }
 
     def static_pods(self) -> dict[str, tuple[str, int]]:
         """Component to its image and how often its container was started again."""
         pods = self.cluster.kubectl.in_namespace("kube-system").json("get", "pods", "-l", "tier=control-plane")["items"]
         return {
-            pod["metadata"]["labels"]["component"]: (pod["spec"]["containers"][0]["image"], pod["status"]["containerStatuses"][0]["restartCount"])
+            pod["metadata"]["labels"]["component"]: (
+                pod["spec"]["containers"][0]["image"],
+                pod["status"]["containerStatuses"][0]["restartCount"],
+            )
             for pod in pods
         }
 
 
 def blue() -> list[dict[str, Any]]:
-    """A deployment that may lose one pod at a time; a pod that goes answers until nobody sends anything to it any more, also when kube-proxy itself is just being replaced."""
+    """A deployment that may lose one pod at a time; a pod that goes answers until nobody sends anything to it any more,
+    also when kube-proxy itself is just being replaced.
+    """
     labels = {"app": "blue"}
     container = {
         "name": "nginx",
@@ -79,7 +95,12 @@ def blue() -> list[dict[str, Any]]:
             "metadata": {"name": "blue"},
             "spec": {"replicas": 4, "selector": {"matchLabels": labels}, "template": template},
         },
-        {"apiVersion": "v1", "kind": "Service", "metadata": {"name": "blue"}, "spec": {"selector": labels, "ports": [{"port": 80}]}},
+        {
+            "apiVersion": "v1",
+            "kind": "Service",
+            "metadata": {"name": "blue"},
+            "spec": {"selector": labels, "ports": [{"port": 80}]},
+        },
         {
             "apiVersion": "policy/v1",
             "kind": "PodDisruptionBudget",
@@ -170,7 +191,9 @@ _____________________________________________________________________
     )
     # Without a version: the newest of the line that this kubeadm can install.
     alone = lab.typed("controlplane", "kubeadm upgrade plan")
-    assert re.search(r"^I\d{4} .*\] remote version is much newer: v1\.37\.\d+; falling back to: stable-1\.30$", alone, re.MULTILINE)
+    assert re.search(
+        r"^I\d{4} .*\] remote version is much newer: v1\.37\.\d+; falling back to: stable-1\.30$", alone, re.MULTILINE
+    )
     assert "[upgrade/versions] Latest version in the v1.30 series: v1.30.14\n" in alone
 
 
@@ -195,7 +218,9 @@ def test_u12_u13_u14_the_line_of_the_repository_decides(lab: Lab) -> None:
     assert "   kubeadm | 1.31.0-1.1 | https://pkgs.k8s.io/core:/stable:/v1.31/deb  Packages\n" in lab.typed(
         "controlplane", "apt-cache madison kubeadm"
     )
-    assert "Unpacking kubeadm (1.31.0-1.1) over (1.30.0-1.1) ...\n" in lab.typed("controlplane", "apt-get install kubeadm=1.31.0-1.1")
+    assert "Unpacking kubeadm (1.31.0-1.1) over (1.30.0-1.1) ...\n" in lab.typed(
+        "controlplane", "apt-get install kubeadm=1.31.0-1.1"
+    )
     assert lab.typed("controlplane", "kubeadm version -o short") == "v1.31.0\n"
 
 
@@ -214,10 +239,18 @@ def test_u15_u04_plan_of_the_minor(lab: Lab) -> None:
 
 def test_u05_diff_and_a_dry_run_change_nothing(lab: Lab) -> None:
     before = lab.typed("controlplane", "md5sum /etc/kubernetes/manifests/* /var/lib/kubelet/config.yaml")
-    assert "+    image: registry.k8s.io/kube-scheduler:v1.31.0\n" in lab.typed("controlplane", "kubeadm upgrade diff v1.31.0")
+    assert "+    image: registry.k8s.io/kube-scheduler:v1.31.0\n" in lab.typed(
+        "controlplane", "kubeadm upgrade diff v1.31.0"
+    )
     told = lab.typed("controlplane", "kubeadm upgrade apply v1.31.0 --dry-run")
-    assert '[dryrun] Would write file "/etc/kubernetes/manifests/kube-apiserver.yaml" with content:\n\tapiVersion: v1\n\tkind: Pod\n' in told
-    assert '[dryrun] Would perform action CREATE on resource "deployments" in API group "apps/v1"\n[dryrun] Attached object:\n' in told
+    assert (
+        '[dryrun] Would write file "/etc/kubernetes/manifests/kube-apiserver.yaml" with content:\n'
+        "\tapiVersion: v1\n\tkind: Pod\n"
+    ) in told
+    assert (
+        '[dryrun] Would perform action CREATE on resource "deployments" in API group "apps/v1"\n'
+        "[dryrun] Attached object:\n"
+    ) in told
     assert told.endswith("[upgrade/successful] Finished dryrunning successfully!\n")
     assert lab.typed("controlplane", "md5sum /etc/kubernetes/manifests/* /var/lib/kubelet/config.yaml") == before
     assert "Server Version: v1.30.0" in lab.cluster.kubectl("version")
@@ -225,7 +258,8 @@ def test_u05_diff_and_a_dry_run_change_nothing(lab: Lab) -> None:
 
 def test_u16_u05_apply_asks_and_replaces_the_control_plane(lab: Lab) -> None:
     assert (
-        "won't proceed; the user didn't answer (Y|y) in order to continue" in lab.refused("controlplane", "echo n | kubeadm upgrade apply v1.31.0")[1]
+        "won't proceed; the user didn't answer (Y|y) in order to continue"
+        in lab.refused("controlplane", "echo n | kubeadm upgrade apply v1.31.0")[1]
     )
     expiry = "openssl x509 -noout -serial -in /etc/kubernetes/pki/{}.crt"
     old = {name: lab.typed("controlplane", expiry.format(name)) for name in ("apiserver", "etcd/server", "ca")}
@@ -236,20 +270,25 @@ def test_u16_u05_apply_asks_and_replaces_the_control_plane(lab: Lab) -> None:
     assert "[upgrade] Are you sure you want to proceed? [y/N]: " in said
     assert said.endswith(
         '\n[upgrade/successful] SUCCESS! Your cluster was upgraded to "v1.31.0". Enjoy!\n\n'
-        "[upgrade/kubelet] Now that your control plane is upgraded, please proceed with upgrading your kubelets if you haven't already done so.\n"
+        "[upgrade/kubelet] Now that your control plane is upgraded, please proceed with upgrading your kubelets if you "
+        "haven't already done so.\n"
     )
     assert "Server Version: v1.31.0" in lab.cluster.kubectl("version")
     images = {component: image.rpartition(":")[2] for component, (image, _) in lab.static_pods().items()}
     assert images == {"etcd": "3.5.15-0", **dict.fromkeys(CONTROL_PLANE[1:], "v1.31.0")}
     # What was there is kept, under the hour of the upgrade.
-    kept = lab.typed("controlplane", "cd /etc/kubernetes/tmp && ls -d kubeadm-backup-* kubeadm-kubelet-config-*").split()
+    kept = lab.typed(
+        "controlplane", "cd /etc/kubernetes/tmp && ls -d kubeadm-backup-* kubeadm-kubelet-config-*"
+    ).split()
     assert [re.sub(r"\d{4}(-\d\d){5}$", "DATE", name) for name in kept] == [
         "kubeadm-backup-etcd-DATE",
         "kubeadm-backup-manifests-DATE",
         "kubeadm-kubelet-config-DATE",
     ]
     assert lab.typed("controlplane", f"grep -h image: /etc/kubernetes/tmp/{kept[1]}/*").count("v1.30.0") == 3
-    lab.typed("controlplane", f"test -s /etc/kubernetes/tmp/{kept[0]}/etcd/member/wal/0000000000000000-0000000000000000.wal")
+    lab.typed(
+        "controlplane", f"test -s /etc/kubernetes/tmp/{kept[0]}/etcd/member/wal/0000000000000000-0000000000000000.wal"
+    )
     new = {name: lab.typed("controlplane", expiry.format(name)) for name in old}
     assert {name for name in old if new[name] != old[name]} == {"apiserver", "etcd/server"}
 
@@ -263,13 +302,20 @@ def test_u06_nodes_show_the_old_version_until_their_kubelet_is_new(lab: Lab) -> 
     lab.typed("controlplane", "apt-mark unhold kubelet && apt-get install kubelet=1.31.0-1.1")
     assert lab.typed("controlplane", "kubelet --version") == "Kubernetes v1.31.0\n"
     assert lab.versions()["controlplane"] == "v1.30.0"
-    assert 'git_version="v1.30.0"' in lab.cluster.kubectl("get", "--raw", "/api/v1/nodes/controlplane/proxy/metrics")  # of the process that runs
+    # of the process that runs
+    assert 'git_version="v1.30.0"' in lab.cluster.kubectl("get", "--raw", "/api/v1/nodes/controlplane/proxy/metrics")
 
 
 def test_u17_u18_the_kubelet_is_new_after_its_restart_and_the_unit_after_a_reload(lab: Lab) -> None:
     pid = lab.typed("controlplane", "systemctl show --property MainPID --value kubelet")
     lab.typed("controlplane", "mkdir -p /etc/systemd/system/kubelet.service.d")
-    lab.typed("controlplane", r"printf '[Service]\nEnvironment=KUBELET_EXTRA_ARGS=--v=3\n' > /etc/systemd/system/kubelet.service.d/20-more.conf")
+    lab.typed(
+        "controlplane",
+        (
+            r"printf '[Service]\nEnvironment=KUBELET_EXTRA_ARGS=--v=3\n"
+            r"' > /etc/systemd/system/kubelet.service.d/20-more.conf"
+        ),
+    )
     # A restart alone: a new process with the old flags, and systemd says why.
     said = lab.typed("controlplane", "systemctl restart kubelet")
     assert said == (
@@ -295,8 +341,11 @@ def test_u17_u18_the_kubelet_is_new_after_its_restart_and_the_unit_after_a_reloa
 def test_u19_uncordon(lab: Lab) -> None:
     assert lab.typed("controlplane", "kubectl uncordon controlplane") == "node/controlplane uncordoned\n"
     assert lab.cluster.kubectl("get", "node", "controlplane", "--no-headers").split()[1] == "Ready"
-    # The upgrade has begun to replace every kube-proxy. Who types the next drain in the same second drains while nobody follows the endpoints.
-    lab.cluster.kubectl("rollout", "status", "daemonset/kube-proxy", "--namespace=kube-system", "--timeout=60s", timeout_s=70)
+    # The upgrade has begun to replace every kube-proxy. Who types the next drain in the same second drains while nobody
+    # follows the endpoints.
+    lab.cluster.kubectl(
+        "rollout", "status", "daemonset/kube-proxy", "--namespace=kube-system", "--timeout=60s", timeout_s=70
+    )
 
 
 def test_u20_u07_node01_the_same_way(lab: Lab) -> None:
@@ -320,7 +369,12 @@ def test_u20_u07_node01_the_same_way(lab: Lab) -> None:
     ]
     # As it was spelled before v1.15.
     lab.typed("node01", "kubeadm upgrade node config --kubelet-version v1.31.0")
-    for line in ("apt-mark unhold kubelet kubectl", "apt-get install kubelet=1.31.0-1.1", "systemctl daemon-reload", "systemctl restart kubelet"):
+    for line in (
+        "apt-mark unhold kubelet kubectl",
+        "apt-get install kubelet=1.31.0-1.1",
+        "systemctl daemon-reload",
+        "systemctl restart kubelet",
+    ):
         lab.typed("node01", line)
     eventually(lambda: lab.versions()["node01"] == "v1.31.0", timeout_s=60)
     lab.cluster.kubectl.wait("condition=Ready", "node/node01")
@@ -343,8 +397,10 @@ def test_r09_two_minors_at_once_are_refused(lab: Lab) -> None:
     assert status == 1
     assert said.endswith(
         "[upgrade/version] FATAL: the --version argument is invalid due to these fatal errors:\n\n"
-        '\t- Specified version to upgrade to "v1.33.0" is too high; kubeadm can upgrade only 1 minor version at a time\n'
-        '\t- Specified version to upgrade to "v1.33.0" is at least one minor release higher than the kubeadm minor release (33 > 31). '
+        '\t- Specified version to upgrade to "v1.33.0" is too high; kubeadm can upgrade only 1 minor '
+        "version at a time\n"
+        '\t- Specified version to upgrade to "v1.33.0" is at least one minor release higher than the kubeadm minor '
+        "release (33 > 31). "
         "Such an upgrade is not supported\n\n"
         "Please fix the misalignments highlighted above and try upgrading again\n"
         "To see the stack trace of this error execute with --v=5 or higher\n"
@@ -352,29 +408,47 @@ def test_r09_two_minors_at_once_are_refused(lab: Lab) -> None:
     lab.typed("controlplane", f"sed -i s/v1.31/v1.33/ {LIST}; apt update; apt-get install kubeadm=1.33.0-1.1")
     status, said = lab.refused("controlplane", "kubeadm upgrade apply v1.33.0")
     assert status == 1
-    assert "this version of kubeadm only supports deploying clusters with the control plane version >= 1.32.0. Current version: v1.31.0\n" in said
+    assert (
+        "this version of kubeadm only supports deploying clusters with the control plane version >= 1.32.0. "
+        "Current version: v1.31.0\n"
+    ) in said
     assert "Server Version: v1.31.0" in lab.cluster.kubectl("version")
-    lab.typed("controlplane", f"sed -i s/v1.33/v1.31/ {LIST}; apt update; apt-get install -y --allow-downgrades kubeadm=1.31.0-1.1")
+    lab.typed(
+        "controlplane",
+        f"sed -i s/v1.33/v1.31/ {LIST}; apt update; apt-get install -y --allow-downgrades kubeadm=1.31.0-1.1",
+    )
 
 
 def test_r06_kubectl_itself_says_that_it_is_too_new(lab: Lab) -> None:
     done = lab.cluster.kubectl.run("version")
     client = re.search(r"Client Version: v1\.(\d+)", done.stdout)
     assert client is not None
-    warning = f"version difference between client (1.{client[1]}) and server (1.31) exceeds the supported minor version skew of +/-1"
+    warning = (
+        f"version difference between client (1.{client[1]}) and server (1.31) exceeds the supported minor "
+        "version skew of +/-1"
+    )
     assert warning in done.stderr
 
 
 def test_r05_a_kubelet_newer_than_the_api_server_does_not_join(lab: Lab) -> None:
-    lab.typed("node02", f"sed -i s/v1.30/v1.32/ {LIST}; apt update; apt-get install kubeadm=1.32.0-1.1 kubelet=1.32.0-1.1")
+    lab.typed(
+        "node02", f"sed -i s/v1.30/v1.32/ {LIST}; apt update; apt-get install kubeadm=1.32.0-1.1 kubelet=1.32.0-1.1"
+    )
     join = lab.typed("controlplane", "kubeadm token create --print-join-command").strip()
     status, said = lab.refused("node02", join)
     assert status == 2
     assert (
-        "\t[ERROR KubeletVersion]: the kubelet version is higher than the control plane version. This is not a supported version skew and "
+        "\t[ERROR KubeletVersion]: the kubelet version is higher than the control plane version. This is not a "
+        "supported version skew and "
         'may lead to a malfunctional cluster. Kubelet version: "1.32.0" Control plane version: "1.31.0"\n'
     ) in said
-    lab.typed("node02", f"sed -i s/v1.32/v1.31/ {LIST}; apt update; apt-get install -y --allow-downgrades kubeadm=1.31.0-1.1 kubelet=1.31.0-1.1")
+    lab.typed(
+        "node02",
+        (
+            f"sed -i s/v1.32/v1.31/ {LIST}; apt update; apt-get install -y --allow-downgrades kubeadm=1.31.0-1.1 "
+            "kubelet=1.31.0-1.1"
+        ),
+    )
 
 
 def test_u03_new_machines_in_and_old_ones_out(lab: Lab) -> None:
@@ -387,7 +461,8 @@ def test_u03_new_machines_in_and_old_ones_out(lab: Lab) -> None:
     assert lab.versions() == {"controlplane": "v1.31.0", "node02": "v1.31.0"}
 
 
-@pytest.mark.needs("iptables-restore")  # rules outlast the kube-proxy that wrote them, connections relayed in userspace do not
+# rules outlast the kube-proxy that wrote them, connections relayed in userspace do not
+@pytest.mark.needs("iptables-restore")
 def test_u01_u02_the_service_answered_all_the_time(lab: Lab) -> None:
     prober = lab.prober
     prober.__exit__(None, None, None)

@@ -1,4 +1,8 @@
-"""Rows U01, U02, U05-U08 over eight releases: one minor at a time from v1.30 to v1.37, the workers drained one by one, and nobody notices. Minutes: --long only."""
+"""Rows U01, U02, U05-U08 over eight releases: one minor at a time from v1.30 to v1.37, the workers drained one by one,
+and nobody notices.
+
+Minutes: --long only.
+"""
 
 from collections.abc import Callable, Iterator
 from typing import Any
@@ -15,7 +19,9 @@ FIRST, LAST = 30, 37
 
 
 def web() -> list[dict[str, Any]]:
-    """Four answering pods of which three always are; one that goes answers until nobody sends anything to it any more."""
+    """Four answering pods of which three always are;
+    one that goes answers until nobody sends anything to it any more.
+    """
     labels = {"app": "web"}
     container = {
         "name": "nginx",
@@ -60,7 +66,13 @@ def old(new_cluster: Callable[..., Cluster]) -> Iterator[Cluster]:
 
 
 def new_packages(cluster: Cluster, machine: str, minor: int, name: str) -> None:
-    cluster.typed(machine, f"sed -i 's#v1.[0-9]*/deb#v1.{minor}/deb#' {LIST} && apt-get update && apt-get install -y {name}=1.{minor}.0-1.1")
+    cluster.typed(
+        machine,
+        (
+            f"sed -i 's#v1.[0-9]*/deb#v1.{minor}/deb#' {LIST} && apt-get update && apt-get install -y "
+            f"{name}=1.{minor}.0-1.1"
+        ),
+    )
 
 
 def version_of(cluster: Cluster, node: str) -> str:
@@ -86,11 +98,15 @@ def upgrade(cluster: Cluster, minor: int) -> None:
 
 @pytest.mark.long
 @pytest.mark.timeout(1500)
-@pytest.mark.needs("iptables-restore")  # rules outlast the kube-proxy that wrote them, connections relayed in userspace do not
+# rules outlast the kube-proxy that wrote them, connections relayed in userspace do not
+@pytest.mark.needs("iptables-restore")
 def test_u01_u02_from_v1_30_to_v1_37_with_a_service_that_answers(old: Cluster) -> None:
     address = old.kubectl.jsonpath("{.spec.clusterIP}", "service", "web")
     node_port = int(old.kubectl.jsonpath("{.spec.ports[0].nodePort}", "service", "web"))
-    with Prober(old, "controlplane", address, 80) as inside, Prober(old, "node01", "192.168.56.13", node_port) as through_a_node:
+    with (
+        Prober(old, "controlplane", address, 80) as inside,
+        Prober(old, "node01", "192.168.56.13", node_port) as through_a_node,
+    ):
         for minor in range(FIRST + 1, LAST + 1):
             upgrade(old, minor)
             assert f"Server Version: v1.{minor}.0" in old.kubectl("version")

@@ -1,4 +1,8 @@
-"""Rows U16, U21, R04 and R07: three control planes are upgraded one by one, killed half way and taken back, while somebody writes without pause. One story."""
+"""Rows U16, U21, R04 and R07: three control planes are upgraded one by one, killed half way and taken back, while
+somebody writes without pause.
+
+One story.
+"""
 
 import json
 from collections.abc import Callable, Iterator
@@ -19,10 +23,13 @@ COMPONENTS = ("etcd", "kube-apiserver", "kube-controller-manager", "kube-schedul
 LIST = "/etc/apt/sources.list.d/kubernetes.list"
 LOG = "/tmp/apply.log"
 UPGRADE_S = 300.0
-IGNORED = "--ignore-preflight-errors=CreateJob"  # a Job that has 15 seconds: three control planes on a busy machine may need more
+# a Job that has 15 seconds: three control planes on a busy machine may need more
+IGNORED = "--ignore-preflight-errors=CreateJob"
 PLAN, APPLY = f"kubeadm upgrade plan {IGNORED}", f"kubeadm upgrade apply -y v1.36.0 {IGNORED}"
 PKI = "/etc/kubernetes/pki/etcd"
-ETCDCTL = f"etcdctl --endpoints https://127.0.0.1:2379 --cacert {PKI}/ca.crt --cert {PKI}/server.crt --key {PKI}/server.key"
+ETCDCTL = (
+    f"etcdctl --endpoints https://127.0.0.1:2379 --cacert {PKI}/ca.crt --cert {PKI}/server.crt --key {PKI}/server.key"
+)
 
 
 @dataclass
@@ -33,13 +40,23 @@ class Lab:
 
     def new_kubeadm(self, machine: str, number: str) -> None:
         line = number.rpartition(".")[0]
-        self.cluster.typed(machine, f"sed -i 's#v1.[0-9]*/deb#v{line}/deb#' {LIST} && apt-get update && apt-get install -y kubeadm={number}-1.1")
+        self.cluster.typed(
+            machine,
+            (
+                f"sed -i 's#v1.[0-9]*/deb#v{line}/deb#' {LIST} && apt-get update && apt-get install -y "
+                f"kubeadm={number}-1.1"
+            ),
+        )
 
     def images(self) -> dict[str, set[str]]:
         """Component to the releases it runs as."""
         found: dict[str, set[str]] = {}
-        for pod in self.cluster.kubectl.in_namespace("kube-system").json("get", "pods", "-l", "tier=control-plane")["items"]:
-            found.setdefault(pod["metadata"]["labels"]["component"], set()).add(pod["spec"]["containers"][0]["image"].rpartition(":")[2])
+        for pod in self.cluster.kubectl.in_namespace("kube-system").json("get", "pods", "-l", "tier=control-plane")[
+            "items"
+        ]:
+            found.setdefault(pod["metadata"]["labels"]["component"], set()).add(
+                pod["spec"]["containers"][0]["image"].rpartition(":")[2]
+            )
         return found
 
     def manifests(self, machine: str) -> str:
@@ -68,9 +85,13 @@ def test_r04_a_controller_manager_may_be_one_minor_older_and_not_two(lab: Lab) -
     complaint = "may be at most one minor version older than kube-apiserver"
 
     def run_as(old: str, new: str) -> None:
-        lab.cluster.typed("controlplane03", f"sed -i s/kube-controller-manager:{old}/kube-controller-manager:{new}/ {manifest}")
+        lab.cluster.typed(
+            "controlplane03", f"sed -i s/kube-controller-manager:{old}/kube-controller-manager:{new}/ {manifest}"
+        )
         image = f"registry.k8s.io/kube-controller-manager:{new}"
-        eventually(lambda: kubectl.jsonpath("{.spec.containers[0].image}", "pod", pod), lambda now: now == image, timeout_s=60)
+        eventually(
+            lambda: kubectl.jsonpath("{.spec.containers[0].image}", "pod", pod), lambda now: now == image, timeout_s=60
+        )
         kubectl.wait("condition=Ready", f"pod/{pod}", timeout_s=60)
 
     run_as("v1.35.0", "v1.34.0")
@@ -86,7 +107,9 @@ def test_r04_a_controller_manager_may_be_one_minor_older_and_not_two(lab: Lab) -
 
 
 @pytest.mark.parametrize(("part", "component"), [("etcd", "etcd"), ("scheduler", "kube-scheduler")])
-def test_u21_a_failing_component_takes_the_manifests_back_and_leaves_etcds_data(part: str, component: str, lab: Lab) -> None:
+def test_u21_a_failing_component_takes_the_manifests_back_and_leaves_etcds_data(
+    part: str, component: str, lab: Lab
+) -> None:
     lab.new_kubeadm("controlplane", "1.36.0")
     before = lab.manifests("controlplane")
     # The component of the new release is given a flag that there is not.
@@ -94,7 +117,9 @@ def test_u21_a_failing_component_takes_the_manifests_back_and_leaves_etcds_data(
     stored = kubectl.json("get", "configmap", "kubeadm-config")
     good = stored["data"]["ClusterConfiguration"]
     wanted = yaml.safe_load(good)
-    (wanted["etcd"]["local"] if part == "etcd" else wanted[part])["extraArgs"] = [{"name": "no-such-flag", "value": "true"}]
+    (wanted["etcd"]["local"] if part == "etcd" else wanted[part])["extraArgs"] = [
+        {"name": "no-such-flag", "value": "true"}
+    ]
 
     def configure(text: str) -> None:
         """Whatever an election does to the request."""
@@ -104,12 +129,17 @@ def test_u21_a_failing_component_takes_the_manifests_back_and_leaves_etcds_data(
     configure(yaml.safe_dump(wanted))
     # Before the scheduler three others are upgraded, and have to come up in that time.
     limit = "15s" if part == "etcd" else "60s"
-    document = f"apiVersion: kubeadm.k8s.io/v1beta4\nkind: UpgradeConfiguration\ntimeouts:\n  upgradeManifests: {limit}\n"
+    document = (
+        f"apiVersion: kubeadm.k8s.io/v1beta4\nkind: UpgradeConfiguration\ntimeouts:\n  upgradeManifests: {limit}\n"
+    )
     lab.cluster.typed("controlplane", f"printf '{document}' > /root/upgrade.yaml".replace("\n", "\\n"))
     line = f"exec 2>&1; {APPLY} --config /root/upgrade.yaml"
     done = lab.cluster.run("ssh", "controlplane", "--", "bash", "-c", line, timeout_s=UPGRADE_S)
     assert done.returncode == 1, done.stdout
-    assert "couldn't upgrade control plane. kubeadm has tried to recover everything into the earlier state. Errors faced: " in done.stdout
+    assert (
+        "couldn't upgrade control plane. kubeadm has tried to recover everything into the earlier state. Errors faced: "
+        in done.stdout
+    )
     assert component in done.stdout.partition("Errors faced: ")[2]
     # Everything is as it was but an etcd that was well by then: a newer one serves the older API server.
     after = lab.manifests("controlplane")
@@ -118,12 +148,20 @@ def test_u21_a_failing_component_takes_the_manifests_back_and_leaves_etcds_data(
         line for line in before.splitlines() if any(name in line for name in kept)
     ]
     old = {name: {"v1.35.0"} for name in COMPONENTS[1:]}
-    eventually(lambda: lab.images(), lambda images: {name: tags for name, tags in images.items() if name != "etcd"} == old, timeout_s=60)
+    eventually(
+        lambda: lab.images(),
+        lambda images: {name: tags for name, tags in images.items() if name != "etcd"} == old,
+        timeout_s=60,
+    )
     configure(good)
-    # The next upgrade's own checks want every part of the control plane well, and the API server that was taken back has just begun.
-    # They are counted: while the kubelet replaces a mirror pod there is none.
+    # The next upgrade's own checks want every part of the control plane well, and the API server that was taken back
+    # has just begun. They are counted: while the kubelet replaces a mirror pod there is none.
     ready = ('{.items[*].status.conditions[?(@.type=="Ready")].status}', "pods", "-l", "tier=control-plane")
-    eventually(lambda: kubectl.jsonpath(*ready).split(), lambda states: states == ["True"] * len(COMPONENTS) * len(CONTROL_PLANES), timeout_s=60)
+    eventually(
+        lambda: kubectl.jsonpath(*ready).split(),
+        lambda states: states == ["True"] * len(COMPONENTS) * len(CONTROL_PLANES),
+        timeout_s=60,
+    )
     lab.writer.goes_on()
 
 
@@ -134,7 +172,8 @@ def test_u16_an_upgrade_that_was_killed_goes_on(lab: Lab) -> None:
         lab.cluster.typed(
             "controlplane",
             f"{APPLY} > {LOG} 2>&1 & pid=$!; "
-            f"until grep -q '{moved}' {LOG}; do kill -0 $pid || {{ cat {LOG}; exit 1; }}; sleep 0.05; done; kill -9 $pid",
+            f"until grep -q '{moved}' {LOG}; do kill -0 $pid || {{ cat {LOG}; exit 1; }}; sleep 0.05; "
+            "done; kill -9 $pid",
             UPGRADE_S,
         )
     said = lab.cluster.typed("controlplane", APPLY, UPGRADE_S)
@@ -146,8 +185,9 @@ def test_u16_an_upgrade_that_was_killed_goes_on(lab: Lab) -> None:
     assert "kubeadm-upgraded-manifests" not in lab.cluster.typed("controlplane", "ls /etc/kubernetes/tmp")
     # The addons wait for the other two.
     assert (
-        "[upgrade/addon] Skipping upgrade of addons because control plane instances [controlplane02 controlplane03] have not been upgraded\n" in said
-    )
+        "[upgrade/addon] Skipping upgrade of addons because control plane instances [controlplane02 "
+        "controlplane03] have not been upgraded\n"
+    ) in said
 
 
 def test_r07_api_servers_of_two_minors_live_together_and_name_what_may_not_follow(lab: Lab) -> None:
@@ -156,23 +196,35 @@ def test_r07_api_servers_of_two_minors_live_together_and_name_what_may_not_follo
     lab.cluster.typed("controlplane", "apt-get install -y kubelet=1.36.0-1.1 && systemctl restart kubelet")
     eventually(lambda: lab.ready("v1.36.0"), lambda ready: ready == ["controlplane"], timeout_s=60)
     plan = lab.cluster.typed("controlplane", f"{PLAN} v1.36.0")
-    assert "[upgrade/versions] WARNING: kubelet v1.36.0 on controlplane must not be newer than kube-apiserver v1.35.0\n" in plan
+    assert (
+        "[upgrade/versions] WARNING: kubelet v1.36.0 on controlplane must not be newer than kube-apiserver v1.35.0\n"
+        in plan
+    )
 
 
 def test_u21_the_other_masters_by_upgrade_node_with_writes_flowing(lab: Lab) -> None:
     for machine in CONTROL_PLANES[1:]:
         lab.new_kubeadm(machine, "1.36.0")
         said = lab.cluster.typed(machine, "kubeadm upgrade node", UPGRADE_S)
-        assert '[upgrade/control-plane] Upgrading your Static Pod-hosted control plane instance to version "v1.36.0"' in said
+        assert (
+            '[upgrade/control-plane] Upgrading your Static Pod-hosted control plane instance to version "v1.36.0"'
+            in said
+        )
         lab.writer.goes_on()
     assert "[addons] Applied essential addon: CoreDNS\n" in said  # with the last one
     images = lab.images()
-    assert {name: tags for name, tags in images.items() if name != "etcd"} == {name: {"v1.36.0"} for name in COMPONENTS[1:]}
+    assert {name: tags for name, tags in images.items() if name != "etcd"} == {
+        name: {"v1.36.0"} for name in COMPONENTS[1:]
+    }
     assert len(images["etcd"]) == 1
-    status = json.loads(lab.cluster.typed("controlplane", f"{ETCDCTL} endpoint status --cluster -w json").splitlines()[-1])
+    status = json.loads(
+        lab.cluster.typed("controlplane", f"{ETCDCTL} endpoint status --cluster -w json").splitlines()[-1]
+    )
     assert [one["Status"]["version"] for one in status] == [next(iter(images["etcd"])).partition("-")[0]] * 3
     for machine in CONTROL_PLANES[1:]:
-        lab.cluster.typed(machine, "apt-get install -y kubelet=1.36.0-1.1 && systemctl daemon-reload && systemctl restart kubelet")
+        lab.cluster.typed(
+            machine, "apt-get install -y kubelet=1.36.0-1.1 && systemctl daemon-reload && systemctl restart kubelet"
+        )
     eventually(lambda: lab.ready("v1.36.0"), lambda ready: len(ready) == 3, timeout_s=60)
     assert "[upgrade/versions] WARNING" not in lab.cluster.typed("controlplane", f"{PLAN} v1.36.0")
 

@@ -31,7 +31,13 @@ def test_newer_releases_have_more_functions_of_lists(text: str, answer: Any) -> 
 
 @pytest.mark.parametrize(
     ("text", "first"),
-    [("isIP('a')", 31), ("format.named('a').hasValue()", 32), ("[1].all(i, v, true)", 33), ("isSemver('a')", 34), ("[1].sort() == []", 35)],
+    [
+        ("isIP('a')", 31),
+        ("format.named('a').hasValue()", 32),
+        ("[1].all(i, v, true)", 33),
+        ("isSemver('a')", 34),
+        ("[1].sort() == []", 35),
+    ],
 )
 def test_a_library_is_for_stored_expressions_a_release_before_it_is_for_new_ones(text: str, first: int) -> None:
     assert Compiler(minor=first).condition(text).problem == ""

@@ -59,5 +59,7 @@ async def test_a_definition_with_a_deep_rule_is_estimated_and_enforced(tmp_path:
     async with api_in_process.serving(tmp_path) as api:
         await cel_questions.create(api, cel_questions.DEFINITIONS, {"metadata": {"name": "as.a.example"}, "spec": spec})
         small = {"apiVersion": "a.example/v1", "kind": "A", "metadata": {"name": "a"}, "size": 9}
-        await cel_questions.until(lambda: api("POST", "/apis/a.example/v1/as", small), lambda answer: answer.status == 201)
+        await cel_questions.until(
+            lambda: api("POST", "/apis/a.example/v1/as", small), lambda answer: answer.status == 201
+        )
         assert (await api("POST", "/apis/a.example/v1/as", small | {"size": 10})).body["message"].endswith("too large")

@@ -1,4 +1,6 @@
-"""The page of fields (api/FIELDS.md) says of every field of upstream's stable API where it is read, or why it has no effect."""
+"""The page of fields (api/FIELDS.md) says of every field of upstream's stable API where it is read, or why it has no
+effect.
+"""
 
 import re
 from collections import Counter
@@ -49,7 +51,11 @@ def stable_kinds() -> dict[tuple[str, str], str]:
     found = {}
     for name, definition in definitions().items():
         for gvk in definition.get("x-kubernetes-group-version-kind") or ():
-            if re.fullmatch(r"v\d+", gvk["version"]) and not gvk["kind"].endswith("List") and ".apimachinery." not in name:
+            if (
+                re.fullmatch(r"v\d+", gvk["version"])
+                and not gvk["kind"].endswith("List")
+                and ".apimachinery." not in name
+            ):
                 found[f"{gvk['group']}/{gvk['version']}", gvk["kind"]] = name
     return found
 
@@ -98,7 +104,9 @@ def claims(section: str) -> tuple[tuple[str, str, str], ...]:
 
 
 def test_every_field_stands_on_the_page_once() -> None:
-    claimed = Counter((kind, field) for section in (REFUSED, WITHOUT_EFFECT, READ) for kind, field, _ in claims(section))
+    claimed = Counter(
+        (kind, field) for section in (REFUSED, WITHOUT_EFFECT, READ) for kind, field, _ in claims(section)
+    )
     unclaimed = sorted(fields() - claimed.keys())
     assert unclaimed == [], f"say in {PAGE.name} which module reads them, or why they have no effect"
     assert sorted(claimed.keys() - fields()) == [], "the schema has no such fields"
@@ -107,7 +115,11 @@ def test_every_field_stands_on_the_page_once() -> None:
 
 def test_refusals_stand_only_where_a_test_tries_them() -> None:
     """tests/e2e/test_refused_fields.py goes through the section "Refused"."""
-    assert [row for row in rows(WITHOUT_EFFECT) if re.search(r"refuse|reject|waits|not scheduled", row[2].replace("(#refused)", ""))] == []
+    assert [
+        row
+        for row in rows(WITHOUT_EFFECT)
+        if re.search(r"refuse|reject|waits|not scheduled", row[2].replace("(#refused)", ""))
+    ] == []
 
 
 def test_the_places_know_the_fields() -> None:
@@ -117,7 +129,8 @@ def test_the_places_know_the_fields() -> None:
         files = sorted(folder.rglob("*.py")) if folder.is_dir() else [folder.with_suffix(".py")]
         return "\n".join(file.read_text() for file in files if file.is_file())
 
-    # The first letter may be a capital: of a union the field is the type's name (`ContainerResource`, `containerResource`).
+    # The first letter may be a capital: of a union the field is the type's name (`ContainerResource`,
+    # `containerResource`).
     strangers = [
         f"{place}: {kind}.{field}"
         for kind, field, place in claims(READ)
@@ -130,4 +143,6 @@ def test_every_stable_kind_is_served_or_named() -> None:
     served = served_kinds()
     reachable = {kind for kind, _ in fields()}
     named = {(group, kind) for group, names, _ in rows(NOT_SERVED) for kind in names.split(", ")}
-    assert named == {kind for kind, name in stable_kinds().items() if kind not in served and short(name) not in reachable}
+    assert named == {
+        kind for kind, name in stable_kinds().items() if kind not in served and short(name) not in reachable
+    }

@@ -40,8 +40,14 @@ def test_conversions_lose_nothing() -> None:
         "spec": {
             "maxReplicas": 3,
             "metrics": [
-                {"type": "Resource", "resource": {"name": "memory", "target": {"type": "Utilization", "averageUtilization": 50}}},
-                {"type": "Resource", "resource": {"name": "cpu", "target": {"type": "Utilization", "averageUtilization": 80}}},
+                {
+                    "type": "Resource",
+                    "resource": {"name": "memory", "target": {"type": "Utilization", "averageUtilization": 50}},
+                },
+                {
+                    "type": "Resource",
+                    "resource": {"name": "cpu", "target": {"type": "Utilization", "averageUtilization": 80}},
+                },
             ],
         },
         "status": {},
@@ -49,7 +55,14 @@ def test_conversions_lose_nothing() -> None:
     old = conversions.convert(hpa, GroupVersion("autoscaling", "v1"))
     assert old["spec"]["targetCPUUtilizationPercentage"] == 80
     assert conversions.convert(old, GroupVersion("autoscaling", "v2")) == hpa
-    event = {"apiVersion": "v1", "kind": "Event", "metadata": {}, "involvedObject": {"name": "x"}, "message": "m", "count": 2}
+    event = {
+        "apiVersion": "v1",
+        "kind": "Event",
+        "metadata": {},
+        "involvedObject": {"name": "x"},
+        "message": "m",
+        "count": 2,
+    }
     new = conversions.convert(event, GroupVersion("events.k8s.io", "v1"))
     assert (new["regarding"], new["note"], new["deprecatedCount"]) == ({"name": "x"}, "m", 2)
     assert conversions.convert(new, GroupVersion("", "v1")) == event

@@ -26,7 +26,12 @@ def deployment(**spec: Any) -> dict[str, Any]:
     containers = [{"name": "c", "image": "x:1", "env": [{"name": "A", "value": "1"}, {"name": "B", "value": "2"}]}]
     template = {"metadata": {"labels": {"a": "b"}}, "spec": {"containers": containers}}
     body = {"replicas": 2, "selector": {"matchLabels": {"a": "b"}}, "template": template, **spec}
-    return {"apiVersion": "apps/v1", "kind": "Deployment", "metadata": {"name": "web", "namespace": "default"}, "spec": body}
+    return {
+        "apiVersion": "apps/v1",
+        "kind": "Deployment",
+        "metadata": {"name": "web", "namespace": "default"},
+        "spec": body,
+    }
 
 
 def test_unknown_fields_are_dropped_and_named(deployments: Schema) -> None:
@@ -38,14 +43,19 @@ def test_unknown_fields_are_dropped_and_named(deployments: Schema) -> None:
         "spec.template.spec.containers[0].imagge",
     }
     assert "foo" not in obj["spec"]
-    text = validation.strict_decoding_error(['duplicate field "spec.replicas"', *validation.strict_errors(["spec.foo"])])
+    text = validation.strict_decoding_error(
+        ['duplicate field "spec.replicas"', *validation.strict_errors(["spec.foo"])]
+    )
     assert text == 'strict decoding error: duplicate field "spec.replicas", unknown field "spec.foo"'
 
 
 def test_a_wrong_type_is_named_as_go_names_it(deployments: Schema) -> None:
     with pytest.raises(validation.DecodeError) as caught:
         validation.conform(deployment(replicas="two"), deployments)
-    assert str(caught.value) == "json: cannot unmarshal string into Go struct field DeploymentSpec.spec.replicas of type int32"
+    assert (
+        str(caught.value)
+        == "json: cannot unmarshal string into Go struct field DeploymentSpec.spec.replicas of type int32"
+    )
 
 
 def test_decoding_canonicalises_quantities_and_leaves_out_nulls(schemas: Schemas) -> None:
@@ -61,10 +71,14 @@ def test_decoding_canonicalises_quantities_and_leaves_out_nulls(schemas: Schemas
 
 
 def test_duplicate_keys_are_found_with_their_path() -> None:
-    assert codec.decode_object(b'{"a":[{"b":1,"b":2}]}', find_duplicates=True).duplicates == ('duplicate field "a[0].b"',)
+    assert codec.decode_object(b'{"a":[{"b":1,"b":2}]}', find_duplicates=True).duplicates == (
+        'duplicate field "a[0].b"',
+    )
 
 
-@pytest.mark.parametrize("body", [rb'{"a":"x:y","a":1}', rb'{"a":1,"a":"\u003a"}', rb'{"a":1,"\u0061":2}', rb'{ "a" : {} , "a" : "\u003A" }'])
+@pytest.mark.parametrize(
+    "body", [rb'{"a":"x:y","a":1}', rb'{"a":1,"a":"\u003a"}', rb'{"a":1,"\u0061":2}', rb'{ "a" : {} , "a" : "\u003A" }']
+)
 def test_no_spelling_hides_a_duplicate_key(body: bytes) -> None:
     assert codec.decode_object(body, find_duplicates=True).duplicates == ('duplicate field "a"',)
 
@@ -83,7 +97,10 @@ def test_yaml_is_read_as_json_would_be() -> None:
 
 def test_a_json_patch_works_or_says_why_not() -> None:
     doc = {"a": [1, 2], "b": {"c": 1}}
-    assert patch.json_patch(doc, [{"op": "add", "path": "/a/-", "value": 3}, {"op": "remove", "path": "/b/c"}]) == {"a": [1, 2, 3], "b": {}}
+    assert patch.json_patch(doc, [{"op": "add", "path": "/a/-", "value": 3}, {"op": "remove", "path": "/b/c"}]) == {
+        "a": [1, 2, 3],
+        "b": {},
+    }
     assert doc["b"] == {"c": 1}, "the argument is left alone"
     with pytest.raises(patch.PatchError, match="testing value /b/c failed"):
         patch.json_patch(doc, [{"op": "test", "path": "/b/c", "value": 2}])
@@ -109,11 +126,21 @@ def test_merge_patch(original: Any, change: Any, result: Any) -> None:
 
 def test_strategic_merge_merges_lists_by_their_key(deployments: Schema) -> None:
     env = [{"name": "A", "$patch": "delete"}, {"name": "C", "value": "3"}]
-    change = {"spec": {"template": {"spec": {"containers": [{"name": "c", "image": "x:2", "env": env}, {"name": "d", "image": "y"}]}}}}
+    change = {
+        "spec": {
+            "template": {
+                "spec": {"containers": [{"name": "c", "image": "x:2", "env": env}, {"name": "d", "image": "y"}]}
+            }
+        }
+    }
     merged = patch.strategic_merge_patch(deployment(), change, deployments)
     containers = merged["spec"]["template"]["spec"]["containers"]
     assert [one["name"] for one in containers] == ["c", "d"]
-    assert containers[0] == {"name": "c", "image": "x:2", "env": [{"name": "C", "value": "3"}, {"name": "B", "value": "2"}]}
+    assert containers[0] == {
+        "name": "c",
+        "image": "x:2",
+        "env": [{"name": "C", "value": "3"}, {"name": "B", "value": "2"}],
+    }
 
 
 def test_strategic_merge_obeys_its_directives(deployments: Schema) -> None:
@@ -121,7 +148,10 @@ def test_strategic_merge_obeys_its_directives(deployments: Schema) -> None:
     live["metadata"]["finalizers"] = ["a/a", "a/b"]
     change = {
         "metadata": {"$deleteFromPrimitiveList/finalizers": ["a/a"]},
-        "spec": {"strategy": {"$retainKeys": ["type"], "type": "Recreate"}, "template": {"$patch": "replace", "spec": {}}},
+        "spec": {
+            "strategy": {"$retainKeys": ["type"], "type": "Recreate"},
+            "template": {"$patch": "replace", "spec": {}},
+        },
     }
     merged = patch.strategic_merge_patch(live, change, deployments)
     assert merged["metadata"]["finalizers"] == ["a/b"]
@@ -129,7 +159,9 @@ def test_strategic_merge_obeys_its_directives(deployments: Schema) -> None:
     assert merged["spec"]["template"] == {"spec": {}}
 
 
-def applied(live: dict[str, Any] | None, config: dict[str, Any], manager: str, schema: Schema, *, force: bool = False) -> dict[str, Any]:
+def applied(
+    live: dict[str, Any] | None, config: dict[str, Any], manager: str, schema: Schema, *, force: bool = False
+) -> dict[str, Any]:
     return apply.apply(live, config, manager, force, "apps/v1", TIME, schema)
 
 
@@ -150,7 +182,10 @@ def test_apply_conflicts_with_an_updater_until_forced(deployments: Schema) -> No
     with pytest.raises(status.ApiError) as caught:
         applied(live, config, "two", deployments)
     assert caught.value.code == 409
-    assert caught.value.message == 'Apply failed with 1 conflict: conflict with "kubectl-client-side-apply" using apps/v1: .spec.replicas'
+    assert (
+        caught.value.message
+        == 'Apply failed with 1 conflict: conflict with "kubectl-client-side-apply" using apps/v1: .spec.replicas'
+    )
     forced = applied(live, config, "two", deployments, force=True)
     assert forced["spec"]["replicas"] == 5
     owners = {entry["manager"]: entry["fieldsV1"] for entry in forced["metadata"]["managedFields"]}
@@ -165,7 +200,10 @@ def test_an_update_takes_the_fields_it_changes(deployments: Schema) -> None:
     new["metadata"]["annotations"] = {"x": "y"}
     apply.track_update(live, new, "kubectl-scale", "apps/v1", TIME, deployments)
     entries = {entry["manager"]: entry for entry in new["metadata"]["managedFields"]}
-    assert entries["kubectl-scale"]["fieldsV1"] == {"f:metadata": {"f:annotations": {".": {}, "f:x": {}}}, "f:spec": {"f:replicas": {}}}
+    assert entries["kubectl-scale"]["fieldsV1"] == {
+        "f:metadata": {"f:annotations": {".": {}, "f:x": {}}},
+        "f:spec": {"f:replicas": {}},
+    }
     assert "f:replicas" not in entries["one"]["fieldsV1"]["f:spec"]
 
 
@@ -183,6 +221,13 @@ def test_a_created_object_is_tracked_like_upstreams(deployments: Schema) -> None
 def test_invalid_lists_its_errors_as_kubectl_prints_them() -> None:
     errors = [field_errors.required("spec.a"), field_errors.invalid("spec.b", "x", "must be y")]
     error = status.invalid("Deployment.apps", "web", errors)
-    assert error.message == 'Deployment.apps "web" is invalid: [spec.a: Required value, spec.b: Invalid value: "x": must be y]'
-    assert error.details["causes"][0] == {"reason": "FieldValueRequired", "message": "Required value", "field": "spec.a"}
+    assert (
+        error.message
+        == 'Deployment.apps "web" is invalid: [spec.a: Required value, spec.b: Invalid value: "x": must be y]'
+    )
+    assert error.details["causes"][0] == {
+        "reason": "FieldValueRequired",
+        "message": "Required value",
+        "field": "spec.a",
+    }
     assert status.from_status(error.to_status()).to_status() == error.to_status()

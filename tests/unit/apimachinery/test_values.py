@@ -50,16 +50,34 @@ def test_quantities_are_exact_and_survive_printing(number: int, suffix: str) -> 
 
 @pytest.mark.parametrize(
     ("seconds", "text"),
-    [(-5, "<invalid>"), (0, "0s"), (119, "119s"), (120, "2m"), (130, "2m10s"), (599, "9m59s"), (600, "10m"), (10799, "179m"), (10800, "3h"),
-     (12000, "3h20m"), (30000, "8h"), (172800, "2d"), (180000, "2d2h"), (86400 * 100, "100d"), (86400 * 800, "2y70d"), (86400 * 3000, "8y")],
-)  # fmt: skip
+    [
+        (-5, "<invalid>"),
+        (0, "0s"),
+        (119, "119s"),
+        (120, "2m"),
+        (130, "2m10s"),
+        (599, "9m59s"),
+        (600, "10m"),
+        (10799, "179m"),
+        (10800, "3h"),
+        (12000, "3h20m"),
+        (30000, "8h"),
+        (172800, "2d"),
+        (180000, "2d2h"),
+        (86400 * 100, "100d"),
+        (86400 * 800, "2y70d"),
+        (86400 * 3000, "8y"),
+    ],
+)
 def test_ages_read_as_kubectls(seconds: float, text: str) -> None:
     assert timestamps.human_duration(seconds) == text
 
 
 def test_times_are_utc_whatever_their_offset() -> None:
     assert timestamps.format_time(timestamps.parse_time("2026-01-02T03:04:05+02:00")) == "2026-01-02T01:04:05Z"
-    assert timestamps.format_micro_time(timestamps.parse_time("2026-01-02T03:04:05.5Z")) == "2026-01-02T03:04:05.500000Z"
+    assert (
+        timestamps.format_micro_time(timestamps.parse_time("2026-01-02T03:04:05.5Z")) == "2026-01-02T03:04:05.500000Z"
+    )
     with pytest.raises(ValueError, match="parsing time"):
         timestamps.parse_time("yesterday")
 

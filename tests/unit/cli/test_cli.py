@@ -21,7 +21,10 @@ from kubette.machines import namespaces
         (["up", "extra"], 'error: unknown command "extra" for "kubette up"'),
         (["up", "--workers", "x"], 'invalid argument "x" for "--workers" flag'),
         (["up", "--name", "No_Way"], 'invalid name "No_Way"'),
-        (["up", "--runtime", "docker"], 'invalid argument "docker" for "--runtime" flag: must be one of embedded, containerd'),
+        (
+            ["up", "--runtime", "docker"],
+            'invalid argument "docker" for "--runtime" flag: must be one of embedded, containerd',
+        ),
         (["up", "--host-ports", "80,http"], 'for "--host-ports" flag: ports are numbers between 1 and 65535'),
         (["up", "--style", "magic"], 'invalid argument "magic" for "--style" flag: must be one of kubeadm, systemd'),
         (["machine", "explode", "node01"], 'unknown command "explode" for "kubette machine"'),
@@ -32,7 +35,9 @@ from kubette.machines import namespaces
         (["down"], 'no cluster "kubette" found'),
     ],
 )
-def test_refusals(words: list[str], said: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]) -> None:
+def test_refusals(
+    words: list[str], said: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
     monkeypatch.setenv("KUBETTE_HOME", str(tmp_path))
     assert __main__.main(words) == 1
     captured = capsys.readouterr()
@@ -51,7 +56,9 @@ def test_the_flags_of_an_ssh_command_are_its_own() -> None:
     assert ssh.parse(["--name=dev", "node01", "--", "ls", "-l"]).name == "dev"
 
 
-def test_a_port_in_use_is_named_and_a_chosen_one_is_never_replaced(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_port_in_use_is_named_and_a_chosen_one_is_never_replaced(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setenv("KUBETTE_HOME", str(tmp_path))
     with socket.create_server(("127.0.0.1", 0)) as taken:
         port = taken.getsockname()[1]

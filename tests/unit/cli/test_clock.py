@@ -1,4 +1,6 @@
-"""`kubette clock` on a cluster that is down: what it prints and refuses, what it keeps, `date`, and the renewal at a start."""
+"""`kubette clock` on a cluster that is down: what it prints and refuses, what it keeps, `date`, and the renewal at a
+start.
+"""
 
 import datetime
 import json
@@ -39,7 +41,9 @@ def test_looking_at_the_clock_leaves_it_unset(cluster_dir: layout.Layout, capsys
     assert clocks.read(cluster_dir) is clocks.read(cluster_dir, "node01") is UNSET
 
 
-def test_steps_add_up_and_machines_keep_their_skews(cluster_dir: layout.Layout, capsys: pytest.CaptureFixture[str]) -> None:
+def test_steps_add_up_and_machines_keep_their_skews(
+    cluster_dir: layout.Layout, capsys: pytest.CaptureFixture[str]
+) -> None:
     ClusterClock(cluster_dir).skew("node01", -90)
     assert main(["clock", "+1d"]) == main(["clock", "+1h30m"]) == 0
     assert capsys.readouterr().out.splitlines()[-3:] == ["Offset:  +1d1h30m", "Speed:   1", "Skew:    node01 -1m30s"]
@@ -77,13 +81,17 @@ def test_going_down_ends_a_speed_and_takes_no_time_back(cluster_dir: layout.Layo
         (["--name=other"], 'no cluster "other" found'),
     ],
 )
-def test_what_is_refused_changes_nothing(cluster_dir: layout.Layout, capsys: pytest.CaptureFixture[str], words: list[str], cause: str) -> None:
+def test_what_is_refused_changes_nothing(
+    cluster_dir: layout.Layout, capsys: pytest.CaptureFixture[str], words: list[str], cause: str
+) -> None:
     assert main(["clock", *words]) == 1
     assert cause in capsys.readouterr().err
     assert clocks.read(cluster_dir) is UNSET
 
 
-def test_a_damaged_setting_and_an_unknown_machine_are_named(cluster_dir: layout.Layout, capsys: pytest.CaptureFixture[str]) -> None:
+def test_a_damaged_setting_and_an_unknown_machine_are_named(
+    cluster_dir: layout.Layout, capsys: pytest.CaptureFixture[str]
+) -> None:
     with pytest.raises(CommandError, match='machine "node09" not found'):
         ClusterClock(cluster_dir).skew("node09", 1)
     ClusterClock(cluster_dir).step(1)
@@ -120,23 +128,33 @@ def test_date_tells_the_clusters_time_unless_it_is_asked_for_another(words: list
     assert subprocess.check_output(["date", *date.arguments("date", words, 2e9)], text=True).strip() == printed
 
 
-@pytest.mark.parametrize(("words", "printed"), [(["-u", "+%F %T"], "2033-05-18 03:33:20"), (["-ud", "@0", "+%F"], "1970-01-01")])
+@pytest.mark.parametrize(
+    ("words", "printed"), [(["-u", "+%F %T"], "2033-05-18 03:33:20"), (["-ud", "@0", "+%F"], "1970-01-01")]
+)
 def test_the_date_of_busybox_gets_whole_seconds(tmp_path: Path, words: list[str], printed: str) -> None:
     program = tmp_path / "date"
     program.symlink_to(debian_images.busybox_program())
-    assert subprocess.check_output([program, *date.arguments(str(program), words, 2e9 + 0.5)], text=True).strip() == printed
+    assert (
+        subprocess.check_output([program, *date.arguments(str(program), words, 2e9 + 0.5)], text=True).strip()
+        == printed
+    )
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("years", [2, 11])
-def test_a_start_renews_what_has_ended_also_without_kubeadm(cluster_dir: layout.Layout, years: int, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_start_renews_what_has_ended_also_without_kubeadm(
+    cluster_dir: layout.Layout, years: int, monkeypatch: pytest.MonkeyPatch
+) -> None:
     new_keys = pki.new_keys
     monkeypatch.setattr(pki, "new_keys", lambda count: new_keys(count, "ECDSA-P256"))  # RSA takes seconds
     cluster = spec.plan("kubette", 1, 1, version.DEFAULT_VERSION, style="systemd")
     cluster_dir.save(cluster)
     pairs = hard_way_certificates.issue(cluster, utc_now())
     for machine in cluster.machines:
-        tree_writer.write(cluster_dir.machine_root(machine.name), hard_way_files.tree(cluster, machine, pairs, hard_way.unit_texts(), "", bytes(32)))
+        tree_writer.write(
+            cluster_dir.machine_root(machine.name),
+            hard_way_files.tree(cluster, machine, pairs, hard_way.unit_texts(), "", bytes(32)),
+        )
     assert certificates.renew(cluster_dir, cluster) == 0
     ClusterClock(cluster_dir).step(years * spans.YEAR_S)
     admin = cluster_dir.machine_root("controlplane") / cluster.admin_kubeconfig
@@ -147,7 +165,10 @@ def test_a_start_renews_what_has_ended_also_without_kubeadm(cluster_dir: layout.
     assert admin.stat().st_mode & 0o777 == 0o600
     folder = cluster_dir.machine_root("controlplane") / hard_way_files.KUBERNETES
     for leaf_stem, authority_stem in (("kube-api-server", "ca"), ("front-proxy-client", "front-proxy-ca")):
-        leaf, authority = (x509.load_pem_x509_certificate((folder / f"{stem}.crt").read_bytes()) for stem in (leaf_stem, authority_stem))
+        leaf, authority = (
+            x509.load_pem_x509_certificate((folder / f"{stem}.crt").read_bytes())
+            for stem in (leaf_stem, authority_stem)
+        )
         leaf.verify_directly_issued_by(authority)
         assert leaf.public_key() == x509.load_pem_x509_certificate(pairs[leaf_stem][0]).public_key()
         assert leaf.not_valid_before_utc < utc_now() < leaf.not_valid_after_utc - datetime.timedelta(days=365 * years)

@@ -50,7 +50,9 @@ def test_what_cannot_be_done_is_said(words: str, said: str, capsys: pytest.Captu
     assert [path.name for path in tmp_path.iterdir()] == ["kubette"]
 
 
-@pytest.mark.parametrize("words", ["--name a 7 get pods -n b --as-x", "7 --name=a get pods -n b --as-x", "7 get pods --name a -n b --as-x"])
+@pytest.mark.parametrize(
+    "words", ["--name a 7 get pods -n b --as-x", "7 --name=a get pods -n b --as-x", "7 get pods --name a -n b --as-x"]
+)
 def test_all_but_the_name_is_kubectls(words: str) -> None:
     options = at.parse(words.split())
     assert (options.name, options.args) == ("a", ["7", "get", "pods", "-n", "b", "--as-x"])
@@ -64,7 +66,10 @@ def test_all_but_the_name_is_kubectls(words: str) -> None:
         ("/api/v1/namespaces", Target("/api/v1/namespaces", "namespaces")),
         ("/api/v1/namespaces/a/status", Target("/api/v1/namespaces", "namespaces", "a", "status")),
         ("/api/v1/namespaces/a/pods", Target("/api/v1/namespaces/a/pods", "pods")),
-        ("/apis/apps/v1/namespaces/a/deployments/b/scale", Target("/apis/apps/v1/namespaces/a/deployments", "deployments.apps", "b", "scale")),
+        (
+            "/apis/apps/v1/namespaces/a/deployments/b/scale",
+            Target("/apis/apps/v1/namespaces/a/deployments", "deployments.apps", "b", "scale"),
+        ),
         ("/apis/g/v1/roles/system%3Anode", Target("/apis/g/v1/roles", "roles.g", "system:node")),
     ],
 )
@@ -89,7 +94,10 @@ def test_machines_of_a_copy_have_the_same_images_under_ids_of_their_own(original
     assert cluster_copy.copy(original, copy).name == "copy"
     (machine,) = image_users.of(copy)
     assert machine.id != "first"
-    assert index.read(original.image_store).machines == {"first": {"sha256:1": ["app:1"]}, machine.id: {"sha256:1": ["app:1"]}}
+    assert index.read(original.image_store).machines == {
+        "first": {"sha256:1": ["app:1"]},
+        machine.id: {"sha256:1": ["app:1"]},
+    }
 
 
 def test_a_copy_that_fails_says_why_and_leaves_no_half(original: layout.Layout) -> None:

@@ -20,7 +20,9 @@ def test_a_program_is_named_as_the_user_s_path_finds_it(tmp_path: Path) -> None:
     (links / "kubette").symlink_to(ours / "kubette")  # as pipx and uv install it
 
     def typed(*path: Path, **more: str) -> list[str]:
-        name = next_steps.Typed({program: ours / program for program in ("kubette", "kubectl")}, {"PATH": ":".join(map(str, path)), **more})
+        name = next_steps.Typed(
+            {program: ours / program for program in ("kubette", "kubectl")}, {"PATH": ":".join(map(str, path)), **more}
+        )
         return [name("kubette"), name("kubectl")]
 
     assert typed(hosts) == [f"{ours}/kubette", "kubectl"]

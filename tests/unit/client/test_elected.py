@@ -27,7 +27,9 @@ class ApiServer:
         ("v1.32.0", 'reason="must not be newer than kube-apiserver"'),
     ],
 )
-async def test_unsupported_skew_is_a_warning(own: str, said: str, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]) -> None:
+async def test_unsupported_skew_is_a_warning(
+    own: str, said: str, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
     monkeypatch.setenv(version.VARIABLE, own)
     await elected.note_skew(ApiServer("v1.31.0"), "kube-scheduler")  # type: ignore[arg-type]
     logged = capsys.readouterr().err

@@ -17,7 +17,10 @@ class LaggingServer(Client):
     async def request(self, method: str, path: str, params: Any = None, body: Any = None, **_: Any) -> Any:
         assert (method, path) == ("GET", "/api/v1/pods")
         if (params or {}).get("resourceVersion") == "0":
-            return {"metadata": {"resourceVersion": "5"}, "items": [{"metadata": {"name": "old", "resourceVersion": "4"}}]}
+            return {
+                "metadata": {"resourceVersion": "5"},
+                "items": [{"metadata": {"name": "old", "resourceVersion": "4"}}],
+            }
         return {"metadata": {"resourceVersion": "9"}, "items": [{"metadata": {"name": "new", "resourceVersion": "8"}}]}
 
 

@@ -13,7 +13,15 @@ from kubette.client.rest import Client
 
 
 def obj(name: str, version: str, uid: str = "") -> dict:
-    return {"metadata": {"name": name, "namespace": "d", "resourceVersion": version, "uid": uid or name, "managedFields": [{}]}}
+    return {
+        "metadata": {
+            "name": name,
+            "namespace": "d",
+            "resourceVersion": version,
+            "uid": uid or name,
+            "managedFields": [{}],
+        }
+    }
 
 
 @pytest.fixture
@@ -26,7 +34,9 @@ def recorded(informer: Informer) -> list[str]:
     informer.add_handler(
         Handler(
             lambda o: told.append(f"+{o['metadata']['name']}"),
-            lambda old, new: told.append(f"~{new['metadata']['name']} {old['metadata']['resourceVersion']}>{new['metadata']['resourceVersion']}"),
+            lambda old, new: told.append(
+                f"~{new['metadata']['name']} {old['metadata']['resourceVersion']}>{new['metadata']['resourceVersion']}"
+            ),
             lambda o: told.append(f"-{o['metadata']['uid']}"),
         )
     )

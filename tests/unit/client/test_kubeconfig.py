@@ -12,7 +12,10 @@ DOCUMENT = {
     "current-context": "one",
     "clusters": [
         {"name": "c", "cluster": {"server": "https://10.0.0.1:6443/", "certificate-authority": "pki/ca.crt"}},
-        {"name": "d", "cluster": {"server": "10.0.0.2:8080", "certificate-authority-data": base64.b64encode(b"PEM").decode()}},
+        {
+            "name": "d",
+            "cluster": {"server": "10.0.0.2:8080", "certificate-authority-data": base64.b64encode(b"PEM").decode()},
+        },
     ],
     "users": [
         {"name": "u", "user": {"client-certificate": "u.crt", "client-key": "/abs/u.key"}},
@@ -36,7 +39,12 @@ def test_relative_paths_are_relative_to_the_file() -> None:
 
 def test_another_context_brings_its_cluster_user_and_namespace() -> None:
     config = kubeconfig.from_document(DOCUMENT, context="two", base=Path("/d"))
-    assert (config.server, config.ca_data, config.token_file, config.namespace) == ("http://10.0.0.2:8080", "PEM", "/d/token", "n")
+    assert (config.server, config.ca_data, config.token_file, config.namespace) == (
+        "http://10.0.0.2:8080",
+        "PEM",
+        "/d/token",
+        "n",
+    )
 
 
 @pytest.mark.parametrize(
@@ -64,7 +72,13 @@ def test_missing_file_is_named(tmp_path: Path) -> None:
 def test_in_cluster_uses_the_service_account(tmp_path: Path) -> None:
     (tmp_path / "token").write_text("secret")
     (tmp_path / "namespace").write_text("kube-system\n")
-    config = kubeconfig.in_cluster(str(tmp_path), {"KUBERNETES_SERVICE_HOST": "10.96.0.1", "KUBERNETES_SERVICE_PORT": "443"})
-    assert (config.server, config.token_file, config.namespace) == ("https://10.96.0.1:443", str(tmp_path / "token"), "kube-system")
+    config = kubeconfig.in_cluster(
+        str(tmp_path), {"KUBERNETES_SERVICE_HOST": "10.96.0.1", "KUBERNETES_SERVICE_PORT": "443"}
+    )
+    assert (config.server, config.token_file, config.namespace) == (
+        "https://10.96.0.1:443",
+        str(tmp_path / "token"),
+        "kube-system",
+    )
     with pytest.raises(KubeconfigError, match="KUBERNETES_SERVICE_HOST and KUBERNETES_SERVICE_PORT must be defined"):
         kubeconfig.in_cluster(str(tmp_path), {})

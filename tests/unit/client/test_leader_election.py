@@ -82,21 +82,31 @@ async def test_a_leader_that_is_stopped_gives_up_its_lease_though_its_last_renew
 async def test_a_candidate_whose_api_server_is_still_starting_does_not_wait_for_a_retry_period() -> None:
     server, day_s = ApiServer(), 86400.0
     server.starting = 3
-    async with _leader(server, Config("kcm", "me", retry_period_s=day_s, renew_deadline_s=2 * day_s, lease_duration_s=3 * day_s)):
+    async with _leader(
+        server, Config("kcm", "me", retry_period_s=day_s, renew_deadline_s=2 * day_s, lease_duration_s=3 * day_s)
+    ):
         assert server.lease["spec"]["holderIdentity"] == "me"
 
 
 async def test_a_candidate_takes_a_dead_leaders_lease_when_it_runs_out_not_a_retry_period_later() -> None:
     server, day_s = ApiServer(), 86400.0
-    server.lease = {"metadata": {"name": "kcm", "resourceVersion": "1"}, "spec": {"holderIdentity": "dead", "leaseDurationSeconds": 0.05}}
-    async with _leader(server, Config("kcm", "me", retry_period_s=day_s, renew_deadline_s=2 * day_s, lease_duration_s=3 * day_s)):
+    server.lease = {
+        "metadata": {"name": "kcm", "resourceVersion": "1"},
+        "spec": {"holderIdentity": "dead", "leaseDurationSeconds": 0.05},
+    }
+    async with _leader(
+        server, Config("kcm", "me", retry_period_s=day_s, renew_deadline_s=2 * day_s, lease_duration_s=3 * day_s)
+    ):
         assert server.lease["spec"]["holderIdentity"] == "me"
 
 
 async def test_a_standby_looks_at_the_lease_about_once_a_retry_period(monkeypatch) -> None:
     """Upstream's waits up to 2.2 periods, and a lease's time counts from the look that found it renewed."""
     server, pauses = ApiServer(), []
-    server.lease = {"metadata": {"name": "kcm", "resourceVersion": "1"}, "spec": {"holderIdentity": "other", "leaseDurationSeconds": 86400}}
+    server.lease = {
+        "metadata": {"name": "kcm", "resourceVersion": "1"},
+        "spec": {"holderIdentity": "other", "leaseDurationSeconds": 86400},
+    }
 
     async def pause(seconds: float) -> None:
         pauses.append(seconds)

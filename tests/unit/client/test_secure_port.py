@@ -25,7 +25,9 @@ def serving(certificates):
 
 
 def trusting(authority=None):
-    return ClientCertificates(lambda: self_signed.server_context("127.0.0.1"), Path(authority.cert).read_text() if authority else "")
+    return ClientCertificates(
+        lambda: self_signed.server_context("127.0.0.1"), Path(authority.cert).read_text() if authority else ""
+    )
 
 
 def published(authority, **more):
@@ -33,7 +35,9 @@ def published(authority, **more):
 
 
 def session(issued):
-    return aiohttp.ClientSession(connector=aiohttp.TCPConnector(ssl=tls.client_context("", issued.cert, issued.key, verify=False)))
+    return aiohttp.ClientSession(
+        connector=aiohttp.TCPConnector(ssl=tls.client_context("", issued.cert, issued.key, verify=False))
+    )
 
 
 async def name(client, port, **headers):
@@ -43,7 +47,11 @@ async def name(client, port, **headers):
 
 async def test_a_published_authority_counts_until_it_is_withdrawn_also_on_open_connections(tmp_path):
     old, new, certificates = Authority(tmp_path, "old"), Authority(tmp_path, "new"), trusting()
-    async with serving(certificates) as port, session(old.issue("first")) as first, session(new.issue("second")) as second:
+    async with (
+        serving(certificates) as port,
+        session(old.issue("first")) as first,
+        session(new.issue("second")) as second,
+    ):
         certificates.replace([published(old)])
         assert await name(first, port) == "first"
         certificates.apply("MODIFIED", {"data": {"client-ca-file": "broken"}})
@@ -55,10 +63,18 @@ async def test_a_published_authority_counts_until_it_is_withdrawn_also_on_open_c
 async def test_a_flag_wins_over_the_cluster_which_still_names_the_front_proxy(tmp_path):
     own, other, front = (Authority(tmp_path, each) for each in ("own", "other", "front"))
     certificates = trusting(own)
-    proxy = {"client-ca-file": Path(front.cert).read_text(), "allowed-names": json.dumps(["proxy"]), "username-headers": json.dumps(["who"])}
+    proxy = {
+        "client-ca-file": Path(front.cert).read_text(),
+        "allowed-names": json.dumps(["proxy"]),
+        "username-headers": json.dumps(["who"]),
+    }
     certificates.replace([published(other, **{f"requestheader-{key}": value for key, value in proxy.items()})])
     async with serving(certificates) as port:
-        for issued, seen in ((own.issue("plain"), "plain"), (front.issue("proxy"), "named"), (front.issue("stranger"), "nobody")):
+        for issued, seen in (
+            (own.issue("plain"), "plain"),
+            (front.issue("proxy"), "named"),
+            (front.issue("stranger"), "nobody"),
+        ):
             async with session(issued) as client:
                 assert await name(client, port, who="named") == seen
         async with session(other.issue("plain")) as client:

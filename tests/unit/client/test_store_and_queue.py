@@ -14,7 +14,9 @@ def pod(name: str, namespace: str = "default", node: str = "") -> dict:
     return {"metadata": {"name": name, "namespace": namespace, "uid": name}, "spec": {"nodeName": node} if node else {}}
 
 
-@given(st.lists(st.tuples(st.sampled_from(["put", "remove"]), st.sampled_from("abc"), st.sampled_from(["", "n1", "n2"]))))
+@given(
+    st.lists(st.tuples(st.sampled_from(["put", "remove"]), st.sampled_from("abc"), st.sampled_from(["", "n1", "n2"])))
+)
 def test_an_index_always_equals_a_scan(steps: list[tuple[str, str, str]]) -> None:
     store = Store({"node": by_node, "namespace": by_namespace})
     for verb, name, node in steps:
@@ -24,7 +26,9 @@ def test_an_index_always_equals_a_scan(steps: list[tuple[str, str, str]]) -> Non
             store.remove(f"default/{name}")
         for wanted in ("n1", "n2"):
             scanned = [o for o in store.list() if o["spec"].get("nodeName") == wanted]
-            assert sorted(o["metadata"]["name"] for o in store.by_index("node", wanted)) == sorted(o["metadata"]["name"] for o in scanned)
+            assert sorted(o["metadata"]["name"] for o in store.by_index("node", wanted)) == sorted(
+                o["metadata"]["name"] for o in scanned
+            )
         assert len(store.by_index("namespace", "default")) == len(store)
 
 

@@ -40,8 +40,14 @@ def test_control_planes_without_workers_take_everybody_s_pods() -> None:
                 texts.append(yaml.safe_dump(kubeadm_config.join_configuration(cluster, machine, token, pin, "key")))
         by_hand = spec.plan("dev", control_planes, workers, "v1.37.0", "systemd")
         found = [documents.load(text).by_kind for text in texts]
-        registered = [(kinds.get("InitConfiguration") or kinds["JoinConfiguration"])["nodeRegistration"].get("taints") for kinds in found]
-        return [*registered, hard_way_files.kubelet_configuration(by_hand, by_hand.machines[0]).get("registerWithTaints", [])]
+        registered = [
+            (kinds.get("InitConfiguration") or kinds["JoinConfiguration"])["nodeRegistration"].get("taints")
+            for kinds in found
+        ]
+        return [
+            *registered,
+            hard_way_files.kubelet_configuration(by_hand, by_hand.machines[0]).get("registerWithTaints", []),
+        ]
 
     assert taints(1, 0) == [[], []]
     assert taints(3, 0) == [[], [], [], []]
@@ -50,13 +56,22 @@ def test_control_planes_without_workers_take_everybody_s_pods() -> None:
 
 def test_a_disk_that_is_nearly_full_does_not_put_the_machines_under_pressure() -> None:
     by_hand = spec.plan("dev", 1, 1, "v1.37.0", "systemd")
-    text = yaml.safe_dump_all(kubeadm_config.configuration(spec.plan("dev", 1, 1, "v1.37.0", "kubeadm"), "abcdef.0123456789abcdef", "key"))
-    nearly_full = dict.fromkeys(("nodefs.available", "nodefs.inodesFree", "imagefs.available"), eviction.Signal(1, 1000))
-    for configuration in (documents.load(text).by_kind["KubeletConfiguration"], hard_way_files.kubelet_configuration(by_hand, by_hand.machines[0])):
+    text = yaml.safe_dump_all(
+        kubeadm_config.configuration(spec.plan("dev", 1, 1, "v1.37.0", "kubeadm"), "abcdef.0123456789abcdef", "key")
+    )
+    nearly_full = dict.fromkeys(
+        ("nodefs.available", "nodefs.inodesFree", "imagefs.available"), eviction.Signal(1, 1000)
+    )
+    for configuration in (
+        documents.load(text).by_kind["KubeletConfiguration"],
+        hard_way_files.kubelet_configuration(by_hand, by_hand.machines[0]),
+    ):
         thresholds = eviction.parse_thresholds(configuration["evictionHard"], {}, {}, {})
         assert eviction.thresholds_met(thresholds, nearly_full) == []
         assert configuration["imageGCHighThresholdPercent"] == 100
-        assert [one.signal for one in eviction.thresholds_met(thresholds, {"memory.available": eviction.Signal(1, 1 << 30)})] == ["memory.available"]
+        assert [
+            one.signal for one in eviction.thresholds_met(thresholds, {"memory.available": eviction.Signal(1, 1 << 30)})
+        ] == ["memory.available"]
     assert eviction.thresholds_met(eviction.parse_thresholds(eviction.HARD_DEFAULTS, {}, {}, {}), nearly_full)
 
 

@@ -24,7 +24,8 @@ def test_kubeadm_takes_the_configuration(cluster: spec.Cluster) -> None:
     address = cluster.etcd_members[0].address
     assert read.etcd_external["endpoints"] == [f"https://{address}:2379"]
     assert read.external_etcd_files() == [
-        f"/etc/kubernetes/pki/{name}" for name in ("etcd/ca.crt", "apiserver-etcd-client.crt", "apiserver-etcd-client.key")
+        f"/etc/kubernetes/pki/{name}"
+        for name in ("etcd/ca.crt", "apiserver-etcd-client.crt", "apiserver-etcd-client.key")
     ]
     assert read.control_plane_endpoint == (cluster.endpoint if len(cluster.control_planes) > 1 else "")
     command = bring_up.init_command(cluster)
@@ -39,7 +40,13 @@ def test_the_unit_finds_its_files_and_the_authoritys_key_stays_with_etcd() -> No
     etcd = external_etcd.etcd_tree(machine, pairs, external_etcd.unit_text())
     command = unit_file.parse(external_etcd.unit_text()).value("Service", "ExecStart").split()
     options = flag_table.flag_set().parse([word for word in command[1:] if word != "\\"])
-    for path in (options.cert_file, options.key_file, options.trusted_ca_file, options.peer_cert_file, options.peer_key_file):
+    for path in (
+        options.cert_file,
+        options.key_file,
+        options.trusted_ca_file,
+        options.peer_cert_file,
+        options.peer_key_file,
+    ):
         assert path[1:] in etcd.files
     assert all(mode == 0o600 for path, (_, mode) in etcd.files.items() if path.endswith(".key"))
     control_plane = external_etcd.control_plane_tree(pairs)

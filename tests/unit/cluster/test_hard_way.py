@@ -41,7 +41,9 @@ def dummy_pairs(cluster: spec.Cluster) -> hard_way_files.Pairs:
 
 
 def tree(cluster: spec.Cluster, name: str) -> hard_way_files.Tree:
-    return hard_way_files.tree(cluster, cluster.machine(name), dummy_pairs(cluster), UNITS, kubeadm_config.audit_policy(), bytes(32))
+    return hard_way_files.tree(
+        cluster, cluster.machine(name), dummy_pairs(cluster), UNITS, kubeadm_config.audit_policy(), bytes(32)
+    )
 
 
 def command(made: hard_way_files.Tree, program: str) -> list[str]:
@@ -49,7 +51,9 @@ def command(made: hard_way_files.Tree, program: str) -> list[str]:
     unit = unit_file.parse(made.files[f"etc/systemd/system/{program}.service"][0].decode())
     drop_in = made.files.get(f"etc/systemd/system/{program}.service.d/10-machine.conf", (b"", 0))[0].decode()
     unit.extend(unit_file.parse(drop_in))
-    environment = dict(word.split("=", 1) for value in unit.values("Service", "Environment") for word in unit_file.split_words(value))
+    environment = dict(
+        word.split("=", 1) for value in unit.values("Service", "Environment") for word in unit_file.split_words(value)
+    )
     (one,) = unit_file.parse_exec(unit.value("Service", "ExecStart"))
     return unit_file.expand_environment(one.argv, environment)
 
@@ -66,7 +70,8 @@ def test_each_program_knows_the_flags_of_its_unit() -> None:
     etcd = options(made, "etcd")
     assert etcd.name == "controlplane02"
     assert etcd.initial_cluster == (
-        "controlplane=https://192.168.56.11:2380,controlplane02=https://192.168.56.12:2380,controlplane03=https://192.168.56.13:2380"
+        "controlplane=https://192.168.56.11:2380,controlplane02=https://192.168.56.12:2380,controlplane03=https://"
+        "192.168.56.13:2380"
     )
     apiserver = options(made, "kube-apiserver")
     assert apiserver.advertise_address == "192.168.56.12"
@@ -74,21 +79,33 @@ def test_each_program_knows_the_flags_of_its_unit() -> None:
     assert len(apiserver.etcd_servers) == 3
 
 
-# What the slides of these rows show. `Initializers`, --enable-swagger-ui and --kubelet-https are for the course's own text (tests/e2e/course/test_units.py).
+# What the slides of these rows show. `Initializers`, --enable-swagger-ui and --kubelet-https are for the course's own
+# text (tests/e2e/course/test_units.py).
 SHOWN = {
-    "etcd": """--name --cert-file --key-file --peer-cert-file --peer-key-file --trusted-ca-file --peer-trusted-ca-file --peer-client-cert-auth
-        --client-cert-auth --initial-advertise-peer-urls --listen-peer-urls --listen-client-urls --advertise-client-urls --initial-cluster-token
+    "etcd": """--name --cert-file --key-file --peer-cert-file --peer-key-file --trusted-ca-file --peer-trusted-ca-file \
+--peer-client-cert-auth
+        --client-cert-auth --initial-advertise-peer-urls --listen-peer-urls --listen-client-urls \
+--advertise-client-urls --initial-cluster-token
         --initial-cluster --initial-cluster-state --data-dir=/var/lib/etcd""",
-    "kube-apiserver": """--advertise-address --allow-privileged --apiserver-count=3 --authorization-mode=Node,RBAC --bind-address --client-ca-file
-        --enable-admission-plugins=NamespaceLifecycle,NodeRestriction,LimitRanger,ServiceAccount,DefaultStorageClass,ResourceQuota --etcd-cafile
-        --etcd-certfile --etcd-keyfile --event-ttl=1h --encryption-provider-config --kubelet-certificate-authority --kubelet-client-certificate
-        --kubelet-client-key --runtime-config=api/all --service-account-key-file --service-cluster-ip-range --service-node-port-range=30000-32767
+    "kube-apiserver": """--advertise-address --allow-privileged --apiserver-count=3 --authorization-mode=Node,RBAC \
+--bind-address --client-ca-file
+        --enable-admission-plugins=NamespaceLifecycle,NodeRestriction,LimitRanger,ServiceAccount,DefaultStorageClass,\
+ResourceQuota --etcd-cafile
+        --etcd-certfile --etcd-keyfile --event-ttl=1h --encryption-provider-config --kubelet-certificate-authority \
+--kubelet-client-certificate
+        --kubelet-client-key --runtime-config=api/all --service-account-key-file --service-cluster-ip-range \
+--service-node-port-range=30000-32767
         --tls-cert-file --v=2""",
-    "kube-controller-manager": """--cluster-cidr --cluster-signing-cert-file --cluster-signing-key-file --kubeconfig --leader-elect=true --root-ca-file
-        --service-account-private-key-file --service-cluster-ip-range --use-service-account-credentials --node-monitor-period=5s
+    "kube-controller-manager": """--cluster-cidr --cluster-signing-cert-file --cluster-signing-key-file --kubeconfig \
+--leader-elect=true --root-ca-file
+        --service-account-private-key-file --service-cluster-ip-range --use-service-account-credentials \
+--node-monitor-period=5s
         --node-monitor-grace-period=40s --pod-eviction-timeout=5m0s""",
     "kube-scheduler": "--config=/etc/kubernetes/config/kube-scheduler.yaml --v=2",
-    "kubelet": "--config=/var/lib/kubelet/kubelet-config.yaml --container-runtime-endpoint --kubeconfig --register-node=true --v=2",
+    "kubelet": (
+        "--config=/var/lib/kubelet/kubelet-config.yaml --container-runtime-endpoint --kubeconfig "
+        "--register-node=true --v=2"
+    ),
     "kube-proxy": "--config=/var/lib/kube-proxy/kube-proxy-config.yaml",
 }
 
@@ -102,7 +119,11 @@ def test_e11_a08_c07_s03_k04_p03_units_have_every_flag_of_their_slide(program: s
 def test_every_file_that_a_unit_or_a_configuration_names_is_there() -> None:
     made = tree(TRIO, "controlplane03")
     texts = [content.decode() for path, (content, _) in made.files.items() if path.endswith((".service", ".yaml"))]
-    named = {name for text in texts for name in re.findall(r"(?:/etc/etcd|/etc/kubernetes|/var/lib/kube\w+|/var/lib/kube-proxy)/[\w./-]+", text)}
+    named = {
+        name
+        for text in texts
+        for name in re.findall(r"(?:/etc/etcd|/etc/kubernetes|/var/lib/kube\w+|/var/lib/kube-proxy)/[\w./-]+", text)
+    }
     assert len(named) > 15
     assert {name for name in named if name[1:] not in made.files} == set()
 
@@ -118,7 +139,11 @@ def test_a_worker_has_its_kubelet_and_kube_proxy_and_no_key_of_an_authority() ->
 def test_what_is_secret_is_for_root_alone(name: str) -> None:
     for path, (_, mode) in tree(SOLO, name).files.items():
         assert mode == (
-            0o600 if path.endswith((".key", "kubeconfig", "encryption-config.yaml", ".service", ".conf", "kubelet-config.yaml")) else 0o644
+            0o600
+            if path.endswith(
+                (".key", "kubeconfig", "encryption-config.yaml", ".service", ".conf", "kubelet-config.yaml")
+            )
+            else 0o644
         ), path
 
 
@@ -157,19 +182,31 @@ def test_kubelets_of_several_control_planes_go_through_the_load_balancer() -> No
 
 @pytest.mark.slow
 def test_certificates_are_issued_by_their_authority_to_whom_they_name() -> None:
-    pairs = {stem: x509.load_pem_x509_certificate(pair[0]) for stem, pair in hard_way_certificates.issue(SOLO, NOW).items()}
+    pairs = {
+        stem: x509.load_pem_x509_certificate(pair[0]) for stem, pair in hard_way_certificates.issue(SOLO, NOW).items()
+    }
     for leaf in hard_way_certificates.leaves(SOLO):
         pairs[leaf.stem].verify_directly_issued_by(pairs[leaf.authority])
         # OpenSSL compares names without case: a leaf named like its issuer counts as self-signed.
-        assert pairs[leaf.stem].subject.rfc4514_string().casefold() != pairs[leaf.authority].subject.rfc4514_string().casefold()
+        assert (
+            pairs[leaf.stem].subject.rfc4514_string().casefold()
+            != pairs[leaf.authority].subject.rfc4514_string().casefold()
+        )
     assert pairs["kubelet/node01"].subject.rfc4514_string() == "CN=system:node:node01,O=system:nodes"
     names = pairs["kube-api-server"].extensions.get_extension_for_class(x509.SubjectAlternativeName).value
-    assert {str(address) for address in names.get_values_for_type(x509.IPAddress)} >= {"10.96.0.1", "127.0.0.1", "192.168.56.10", "192.168.56.11"}
+    assert {str(address) for address in names.get_values_for_type(x509.IPAddress)} >= {
+        "10.96.0.1",
+        "127.0.0.1",
+        "192.168.56.10",
+        "192.168.56.11",
+    }
 
 
 def test_a_unit_that_failed_is_told_from_one_that_runs() -> None:
     at = "Nov 23 00:00:03 controlplane"
-    assert not diagnosis.has_failed([f"{at} systemd[1]: Started etcd.service - etcd.", f"{at} etcd[4]: etcd.service: Failed with result"])
+    assert not diagnosis.has_failed(
+        [f"{at} systemd[1]: Started etcd.service - etcd.", f"{at} etcd[4]: etcd.service: Failed with result"]
+    )
     assert diagnosis.has_failed([f"{at} systemd[1]: etcd.service: Failed with result 'exit-code'."])
     assert diagnosis.has_failed([f"{at} systemd[1]: Failed to start etcd.service - etcd."])
 
@@ -179,5 +216,10 @@ def test_what_is_written_is_on_the_machine(tmp_path: Path) -> None:
     for _ in range(2):  # again where it was interrupted
         tree_writer.write(tmp_path, made)
     assert (tmp_path / "var/lib/kubernetes/ca.key").read_bytes() == b"key ca"
-    assert (tmp_path / "etc/systemd/system/multi-user.target.wants/etcd.service").readlink() == Path("/etc/systemd/system/etcd.service")
-    assert yaml.safe_load((tmp_path / "root/.kube" / ".." / ".." / SOLO.admin_kubeconfig).read_text())["users"][0]["name"] == "admin"
+    assert (tmp_path / "etc/systemd/system/multi-user.target.wants/etcd.service").readlink() == Path(
+        "/etc/systemd/system/etcd.service"
+    )
+    assert (
+        yaml.safe_load((tmp_path / "root/.kube" / ".." / ".." / SOLO.admin_kubeconfig).read_text())["users"][0]["name"]
+        == "admin"
+    )

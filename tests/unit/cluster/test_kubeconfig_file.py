@@ -9,7 +9,12 @@ from kubette.cluster.access import kubeconfig_file
 from kubette.cluster.errors import CommandError
 
 ADMIN = {
-    "clusters": [{"name": "kubernetes", "cluster": {"server": "https://192.168.56.11:6443", "certificate-authority-data": "Q0E="}}],
+    "clusters": [
+        {
+            "name": "kubernetes",
+            "cluster": {"server": "https://192.168.56.11:6443", "certificate-authority-data": "Q0E="},
+        }
+    ],
     "users": [{"name": "kubernetes-admin", "user": {"client-certificate-data": "Qw==", "client-key-data": "Sw=="}}],
 }
 OTHERS = {
@@ -77,7 +82,11 @@ def test_the_last_other_cluster_of_ours_becomes_current_when_the_current_one_goe
         entries = [{"name": name} for name in names]
         return {"clusters": entries, "users": entries, "contexts": entries, "current-context": names[-1]}
 
-    assert kubeconfig_file.without(config("production", "kubette", "kubette-ha"), "kubette-ha")["current-context"] == "kubette"
-    assert kubeconfig_file.without(config("production", "kubette-ha"), "kubette-ha")["current-context"] == ""  # somebody else's: never unasked
+    assert (
+        kubeconfig_file.without(config("production", "kubette", "kubette-ha"), "kubette-ha")["current-context"]
+        == "kubette"
+    )
+    # somebody else's: never unasked
+    assert kubeconfig_file.without(config("production", "kubette-ha"), "kubette-ha")["current-context"] == ""
     assert kubeconfig_file.without(config("kubette", "kubette-a", "kubette-b"), "kubette-b")["current-context"] == ""
     assert kubeconfig_file.without(config("kubette-ha", "production"), "kubette-ha")["current-context"] == "production"

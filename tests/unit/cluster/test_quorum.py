@@ -23,7 +23,9 @@ THREE = ["a", "b", "c"]
         ([*THREE, "d", "e"], [*THREE, "d"], "a", False),
     ],
 )
-def test_a_majority_of_all_members_must_go_on(members: list[str], serving: list[str], machine: str, refused: bool) -> None:
+def test_a_majority_of_all_members_must_go_on(
+    members: list[str], serving: list[str], machine: str, refused: bool
+) -> None:
     for verb in ("stop", "kill", "pause"):
         assert bool(quorum.refusal(verb, machine, members, serving)) == refused
     for verb in ("start", "resume", "reboot"):
@@ -32,6 +34,9 @@ def test_a_majority_of_all_members_must_go_on(members: list[str], serving: list[
 
 def test_the_refusal_counts_and_names_those_away() -> None:
     said = quorum.refusal("stop", "a", THREE, ["a", "b"])
-    assert 'cannot stop machine "a": etcd would lose its quorum: 1 of its 3 members would run, and 2 must (c is away already)' in said
+    assert (
+        'cannot stop machine "a": etcd would lose its quorum: 1 of its 3 members would run, and 2 must (c '
+        "is away already)"
+    ) in said
     assert said.endswith("--force does it nevertheless")
     assert "this is its only member" in quorum.refusal("kill", "a", ["a"], ["a"])

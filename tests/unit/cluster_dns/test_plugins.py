@@ -1,4 +1,7 @@
-"""The options of the Corefile's plugins, and the flags, TTLs and EDNS of responses. The expected values are CoreDNS's."""
+"""The options of the Corefile's plugins, and the flags, TTLs and EDNS of responses.
+
+The expected values are CoreDNS's.
+"""
 
 from collections.abc import Callable
 from typing import Any
@@ -18,13 +21,18 @@ class Server:
     """The resolver that a Corefile describes, with a few objects. A server outside answers with its own address."""
 
     def __init__(self, kubernetes: str = "", more: str = "") -> None:
-        text = f".:53 {{\nkubernetes cluster.local in-addr.arpa ip6.arpa {{\n{kubernetes}\n}}\n{more}\nforward . 192.0.2.7\n}}"
+        text = (
+            f".:53 {{\nkubernetes cluster.local in-addr.arpa ip6.arpa {{\n{kubernetes}\n}}\n{more}\n"
+            "forward . 192.0.2.7\n}"
+        )
         block = corefile.parse(text)
         plugin = app._kubernetes(block)
         self.zone = plugin.zone
         self._resolver = app._resolver(block, plugin, QueryMetrics(Registry()))
         self.zone.namespaces.add("default")
-        self.zone.directory.set_pod({"metadata": {"name": "db-x", "namespace": "default"}, "status": {"podIP": "10.244.1.2"}})
+        self.zone.directory.set_pod(
+            {"metadata": {"name": "db-x", "namespace": "default"}, "status": {"podIP": "10.244.1.2"}}
+        )
         self.add_service("web", "10.96.0.5")
         self.add_service("db", "None")
         self.add_slice("db-1", "10.244.1.2")

@@ -83,7 +83,13 @@ async def test_outer_names_are_asked_as_the_client_asked_and_kept_as_long_as_the
     metrics = QueryMetrics(registry)
     transport, _ = await asyncio.get_running_loop().create_datagram_endpoint(Outside, local_addr=("127.0.0.1", port))
     async with await asyncio.start_server(by_tcp, "127.0.0.1", port):
-        resolver = Resolver(Zone("cluster.local"), Forwarder([("127.0.0.1", port)], 30, SYSTEM_CLOCK, metrics), 30, metrics, random.Random(1))
+        resolver = Resolver(
+            Zone("cluster.local"),
+            Forwarder([("127.0.0.1", port)], 30, SYSTEM_CLOCK, metrics),
+            30,
+            metrics,
+            random.Random(1),
+        )
         for tcp, count in ((False, 0), (True, 1), (False, 1)):
             wire = await resolver.resolve(dnslib.DNSRecord.question("example.com").pack(), tcp=tcp)
             assert wire is not None
@@ -91,4 +97,7 @@ async def test_outer_names_are_asked_as_the_client_asked_and_kept_as_long_as_the
     transport.close()
     assert asked == ["udp", "tcp"]  # the whole answer is kept, the cut one is not
     assert 'coredns_cache_hits_total{server="dns://:53",type="success",zones=".",view=""} 1' in registry.render()
-    assert 'coredns_dns_requests_total{server="dns://:53",zone=".",view="",proto="udp",family="1",type="A"} 2' in registry.render()
+    assert (
+        'coredns_dns_requests_total{server="dns://:53",zone=".",view="",proto="udp",family="1",type="A"} 2'
+        in registry.render()
+    )

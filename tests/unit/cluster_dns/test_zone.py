@@ -36,7 +36,11 @@ def zone() -> Zone:
         {"addresses": ["10.244.1.4"], "hostname": "db-2", "conditions": {"ready": False}},
     ]
     made.set_slice(
-        {"metadata": {"name": "db-x", "namespace": "default", "labels": labels}, "ports": [{"name": "http", "port": 8080}], "endpoints": endpoints}
+        {
+            "metadata": {"name": "db-x", "namespace": "default", "labels": labels},
+            "ports": [{"name": "http", "port": 8080}],
+            "endpoints": endpoints,
+        }
     )
     of_web = {"name": "web-x", "namespace": "default", "labels": {"kubernetes.io/service-name": "web"}}
     made.set_slice({"metadata": of_web, "endpoints": [{"addresses": ["10.244.2.2"]}]})
@@ -66,7 +70,12 @@ async def ask(name: str, kind: str = "A") -> tuple[str, list[str]]:
         ("out.default.svc.cluster.local", "A", "NOERROR", ["example.com."]),
         ("alias.default.svc.cluster.local", "A", "NOERROR", ["10.96.0.5", "Web.default.svc.cluster.local."]),
         ("alias.default.svc.cluster.local", "CNAME", "NOERROR", ["Web.default.svc.cluster.local."]),
-        ("twice.default.svc.cluster.local", "A", "NOERROR", ["10.96.0.5", "Web.default.svc.cluster.local.", "alias.default.svc.cluster.local."]),
+        (
+            "twice.default.svc.cluster.local",
+            "A",
+            "NOERROR",
+            ["10.96.0.5", "Web.default.svc.cluster.local.", "alias.default.svc.cluster.local."],
+        ),
         ("web.default.svc.cluster.local", "SRV", "NOERROR", ["0 100 80 web.default.svc.cluster.local."]),
         ("db-0.db.default.svc.cluster.local", "SRV", "NOERROR", ["0 100 8080 db-0.db.default.svc.cluster.local."]),
         ("ghost.default.svc.cluster.local", "A", "NXDOMAIN", []),
@@ -118,7 +127,12 @@ async def test_a_circle_of_aliases_ends() -> None:
 async def test_an_answer_is_as_long_as_the_client_takes() -> None:
     made = zone()
     endpoints = [{"addresses": [f"10.244.3.{n}"]} for n in range(40)]
-    made.set_slice({"metadata": {"name": "db-y", "namespace": "default", "labels": {"kubernetes.io/service-name": "db"}}, "endpoints": endpoints})
+    made.set_slice(
+        {
+            "metadata": {"name": "db-y", "namespace": "default", "labels": {"kubernetes.io/service-name": "db"}},
+            "endpoints": endpoints,
+        }
+    )
     resolver = Resolver(made, None, 30, QueryMetrics(Registry()), random.Random(1))
     plain, roomy = (dnslib.DNSRecord.question("db.default.svc.cluster.local") for _ in range(2))
     roomy.add_ar(dnslib.EDNS0(udp_len=1232))
@@ -131,11 +145,16 @@ async def test_an_answer_is_as_long_as_the_client_takes() -> None:
 
 @pytest.mark.parametrize("noise", [b"", b"x", b"\x00" * 12, b"\xff" * 40])
 async def test_noise_is_not_answered(noise: bytes) -> None:
-    assert await Resolver(zone(), None, 30, QueryMetrics(Registry()), random.Random(1)).resolve(noise, tcp=False) is None
+    assert (
+        await Resolver(zone(), None, 30, QueryMetrics(Registry()), random.Random(1)).resolve(noise, tcp=False) is None
+    )
 
 
 def test_corefile_of_kubeadm_is_read_and_an_unknown_directive_is_refused() -> None:
-    server = parse(".:53 {\n errors\n kubernetes cluster.local in-addr.arpa {\n  pods insecure\n  ttl 30\n }\n forward . /etc/resolv.conf\n}\n")
+    server = parse(
+        ".:53 {\n errors\n kubernetes cluster.local in-addr.arpa {\n  pods insecure\n  ttl 30\n }\n"
+        " forward . /etc/resolv.conf\n}\n"
+    )
     assert (server.zone, server.port) == (".", 53)
     assert server.directives["kubernetes"].option("ttl") == ["30"]
     with pytest.raises(CorefileError, match="Unknown directive 'autopath'"):
@@ -157,7 +176,9 @@ async def test_stub_domains_hosts_and_the_log_of_a_customized_corefile(capsys: p
       forward . 192.0.2.53
     }
     """)
-    assert [(stub.zone, stub.directives["forward"].arguments) for stub in server.stubs] == [("consul.local", [".", "192.0.2.53"])]
+    assert [(stub.zone, stub.directives["forward"].arguments) for stub in server.stubs] == [
+        ("consul.local", [".", "192.0.2.53"])
+    ]
 
     class Consul:
         async def ask(self, query: dnslib.DNSRecord, wire: bytes, tcp: bool = False) -> bytes:
@@ -166,10 +187,29 @@ async def test_stub_domains_hosts_and_the_log_of_a_customized_corefile(capsys: p
             return bytes(reply.pack())
 
     hosts = Hosts(server.directives["hosts"].block)
-    resolver = Resolver(zone(), None, 30, QueryMetrics(Registry()), random.Random(1), {"consul.local": cast(Forwarder, Consul())}, hosts, True)
-    for name, address in (("web.consul.local", "192.0.2.9"), ("db.example.org", "192.0.2.1"), ("web.default.svc.cluster.local", "10.96.0.5")):
+    resolver = Resolver(
+        zone(),
+        None,
+        30,
+        QueryMetrics(Registry()),
+        random.Random(1),
+        {"consul.local": cast(Forwarder, Consul())},
+        hosts,
+        True,
+    )
+    for name, address in (
+        ("web.consul.local", "192.0.2.9"),
+        ("db.example.org", "192.0.2.1"),
+        ("web.default.svc.cluster.local", "10.96.0.5"),
+    ):
         wire = await resolver.resolve(dnslib.DNSRecord.question(name).pack(), tcp=False, client="10.244.1.2:4000")
         assert wire is not None
         assert [str(r.rdata) for r in dnslib.DNSRecord.parse(wire).rr] == [address]
     last = capsys.readouterr().out.splitlines()[-1]
-    assert re.fullmatch(r'\[INFO\] 10.244.1.2:4000 - \d+ "A IN web.default.svc.cluster.local. udp 47 false 512" NOERROR qr,aa,rd 92 0\.\d+s', last)
+    assert re.fullmatch(
+        (
+            r'\[INFO\] 10.244.1.2:4000 - \d+ "A IN web.default.svc.cluster.local. udp 47 false 512" NOERROR '
+            r"qr,aa,rd 92 0\.\d+s"
+        ),
+        last,
+    )

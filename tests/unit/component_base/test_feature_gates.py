@@ -16,7 +16,12 @@ def flags(release: str) -> FlagSet:
 
 def test_a_feature_is_off_while_it_is_alpha_and_on_from_the_first_beta_of_its_minor() -> None:
     releases = ("v1.33.4", "v1.34.0-alpha.3", "v1.34.0-beta.0", "v1.34.0")
-    assert [FeatureGates(release)["PodObservedGenerationTracking"] for release in releases] == [False, False, True, True]
+    assert [FeatureGates(release)["PodObservedGenerationTracking"] for release in releases] == [
+        False,
+        False,
+        True,
+        True,
+    ]
     assert not FeatureGates("v1.31.0")["ReduceDefaultCrashLoopBackOffDecay"]  # nobody had heard of it
 
 
@@ -34,9 +39,17 @@ def test_a_feature_is_set_by_name_or_with_all_of_its_stage() -> None:
     [
         ("v1.37.1", "NoSuchThing=true", "unrecognized feature gate: NoSuchThing"),
         ("v1.31.0", "KubeletFineGrainedAuthz=true", "unrecognized feature gate: KubeletFineGrainedAuthz"),
-        ("v1.37.1", "KubeletFineGrainedAuthz=false", "cannot set feature gate KubeletFineGrainedAuthz to false, feature is locked to true"),
+        (
+            "v1.37.1",
+            "KubeletFineGrainedAuthz=false",
+            "cannot set feature gate KubeletFineGrainedAuthz to false, feature is locked to true",
+        ),
         ("v1.37.1", "WatchList", "missing bool value for WatchList"),
-        ("v1.37.1", "WatchList=on", 'invalid value of WatchList=on, err: strconv.ParseBool: parsing "on": invalid syntax'),
+        (
+            "v1.37.1",
+            "WatchList=on",
+            'invalid value of WatchList=on, err: strconv.ParseBool: parsing "on": invalid syntax',
+        ),
     ],
 )
 def test_what_cannot_be_set_is_refused_in_upstreams_words(release: str, given: str, reason: str) -> None:
@@ -47,7 +60,9 @@ def test_what_cannot_be_set_is_refused_in_upstreams_words(release: str, given: s
 
 def test_the_flag_may_be_repeated_and_its_help_has_what_can_be_set() -> None:
     made = flags("v1.37.1")
-    parsed = made.parse(["--feature-gates=WatchList=false,AllAlpha=true", "--feature-gates", "kube:MaxUnavailableStatefulSet=false"])
+    parsed = made.parse(
+        ["--feature-gates=WatchList=false,AllAlpha=true", "--feature-gates", "kube:MaxUnavailableStatefulSet=false"]
+    )
     assert parsed.feature_gates == {"WatchList": False, "AllAlpha": True, "MaxUnavailableStatefulSet": False}
     shown = made.usage()
     assert "ReduceDefaultCrashLoopBackOffDecay=true|false (ALPHA - default=false)" in shown

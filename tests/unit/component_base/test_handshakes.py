@@ -1,4 +1,6 @@
-"""Connections that never finish their TLS handshake are few, and keep nobody out: at the ports of the API server and the kubelet, and at etcd's."""
+"""Connections that never finish their TLS handshake are few, and keep nobody out: at the ports of the API server and
+the kubelet, and at etcd's.
+"""
 
 import asyncio
 import contextlib
@@ -36,15 +38,23 @@ async def etcd(context: ssl.SSLContext) -> AsyncIterator[int]:
 
 @pytest.mark.parametrize("sent", [b"", PART_OF_A_HELLO], ids=["nothing", "the beginning of a hello"])
 @pytest.mark.parametrize("serving", [components, etcd])
-def test_the_oldest_handshake_makes_room(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, serving: Port, sent: bytes) -> None:
+def test_the_oldest_handshake_makes_room(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, serving: Port, sent: bytes
+) -> None:
     monkeypatch.setattr(tls_port, "HANDSHAKES_MAX", 3)
     monkeypatch.setattr(tls_port, "HANDSHAKE_TIMEOUT_S", 2 * NEVER_S)
     issued = Authority(tmp_path, "ca").issue("server")
 
     async def story() -> None:
-        async with serving(tls.server_context(issued.cert, issued.key)) as port, contextlib.AsyncExitStack() as stack, asyncio.timeout(NEVER_S):
+        async with (
+            serving(tls.server_context(issued.cert, issued.key)) as port,
+            contextlib.AsyncExitStack() as stack,
+            asyncio.timeout(NEVER_S),
+        ):
 
-            async def connect(context: ssl.SSLContext | None, first: bytes = b"") -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:
+            async def connect(
+                context: ssl.SSLContext | None, first: bytes = b""
+            ) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:
                 reader, writer = await asyncio.open_connection("127.0.0.1", port, ssl=context)
                 stack.callback(writer.transport.abort)
                 writer.write(first)

@@ -30,7 +30,10 @@ async def test_a_body_is_read_however_its_end_is_told(answer):
     assert ((await backend.get("/", "pod")).status, await backend.read_beginning(100)) == (200, b"ok")
 
 
-@pytest.mark.parametrize(("answer", "said"), [(b"", "^EOF$"), (b"-ERR unknown command\r\n\r\n", 'malformed HTTP response "-ERR unknown command"')])
+@pytest.mark.parametrize(
+    ("answer", "said"),
+    [(b"", "^EOF$"), (b"-ERR unknown command\r\n\r\n", 'malformed HTTP response "-ERR unknown command"')],
+)
 async def test_what_is_no_answer_is_named_as_go_names_it(answer, said):
     with pytest.raises(http1.ProtocolError, match=said):
         await asking(answer).get("/", "pod")

@@ -1,4 +1,7 @@
-"""How long a port waits for a client that says nothing, or too little. The limits are shortened; a wait that never ends fails."""
+"""How long a port waits for a client that says nothing, or too little.
+
+The limits are shortened; a wait that never ends fails.
+"""
 
 import asyncio
 import contextlib
@@ -27,10 +30,14 @@ async def connected(port: int, **options: object) -> AsyncIterator[tuple[asyncio
 
 
 @pytest.mark.parametrize("sent", [b"", b"\x16\x03\x01\x02\x00\x01"], ids=["nothing", "the beginning of a hello"])
-async def test_a_handshake_that_is_not_finished_is_ended(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, sent: bytes) -> None:
+async def test_a_handshake_that_is_not_finished_is_ended(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, sent: bytes
+) -> None:
     monkeypatch.setattr(tls_port, "HANDSHAKE_TIMEOUT_S", LIMIT_S)
     issued = Authority(tmp_path, "ca").issue("server")
-    async with http_server.serving(web.Application(), "127.0.0.1", 0, tls.server_context(issued.cert, issued.key)) as port:
+    async with http_server.serving(
+        web.Application(), "127.0.0.1", 0, tls.server_context(issued.cert, issued.key)
+    ) as port:
         async with connected(port) as (reader, writer):
             writer.write(sent)
             with contextlib.suppress(ConnectionResetError):
@@ -49,7 +56,9 @@ async def test_a_head_that_trickles_in_is_ended_though_it_never_pauses(monkeypat
 
 
 @pytest.mark.slow
-async def test_a_body_that_does_not_come_ends_at_the_servers_deadline_whatever_the_client_asks_for(tmp_path: Path) -> None:
+async def test_a_body_that_does_not_come_ends_at_the_servers_deadline_whatever_the_client_asks_for(
+    tmp_path: Path,
+) -> None:
     async with api_in_process.serving(tmp_path) as api:
         api.app.server._deadline_s = LIMIT_S  # --request-timeout, once the cluster is set up
         runner = web.ServerRunner(web.Server(api.app.server.handle, **http_server.OPTIONS), shutdown_timeout=LIMIT_S)

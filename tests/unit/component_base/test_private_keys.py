@@ -3,7 +3,13 @@
 import pytest
 from cryptography.hazmat.primitives.asymmetric import ec, ed25519, rsa
 from cryptography.hazmat.primitives.asymmetric.types import PrivateKeyTypes
-from cryptography.hazmat.primitives.serialization import BestAvailableEncryption, Encoding, KeySerializationEncryption, NoEncryption, PrivateFormat
+from cryptography.hazmat.primitives.serialization import (
+    BestAvailableEncryption,
+    Encoding,
+    KeySerializationEncryption,
+    NoEncryption,
+    PrivateFormat,
+)
 
 from kubette.component_base import private_keys
 
@@ -25,7 +31,9 @@ def test_keys_of_every_kind_are_read(rsa_key: rsa.RSAPrivateKey) -> None:
 def test_an_rsa_key_whose_numbers_do_not_fit_is_refused(rsa_key: rsa.RSAPrivateKey) -> None:
     numbers = rsa_key.private_numbers()
     other_exponent = rsa.RSAPublicNumbers(3, numbers.public_numbers.n)
-    damaged = rsa.RSAPrivateNumbers(numbers.p, numbers.q, numbers.d, numbers.dmp1, numbers.dmq1, numbers.iqmp, other_exponent)
+    damaged = rsa.RSAPrivateNumbers(
+        numbers.p, numbers.q, numbers.d, numbers.dmp1, numbers.dmq1, numbers.iqmp, other_exponent
+    )
     with pytest.raises(ValueError, match="Invalid private key"):
         private_keys.load(pem(damaged.private_key(unsafe_skip_rsa_key_validation=True)))
 

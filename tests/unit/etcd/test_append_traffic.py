@@ -23,4 +23,10 @@ def test_a_followers_times_are_in_milliseconds() -> None:
     for seconds in (0.002, 0.004):
         follower.succeeded(seconds)
     latency = follower.document["latency"]
-    assert latency == {"current": 4.0, "average": 3.0, "standardDeviation": pytest.approx(1.0), "minimum": 2.0, "maximum": 4.0}
+    assert latency == {
+        "current": 4.0,
+        "average": 3.0,
+        "standardDeviation": pytest.approx(1.0),
+        "minimum": 2.0,
+        "maximum": 4.0,
+    }

@@ -136,7 +136,9 @@ def test_in_a_cluster_of_etcd_3_4_nobody_looks_into_inner_transactions_and_range
     """Whoever refuses there what most others apply has other data from then on."""
     older_revision(member)
     inner = pb.RequestOp(request_txn=pb.TxnRequest(success=[put(b"k")]))
-    grant = pb.AuthRoleGrantPermissionRequest(name="r", perm=auth_pb2.Permission(key=b"z", range_end=b"a", permType=auth_pb2.Permission.READWRITE))
+    grant = pb.AuthRoleGrantPermissionRequest(
+        name="r", perm=auth_pb2.Permission(key=b"z", range_end=b"a", permType=auth_pb2.Permission.READWRITE)
+    )
 
     def ask() -> None:
         member.apply("ann", member.state.auth.revision, txn=pb.TxnRequest(success=[inner]))

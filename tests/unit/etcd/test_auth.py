@@ -12,7 +12,9 @@ from kubette.etcd_api.auth_pb2 import Permission, UserAddOptions
 from kubette.etcd_api.errors import RpcError
 
 KEYS = [bytes([65 + number]) for number in range(8)]
-INTERVALS = st.tuples(st.sampled_from(KEYS), st.sampled_from([b"", b"\0", *KEYS])).filter(lambda each: each[1] in (b"", b"\0") or each[0] < each[1])
+INTERVALS = st.tuples(st.sampled_from(KEYS), st.sampled_from([b"", b"\0", *KEYS])).filter(
+    lambda each: each[1] in (b"", b"\0") or each[0] < each[1]
+)
 
 
 def members(key: bytes, range_end: bytes) -> set[bytes]:
@@ -23,9 +25,13 @@ def members(key: bytes, range_end: bytes) -> set[bytes]:
 
 
 @given(st.lists(INTERVALS, max_size=5), INTERVALS)
-def test_a_range_is_covered_when_every_key_of_it_is_granted(granted: list[tuple[bytes, bytes]], wanted: tuple[bytes, bytes]) -> None:
+def test_a_range_is_covered_when_every_key_of_it_is_granted(
+    granted: list[tuple[bytes, bytes]], wanted: tuple[bytes, bytes]
+) -> None:
     every: set[bytes] = set().union(*(members(*each) for each in granted))
-    assert auth.covers(auth.merged(auth.interval(*each) for each in granted), auth.interval(*wanted)) == (members(*wanted) <= every)
+    assert auth.covers(auth.merged(auth.interval(*each) for each in granted), auth.interval(*wanted)) == (
+        members(*wanted) <= every
+    )
 
 
 @pytest.fixture
@@ -37,7 +43,10 @@ def store() -> AuthStore:
         ("auth_user_add", pb.AuthUserAddRequest(name="ann", hashedPassword="aA==")),
         ("auth_role_add", pb.AuthRoleAddRequest(name="own")),
         ("auth_user_grant_role", pb.AuthUserGrantRoleRequest(user="ann", role="own")),
-        ("auth_role_grant_permission", pb.AuthRoleGrantPermissionRequest(name="own", perm=Permission(key=b"k", permType=READ))),
+        (
+            "auth_role_grant_permission",
+            pb.AuthRoleGrantPermissionRequest(name="own", perm=Permission(key=b"k", permType=READ)),
+        ),
         ("auth_enable", pb.AuthEnableRequest()),
     ):
         made.apply(kind, request)
@@ -49,7 +58,10 @@ def test_rights_are_what_the_roles_grant_now(store: AuthStore) -> None:
     store.check(ann, b"k", b"", READ)
     with pytest.raises(RpcError, match="permission denied"):
         store.check(ann, b"k", b"", WRITE)
-    store.apply("auth_role_grant_permission", pb.AuthRoleGrantPermissionRequest(name="own", perm=Permission(key=b"k", permType=WRITE)))
+    store.apply(
+        "auth_role_grant_permission",
+        pb.AuthRoleGrantPermissionRequest(name="own", perm=Permission(key=b"k", permType=WRITE)),
+    )
     with pytest.raises(RpcError, match="revision of auth store is old"):
         store.check(ann, b"k", b"", WRITE)
     now = Caller("ann", store.revision)
@@ -65,7 +77,11 @@ def test_of_ranges_that_begin_alike_the_second_is_granted_beside_what_it_was_bef
     for range_end, kind in ((b"", WRITE), (b"z", WRITE), (b"z", READ), (b"", READ)):
         permission = Permission(key=b"k", range_end=range_end, permType=kind)
         store.apply("auth_role_grant_permission", pb.AuthRoleGrantPermissionRequest(name="r", perm=permission))
-    assert [(each.range_end, each.permType) for each in store.roles["r"].keyPermission] == [(b"", READ), (b"z", WRITE), (b"z", READ)]
+    assert [(each.range_end, each.permType) for each in store.roles["r"].keyPermission] == [
+        (b"", READ),
+        (b"z", WRITE),
+        (b"z", READ),
+    ]
 
 
 def test_tokens_end_unused_and_with_their_user(store: AuthStore) -> None:

@@ -1,4 +1,7 @@
-"""A member's files, damaged: torn at every byte, bits flipped in every region, forged. It starts with the same data, or says which file is broken, and where."""
+"""A member's files, damaged: torn at every byte, bits flipped in every region, forged.
+
+It starts with the same data, or says which file is broken, and where.
+"""
 
 import random
 import shutil
@@ -33,7 +36,9 @@ def _small_segments(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 def options(directory: Path) -> config.Config:
-    parsed = flag_table.flag_set().parse([f"--data-dir={directory}", "--name=m0", "--initial-cluster=m0=http://127.0.0.1:1", "--max-wals=0"])
+    parsed = flag_table.flag_set().parse(
+        [f"--data-dir={directory}", "--name=m0", "--initial-cluster=m0=http://127.0.0.1:1", "--max-wals=0"]
+    )
     parsed.initial_advertise_peer_urls = ("http://127.0.0.1:1",)
     return config.check(parsed)
 
@@ -58,7 +63,14 @@ def content(booted: bootstrap.Booted) -> tuple[Any, ...]:
         if each.type is EntryType.NORMAL and each.data:
             applier.apply(InternalRaftRequest.FromString(each.data), 0.0)
             state.applied_index = each.index
-    return booted.member_id, booted.cluster_id, state.store.current, state.store.hash_kv(), state.applied_index, log.committed
+    return (
+        booted.member_id,
+        booted.cluster_id,
+        state.store.current,
+        state.store.hash_kv(),
+        state.applied_index,
+        log.committed,
+    )
 
 
 @pytest.fixture
@@ -103,7 +115,11 @@ async def test_no_flipped_bit_is_served(whole: Path, tmp_path: Path) -> None:
     """The same data, or a refusal that names file and offset; never other data, never a traceback."""
     expected = content(await boot(copy(whole, tmp_path / "as it was")))
     rng = random.Random(37)
-    files = [path for path in sorted(whole.rglob("*")) if path.is_file() and path.suffix in (".wal", ".snap", "") and used(path)]
+    files = [
+        path
+        for path in sorted(whole.rglob("*"))
+        if path.is_file() and path.suffix in (".wal", ".snap", "") and used(path)
+    ]
     assert {path.suffix for path in files} == {".wal", ".snap", ""}
     outcomes = {"same": 0, "refused": 0}
     for turn in range(FLIPS):
@@ -177,13 +193,25 @@ GIANT = struct.pack("<Q", 1 << 55)
         ("giant length", forged_log((wal.METADATA, METADATA), tail=GIANT + bytes(64)), "beyond the end of"),
         (
             "a gap",
-            forged_log((wal.METADATA, METADATA), (wal.ENTRY, raft_codec.entry_bytes(entry(1))), (wal.ENTRY, raft_codec.entry_bytes(entry(9)))),
+            forged_log(
+                (wal.METADATA, METADATA),
+                (wal.ENTRY, raft_codec.entry_bytes(entry(1))),
+                (wal.ENTRY, raft_codec.entry_bytes(entry(9))),
+            ),
             "gap before entry 9",
         ),
-        ("wrong checksum", forged_log((wal.METADATA, METADATA)) + record(wal.STATE, b"\x08\x01\x10\x00\x18\x00", crc=77), "crc mismatch"),
+        (
+            "wrong checksum",
+            forged_log((wal.METADATA, METADATA)) + record(wal.STATE, b"\x08\x01\x10\x00\x18\x00", crc=77),
+            "crc mismatch",
+        ),
         ("unknown type", forged_log((wal.METADATA, METADATA), (9, b"")), "unexpected record type 9"),
         ("no metadata", forged_log((wal.STATE, b"\x08\x01\x10\x00\x18\x00")), "no metadata"),
-        ("two owners", forged_log((wal.METADATA, METADATA), (wal.METADATA, METADATA + b"\x08\x05")), "conflicting metadata"),
+        (
+            "two owners",
+            forged_log((wal.METADATA, METADATA), (wal.METADATA, METADATA + b"\x08\x05")),
+            "conflicting metadata",
+        ),
         ("an entry that is none", forged_log((wal.METADATA, METADATA), (wal.ENTRY, b"\xff\xff")), "cannot be decoded"),
         (
             "a term that goes back",
@@ -192,7 +220,9 @@ GIANT = struct.pack("<Q", 1 << 55)
         ),
     ],
 )
-def test_a_forged_log_is_refused_without_reading_beyond_it(name: str, content: bytes, said: str, tmp_path: Path) -> None:
+def test_a_forged_log_is_refused_without_reading_beyond_it(
+    name: str, content: bytes, said: str, tmp_path: Path
+) -> None:
     (tmp_path / wal.segment_name(0, 0)).write_bytes(content)
     with pytest.raises(wal.WalError, match=said) as caught:
         wal.read(tmp_path, 0)
@@ -200,7 +230,13 @@ def test_a_forged_log_is_refused_without_reading_beyond_it(name: str, content: b
 
 
 @pytest.mark.parametrize(
-    "damage", [lambda data: data[:-1], lambda data: b"\0" * len(data), lambda data: data[:20] + b"\xff" + data[21:], lambda data: b""]
+    "damage",
+    [
+        lambda data: data[:-1],
+        lambda data: b"\0" * len(data),
+        lambda data: data[:20] + b"\xff" + data[21:],
+        lambda data: b"",
+    ],
 )
 def test_a_forged_snapshot_is_set_aside(damage: Callable[[bytes], bytes], tmp_path: Path) -> None:
     for index in (5, 9):
@@ -238,7 +274,9 @@ def test_a_record_that_cannot_be_read_is_told_with_its_file(tmp_path: Path) -> N
 
 @pytest.mark.slow
 def test_a_tree_that_runs_in_circles_ends(tmp_path: Path) -> None:
-    """As bbolt itself might have left it: without our checksums, every page and every field of the first ones overwritten."""
+    """As bbolt itself might have left it: without our checksums, every page and every field of the first ones
+    overwritten.
+    """
     data = _database(tmp_path)
     seal = data.rindex(bbolt._SEAL_MAGIC)
     data[seal] ^= 1

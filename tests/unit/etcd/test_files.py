@@ -55,7 +55,11 @@ def test_a_snapshot_restores_keys_leases_members_and_position(tmp_path: Path) ->
     assert again.store.hash_kv() == state.store.hash_kv()
     assert (again.applied_index, again.applied_term, again.store.current) == (12, 3, 2)
     assert again.lessor.lease_of(b"k") == 7
-    assert (again.membership.members, again.membership.removed, again.alarms) == (state.membership.members, {6: None}, state.alarms)
+    assert (again.membership.members, again.membership.removed, again.alarms) == (
+        state.membership.members,
+        {6: None},
+        state.alarms,
+    )
 
 
 def test_a_broken_snapshot_is_set_aside_and_an_older_one_used(tmp_path: Path) -> None:

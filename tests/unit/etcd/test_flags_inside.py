@@ -45,7 +45,9 @@ async def test_compaction_by_revision_keeps_so_many(monkeypatch: pytest.MonkeyPa
         return asyncio.get_running_loop().create_future()
 
     server = SimpleNamespace(
-        is_leader=True, state=SimpleNamespace(store=SimpleNamespace(current=1500, compacted=-1)), proposals=SimpleNamespace(propose=propose)
+        is_leader=True,
+        state=SimpleNamespace(store=SimpleNamespace(current=1500, compacted=-1)),
+        proposals=SimpleNamespace(propose=propose),
     )
     said = checked("--auto-compaction-mode=revision", "--auto-compaction-retention=1000")
     running = asyncio.create_task(compactor.run(server, said))  # type: ignore[arg-type]
@@ -102,7 +104,9 @@ def transport(said: config.Config, scope: Scope, directory: Path) -> tuple[Trans
 
 @pytest.mark.slow
 @flag("raft-read-timeout")
-async def test_a_link_on_which_nothing_comes_is_given_up_after_the_read_timeout(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_a_link_on_which_nothing_comes_is_given_up_after_the_read_timeout(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setattr(config, "MIN_PEER_TIMEOUT_S", 0.0)
     called = asyncio.Semaphore(0)
 
@@ -116,7 +120,9 @@ async def test_a_link_on_which_nothing_comes_is_given_up_after_the_read_timeout(
     silent = await asyncio.start_server(answer, "127.0.0.1", 0)
     async with silent, Scope() as scope, asyncio.timeout(30):
         peers, server = transport(checked("--raft-read-timeout=50ms"), scope, tmp_path)
-        server.state.membership.members[OTHER] = Member(OTHER, (f"http://127.0.0.1:{silent.sockets[0].getsockname()[1]}",))
+        server.state.membership.members[OTHER] = Member(
+            OTHER, (f"http://127.0.0.1:{silent.sockets[0].getsockname()[1]}",)
+        )
         peers.update()
         while peers.counts("disconnects").get(("2",), 0) < 2:
             await called.acquire()
@@ -124,7 +130,9 @@ async def test_a_link_on_which_nothing_comes_is_given_up_after_the_read_timeout(
 
 
 @flag("raft-write-timeout")
-async def test_a_snapshot_that_nobody_takes_is_given_up_after_the_write_timeout(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_a_snapshot_that_nobody_takes_is_given_up_after_the_write_timeout(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setattr(config, "MIN_PEER_TIMEOUT_S", 0.0)
     done = asyncio.Event()
 
@@ -141,7 +149,9 @@ async def test_a_snapshot_that_nobody_takes_is_given_up_after_the_write_timeout(
             transaction.put(b"key%d" % number, bytes(1 << 20))
         transaction.end()
         peers.add(Member(OTHER, (f"http://127.0.0.1:{full.sockets[0].getsockname()[1]}",)))
-        snapshot = Message(MessageType.SNAP, to=OTHER, from_=1, term=1, snapshot=Snapshot(1, 1, ConfState(voters=(1, OTHER))))
+        snapshot = Message(
+            MessageType.SNAP, to=OTHER, from_=1, term=1, snapshot=Snapshot(1, 1, ConfState(voters=(1, OTHER)))
+        )
         assert peers.send([snapshot]) == []
         while not peers.counts("snapshots_failed"):  # noqa: ASYNC110  # a counter
             await asyncio.sleep(0.01)

@@ -1,4 +1,6 @@
-"""HTTP/1.1 connections of clients that break off, send too much, or ask for what takes long: in memory, by way of the listener's first bytes."""
+"""HTTP/1.1 connections of clients that break off, send too much, or ask for what takes long: in memory, by way of the
+listener's first bytes.
+"""
 
 import asyncio
 import errno
@@ -83,7 +85,9 @@ async def echo(request: http1.Request) -> http1.Response:
     return http1.Response(body=request.path.encode() + b":" + request.body)
 
 
-@pytest.mark.parametrize("error", [OSError(errno.EHOSTUNREACH, "No route to host"), ssl.SSLError("bad record mac"), ConnectionResetError()])
+@pytest.mark.parametrize(
+    "error", [OSError(errno.EHOSTUNREACH, "No route to host"), ssl.SSLError("bad record mac"), ConnectionResetError()]
+)
 @pytest.mark.parametrize("streams", [False, True])
 async def test_an_error_of_the_network_ends_one_connection(scope: Scope, error: Exception, streams: bool) -> None:
     async def follow(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
@@ -138,8 +142,13 @@ async def test_a_streamed_body_that_was_refused_is_no_request(scope: Scope) -> N
     assert b"smuggled" not in client.got
 
 
-@pytest.mark.parametrize(("head", "stays"), [("HTTP/1.1\r\n", True), ("HTTP/1.1\r\nConnection: TE, close\r\n", False), ("HTTP/1.0\r\n", False)])
-async def test_a_connection_ends_with_the_answer_where_the_client_expects_it(scope: Scope, head: str, stays: bool) -> None:
+@pytest.mark.parametrize(
+    ("head", "stays"),
+    [("HTTP/1.1\r\n", True), ("HTTP/1.1\r\nConnection: TE, close\r\n", False), ("HTTP/1.0\r\n", False)],
+)
+async def test_a_connection_ends_with_the_answer_where_the_client_expects_it(
+    scope: Scope, head: str, stays: bool
+) -> None:
     client = Client(echo, scope)
     await client.send(f"GET / {head}\r\n".encode())
     assert client.got.startswith(b"HTTP/1.1 200")
@@ -165,7 +174,9 @@ async def test_a_body_in_an_unknown_coding_is_no_request(scope: Scope) -> None:
 
 async def test_a_request_of_two_lengths_is_none(scope: Scope) -> None:
     client = Client(echo, scope)
-    await client.send(b"POST / HTTP/1.1\r\nContent-Length: 30\r\nContent-Length: 0\r\n\r\nGET /smuggled HTTP/1.1\r\n\r\n")
+    await client.send(
+        b"POST / HTTP/1.1\r\nContent-Length: 30\r\nContent-Length: 0\r\n\r\nGET /smuggled HTTP/1.1\r\n\r\n"
+    )
     assert client.closed
     assert client.got.startswith(b"HTTP/1.1 400")
     assert b"smuggled" not in client.got
@@ -215,7 +226,10 @@ class Locks:
             self.renewed.put_nowait(rpc_pb2.LeaseKeepAliveRequest.FromString(body).ID)
 
     async def answer(self, request: http1.Request) -> http1.Response:
-        methods = {b"/v3lockpb.Lock/Lock": Method(self.lock), b"/etcdserverpb.Lease/LeaseKeepAlive": Method(streaming=self.renew)}
+        methods = {
+            b"/v3lockpb.Lock/Lock": Method(self.lock),
+            b"/etcdserverpb.Lease/LeaseKeepAlive": Method(streaming=self.renew),
+        }
         response = await JsonGateway(methods, lambda path, token: self.admitted).handle(request)
         assert response is not None
         return response
@@ -290,7 +304,9 @@ async def test_a_v2_watch_waits_for_as_long_as_its_client(scope: Scope) -> None:
         return True
 
     store = V2Store()
-    server: Any = SimpleNamespace(cluster_id=1, applied_index=1, term=1, clock=SYSTEM_CLOCK, state=SimpleNamespace(v2=store))
+    server: Any = SimpleNamespace(
+        cluster_id=1, applied_index=1, term=1, clock=SYSTEM_CLOCK, state=SimpleNamespace(v2=store)
+    )
     users: Any = SimpleNamespace(may_use=may_use)
     keys = V2Keys(server, Registry(), users)
 

@@ -14,7 +14,13 @@ OWN, OTHER = "http://127.0.0.1:2380", "http://127.0.0.1:12380"
 
 async def boot(directory: Path, initial: str, *more: str) -> bootstrap.Booted:
     """Member `a`, which advertises OWN."""
-    words = ("--name=a", f"--data-dir={directory}", f"--initial-cluster={initial}", f"--initial-advertise-peer-urls={OWN}", *more)
+    words = (
+        "--name=a",
+        f"--data-dir={directory}",
+        f"--initial-cluster={initial}",
+        f"--initial-advertise-peer-urls={OWN}",
+        *more,
+    )
     booted = await bootstrap.open_member(config.check(flag_table.flag_set().parse(words)), None)
     booted.wal.close()
     return booted
@@ -28,7 +34,10 @@ async def boot(directory: Path, initial: str, *more: str) -> bootstrap.Booted:
         (f"a={OWN},b={OWN}", f"initial cluster a={OWN},b={OWN} has duplicate url"),
         (
             f"a={OTHER}",
-            f'--initial-cluster has a={OTHER} but missing from --initial-advertise-peer-urls={OWN} (resolved urls: "{OWN}" != "{OTHER}")',
+            (
+                f"--initial-cluster has a={OTHER} but missing from --initial-advertise-peer-urls={OWN} (resolved urls: "
+                f'"{OWN}" != "{OTHER}")'
+            ),
         ),
         (
             f"a={OWN},a={OWN}",
@@ -70,7 +79,10 @@ async def test_who_joins_is_who_was_added(own: str, tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     ("initial", "said"),
     [
-        (f"a={OWN}", "cannot fetch cluster info from peer urls: could not retrieve cluster information from the given URLs"),
+        (
+            f"a={OWN}",
+            "cannot fetch cluster info from peer urls: could not retrieve cluster information from the given URLs",
+        ),
         (f"a={OWN},b={OTHER},c=http://127.0.0.1:1", "}: member count is unequal"),
         (f"a={OWN},b=http://127.0.0.1:1", f"}}: PeerURLs: no match found for existing member (8, [{OTHER}])"),
         (f"a={OTHER},b={OWN}", "member 8 has already been bootstrapped"),

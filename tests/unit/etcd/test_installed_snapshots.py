@@ -1,4 +1,6 @@
-"""A member that is sent the leader's state, or begins with it: who waits for it, and what the member may pass on meanwhile."""
+"""A member that is sent the leader's state, or begins with it: who waits for it, and what the member may pass on
+meanwhile.
+"""
 
 import asyncio
 import random
@@ -47,7 +49,13 @@ def logged_in(server: Server, *names: str) -> None:
 async def server(tmp_path: Path) -> AsyncIterator[Server]:
     """With a log of five entries, none of which is applied."""
     (tmp_path / "snap").mkdir()
-    node = Node(Options(1), RaftLog(Snapshot(0, 0, VOTERS), [Entry(1, index) for index in range(1, 6)]), HardState(1, 0, 5), VOTERS, random.Random(1))
+    node = Node(
+        Options(1),
+        RaftLog(Snapshot(0, 0, VOTERS), [Entry(1, index) for index in range(1, 6)]),
+        HardState(1, 0, 5),
+        VOTERS,
+        random.Random(1),
+    )
     made = Server(1, 1, empty_state(min_ttl=1), tmp_path / "snap", Limits(), SYSTEM_CLOCK, 1.0)
     loop = RaftLoop(node, Wal.create(tmp_path / "wal", b""), made, lambda messages: (), 0.1)
     made.attach(loop)
@@ -98,7 +106,9 @@ async def test_tokens_outlive_a_snapshot_unless_the_password_is_another(server: 
 
     def later(theirs: Server) -> None:
         logged_in(theirs, "ann", "bob")
-        theirs.state.auth.apply("auth_user_change_password", pb.AuthUserChangePasswordRequest(name="bob", hashedPassword="bbbb"))
+        theirs.state.auth.apply(
+            "auth_user_change_password", pb.AuthUserChangePasswordRequest(name="bob", hashedPassword="bbbb")
+        )
 
     await server.install_snapshot(received(server, later))
     assert server.state.auth.caller_of("ann.1", server.clock.monotonic()).name == "ann"

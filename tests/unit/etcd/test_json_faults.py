@@ -31,7 +31,11 @@ def test_what_is_no_json_is_told_so(body: bytes, said: str) -> None:
         ("Range", {"key": "YQ==", "range_end": "a b"}, 'proto: invalid value for bytes field rangeEnd: "a b"'),
         ("Put", {"lease": "x"}, 'proto: invalid value for int64 field lease: "x"'),
         ("Put", {"prevKv": "true"}, 'proto: invalid value for bool field prevKv: "true"'),
-        ("Txn", {"success": [{}, {"requestRange": {"limit": True}}]}, "proto: invalid value for int64 field limit: true"),
+        (
+            "Txn",
+            {"success": [{}, {"requestRange": {"limit": True}}]},
+            "proto: invalid value for int64 field limit: true",
+        ),
         ("Txn", {"success": "x"}, 'proto: syntax error: unexpected token "x"'),
         ("Txn", {"success": [5]}, "proto: syntax error: unexpected token 5"),
         ("Range", [], "proto: syntax error: unexpected token []"),

@@ -58,7 +58,9 @@ async def test_an_expired_lease_lives_on_with_another_leader() -> None:
 
 
 async def test_nobody_waits_for_ever_for_the_end_of_a_lease() -> None:
-    """It does not come while an alarm forbids every change; a member that had asked for another one's client has long gone."""
+    """It does not come while an alarm forbids every change; a member that had asked for another one's client has long
+    gone.
+    """
     server = LeadingServer()
     renewal = await begun(server)
     server.clock.monotonic = lambda: 10.0 * TTL_S

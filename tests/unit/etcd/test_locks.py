@@ -55,7 +55,9 @@ class Member:
         await self.server.proposals.propose(GRANT, rpc_pb2.LeaseGrantRequest(ID=lease, TTL=ttl).SerializeToString())
 
     async def take(self, lease: int) -> v3lock_pb2.LockResponse:
-        return v3lock_pb2.LockResponse.FromString(await self.lock.lock(v3lock_pb2.LockRequest(name=b"n", lease=lease).SerializeToString()))
+        return v3lock_pb2.LockResponse.FromString(
+            await self.lock.lock(v3lock_pb2.LockRequest(name=b"n", lease=lease).SerializeToString())
+        )
 
     async def wait(self, lease: int) -> "asyncio.Task[v3lock_pb2.LockResponse]":
         """Behind the holder."""
@@ -127,7 +129,9 @@ async def test_who_leaves_while_still_joining_leaves_the_line(member: Member) ->
             await asyncio.sleep(0.01)
 
 
-async def two_places(member: Member) -> "tuple[asyncio.Future[v3lock_pb2.LockResponse], asyncio.Future[v3lock_pb2.LockResponse]]":
+async def two_places(
+    member: Member,
+) -> "tuple[asyncio.Future[v3lock_pb2.LockResponse], asyncio.Future[v3lock_pb2.LockResponse]]":
     """Two calls of one client that wait: the key of the first went, and the second has put it again."""
     first = await member.wait(WAITER)
     await member.lock.unlock(v3lock_pb2.UnlockRequest(key=b"n/%x" % WAITER).SerializeToString())
@@ -183,7 +187,9 @@ async def test_an_observer_hears_of_leaders_also_after_a_snapshot_that_leaves_so
     observing = asyncio.ensure_future(member.election.observe(call))
 
     def campaign(value: bytes) -> Any:
-        return member.election.campaign(v3election_pb2.CampaignRequest(name=b"n", lease=HOLDER, value=value).SerializeToString())
+        return member.election.campaign(
+            v3election_pb2.CampaignRequest(name=b"n", lease=HOLDER, value=value).SerializeToString()
+        )
 
     async with asyncio.timeout(10):
         await campaign(b"first")

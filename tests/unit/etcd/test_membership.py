@@ -19,7 +19,10 @@ def members(version: str = "") -> Membership:
     ids=["voter", "learner", "unknown", "gone"],
 )
 def test_only_a_learner_can_be_promoted(node: int, refusal: str) -> None:
-    change, context = ConfChange(((ConfChangeType.ADD_NODE, node),)), promotion_context(Member(node, ("http://new:2380",)))
+    change, context = (
+        ConfChange(((ConfChangeType.ADD_NODE, node),)),
+        promotion_context(Member(node, ("http://new:2380",))),
+    )
     said = ""
     try:
         members().check_change(change, context)

@@ -73,7 +73,9 @@ def test_damage_is_an_error_or_a_message_and_nothing_else(kind: str) -> None:
             continue
 
 
-@pytest.mark.parametrize(("kind", "data"), [(MESSAGE, b"\xff" * 8), (APPENDS, b"\x02" + b"\xff" * 8), (APPENDS, b"\x03")])
+@pytest.mark.parametrize(
+    ("kind", "data"), [(MESSAGE, b"\xff" * 8), (APPENDS, b"\x02" + b"\xff" * 8), (APPENDS, b"\x03")]
+)
 def test_what_cannot_be_is_refused_at_once(kind: str, data: bytes) -> None:
     with pytest.raises(ValueError, match=r"message of \d+ bytes|failed to parse type 3"):
         peer_streams.reader(kind, SENDER, RECEIVER).feed(data)

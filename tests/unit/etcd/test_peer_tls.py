@@ -42,7 +42,9 @@ async def test_a_handshake_may_take_longer_than_connecting(authority: Authority)
 
     thread = threading.Thread(target=serve)
     thread.start()
-    reader, writer = await peer_http.dial(f"https://127.0.0.1:{port.getsockname()[1]}", authority.client_context(), timeout_s=0.5)
+    reader, writer = await peer_http.dial(
+        f"https://127.0.0.1:{port.getsockname()[1]}", authority.client_context(), timeout_s=0.5
+    )
     writer.write(b"ping")
     assert await reader.readexactly(4_000_000) == b"ping" * 1_000_000
     writer.close()
@@ -94,7 +96,8 @@ async def test_a_member_may_be_known_by_the_name_of_its_address(
 
 
 @pytest.mark.parametrize(
-    ("allowed", "is_called"), [({"allowed_cns": ("m1",)}, True), ({"allowed_cns": ("m2",)}, False), ({"allowed_hostnames": ("m2",)}, False)]
+    ("allowed", "is_called"),
+    [({"allowed_cns": ("m1",)}, True), ({"allowed_cns": ("m2",)}, False), ({"allowed_hostnames": ("m2",)}, False)],
 )
 def test_who_may_not_call_is_not_called_either(allowed: dict[str, Any], is_called: bool, authority: Authority) -> None:
     issued = authority.issue("m1", names=["localhost"])
@@ -114,7 +117,9 @@ def test_who_calls_may_have_no_certificate_or_another_than_who_listens(authority
     listening, calling = authority.issue("listens"), authority.issue("calls")
     assert client_context(Tls()) is None
     assert client_context(Tls(ca_file=authority.cert)) is not None
-    files = Tls(listening.cert, listening.key, authority.cert, client_cert_file=calling.cert, client_key_file=calling.key)
+    files = Tls(
+        listening.cert, listening.key, authority.cert, client_cert_file=calling.cert, client_key_file=calling.key
+    )
     caller, listener = client_context(files), server_context(files)
     assert caller is not None
     assert listener is not None
@@ -128,6 +133,8 @@ def test_an_issuer_that_was_sent_along_may_be_revoked_too(authority: Authority) 
     issued = authority.issue("member", names=["m1.example"])
     caller = connected(authority, issued)
     for serial, is_in in ((issued.serial, False), (issuer, False), (1, True)):
-        verifier = ClientVerifier(Tls("cert", "key", crl_file=authority.revoke(Issued("", "", serial))), "client", check_address=False)
+        verifier = ClientVerifier(
+            Tls("cert", "key", crl_file=authority.revoke(Issued("", "", serial))), "client", check_address=False
+        )
         reason = verifier.refusal(caller)
         assert reason == ("" if is_in else f"transport: certificate serial {serial:040x} revoked")

@@ -106,13 +106,20 @@ async def test_a_deposed_leader_revokes_no_lease_by_way_of_its_successor(tmp_pat
     loop._propose_batch()
     revoking.cancel()
     assert loop.queued == 0
-    proposed = [InternalRaftRequest.FromString(entry.data) for message in sent if message.type is MessageType.PROP for entry in message.entries]
+    proposed = [
+        InternalRaftRequest.FromString(entry.data)
+        for message in sent
+        if message.type is MessageType.PROP
+        for entry in message.entries
+    ]
     assert proposed == []
     # What a client has asked for is passed on.
     loop._held = False
     server.proposals.propose(9, b"\x08\x07")
     loop._propose_batch()
-    (forwarded,) = [InternalRaftRequest.FromString(message.entries[0].data) for message in sent if message.type is MessageType.PROP]
+    (forwarded,) = [
+        InternalRaftRequest.FromString(message.entries[0].data) for message in sent if message.type is MessageType.PROP
+    ]
     assert forwarded.lease_revoke.ID == 7
     loop.close()
 
@@ -121,7 +128,8 @@ class HeldDisk(SystemDisk):
     """A sync waits until it is let go."""
 
     def __init__(self) -> None:
-        self.waiting, self.let_go = threading.Semaphore(0), threading.Semaphore(1)  # the first belongs to the log's creation
+        # the first belongs to the log's creation
+        self.waiting, self.let_go = threading.Semaphore(0), threading.Semaphore(1)
 
     def sync_data(self, fd: int) -> None:
         self.waiting.release()
@@ -304,7 +312,9 @@ async def test_requests_are_refused_while_too_many_wait_to_be_applied(tmp_path: 
     loop.close()
 
 
-async def test_the_answer_to_where_a_read_may_begin_may_take_longer_than_the_next_question(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_the_answer_to_where_a_read_may_begin_may_take_longer_than_the_next_question(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     """As between continents. Who has come after the first question needs another answer."""
     monkeypatch.setattr(linearizable_reads, "RETRY_S", -1.0)
     server = Server(1, 1, empty_state(min_ttl=1), tmp_path, Limits(), SYSTEM_CLOCK, election_s=1.0)

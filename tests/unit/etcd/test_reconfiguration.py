@@ -1,4 +1,6 @@
-"""What --strict-reconfig-check lets pass, by upstream's rules: a majority that has been started, and voters that have been connected for five seconds."""
+"""What --strict-reconfig-check lets pass, by upstream's rules: a majority that has been started, and voters that have
+been connected for five seconds.
+"""
 
 import math
 
@@ -12,7 +14,9 @@ LONG, SHORT, AWAY = 5.1, 4.9, 0.0
 
 def _voters(started: str) -> list[Member]:
     """One a letter: `s` has been started, `-` has not."""
-    return [Member(number, (f"http://{number}",), "m" if letter == "s" else "") for number, letter in enumerate(started, 1)]
+    return [
+        Member(number, (f"http://{number}",), "m" if letter == "s" else "") for number, letter in enumerate(started, 1)
+    ]
 
 
 def _refusal(change: str, started: str, *connected_s: float, node: int = 0) -> str:

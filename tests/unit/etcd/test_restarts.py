@@ -1,4 +1,6 @@
-"""A member starts with files that others made, or that a crash left between two steps: nothing that was promised is lost, nobody else's files are touched."""
+"""A member starts with files that others made, or that a crash left between two steps: nothing that was promised is
+lost, nobody else's files are touched.
+"""
 
 import fcntl
 import os
@@ -61,7 +63,9 @@ def state_at(index: int, term: int, *values: bytes) -> State:
 
 def opened(tmp_path: Path, *flags: str) -> bootstrap.Booted:
     words = [f"--data-dir={tmp_path}", "--name=m1", "--initial-cluster=m1=http://m1:2380", *flags]
-    return bootstrap.open_files(config.check(flag_table.flag_set().parse(words)), False, [], SYSTEM_DISK, random.Random(1))
+    return bootstrap.open_files(
+        config.check(flag_table.flag_set().parse(words)), False, [], SYSTEM_DISK, random.Random(1)
+    )
 
 
 def value_of(state: State) -> bytes:
@@ -110,7 +114,9 @@ def test_files_that_the_real_etcd_has_are_left_alone(tmp_path: Path) -> None:
 
 
 async def test_a_new_cluster_is_forced_where_the_database_is_ahead_of_the_log(tmp_path: Path) -> None:
-    """It was received right before the crash: what is written from now on must not be taken for something that it has already."""
+    """It was received right before the crash: what is written from now on must not be taken for something that it has
+    already.
+    """
     snap_directory = directory(tmp_path, [*FIRST, put(4, b"old"), put(5, b"never committed")], 4)
     snapshotter.write_database(snap_directory / "db", snapshotter.capture(state_at(2000, 2, b"received"), VOTERS))
     for turn in (1, 2):
@@ -150,7 +156,9 @@ def test_a_database_of_etcd_3_4_commits_nothing_of_a_log_that_may_be_another(tmp
 def test_a_new_cluster_is_forced_with_all_that_a_killed_etcd_3_4_had_applied(tmp_path: Path) -> None:
     """Its log has not heard that the last entries are committed, and its database does not say its term."""
     said = [InternalRaftRequest(header=RequestHeader(ID=5), v2=V2Request(Method="PUT", Path="/1/old", Val="x"))]
-    snap_directory = directory(tmp_path, [*FIRST, put(4, b"x"), *(Entry(1, 5, each.SerializeToString()) for each in said)], 3)
+    snap_directory = directory(
+        tmp_path, [*FIRST, put(4, b"x"), *(Entry(1, 5, each.SerializeToString()) for each in said)], 3
+    )
     snapshotter.write_database(snap_directory / "db", snapshotter.capture(state_at(5, 0, b"x"), ConfState()))
     booted = opened(tmp_path, "--force-new-cluster")
     booted.wal.close()
@@ -163,21 +171,38 @@ def test_the_members_are_those_of_the_log_whatever_etcds_database_says(tmp_path:
     """That of 3.5.1 to 3.5.19 has them as they were added; one restored by 3.4 also has those of the old cluster."""
     learner = Member(4, ("http://m4:2380",), is_learner=True)
     version = InternalRaftRequest(v2=V2Request(Method="PUT", Path="/0/version", Val="3.5.0"))
-    told = InternalRaftRequest(v2=V2Request(Method="PUT", Path="/0/members/1/attributes", Val='{"name":"m1","clientURLs":["http://m1:2379"]}'))
+    told = InternalRaftRequest(
+        v2=V2Request(Method="PUT", Path="/0/members/1/attributes", Val='{"name":"m1","clientURLs":["http://m1:2379"]}')
+    )
     kinds = ConfChangeType.ADD_LEARNER_NODE, ConfChangeType.ADD_NODE, ConfChangeType.UPDATE_NODE
     contexts = to_json(learner), promotion_context(learner), to_json(Member(4, ("http://moved:2380",)))
     changes = [
-        Entry(1, 5 + at, raft_pb2.ConfChange(type=int(kind), node_id=4, context=context).SerializeToString(), EntryType.CONF_CHANGE)  # type: ignore[arg-type]
+        Entry(
+            1,
+            5 + at,
+            raft_pb2.ConfChange(type=int(kind), node_id=4, context=context).SerializeToString(),
+            EntryType.CONF_CHANGE,
+        )  # type: ignore[arg-type]
         for at, (kind, context) in enumerate(zip(kinds, contexts, strict=True))
     ]
-    entries = [*FIRST, Entry(1, 4, version.SerializeToString()), *changes, Entry(1, 8, told.SerializeToString()), put(9, b"x")]
+    entries = [
+        *FIRST,
+        Entry(1, 4, version.SerializeToString()),
+        *changes,
+        Entry(1, 8, told.SerializeToString()),
+        put(9, b"x"),
+    ]
     snap_directory = directory(tmp_path, entries, 8)
     stored = state_at(index, term, b"x")
     stored.membership.members |= {4: learner, 5: Member(5, ("http://m1:2380",), "of the old cluster")}
     snapshotter.write_database(snap_directory / "db", snapshotter.capture(stored, ConfState()))
     booted = opened(tmp_path)
     booted.wal.close()
-    expected = {**MEMBERS, 1: Member(1, ("http://m1:2380",), "m1", ("http://m1:2379",)), 4: Member(4, ("http://moved:2380",))}
+    expected = {
+        **MEMBERS,
+        1: Member(1, ("http://m1:2380",), "m1", ("http://m1:2379",)),
+        4: Member(4, ("http://moved:2380",)),
+    }
     assert (booted.state.membership.members, booted.state.membership.version) == (expected, "3.5.0")
 
 

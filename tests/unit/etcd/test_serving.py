@@ -19,9 +19,15 @@ from kubette.stdx.tasks import Scope
 def test_rfc_7541_example_with_huffman_and_dynamic_table() -> None:
     """RFC 7541, C.4: three requests on one connection."""
     decoder = hpack.Decoder()
-    assert decoder.decode(bytes.fromhex("828684418cf1e3c2e5f23a6ba0ab90f4ff"))[-1] == (b":authority", b"www.example.com")
+    assert decoder.decode(bytes.fromhex("828684418cf1e3c2e5f23a6ba0ab90f4ff"))[-1] == (
+        b":authority",
+        b"www.example.com",
+    )
     assert decoder.decode(bytes.fromhex("828684be5886a8eb10649cbf"))[-1] == (b"cache-control", b"no-cache")
-    assert decoder.decode(bytes.fromhex("828785bf408825a849e95ba97d7f8925a849e95bb8e8b4bf"))[-1] == (b"custom-key", b"custom-value")
+    assert decoder.decode(bytes.fromhex("828785bf408825a849e95ba97d7f8925a849e95bb8e8b4bf"))[-1] == (
+        b"custom-key",
+        b"custom-value",
+    )
 
 
 texts = st.binary(min_size=1, max_size=40).map(lambda raw: bytes(97 + byte % 26 for byte in raw))
@@ -75,14 +81,20 @@ class Wire(asyncio.Transport):
 def request(stream: int, path: bytes, message: bytes) -> bytes:
     block = hpack.encode([(b":method", b"POST"), (b":path", path), (b"content-type", b"application/grpc")])
     body = b"\0" + len(message).to_bytes(4, "big") + message
-    return http2.frame(http2.HEADERS, http2.END_HEADERS, stream, block) + http2.frame(http2.DATA, http2.END_STREAM, stream, body)
+    return http2.frame(http2.HEADERS, http2.END_HEADERS, stream, block) + http2.frame(
+        http2.DATA, http2.END_STREAM, stream, body
+    )
 
 
 def fail(body: bytes) -> bytes:
     raise errors.error(errors.EMPTY_KEY)
 
 
-METHODS = {b"/s/Echo": Method(lambda body: body), b"/s/Fail": Method(fail), b"/s/Big": Method(lambda body: b"x" * 200_000)}
+METHODS = {
+    b"/s/Echo": Method(lambda body: body),
+    b"/s/Fail": Method(fail),
+    b"/s/Big": Method(lambda body: b"x" * 200_000),
+}
 
 
 async def connected(sent: bytes) -> Wire:
@@ -109,7 +121,8 @@ async def test_a_unary_call_is_answered_with_headers_data_and_trailers() -> None
 
 
 @pytest.mark.parametrize(
-    ("path", "message", "status"), [(b"/s/Fail", b"", b"3"), (b"/s/None", b"", b"12"), (b"/x/None", b"", b"12"), (b"/s/Echo", b"y" * 1001, b"8")]
+    ("path", "message", "status"),
+    [(b"/s/Fail", b"", b"3"), (b"/s/None", b"", b"12"), (b"/x/None", b"", b"12"), (b"/s/Echo", b"y" * 1001, b"8")],
 )
 async def test_errors_are_trailers(path: bytes, message: bytes, status: bytes) -> None:
     wire = await connected(SETTINGS + request(1, path, message))
@@ -117,7 +130,9 @@ async def test_errors_are_trailers(path: bytes, message: bytes, status: bytes) -
     assert (b"grpc-status", status) in hpack.Decoder().decode(block)
 
 
-@pytest.mark.parametrize("method", [Method(lambda body: body), Method(streaming=lambda call: asyncio.sleep(0))], ids=["unary", "streaming"])
+@pytest.mark.parametrize(
+    "method", [Method(lambda body: body), Method(streaming=lambda call: asyncio.sleep(0))], ids=["unary", "streaming"]
+)
 async def test_a_call_is_refused_when_what_it_has_to_wait_for_fails(method: Method) -> None:
     """It does not ask again: without a leader that would go on for ever."""
     wire, waits, asked = Wire(), asyncio.get_running_loop().create_future(), []
@@ -161,7 +176,9 @@ async def test_data_stays_within_the_window_the_client_gave() -> None:
     wire = await connected(SETTINGS + request(1, b"/s/Big", b""))
     sent = sum(len(frame[3]) for frame in wire.frames() if frame[0] == http2.DATA)
     assert sent == http2.DEFAULT_WINDOW
-    update = http2.frame(http2.WINDOW_UPDATE, 0, 0, struct.pack(">I", 1 << 20)) + http2.frame(http2.WINDOW_UPDATE, 0, 1, struct.pack(">I", 1 << 20))
+    update = http2.frame(http2.WINDOW_UPDATE, 0, 0, struct.pack(">I", 1 << 20)) + http2.frame(
+        http2.WINDOW_UPDATE, 0, 1, struct.pack(">I", 1 << 20)
+    )
     wire = await connected(SETTINGS + request(1, b"/s/Big", b"") + update)
     assert sum(len(frame[3]) for frame in wire.frames() if frame[0] == http2.DATA) == 200_005
 
@@ -174,7 +191,10 @@ async def test_data_stays_within_the_window_the_client_gave() -> None:
         http2.frame(http2.WINDOW_UPDATE, 0, 0, b"\0\0\0\0"),
         http2.frame(http2.HEADERS, http2.END_HEADERS, 1, b"\xff\xff\xff\xff\xff\xff"),
         b"\xff\xff\xff" + b"\0" * 6,
-        pytest.param(http2.frame(http2.HEADERS, 0, 1, b"") + http2.frame(http2.CONTINUATION, 0, 1, b"") * 70, id="continuations without end"),
+        pytest.param(
+            http2.frame(http2.HEADERS, 0, 1, b"") + http2.frame(http2.CONTINUATION, 0, 1, b"") * 70,
+            id="continuations without end",
+        ),
         pytest.param(http2.frame(http2.PING, 0, 0, b"12345678") * 10, id="pings for nothing"),
         http2.frame(http2.HEADERS, 0, 1, b"") + http2.frame(http2.PING, 0, 0, b"12345678"),
     ],
@@ -196,14 +216,20 @@ def message(stream: int, body: bytes) -> bytes:
 
 
 async def test_a_call_that_takes_one_message_takes_no_more() -> None:
-    wire = await connected(SETTINGS + opened(1, b"/s/Echo") + message(1, b"one") + message(1, b"two") + message(1, b"three"))
+    wire = await connected(
+        SETTINGS + opened(1, b"/s/Echo") + message(1, b"one") + message(1, b"two") + message(1, b"three")
+    )
     (block,) = [frame[3] for frame in wire.frames() if frame[0] == http2.HEADERS]
     assert (b"grpc-status", b"13") in hpack.Decoder().decode(block)
 
 
 def windows(wire: Wire, stream: int) -> int:
     """How much more the client was allowed to send on a stream."""
-    return sum(struct.unpack(">I", frame[3])[0] for frame in wire.frames() if frame[0] == http2.WINDOW_UPDATE and frame[2] == stream)
+    return sum(
+        struct.unpack(">I", frame[3])[0]
+        for frame in wire.frames()
+        if frame[0] == http2.WINDOW_UPDATE and frame[2] == stream
+    )
 
 
 async def test_a_client_is_held_back_while_the_method_is_busy() -> None:
@@ -276,7 +302,9 @@ async def test_calls_that_were_answered_may_be_cancelled_without_end(monkeypatch
         await asyncio.Event().wait()
 
     async with Scope() as scope:
-        handler = GrpcHandler({b"/s/Stream": Method(streaming=echo), b"/s/Silent": Method(streaming=silent)}, 1000, scope)
+        handler = GrpcHandler(
+            {b"/s/Stream": Method(streaming=echo), b"/s/Silent": Method(streaming=silent)}, 1000, scope
+        )
         for path, is_welcome in ((b"/s/Stream", True), (b"/s/Silent", False)):
             wire = Wire()
             connection = http2.Connection(handler, wire)
@@ -285,7 +313,11 @@ async def test_calls_that_were_answered_may_be_cancelled_without_end(monkeypatch
             connection.data_received(b"".join(opened(stream, path) + message(stream, b"x") for stream in streams))
             await asyncio.sleep(0)
             await asyncio.sleep(0)
-            connection.data_received(b"".join(http2.frame(http2.RST_STREAM, 0, stream, struct.pack(">I", http2.CANCEL)) for stream in streams))
+            connection.data_received(
+                b"".join(
+                    http2.frame(http2.RST_STREAM, 0, stream, struct.pack(">I", http2.CANCEL)) for stream in streams
+                )
+            )
             assert wire.closing is not is_welcome
 
 
@@ -297,9 +329,12 @@ async def test_a_large_answer_leaves_room_for_others_on_its_connection() -> None
     wire = Wire()
     async with Scope() as scope:
         connection = http2.Connection(
-            GrpcHandler({b"/s/Big": Method(lambda body: bytes(1 << 20)), b"/s/Echo": METHODS[b"/s/Echo"]}, 1000, scope), wire
+            GrpcHandler({b"/s/Big": Method(lambda body: bytes(1 << 20)), b"/s/Echo": METHODS[b"/s/Echo"]}, 1000, scope),
+            wire,
         )
-        connection.data_received(SETTINGS + request(1, b"/s/Big", b"") + request(3, b"/s/Big", b"") + request(5, b"/s/Echo", b"hello"))
+        connection.data_received(
+            SETTINGS + request(1, b"/s/Big", b"") + request(3, b"/s/Big", b"") + request(5, b"/s/Echo", b"hello")
+        )
         connection.data_received(opens(1, 1 << 21) + opens(3, 1 << 21))
         await asyncio.sleep(0)
         wire.data.clear()
@@ -323,7 +358,9 @@ async def test_one_answer_may_be_larger_than_all_that_may_wait(monkeypatch: pyte
 
 
 async def test_answers_leave_no_faster_than_the_network_takes_them() -> None:
-    """However wide the client has opened its windows: what they let through at once may be more than a member should keep in a buffer."""
+    """However wide the client has opened its windows: what they let through at once may be more than a member should
+    keep in a buffer.
+    """
 
     class Slow(Wire):
         def write(self, data: bytes | bytearray | memoryview) -> None:  # type: ignore[override]
@@ -335,13 +372,18 @@ async def test_answers_leave_no_faster_than_the_network_takes_them() -> None:
     async with Scope() as scope:
         connection = http2.Connection(GrpcHandler(METHODS, 1000, scope), wire)
         wide = http2.frame(http2.SETTINGS, 0, 0, struct.pack(">HI", 4, 1 << 30))
-        connection.data_received(SETTINGS + wide + opens(0, 1 << 30) + request(1, b"/s/Big", b"") + request(3, b"/s/Echo", b"hello"))
+        connection.data_received(
+            SETTINGS + wide + opens(0, 1 << 30) + request(1, b"/s/Big", b"") + request(3, b"/s/Echo", b"hello")
+        )
         await asyncio.sleep(0)
         assert len(wire.data) < 2 * http2.MAX_FRAME
         while connection.blocked_bytes:
             connection.resume_writing()
         await asyncio.sleep(0)
-    sent = {stream: sum(len(frame[3]) for frame in wire.frames() if frame[0] == http2.DATA and frame[2] == stream) for stream in (1, 3)}
+    sent = {
+        stream: sum(len(frame[3]) for frame in wire.frames() if frame[0] == http2.DATA and frame[2] == stream)
+        for stream in (1, 3)
+    }
     assert sent == {1: 200_005, 3: 10}
 
 

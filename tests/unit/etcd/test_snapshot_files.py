@@ -12,11 +12,15 @@ from kubette.stdx import files
 URL = "http://localhost:2380"
 
 
-def test_the_hash_is_compared_when_a_snapshot_is_restored_and_only_then(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_hash_is_compared_when_a_snapshot_is_restored_and_only_then(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     file = tmp_path / "file"
     snapshotter.write_database(file, snapshotter.capture(empty_state(1), ConfState((1,))))
     without = snapshot_files.status(file)
-    target = snapshot_files.Target("one", tmp_path / "data", tmp_path / "data" / "member" / "wal", (URL,), f"one={URL}", "token")
+    target = snapshot_files.Target(
+        "one", tmp_path / "data", tmp_path / "data" / "member" / "wal", (URL,), f"one={URL}", "token"
+    )
     with pytest.raises(snapshot_files.SnapshotFileError, match="missing hash"):
         snapshot_files.restore(file, target)
     file.write_bytes(file.read_bytes() + bytes(snapshot_files.HASH_BYTES))
@@ -26,7 +30,9 @@ def test_the_hash_is_compared_when_a_snapshot_is_restored_and_only_then(tmp_path
     synced: list[Path] = []
     monkeypatch.setattr(files, "fsync_directory", synced.append)
     snapshot_files.restore(file, target, skip_hash_check=True)
-    assert {tmp_path, target.data_dir, target.data_dir / "member"} <= {*synced}, "a power cut must not leave an empty place for a new cluster"
+    assert {tmp_path, target.data_dir, target.data_dir / "member"} <= {*synced}, (
+        "a power cut must not leave an empty place for a new cluster"
+    )
     assert (target.data_dir / "member" / "snap" / "db").exists()
 
 

@@ -1,4 +1,6 @@
-"""Snapshots that arrive in pieces: what is there already is kept, continued, taken over, and in the end not left behind."""
+"""Snapshots that arrive in pieces: what is there already is kept, continued, taken over, and in the end not left
+behind.
+"""
 
 import asyncio
 from pathlib import Path
@@ -19,12 +21,16 @@ class Receiver:
         self.now = 0.0
         self.arrivals = Arrivals(directory, lambda: self.now)
 
-    async def take(self, data: bytes, identity: Identity = OURS, index: int = 9, offset: int = 0, length: int | None = None) -> Path:
+    async def take(
+        self, data: bytes, identity: Identity = OURS, index: int = 9, offset: int = 0, length: int | None = None
+    ) -> Path:
         """A connection that brings this and then ends."""
         reader = asyncio.StreamReader()
         reader.feed_data(data)
         reader.feed_eof()
-        return await self.arrivals.receive(reader, len(FILE) - offset if length is None else length, identity, index, offset, 5.0)
+        return await self.arrivals.receive(
+            reader, len(FILE) - offset if length is None else length, identity, index, offset, 5.0
+        )
 
     async def interrupted(self, data: bytes, identity: Identity = OURS, index: int = 9, offset: int = 0) -> None:
         with pytest.raises(ConnectionError, match="the snapshot ended early"):
@@ -57,9 +63,12 @@ async def test_a_snapshot_may_begin_anew(receiver: Receiver) -> None:
 
 
 @pytest.mark.parametrize(
-    ("identity", "index", "offset"), [(OURS, 9, 999), (OURS, 9, 1001), (OURS, 8, 1000), (Identity(8, "one"), 9, 1000), (Identity(7, "two"), 9, 1000)]
+    ("identity", "index", "offset"),
+    [(OURS, 9, 999), (OURS, 9, 1001), (OURS, 8, 1000), (Identity(8, "one"), 9, 1000), (Identity(7, "two"), 9, 1000)],
 )
-async def test_only_the_same_file_at_its_end_is_continued(receiver: Receiver, identity: Identity, index: int, offset: int) -> None:
+async def test_only_the_same_file_at_its_end_is_continued(
+    receiver: Receiver, identity: Identity, index: int, offset: int
+) -> None:
     await receiver.interrupted(FILE[:1000])
     with pytest.raises(OffsetError):
         await receiver.take(FILE[offset:], identity, index, offset)
@@ -78,7 +87,11 @@ async def test_a_sender_that_has_no_name_for_its_file_begins_anew(receiver: Rece
 async def test_another_snapshot_takes_the_place_of_what_is_left(receiver: Receiver) -> None:
     await receiver.interrupted(FILE[:1000])
     await receiver.interrupted(FILE[:500], Identity(8, "other"), index=10)
-    assert (receiver.arrivals.resume(OURS), receiver.arrivals.resume(Identity(8, "other")), receiver.files()) == (0, 500, 1)
+    assert (receiver.arrivals.resume(OURS), receiver.arrivals.resume(Identity(8, "other")), receiver.files()) == (
+        0,
+        500,
+        1,
+    )
 
 
 async def test_two_of_one_index_at_one_time_do_not_mix(receiver: Receiver) -> None:

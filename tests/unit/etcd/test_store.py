@@ -1,4 +1,6 @@
-"""The store against a naive model: every revision is kept as a whole copy, and every read, event and compaction compared."""
+"""The store against a naive model: every revision is kept as a whole copy, and every read, event and compaction
+compared.
+"""
 
 import tracemalloc
 from dataclasses import dataclass, field
@@ -54,7 +56,14 @@ class StoreMachine(RuleBasedStateMachine):
     def now(self) -> dict[bytes, KeyValue]:
         return self.states[self.store.current]
 
-    @rule(operations=st.lists(st.tuples(st.booleans(), keys, st.binary(max_size=3)), min_size=1, max_size=3, unique_by=lambda each: each[1]))
+    @rule(
+        operations=st.lists(
+            st.tuples(st.booleans(), keys, st.binary(max_size=3)),
+            min_size=1,
+            max_size=3,
+            unique_by=lambda each: each[1],
+        )
+    )
     def transaction(self, operations: list[tuple[bool, bytes, bytes]]) -> None:
         state, at = dict(self.now), self.store.current + 1
         transaction = self.store.begin()
@@ -67,7 +76,11 @@ class StoreMachine(RuleBasedStateMachine):
                 transaction.put(key, value)
                 old = state.get(key)
                 state[key] = KeyValue(
-                    key=key, value=value, mod_revision=at, create_revision=old.create_revision if old else at, version=old.version + 1 if old else 1
+                    key=key,
+                    value=value,
+                    mod_revision=at,
+                    create_revision=old.create_revision if old else at,
+                    version=old.version + 1 if old else 1,
                 )
                 self.history.append((at, key, False))
         changes = transaction.end()
@@ -132,7 +145,11 @@ class StoreMachine(RuleBasedStateMachine):
         for receiver, watcher, start, span in self.watches:
             expected = [each for each in self.history if each[0] >= start and inside(each[1], span)]
             if receiver.compacted:
-                assert start < receiver.compacted or not receiver.open or receiver.events == expected[: len(receiver.events)]
+                assert (
+                    start < receiver.compacted
+                    or not receiver.open
+                    or receiver.events == expected[: len(receiver.events)]
+                )
             elif receiver.open and self.hub.is_synced(watcher):
                 assert receiver.events == expected
             else:

@@ -42,7 +42,8 @@ class Other:
     """Another member's peer port: answers what it is told to, and keeps the messages that are posted to it."""
 
     def __init__(self) -> None:
-        self.answers: Callable[[str], bytes] = lambda path: TAKEN if path == PIPELINE_PATH else NOT_FOUND  # upstream's, for one that it does not know
+        # upstream's, for one that it does not know
+        self.answers: Callable[[str], bytes] = lambda path: TAKEN if path == PIPELINE_PATH else NOT_FOUND
         self.posted: asyncio.Queue[Message] = asyncio.Queue()
         self.url = ""
 
@@ -94,7 +95,12 @@ def join(server: Server, peers: Transport, other: Other, name: str = "other") ->
 
 def request(path: str, body: bytes = b"", reader: ClientReader | None = None, length: int = 0) -> Request:
     """The other member's."""
-    headers = {"x-server-from": f"{OTHER:x}", "x-server-version": VERSION, "x-min-cluster-version": "3.0.0", "x-etcd-cluster-id": f"{CLUSTER:x}"}
+    headers = {
+        "x-server-from": f"{OTHER:x}",
+        "x-server-version": VERSION,
+        "x-min-cluster-version": "3.0.0",
+        "x-etcd-cluster-id": f"{CLUSTER:x}",
+    }
     return Request("POST", path, "", headers, reader or ClientReader(), length, body)
 
 
@@ -141,8 +147,12 @@ async def test_a_message_for_another_member_is_refused(server: Server, peers: Tr
 # Answers
 
 
-@pytest.mark.parametrize("answer", [b"", b"HTTP/1.1 200 OK\r\nContent-Length: 9\r\n\r\nhalf", b"nonsense\r\n\r\n", NO_CHUNKS])
-async def test_a_leader_that_ends_while_it_is_asked_is_a_broken_connection(answer: bytes, server: Server, peers: Transport, other: Other) -> None:
+@pytest.mark.parametrize(
+    "answer", [b"", b"HTTP/1.1 200 OK\r\nContent-Length: 9\r\n\r\nhalf", b"nonsense\r\n\r\n", NO_CHUNKS]
+)
+async def test_a_leader_that_ends_while_it_is_asked_is_a_broken_connection(
+    answer: bytes, server: Server, peers: Transport, other: Other
+) -> None:
     other.answers = lambda path: answer
     join(server, peers, other)
     server.lead = OTHER
@@ -159,7 +169,9 @@ async def test_a_member_that_vanishes_while_it_is_asked_is_noticed(other: Other)
     writer.close()
 
 
-async def test_who_is_removed_before_its_first_entry_hears_of_it(server: Server, peers: Transport, other: Other) -> None:
+async def test_who_is_removed_before_its_first_entry_hears_of_it(
+    server: Server, peers: Transport, other: Other
+) -> None:
     other.answers = lambda path: GONE
     peers.add(Member(OTHER, (other.url,)))
     await server.departure.removed.wait()
@@ -168,7 +180,9 @@ async def test_who_is_removed_before_its_first_entry_hears_of_it(server: Server,
 async def test_who_is_removed_stays_until_the_last_of_two_knows(
     server: Server, peers: Transport, other: Other, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Without the vote of this member the other could not lead again, should it have to start before it hears of the removal."""
+    """Without the vote of this member the other could not lead again, should it have to start before it hears of the
+    removal.
+    """
     monkeypatch.setattr(departure, "REMOVED_DELAY_S", 0.0)
     answers = [NOT_FOUND, NOT_FOUND, NOT_FOUND, GONE]
     other.answers = lambda path: answers.pop(0) if len(answers) > 1 else GONE
@@ -202,7 +216,9 @@ async def test_who_is_removed_from_a_larger_cluster_does_not_wait(
 # Snapshots
 
 
-async def test_nonsense_after_a_snapshot_is_a_failure_to_send_it(server: Server, peers: Transport, other: Other) -> None:
+async def test_nonsense_after_a_snapshot_is_a_failure_to_send_it(
+    server: Server, peers: Transport, other: Other
+) -> None:
     other.answers = lambda path: NO_CHUNKS
     join(server, peers, other)
     await peers.snapshots.send(peers._peers[OTHER], Message(MessageType.SNAP, OTHER, OWN, 1))
@@ -228,7 +244,9 @@ async def test_a_snapshot_may_bring_much_of_the_v2_store(server: Server, peers: 
     assert (response.status, server.snapshots.received_path(5).read_bytes()) == (204, b"database")
 
 
-async def test_a_database_on_its_way_lies_beside_the_others(server: Server, peers: Transport, other: Other, tmp_path: Path) -> None:
+async def test_a_database_on_its_way_lies_beside_the_others(
+    server: Server, peers: Transport, other: Other, tmp_path: Path
+) -> None:
     """And not in /tmp, which may be small."""
     join(server, peers, other)
     outgoing, _ = await peers.snapshots._prepare(peers._peers[OTHER])

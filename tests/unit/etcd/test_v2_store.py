@@ -72,7 +72,9 @@ def test_comparisons_guard_swaps_and_deletes(store: V2Store) -> None:
 def test_in_order_keys_sort_as_they_came(store: V2Store) -> None:
     keys = [store.create("/1/q", str(number), unique=True).key for number in range(12)]
     assert keys == sorted(keys)
-    assert [node["value"] for node in store.get("/1/q", ordered=True).node["nodes"]] == [str(number) for number in range(12)]
+    assert [node["value"] for node in store.get("/1/q", ordered=True).node["nodes"]] == [
+        str(number) for number in range(12)
+    ]
 
 
 def test_time_lets_keys_expire_in_order_and_a_refresh_saves_them_quietly(store: V2Store) -> None:
@@ -88,7 +90,11 @@ def test_time_lets_keys_expire_in_order_and_a_refresh_saves_them_quietly(store: 
 
 
 def test_watchers_hear_of_what_concerns_them(store: V2Store) -> None:
-    one, below, hidden = watch(store, "/1/a/b"), watch(store, "/1/a", recursive=1, stream=1), watch(store, "/1/a/_h", stream=1)
+    one, below, hidden = (
+        watch(store, "/1/a/b"),
+        watch(store, "/1/a", recursive=1, stream=1),
+        watch(store, "/1/a/_h", stream=1),
+    )
     store.set("/1/a/_h", "secret")
     store.set("/1/a/b", "x")
     store.set("/1/a/b", "y")
@@ -163,4 +169,8 @@ def test_times_survive_their_text(moment: int) -> None:
 
 
 def test_a_time_of_another_zone_is_exact() -> None:
-    assert parse_time("2026-12-20T16:17:14.917215352+09:00") == parse_time("2026-12-20T07:17:14.917215352Z") == 1_797_751_034_917_215_352
+    assert (
+        parse_time("2026-12-20T16:17:14.917215352+09:00")
+        == parse_time("2026-12-20T07:17:14.917215352Z")
+        == 1_797_751_034_917_215_352
+    )

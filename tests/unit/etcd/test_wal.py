@@ -37,7 +37,9 @@ def test_what_was_synced_is_read_back(tmp_path: Path) -> None:
     assert [entry.index for entry in wal.read(tmp_path / "wal", 3).entries] == [4, 5]
 
 
-@pytest.mark.parametrize(("term", "kept"), [(1, [4, 5]), (2, [])], ids=["of its own log", "of the leader's, which had another entry there"])
+@pytest.mark.parametrize(
+    ("term", "kept"), [(1, [4, 5]), (2, [])], ids=["of its own log", "of the leader's, which had another entry there"]
+)
 def test_a_snapshot_ends_a_log_that_had_another_entry_there(tmp_path: Path, term: int, kept: list[int]) -> None:
     log = wal.Wal.create(tmp_path / "wal", METADATA)
     log.save(HardState(1, 1, 0), [Entry(1, index, b"old") for index in range(1, 6)])
@@ -71,7 +73,9 @@ def test_segments_are_cut_and_released(tmp_path: Path, monkeypatch: pytest.Monke
 
 
 @pytest.mark.slow
-def test_a_file_cut_anywhere_in_its_last_record_loses_only_that(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_file_cut_anywhere_in_its_last_record_loses_only_that(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setattr(wal, "SEGMENT_BYTES", 1)
     monkeypatch.setattr(wal.Wal, "_cut", lambda self: None)
     path, offsets = written(tmp_path / "wal")
@@ -91,7 +95,10 @@ def test_a_file_cut_anywhere_in_its_last_record_loses_only_that(tmp_path: Path, 
 
 @pytest.mark.parametrize("head", range(8, 41, 8))
 def test_a_record_torn_at_any_place_of_its_head_is_known_as_such(head: int) -> None:
-    """A disk writes sectors: what follows the boundary is zero, wherever it falls. Found by simulation: right before the length of the data."""
+    """A disk writes sectors: what follows the boundary is zero, wherever it falls.
+
+    Found by simulation: right before the length of the data.
+    """
     for variant in range(200):  # the checksum, and so the length of its field, is another one each time
         log = wal.Wal(Path(), 0, Path(), 0, 0, METADATA, SystemDisk())
         log._add(wal.ENTRY, b"lost %d" % variant * 30)
@@ -101,8 +108,12 @@ def test_a_record_torn_at_any_place_of_its_head_is_known_as_such(head: int) -> N
             wal._next_record(Path("file"), content, len(content), wal._Position(offset=start), last=True)
 
 
-@pytest.mark.parametrize(("was_synced", "pages"), [(False, range(5)), (True, range(1, 4))], ids=["not synced", "synced"])
-def test_a_write_of_many_records_is_torn_where_the_disk_has_left_out_a_page(tmp_path: Path, was_synced: bool, pages: range) -> None:
+@pytest.mark.parametrize(
+    ("was_synced", "pages"), [(False, range(5)), (True, range(1, 4))], ids=["not synced", "synced"]
+)
+def test_a_write_of_many_records_is_torn_where_the_disk_has_left_out_a_page(
+    tmp_path: Path, was_synced: bool, pages: range
+) -> None:
     """Its pages reach the disk in any order. A page that is missing from what was synced is corruption."""
     for page in pages:
         directory = tmp_path / str(page)
@@ -170,7 +181,9 @@ class _Recorder(SystemDisk):
 
 
 def test_what_is_read_is_durable_before_it_is_believed(tmp_path: Path) -> None:
-    """A killed process leaves what it wrote without a sync: a later power cut must not take back what was promised on it."""
+    """A killed process leaves what it wrote without a sync: a later power cut must not take back what was promised on
+    it.
+    """
     path, _ = written(tmp_path / "wal")
     disk = _Recorder()
     log, _ = wal.Wal.open(tmp_path / "wal", 0, disk)

@@ -1,4 +1,6 @@
-"""Watches that are behind are fed from history: in turns, a bounded batch at a time, and not at all while their client does not read."""
+"""Watches that are behind are fed from history: in turns, a bounded batch at a time, and not at all while their client
+does not read.
+"""
 
 import asyncio
 from collections.abc import Sequence

@@ -39,7 +39,10 @@ def test_who_is_interrupted_dies_of_the_signal() -> None:
     assert (done.returncode, done.stdout, done.stderr) == (-signal.SIGINT, b"told\n", b"")
 
 
-@pytest.mark.parametrize(("words", "code"), [(["set", "a", "b"], -signal.SIGINT), (["watch", "a"], 0), (["exec-watch", "a", "--", "true"], 0)])
+@pytest.mark.parametrize(
+    ("words", "code"),
+    [(["set", "a", "b"], -signal.SIGINT), (["watch", "a"], 0), (["exec-watch", "a", "--", "true"], 0)],
+)
 def test_only_a_watch_of_the_old_api_ends_well_when_it_is_interrupted(words: list[str], code: int) -> None:
     with socket.create_server(("127.0.0.1", 0)) as server:
         url = f"http://127.0.0.1:{server.getsockname()[1]}"
@@ -61,7 +64,9 @@ def test_only_a_watch_of_the_old_api_ends_well_when_it_is_interrupted(words: lis
     ],
 )
 def test_output_that_nobody_takes_is_an_error_or_none(redirection: str, ending: tuple[int, bytes, bytes]) -> None:
-    done = subprocess.run(["sh", "-c", f'"$0" -c "$1" {redirection}', sys.executable, _TELLS], capture_output=True, env=ENVIRONMENT)
+    done = subprocess.run(
+        ["sh", "-c", f'"$0" -c "$1" {redirection}', sys.executable, _TELLS], capture_output=True, env=ENVIRONMENT
+    )
     assert (done.returncode, done.stdout, done.stderr) == ending
 
 

@@ -1,4 +1,6 @@
-"""`lock` waits in a queue of keys: who has lost his place does not go on as if he had the lock, and who fails leaves it."""
+"""`lock` waits in a queue of keys: who has lost his place does not go on as if he had the lock, and who fails leaves
+it.
+"""
 
 import signal
 from collections.abc import Iterator
@@ -17,7 +19,10 @@ LEASE, OTHER = 0x12, b"name/other"
 
 
 class Keys:
-    """As much of a server as a lock needs. Another one has the lock until it is watched; what happens then is `meanwhile`'s."""
+    """As much of a server as a lock needs.
+
+    Another one has the lock until it is watched; what happens then is `meanwhile`'s.
+    """
 
     def __init__(self, meanwhile: Any) -> None:
         self.kept = {OTHER: 1}
@@ -35,7 +40,11 @@ class Keys:
                 else:
                     self.kept.pop(each.request_delete_range.key, None)
             return pb.TxnResponse(header=pb.ResponseHeader(revision=2), succeeded=True)
-        found = [key for key, made in self.kept.items() if (made <= request.max_create_revision if request.range_end else key == request.key)]
+        found = [
+            key
+            for key, made in self.kept.items()
+            if (made <= request.max_create_revision if request.range_end else key == request.key)
+        ]
         return pb.RangeResponse(header=header, kvs=[kv_pb2.KeyValue(key=key) for key in found])
 
     def stream(self, method: str, requests: Any, response: Any, **more: Any) -> Iterator[Any]:
@@ -59,7 +68,9 @@ def lock(keys: Keys, *command: str) -> None:
     concurrency.LOCK.run(context)  # type: ignore[misc, arg-type]
 
 
-def test_a_waiter_whose_session_has_expired_does_not_run_its_command(monkeypatch: pytest.MonkeyPatch, tmp_path: Any) -> None:
+def test_a_waiter_whose_session_has_expired_does_not_run_its_command(
+    monkeypatch: pytest.MonkeyPatch, tmp_path: Any
+) -> None:
     monkeypatch.setenv("KUBETTE_ETCD_VERSION", "3.5.0")
     keys = Keys(lambda keys: keys.kept.pop(b"name/12"))
     with pytest.raises(CommandError, match="^mutex: session is expired$"):

@@ -40,7 +40,10 @@ def clock(monkeypatch: pytest.MonkeyPatch) -> Clock:
 
 
 class Scripted:
-    """A connection on which each stream says what was written for it; an error ends it. It remembers what it was asked."""
+    """A connection on which each stream says what was written for it; an error ends it.
+
+    It remembers what it was asked.
+    """
 
     def __init__(self, *streams: Sequence[Any], is_reached: bool = True) -> None:
         self._streams = iter(streams)
@@ -72,7 +75,10 @@ def begun_at(requests: list[pb.WatchRequest]) -> dict[bytes, int]:
 def test_a_watch_goes_on_behind_what_it_was_told_last() -> None:
     stopping = RpcFailure("Unavailable", "etcdserver: server stopped")
     connection = Scripted(
-        [created(0, 10), created(1, 10), put(1, 12), BROKEN], [stopping], [deadline_exceeded()], [created(1, 20), created(0, 20), put(0, 21)]
+        [created(0, 10), created(1, 10), put(1, 12), BROKEN],
+        [stopping],
+        [deadline_exceeded()],
+        [created(1, 20), created(0, 20), put(0, 21)],
     )
     session = watches.Watches(connection)  # type: ignore[arg-type]
     for key, start in ((b"now", 0), (b"past", 3)):

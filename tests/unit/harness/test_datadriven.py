@@ -21,7 +21,9 @@ say c
 
 
 def count(command: Command) -> str:
-    return "\n".join(str(each) for each in range(1, int(command.option("to", "0")) + 1)) if command.name == "count" else ""
+    return (
+        "\n".join(str(each) for each in range(1, int(command.option("to", "0")) + 1)) if command.name == "count" else ""
+    )
 
 
 def test_a_command_has_arguments_and_options() -> None:
@@ -37,7 +39,12 @@ def test_a_story_that_goes_as_told_passes(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize(
-    "wrong", [STORY.replace("3\n\nsay", "4\n\nsay"), STORY.replace("----\n1\n2\n3\n", ""), STORY.replace("b\n\n", "b\n----\nb\n\n")]
+    "wrong",
+    [
+        STORY.replace("3\n\nsay", "4\n\nsay"),
+        STORY.replace("----\n1\n2\n3\n", ""),
+        STORY.replace("b\n\n", "b\n----\nb\n\n"),
+    ],
 )
 def test_a_story_that_goes_another_way_is_seen_and_rewritten(tmp_path: Path, wrong: str) -> None:
     path = tmp_path / "story.txt"

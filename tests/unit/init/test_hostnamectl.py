@@ -40,11 +40,14 @@ def test_what_is_no_name_is_refused(names: list[str], capsys: pytest.CaptureFixt
     assert hostnamectl.main(["chassis", "toaster"]) == 1
     assert hostnamectl.main(["name"]) == 1
     assert capsys.readouterr().err == (
-        "Could not set static hostname: Invalid static hostname 'a b'\nCould not set chassis: Invalid chassis 'toaster'\nUnknown command verb name.\n"
+        "Could not set static hostname: Invalid static hostname 'a b'\n"
+        "Could not set chassis: Invalid chassis 'toaster'\nUnknown command verb name.\n"
     )
     assert names == []
 
 
 def test_names_of_hosts() -> None:
-    assert [hostname.is_valid(each) for each in ("a", "a.b-c", "A_b", "", "a..b", "-a", "a b", "a" * 65)] == [True] * 3 + [False] * 5
+    assert [hostname.is_valid(each) for each in ("a", "a.b-c", "A_b", "", "a..b", "-a", "a b", "a" * 65)] == [
+        True
+    ] * 3 + [False] * 5
     assert hostname.of_file("\ufeff# mine\n\nweb\n".removeprefix("\ufeff")) == "web"

@@ -18,7 +18,9 @@ def test_a_services_directories_are_its_users_with_all_that_is_in_them(tmp_path:
     (tmp_path / "state" / "web" / "old").mkdir(parents=True)
     (tmp_path / "state" / "web" / "old" / "file").touch()
     spec = service("User=nobody\nStateDirectory=web/data web\nStateDirectoryMode=0750\nConfigurationDirectory=web")
-    service_directories.prepare(spec, {"StateDirectory": str(tmp_path / "state"), "ConfigurationDirectory": str(tmp_path / "etc")})
+    service_directories.prepare(
+        spec, {"StateDirectory": str(tmp_path / "state"), "ConfigurationDirectory": str(tmp_path / "etc")}
+    )
     nobody = os.stat("/proc/self").st_uid if os.getuid() else 65534
     for path in ("state/web", "state/web/data", "state/web/old", "state/web/old/file"):
         assert (tmp_path / path).stat().st_uid == nobody
@@ -27,6 +29,13 @@ def test_a_services_directories_are_its_users_with_all_that_is_in_them(tmp_path:
 
 
 def test_how_long_a_runtime_directory_is_kept() -> None:
-    assert [service(f"RuntimeDirectoryPreserve={each}").preserve_runtime_directory for each in ("", "no", "yes", "1", "restart")] == [
-        "no", "no", "yes", "yes", "restart",
-    ]  # fmt: skip
+    assert [
+        service(f"RuntimeDirectoryPreserve={each}").preserve_runtime_directory
+        for each in ("", "no", "yes", "1", "restart")
+    ] == [
+        "no",
+        "no",
+        "yes",
+        "yes",
+        "restart",
+    ]

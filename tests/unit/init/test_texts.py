@@ -83,7 +83,14 @@ def test_a_container_that_never_ends_its_line_uses_no_more_than_a_part() -> None
 
 @pytest.mark.parametrize(
     ("seconds", "text"),
-    [(5, "5s ago"), (64, "1min 4s ago"), (7380, "2h 3min ago"), (4 * 86400, "4 days ago"), (86400, "1 day ago"), (3600, "1h ago")],
+    [
+        (5, "5s ago"),
+        (64, "1min 4s ago"),
+        (7380, "2h 3min ago"),
+        (4 * 86400, "4 days ago"),
+        (86400, "1 day ago"),
+        (3600, "1h ago"),
+    ],
 )
 def test_ago(seconds: float, text: str) -> None:
     assert status_text.format_ago(seconds) == text
@@ -92,14 +99,22 @@ def test_ago(seconds: float, text: str) -> None:
 def test_sizes_cpu_and_slices() -> None:
     assert [status_text.format_bytes(n) for n in (512, 933_888, 12_900_000)] == ["512B", "912.0K", "12.3M"]
     assert [status_text.format_cpu(int(s * 1e9)) for s in (0.056, 1.123, 123.5)] == ["56ms", "1.123s", "2min 3.500s"]
-    assert control_groups.slice_path("kubepods-besteffort-pod1.slice") == "kubepods.slice/kubepods-besteffort.slice/kubepods-besteffort-pod1.slice"
+    assert (
+        control_groups.slice_path("kubepods-besteffort-pod1.slice")
+        == "kubepods.slice/kubepods-besteffort.slice/kubepods-besteffort-pod1.slice"
+    )
 
 
 def test_the_catalog_explains_inits_messages_only() -> None:
     def explained(message: str, pid: int = 1) -> list[str]:
-        return catalog.explain(journal_text.Record(0, "", "", "a.service", "systemd" if pid == 1 else "a", pid, 6, message))
+        return catalog.explain(
+            journal_text.Record(0, "", "", "a.service", "systemd" if pid == 1 else "a", pid, 6, message)
+        )
 
-    assert explained("Started a.service - An a.")[0] == "░░ Subject: A start job for unit a.service has finished successfully"
+    assert (
+        explained("Started a.service - An a.")[0]
+        == "░░ Subject: A start job for unit a.service has finished successfully"
+    )
     assert "result 'exit-code'" in explained("a.service: Failed with result 'exit-code'.")[-1]
     assert explained("Started a.service - An a.", pid=7) == []
     assert explained("Something else") == []
@@ -107,7 +122,9 @@ def test_the_catalog_explains_inits_messages_only() -> None:
 
 def test_fields_are_alternatives_by_name_and_units_may_be_patterns() -> None:
     def found(**wanted: Any) -> bool:
-        return journal_text.Filter(**wanted).accepts(journal_text.Record(1, "b", "h", "kubelet.service", "kubelet", 7, 6, "x"))
+        return journal_text.Filter(**wanted).accepts(
+            journal_text.Record(1, "b", "h", "kubelet.service", "kubelet", 7, 6, "x")
+        )
 
     assert found(fields=(("_PID", "6"), ("_PID", "7")))
     assert not found(fields=(("_PID", "7"), ("PRIORITY", "3")))
@@ -120,14 +137,25 @@ def test_old_files_of_the_journal_are_deleted_on_request(tmp_path: Path, capsys:
         (tmp_path / name).write_bytes(b"x" * 2048)
     assert journalctl.main(["-D", str(tmp_path), "--vacuum-size=5K"]) == 0
     assert sorted(path.name for path in tmp_path.iterdir()) == ["system.jsonl", "system@00000002.jsonl"]
-    assert capsys.readouterr().err.splitlines()[-1] == f"Vacuuming done, freed 2.0K of archived journals from {tmp_path}."
+    assert (
+        capsys.readouterr().err.splitlines()[-1] == f"Vacuuming done, freed 2.0K of archived journals from {tmp_path}."
+    )
     assert journalctl.main(["-D", str(tmp_path), "--vacuum-files=1"]) == 0
     assert [path.name for path in tmp_path.iterdir()] == ["system.jsonl"]
 
 
 def test_the_legend_of_a_list_says_what_was_left_out() -> None:
-    unit = {"Id": "a.service", "LoadState": "loaded", "ActiveState": "active", "SubState": "running", "Description": "A"}
-    assert status_text.list_units([], False, True, False, by_state=True) == "  UNIT LOAD ACTIVE SUB DESCRIPTION\n0 loaded units listed."
+    unit = {
+        "Id": "a.service",
+        "LoadState": "loaded",
+        "ActiveState": "active",
+        "SubState": "running",
+        "Description": "A",
+    }
+    assert (
+        status_text.list_units([], False, True, False, by_state=True)
+        == "  UNIT LOAD ACTIVE SUB DESCRIPTION\n0 loaded units listed."
+    )
     assert status_text.list_units([unit], False, True, False).splitlines()[-2:] == [
         "1 loaded units listed. Pass --all to see loaded but inactive units, too.",
         "To show all installed unit files use 'systemctl list-unit-files'.",

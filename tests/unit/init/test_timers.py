@@ -11,10 +11,12 @@ from kubette.init.timer_spec import Past, TimerSpec
 
 NOW = datetime.datetime(2026, 12, 24, 22, 30, 15, tzinfo=datetime.UTC)  # a Thursday
 EVENTS = {
-    "daily": "2026-12-25 00:00:00", "hourly": "2026-12-24 23:00:00", "weekly": "2026-12-28 00:00:00", "quarterly": "2027-01-01 00:00:00",
-    "Mon..Fri *-*-* 10:00": "2026-12-25 10:00:00", "*:0/15": "2026-12-24 22:45:00", "Sat *-*-1..7 18:00": "2027-01-02 18:00:00", "*-02~01": "2027-02-28 00:00:00",
-    "Mon *-*~07/1": "2026-12-28 00:00:00", "Sun,Mon 2..4:30": "2026-12-27 02:30:00", "*:*:30": "2026-12-24 22:30:30", "08:05:40/10": "2026-12-25 08:05:40", "2020-01-01": None,
-    "25:00": "", "Sat..Mon 12:00": "", "*-13-01": "", "now and then": "",
+    "daily": "2026-12-25 00:00:00", "hourly": "2026-12-24 23:00:00", "weekly": "2026-12-28 00:00:00",
+    "quarterly": "2027-01-01 00:00:00", "Mon..Fri *-*-* 10:00": "2026-12-25 10:00:00", "*:0/15": "2026-12-24 22:45:00",
+    "Sat *-*-1..7 18:00": "2027-01-02 18:00:00", "*-02~01": "2027-02-28 00:00:00",
+    "Mon *-*~07/1": "2026-12-28 00:00:00", "Sun,Mon 2..4:30": "2026-12-27 02:30:00", "*:*:30": "2026-12-24 22:30:30",
+    "08:05:40/10": "2026-12-25 08:05:40", "2020-01-01": None, "25:00": "", "Sat..Mon 12:00": "", "*-13-01": "",
+    "now and then": "",
 }  # fmt: skip
 
 
@@ -51,7 +53,9 @@ def test_spans_count_from_their_occasion() -> None:
     assert due("OnBootSec=10min", 5000, OnBootSec=1000) == 1600  # missed: at once
     assert due("OnBootSec=10min", 5000, last=2000, OnBootSec=1000) is None
     assert due("OnActiveSec=1h\nOnUnitActiveSec=1min", 5000, last=4000, OnActiveSec=1000, OnUnitActiveSec=4990) == 4600
-    assert due("OnActiveSec=1min\nOnUnitActiveSec=1min", 5000, last=5000, OnActiveSec=1000, OnUnitActiveSec=4990) == 5060
+    assert (
+        due("OnActiveSec=1min\nOnUnitActiveSec=1min", 5000, last=5000, OnActiveSec=1000, OnUnitActiveSec=4990) == 5060
+    )
     assert due("OnUnitInactiveSec=1min", 5000) is None
 
 

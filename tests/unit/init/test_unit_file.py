@@ -16,7 +16,10 @@ def parse(text: str) -> unit_file.UnitFile:
 
 
 def test_continuations_comments_lists_and_resets() -> None:
-    unit = parse("# c\n[Service]\nExecStart=/bin/a \\\n; a comment inside\n  --b\n[Unit]\nAfter=a.service\nAfter=b.service  a.service\n")
+    unit = parse(
+        "# c\n[Service]\nExecStart=/bin/a \\\n; a comment inside\n  --b\n[Unit]\nAfter=a.service\n"
+        "After=b.service  a.service\n"
+    )
     assert unit.values("Service", "ExecStart") == ["/bin/a  --b"]
     assert unit.words("Unit", "After") == ["a.service", "b.service"]
     unit.extend(parse("[Service]\nExecStart=\nExecStart=/bin/c\n"))
@@ -50,7 +53,12 @@ def test_an_open_quote_is_refused() -> None:
 
 def test_prefixes_and_several_commands() -> None:
     first, second = unit_file.parse_exec("-/bin/a b ; @+/bin/c name d")
-    assert (first.path, first.argv, first.ignore_failure, first.full_privileges) == ("/bin/a", ("/bin/a", "b"), True, False)
+    assert (first.path, first.argv, first.ignore_failure, first.full_privileges) == (
+        "/bin/a",
+        ("/bin/a", "b"),
+        True,
+        False,
+    )
     assert (second.path, second.argv, second.full_privileges) == ("/bin/c", ("name", "d"), True)
     assert unit_file.parse_exec(r"/bin/a \; b")[0].argv == ("/bin/a", ";", "b")
 
@@ -70,24 +78,37 @@ def test_specifiers_of_an_instance() -> None:
     assert unit_file.template_of("a@b.service") == "a@.service"
 
 
-@pytest.mark.parametrize(("text", "seconds"), [("5", 5), ("1min 30s", 90), ("500ms", 0.5), ("2h", 7200), ("infinity", unit_file.INFINITY)])
+@pytest.mark.parametrize(
+    ("text", "seconds"), [("5", 5), ("1min 30s", 90), ("500ms", 0.5), ("2h", 7200), ("infinity", unit_file.INFINITY)]
+)
 def test_time_spans(text: str, seconds: float) -> None:
     assert unit_file.parse_time_span(text) == seconds
 
 
 def test_environment_files_are_read_as_a_shell_would() -> None:
     text = "# c\nKUBELET_KUBEADM_ARGS=\"--a=b --c='d'\"\nPLAIN=x y\nSINGLE='a\\b'\nnonsense\nLONG=a\\\nb\n"
-    assert unit_file.parse_environment_file(text) == {"KUBELET_KUBEADM_ARGS": "--a=b --c='d'", "PLAIN": "x y", "SINGLE": "a\\b", "LONG": "ab"}
+    assert unit_file.parse_environment_file(text) == {
+        "KUBELET_KUBEADM_ARGS": "--a=b --c='d'",
+        "PLAIN": "x y",
+        "SINGLE": "a\\b",
+        "LONG": "ab",
+    }
 
 
 def test_service_settings() -> None:
     unit = parse(
-        "[Service]\nType=notify\nExecStart=/bin/%p\nRestart=always\nRestartSec=10\nTimeoutSec=0\nKillSignal=SIGINT\nLimitNOFILE=1K:infinity\n"
+        "[Service]\nType=notify\nExecStart=/bin/%p\nRestart=always\nRestartSec=10\nTimeoutSec=0\nKillSignal=SIGINT\n"
+        "LimitNOFILE=1K:infinity\n"
         "SuccessExitStatus=7 SIGKILL\nMemoryLow=1G\nUMask=0077\nPIDFile=x.pid\n"
     )
     spec = service_spec.service_spec(unit, unit_file.name_specifiers("web.service"))
     assert spec.commands["ExecStart"][0].path == "/bin/web"
-    assert (spec.restart, spec.restart_s, spec.timeout_stop_s, spec.kill_signal) == ("always", 10, unit_file.INFINITY, 2)
+    assert (spec.restart, spec.restart_s, spec.timeout_stop_s, spec.kill_signal) == (
+        "always",
+        10,
+        unit_file.INFINITY,
+        2,
+    )
     assert spec.limits == {"RLIMIT_NOFILE": (1024, -1)}
     assert ("exited", 7) in spec.success_exit
     assert ("killed", 9) in spec.success_exit
@@ -117,7 +138,11 @@ def test_default_dependencies() -> None:
     assert bare.of("After") == ()
 
 
-@given(st.lists(st.text(st.characters(exclude_characters="\0", exclude_categories=["Cs"]), min_size=1), min_size=1, max_size=5))
+@given(
+    st.lists(
+        st.text(st.characters(exclude_characters="\0", exclude_categories=["Cs"]), min_size=1), min_size=1, max_size=5
+    )
+)
 def test_a_transient_command_line_arrives_word_for_word(words: list[str]) -> None:
     """Whatever a container's arguments contain, quoting, parsing and expansion give them back."""
     argv = ["/bin/x", *words]
@@ -177,7 +202,9 @@ def test_systemd_passes_over_the_same(tmp_path: Path) -> None:
 
 
 def test_a_value_that_cannot_be_read_leaves_the_one_before_it() -> None:
-    spec = service_spec.service_spec(parse("[Service]\nExecStart=/a\nType=exec\nType=simpel\nRestartSec=3\nRestartSec=x\n"), {})
+    spec = service_spec.service_spec(
+        parse("[Service]\nExecStart=/a\nType=exec\nType=simpel\nRestartSec=3\nRestartSec=x\n"), {}
+    )
     assert (spec.type, spec.restart_s) == ("exec", 3)
 
 
@@ -194,14 +221,33 @@ def test_who_has_a_watchdog_may_notify() -> None:
     def access(text: str) -> str:
         return service_spec.service_spec(parse(f"[Service]\nExecStart=/a\n{text}\n"), {}).notify_access
 
-    assert [access(each) for each in ("", "WatchdogSec=10", "Type=notify", "WatchdogSec=10\nNotifyAccess=none", "WatchdogSec=10\nNotifyAccess=all")] == [
-        "none", "main", "main", "main", "all",
-    ]  # fmt: skip
+    assert [
+        access(each)
+        for each in (
+            "",
+            "WatchdogSec=10",
+            "Type=notify",
+            "WatchdogSec=10\nNotifyAccess=none",
+            "WatchdogSec=10\nNotifyAccess=all",
+        )
+    ] == [
+        "none",
+        "main",
+        "main",
+        "main",
+        "all",
+    ]
 
 
 def test_drop_ins_of_a_template_a_prefix_and_a_kind_count_the_nearest_first(tmp_path: Path) -> None:
     (tmp_path / "a-b@.service").write_text("[Service]\nExecStart=/a\n")
-    for folder, names in {"a-b@x.service.d": "1", "a-b@.service.d": "12", "a-.service.d": "123", "service.d": "1234", "b-.service.d": "5"}.items():
+    for folder, names in {
+        "a-b@x.service.d": "1",
+        "a-b@.service.d": "12",
+        "a-.service.d": "123",
+        "service.d": "1234",
+        "b-.service.d": "5",
+    }.items():
         (tmp_path / folder).mkdir()
         for name in names:
             (tmp_path / folder / f"{name}.conf").touch()

@@ -35,7 +35,9 @@ def test_a_missing_requirement_is_refused() -> None:
 
 
 def test_stop_takes_along_who_requires_it_in_reverse_order() -> None:
-    units = graph(a="", b="Requires=a.service;After=a.service", c="PartOf=b.service;After=b.service", d="Wants=a.service")
+    units = graph(
+        a="", b="Requires=a.service;After=a.service", c="PartOf=b.service;After=b.service", d="Wants=a.service"
+    )
     assert plan(units, "a", "stop", "a", "b", "c", "d") == "stop a after b\nstop b after c\nstop c"
 
 
@@ -53,7 +55,9 @@ def test_a_cycle_loses_the_job_nobody_requires() -> None:
     units = graph(a="Wants=b.service;After=b.service", b="After=a.service")
     transaction = unit_graph.plan(units, "a.service", "start", lambda name: False)
     assert transaction.describe() == "start a.service"
-    assert "Job b.service/start deleted to break ordering cycle starting with a.service/start" in transaction.messages[-1]
+    assert (
+        "Job b.service/start deleted to break ordering cycle starting with a.service/start" in transaction.messages[-1]
+    )
 
 
 def test_a_cycle_of_requirements_is_refused() -> None:

@@ -43,9 +43,13 @@ def story(service: ServiceMachine, *events: unit_events.Event, now: float = 0.0)
 
 
 def test_a_whole_life_with_every_command() -> None:
-    service = machine("ExecStartPre=/p1\nExecStartPre=/p2\nExecStart=/m\nExecStartPost=/q\nExecStop=/s\nExecStopPost=/t\n")
+    service = machine(
+        "ExecStartPre=/p1\nExecStartPre=/p2\nExecStart=/m\nExecStartPost=/q\nExecStop=/s\nExecStopPost=/t\n"
+    )
     ok = Exited(CONTROL, "exited", 0)
-    assert story(service, StartRequested(), ok, ok, ok, StopRequested(), ok, Exited(MAIN, "killed", 15), Gone(), ok, Gone()) == [
+    assert story(
+        service, StartRequested(), ok, ok, ok, StopRequested(), ok, Exited(MAIN, "killed", 15), Gone(), ok, Gone()
+    ) == [
         "start-pre: run ExecStartPre[0] as control",
         "start-pre: run ExecStartPre[1] as control",
         "start-post: run ExecStart[0] as main, run ExecStartPost[0] as control",
@@ -61,7 +65,10 @@ def test_a_whole_life_with_every_command() -> None:
 
 
 def test_a_failing_pre_command_ends_the_start_but_not_with_a_dash() -> None:
-    assert story(machine("ExecStartPre=-/p\nExecStart=/m"), StartRequested(), Exited(CONTROL, "exited", 1))[-1] == "running: run ExecStart[0] as main"
+    assert (
+        story(machine("ExecStartPre=-/p\nExecStart=/m"), StartRequested(), Exited(CONTROL, "exited", 1))[-1]
+        == "running: run ExecStart[0] as main"
+    )
     service = machine("ExecStartPre=/p\nExecStart=/m")
     assert story(service, StartRequested(), Exited(CONTROL, "exited", 1))[-1].startswith("stop-sigterm")
     story(service, Gone(), Gone())
@@ -78,7 +85,9 @@ def test_notify_waits_for_ready_and_an_early_exit_is_a_protocol_failure() -> Non
 
 def test_forking_follows_the_process_its_launcher_leaves() -> None:
     service = machine("Type=forking\nExecStart=/m\nPIDFile=/run/x")
-    told = story(service, StartRequested(), Exited(CONTROL, "exited", 0), MainFound(), Exited(MAIN, "exited", 3), Gone(), Gone())
+    told = story(
+        service, StartRequested(), Exited(CONTROL, "exited", 0), MainFound(), Exited(MAIN, "exited", 3), Gone(), Gone()
+    )
     assert told[:3] == ["start: run ExecStart[0] as control", "start: FindMain", "running"]
     assert (service.state, service.result) == (SubState.FAILED, "exit-code")
 
@@ -86,7 +95,11 @@ def test_forking_follows_the_process_its_launcher_leaves() -> None:
 def test_a_oneshot_runs_its_commands_in_turn_and_may_remain() -> None:
     service = machine("Type=oneshot\nExecStart=/a\nExecStart=/b\nRemainAfterExit=yes")
     ok = Exited(MAIN, "exited", 0)
-    assert story(service, StartRequested(), ok, ok) == ["start: run ExecStart[0] as main", "start: run ExecStart[1] as main", "exited"]
+    assert story(service, StartRequested(), ok, ok) == [
+        "start: run ExecStart[0] as main",
+        "start: run ExecStart[1] as main",
+        "exited",
+    ]
 
 
 @pytest.mark.parametrize(
@@ -102,7 +115,11 @@ def test_a_oneshot_runs_its_commands_in_turn_and_may_remain() -> None:
 )
 def test_restart_follows_the_table(restart: str, exits: set[str]) -> None:
     """The table of systemd.service(5)."""
-    endings = {"clean": [Exited(MAIN, "killed", 15)], "status": [Exited(MAIN, "exited", 1)], "signal": [Exited(MAIN, "killed", 9)]}
+    endings = {
+        "clean": [Exited(MAIN, "killed", 15)],
+        "status": [Exited(MAIN, "exited", 1)],
+        "signal": [Exited(MAIN, "killed", 9)],
+    }
     restarted = set()
     for name, ending in endings.items():
         service = machine(f"ExecStart=/m\nRestart={restart}")
@@ -144,7 +161,9 @@ def test_the_start_limit_is_a_window() -> None:
     ],
 )
 def test_kill_mode(mode: str, first: str, last: str) -> None:
-    told = story(machine(f"ExecStart=/m\nKillMode={mode}"), StartRequested(), StopRequested(), Exited(MAIN, "killed", 15), Gone())
+    told = story(
+        machine(f"ExecStart=/m\nKillMode={mode}"), StartRequested(), StopRequested(), Exited(MAIN, "killed", 15), Gone()
+    )
     assert told[1] == f"stop-sigterm: {first}"
     assert told[3] == f"final-sigterm: {last}"
 
@@ -159,7 +178,9 @@ def test_who_ignores_sigterm_is_killed() -> None:
 
 def test_a_failing_reload_leaves_the_service_running() -> None:
     service = machine("ExecStart=/m\nExecReload=/r")
-    assert story(service, StartRequested(), unit_events.ReloadRequested(), Exited(CONTROL, "exited", 1))[-1] == "running"
+    assert (
+        story(service, StartRequested(), unit_events.ReloadRequested(), Exited(CONTROL, "exited", 1))[-1] == "running"
+    )
     assert service.reload_result == "exit-code"
 
 
@@ -199,5 +220,8 @@ def test_a_condition_that_does_not_hold_skips_the_run_without_a_failure() -> Non
     ]
     for status, state in ((1, "dead"), (255, "auto-restart")):
         service = machine(text)
-        assert story(service, StartRequested(), Exited(CONTROL, "exited", status), Gone(), Gone())[-1] == f"{state}: Release"
+        assert (
+            story(service, StartRequested(), Exited(CONTROL, "exited", status), Gone(), Gone())[-1]
+            == f"{state}: Release"
+        )
         assert service.result == ("exec-condition" if status == 1 else "exit-code")

@@ -1,4 +1,6 @@
-"""Watches and upgraded connections through an APIService, over real sockets: both last, so neither may be held back or given a deadline."""
+"""Watches and upgraded connections through an APIService, over real sockets: both last, so neither may be held back or
+given a deadline.
+"""
 
 import asyncio
 import contextlib
@@ -35,7 +37,9 @@ class Zoo:
 
     async def handle(self, request: web.BaseRequest) -> web.StreamResponse:
         if request.path == ROOT:
-            return web.json_response({"resources": [{"name": "cats", "kind": "Cat", "namespaced": True, "verbs": ["watch"]}]})
+            return web.json_response(
+                {"resources": [{"name": "cats", "kind": "Cat", "namespaced": True, "verbs": ["watch"]}]}
+            )
         if request.path == CATS:
             return await self._watch(request)
         if request.path == f"{CATS}/tom/exec":
@@ -47,7 +51,9 @@ class Zoo:
         await response.prepare(request)
         try:
             while kind := await self.events.get():
-                await response.write(json.dumps({"type": kind, "object": {"for": request.headers["X-Remote-User"]}}).encode() + b"\n")
+                await response.write(
+                    json.dumps({"type": kind, "object": {"for": request.headers["X-Remote-User"]}}).encode() + b"\n"
+                )
         except asyncio.CancelledError:
             self.left.set()
             raise
@@ -63,7 +69,9 @@ class Zoo:
 
 
 def listening(handle: object, context: ssl.SSLContext | None) -> contextlib.AbstractAsyncContextManager[int]:
-    runner = web.ServerRunner(web.Server(handle, handler_cancellation=True, **http_server.OPTIONS), shutdown_timeout=0.1)
+    runner = web.ServerRunner(
+        web.Server(handle, handler_cancellation=True, **http_server.OPTIONS), shutdown_timeout=0.1
+    )
     return http_server.running(runner, "127.0.0.1", 0, context)
 
 
@@ -72,23 +80,33 @@ async def stage(tmp_path_factory: pytest.TempPathFactory) -> AsyncIterator[tuple
     folder: Path = tmp_path_factory.mktemp("aggregated")
     issued, context, zoo = Authority(folder, "zoo").issue("zoo"), ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER), Zoo()
     context.load_cert_chain(issued.cert, issued.key)
-    async with api_in_process.serving(folder) as api, listening(zoo.handle, context) as zoo_port, listening(api.app.server.handle, None) as port:
+    async with (
+        api_in_process.serving(folder) as api,
+        listening(zoo.handle, context) as zoo_port,
+        listening(api.app.server.handle, None) as port,
+    ):
         service = {"metadata": {"name": "zoo"}, "spec": {"type": "ExternalName", "externalName": "localhost"}}
         await cel_questions.create(api, "/api/v1/namespaces/default/services", service)
         way = {"service": {"namespace": "default", "name": "zoo", "port": zoo_port}, "insecureSkipTLSVerify": True}
         spec = {"group": "zoo.example", "version": "v1", "groupPriorityMinimum": 1, "versionPriority": 1, **way}
-        await cel_questions.create(api, API_SERVICE.rpartition("/")[0], {"metadata": {"name": "v1.zoo.example"}, "spec": spec})
+        await cel_questions.create(
+            api, API_SERVICE.rpartition("/")[0], {"metadata": {"name": "v1.zoo.example"}, "spec": spec}
+        )
         following = asyncio.create_task(api.app.aggregator.run())
         try:
             await cel_questions.until(lambda: api("GET", API_SERVICE), lambda answer: "Passed" in str(answer.body))
-            async with aiohttp.ClientSession(f"http://127.0.0.1:{port}", headers={"Authorization": f"Bearer {api_in_process.TOKEN}"}) as client:
+            async with aiohttp.ClientSession(
+                f"http://127.0.0.1:{port}", headers={"Authorization": f"Bearer {api_in_process.TOKEN}"}
+            ) as client:
                 yield zoo, client
         finally:
             following.cancel()
             await asyncio.gather(following, return_exceptions=True)
 
 
-async def test_each_event_of_a_watch_arrives_before_the_next_exists_and_the_end_is_passed_on(stage: tuple[Zoo, aiohttp.ClientSession]) -> None:
+async def test_each_event_of_a_watch_arrives_before_the_next_exists_and_the_end_is_passed_on(
+    stage: tuple[Zoo, aiohttp.ClientSession],
+) -> None:
     zoo, client = stage
     async with client.get(CATS, params={"watch": "true", **NO_TIME}) as watch:
         for kind in ("ADDED", "DELETED"):
@@ -104,9 +122,13 @@ async def test_the_other_server_learns_that_a_watcher_has_left(stage: tuple[Zoo,
     await asyncio.wait_for(zoo.left.wait(), 60)
 
 
-async def test_an_upgraded_connection_carries_both_ways_in_the_users_name_without_his_token(stage: tuple[Zoo, aiohttp.ClientSession]) -> None:
+async def test_an_upgraded_connection_carries_both_ways_in_the_users_name_without_his_token(
+    stage: tuple[Zoo, aiohttp.ClientSession],
+) -> None:
     _, client = stage
-    async with client.ws_connect(f"{CATS}/tom/exec", params=NO_TIME, protocols=["v5.channel.k8s.io"], headers={"X-Remote-User": "another"}) as socket:
+    async with client.ws_connect(
+        f"{CATS}/tom/exec", params=NO_TIME, protocols=["v5.channel.k8s.io"], headers={"X-Remote-User": "another"}
+    ) as socket:
         assert socket.protocol == "v5.channel.k8s.io"
         assert await socket.receive_json() == {"X-Remote-User": "admin", "Authorization": None}
         sent = bytes(range(256)) * 1024

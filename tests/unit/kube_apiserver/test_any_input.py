@@ -1,4 +1,7 @@
-"""Whatever a client sends is its own error, or is done: no input ends in a 5xx. Every kind, every verb that takes a body, values made from the schema."""
+"""Whatever a client sends is its own error, or is done: no input ends in a 5xx.
+
+Every kind, every verb that takes a body, values made from the schema.
+"""
 
 import json
 import random
@@ -18,7 +21,12 @@ SMALLEST: list[Object] = yaml.safe_load(Path(__file__).with_name("smallest_objec
 KIND_OF = {(kind.api_version, kind.kind): kind for kind in KINDS}
 EACH = 40  # requests a kind
 
-PATCHES = ("application/merge-patch+json", "application/strategic-merge-patch+json", "application/apply-patch+yaml", "application/json-patch+json")
+PATCHES = (
+    "application/merge-patch+json",
+    "application/strategic-merge-patch+json",
+    "application/apply-patch+yaml",
+    "application/json-patch+json",
+)
 WORDS = (
     "",
     "x",
@@ -39,24 +47,37 @@ WORDS = (
     "1e3",
     "AAAA",
 )
-LIST_PARAMETERS = "allowWatchBookmarks continue fieldSelector labelSelector limit pretty resourceVersion resourceVersionMatch sendInitialEvents timeout timeoutSeconds"
+LIST_PARAMETERS = (
+    "allowWatchBookmarks continue fieldSelector labelSelector limit pretty resourceVersion resourceVersionMatch "
+    "sendInitialEvents timeout timeoutSeconds"
+)
 # What is posted and not stored: (path, group, version, kind).
 QUESTIONS = [
-    *((f"/apis/{kind.api_version}/{'namespaces/default/' if kind.namespaced else ''}{kind.resource}", *kind.gvk) for kind in KINDS if kind.group and not kind.stored),
+    *(
+        (f"/apis/{kind.api_version}/{'namespaces/default/' if kind.namespaced else ''}{kind.resource}", *kind.gvk)
+        for kind in KINDS
+        if kind.group and not kind.stored
+    ),
     ("/api/v1/namespaces/default/bindings", "", "v1", "Binding"),
     ("/api/v1/namespaces/default/pods/a-v1/binding", "", "v1", "Binding"),
     ("/api/v1/namespaces/default/pods/a-v1/eviction", "policy", "v1", "Eviction"),
     ("/api/v1/namespaces/default/serviceaccounts/default/token", "authentication.k8s.io", "v1", "TokenRequest"),
-]  # fmt: skip
+]
 
 
 def named(obj: Object) -> Object:
     """Two versions of one kind lie in one place, so each has a name of its own."""
-    return {**obj, "metadata": {"name": "a-" + obj["apiVersion"].replace("/", "-").replace(".", "-"), **obj.get("metadata", {})}}
+    return {
+        **obj,
+        "metadata": {"name": "a-" + obj["apiVersion"].replace("/", "-").replace(".", "-"), **obj.get("metadata", {})},
+    }
 
 
 def path_of(kind: Kind) -> str:
-    return f"/{'apis' if kind.group else 'api'}/{kind.api_version}/{'namespaces/default/' if kind.namespaced else ''}{kind.resource}"
+    return (
+        f"/{'apis' if kind.group else 'api'}/{kind.api_version}/{'namespaces/default/' if kind.namespaced else ''}"
+        f"{kind.resource}"
+    )
 
 
 @pytest.fixture
@@ -87,7 +108,11 @@ async def test_no_object_ends_in_a_failure_of_the_server(api: Api, obj: Object) 
     stored = await api("POST", collection, smallest)
     assert stored.status == 201, stored.body
     one = f"{collection}/{smallest['metadata']['name']}"
-    subresources = ["", "", *("/" + one.name for one in kind.subresources if "patch" in one.verbs and one.name != "proxy")]
+    subresources = [
+        "",
+        "",
+        *("/" + one.name for one in kind.subresources if "patch" in one.verbs and one.name != "proxy"),
+    ]
     failures = []
     for _ in range(EACH):
         changed, path = odd_objects.odd(rng, rng.choice([smallest, stored.body]), schema)
@@ -112,7 +137,9 @@ async def test_no_question_ends_in_a_failure_of_the_server(api: Api) -> None:
         assert schema is not None
         least = {**odd_objects.least(schema), "metadata": {}}
         for _ in range(EACH):
-            failures += await failure(api, "POST", path, odd_objects.odd(rng, least, schema)[0], query={"dryRun": "All"})
+            failures += await failure(
+                api, "POST", path, odd_objects.odd(rng, least, schema)[0], query={"dryRun": "All"}
+            )
     assert not failures, "\n".join(failures)
 
 
@@ -132,7 +159,20 @@ async def test_no_option_ends_in_a_failure_of_the_server(api: Api) -> None:
 
 
 @pytest.mark.parametrize(
-    "body", [b"", b"{", b"null", b"7", b"[]", b"\xff", b'{"kind":7}', b'{"metadata":[]}', b"[" * 2000, b'{"data":{"a":"\\ud800"}}', b'{"a":1e999}']
+    "body",
+    [
+        b"",
+        b"{",
+        b"null",
+        b"7",
+        b"[]",
+        b"\xff",
+        b'{"kind":7}',
+        b'{"metadata":[]}',
+        b"[" * 2000,
+        b'{"data":{"a":"\\ud800"}}',
+        b'{"a":1e999}',
+    ],
 )
 async def test_no_text_ends_in_a_failure_of_the_server(api: Api, body: bytes) -> None:
     maps = "/api/v1/namespaces/default/configmaps"
@@ -143,5 +183,7 @@ async def test_no_text_ends_in_a_failure_of_the_server(api: Api, body: bytes) ->
         failures += await failure(api, "PUT", f"{maps}/a-v1", body, content_type=content_type)
         failures += await failure(api, "DELETE", f"{maps}/a-v1", body, content_type=content_type)
     for content_type in PATCHES:
-        failures += await failure(api, "PATCH", f"{maps}/a-v1", body, content_type=content_type, query={"fieldManager": "a"})
+        failures += await failure(
+            api, "PATCH", f"{maps}/a-v1", body, content_type=content_type, query={"fieldManager": "a"}
+        )
     assert not failures, "\n".join(failures)

@@ -47,7 +47,12 @@ def event(key: str, revision: int, value: str | None) -> kv_pb2.Event:
     if value is None:
         return kv_pb2.Event(type=kv_pb2.Event.DELETE, kv=kv)
     namespace, name = key.split("/")
-    body = {"kind": "ConfigMap", "apiVersion": "v1", "metadata": {"name": name, "namespace": namespace}, "data": {"v": value}}
+    body = {
+        "kind": "ConfigMap",
+        "apiVersion": "v1",
+        "metadata": {"name": name, "namespace": namespace},
+        "data": {"v": value},
+    }
     kv.value = orjson.dumps(body)
     return kv_pb2.Event(type=kv_pb2.Event.PUT, kv=kv)
 
@@ -56,7 +61,9 @@ def state(cacher: Cacher) -> dict[str, Any]:
     return {key: found.object() for key, found in cacher.items.items()}
 
 
-steps = st.lists(st.tuples(st.sampled_from(["a/x", "a/y", "b/x", "ab/x"]), st.one_of(st.none(), st.text(max_size=3))), max_size=40)
+steps = st.lists(
+    st.tuples(st.sampled_from(["a/x", "a/y", "b/x", "ab/x"]), st.one_of(st.none(), st.text(max_size=3))), max_size=40
+)
 
 
 @pytest.mark.slow

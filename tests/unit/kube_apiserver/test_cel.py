@@ -41,9 +41,17 @@ async def test_a_policy_follows_its_changes_and_ends_with_its_binding(tmp_path: 
 
 async def test_an_audited_failure_is_let_pass_recorded_and_counted(tmp_path: Path) -> None:
     (tmp_path / "policy").write_text("{apiVersion: audit.k8s.io/v1, kind: Policy, rules: [{level: Metadata}]}")
-    async with api_in_process.serving(tmp_path, [f"--audit-policy-file={tmp_path}/policy", f"--audit-log-path={tmp_path}/log"]) as api:
-        annotations = [{"key": "colour", "valueExpression": "string(object.data.colour)"}, {"key": "nothing", "valueExpression": "null"}]
-        spec = {"validations": [{"expression": "true"}, {"expression": "false", "message": "no"}], "auditAnnotations": annotations}
+    async with api_in_process.serving(
+        tmp_path, [f"--audit-policy-file={tmp_path}/policy", f"--audit-log-path={tmp_path}/log"]
+    ) as api:
+        annotations = [
+            {"key": "colour", "valueExpression": "string(object.data.colour)"},
+            {"key": "nothing", "valueExpression": "null"},
+        ]
+        spec = {
+            "validations": [{"expression": "true"}, {"expression": "false", "message": "no"}],
+            "auditAnnotations": annotations,
+        }
         await Policies(api).enact("a", spec, {"validationActions": ["Audit"]})
         await Policies(api).wait_in_force("b")
         assert (await api("POST", CONFIG_MAPS, config_map("a", colour="red"))).status == 201
@@ -53,7 +61,9 @@ async def test_an_audited_failure_is_let_pass_recorded_and_counted(tmp_path: Pat
     assert json.loads(noted["validation.policy.admission.k8s.io/validation_failure"]) == [
         {"message": "no", "policy": "a", "binding": "a", "expressionIndex": 1, "validationActions": ["Audit"]}
     ]
-    assert re.search(r'apiserver_validating_admission_policy_check_total\{.*enforcement_action="audit".*\} 1\n', counted)
+    assert re.search(
+        r'apiserver_validating_admission_policy_check_total\{.*enforcement_action="audit".*\} 1\n', counted
+    )
 
 
 def test_from_1_35_on_a_broken_rule_shows_a_scalar_and_nothing_larger() -> None:
@@ -63,7 +73,9 @@ def test_from_1_35_on_a_broken_rule_shows_a_scalar_and_nothing_larger() -> None:
 
 
 def test_the_rules_of_one_object_share_a_budget() -> None:
-    rules = Rules({"type": "array", "items": {"type": "string", "x-kubernetes-validations": [{"rule": "self.contains(self)"}]}})
+    rules = Rules(
+        {"type": "array", "items": {"type": "string", "x-kubernetes-validations": [{"rule": "self.contains(self)"}]}}
+    )
     (error,) = rules.validate(["a" * 9000] * 20, path="texts")  # 810,002 each
     assert (error.field, "running out of cost budget" in error.detail) == ("texts[12]", True)
 

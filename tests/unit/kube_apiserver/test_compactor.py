@@ -12,11 +12,15 @@ class Etcd:
         self.revision, self.version, self.compacted = 100, 0, []
 
     async def range(self, key):
-        return pb.RangeResponse(header={"revision": self.revision}, kvs=[kv_pb2.KeyValue(version=self.version)] if self.version else [])
+        return pb.RangeResponse(
+            header={"revision": self.revision}, kvs=[kv_pb2.KeyValue(version=self.version)] if self.version else []
+        )
 
     async def txn(self, request):
         if request.compare[0].version != self.version:
-            return pb.TxnResponse(header={"revision": self.revision}, responses=[{"response_range": await self.range(b"")}])
+            return pb.TxnResponse(
+                header={"revision": self.revision}, responses=[{"response_range": await self.range(b"")}]
+            )
         self.version += 1
         return pb.TxnResponse(header={"revision": self.revision}, succeeded=True)
 

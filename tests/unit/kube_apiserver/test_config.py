@@ -40,7 +40,12 @@ def test_a_flag_that_is_not_implemented_is_unknown() -> None:
 
 def test_the_number_of_api_servers_is_deprecated() -> None:
     warnings = config.flag_set().parse([*GOOD, "--apiserver-count=3"]).warnings
-    assert warnings == ["Flag --apiserver-count has been deprecated, apiserver-count is deprecated and will be removed in a future version."]
+    assert warnings == [
+        (
+            "Flag --apiserver-count has been deprecated, apiserver-count is deprecated and will be removed in "
+            "a future version."
+        )
+    ]
 
 
 def test_a_group_version_can_be_switched_off() -> None:
@@ -54,10 +59,19 @@ def test_the_range_of_services_may_be_written_with_an_address_in_it() -> None:
 def test_flags_that_upstream_has_removed_are_taken_with_its_words() -> None:
     known = config.flag_set()
     options = known.parse(
-        [*GOOD, "--kubelet-https=true", "--enable-swagger-ui=true", "--experimental-encryption-provider-config=x", "--runtime-config=api/all"]
+        [
+            *GOOD,
+            "--kubelet-https=true",
+            "--enable-swagger-ui=true",
+            "--experimental-encryption-provider-config=x",
+            "--runtime-config=api/all",
+        ]
     )
     assert options.warnings == [
-        "Flag --kubelet-https has been deprecated, API Server connections to kubelets always use https. This flag will be removed in 1.22.",
+        (
+            "Flag --kubelet-https has been deprecated, API Server connections to kubelets always use https. This flag "
+            "will be removed in 1.22."
+        ),
         "Flag --enable-swagger-ui has been deprecated, swagger 1.2 support has been removed",
         "Flag --experimental-encryption-provider-config has been deprecated, use --encryption-provider-config.",
     ]

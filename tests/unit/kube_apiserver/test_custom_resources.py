@@ -1,4 +1,7 @@
-"""Custom resources through the whole server. Words and codes are compared with upstream's in component/test_custom_resources_beside_real.py."""
+"""Custom resources through the whole server.
+
+Words and codes are compared with upstream's in component/test_custom_resources_beside_real.py.
+"""
 
 import asyncio
 import json
@@ -67,12 +70,19 @@ async def test_a_new_schema_prunes_and_defaults_old_objects_and_spares_what_does
     await done(api, "POST", widgets(V1), widget(V1, spec={"size": 10, "odd": 1}))
     index = await done(api, "GET", "/openapi/v3")
     await done(api, "GET", widgets(V1))
-    await redefine(api, version(spec="{type: object, properties: {size: {type: integer, maximum: 5}, colour: {type: string, default: red}}}"))
+    await redefine(
+        api,
+        version(
+            spec="{type: object, properties: {size: {type: integer, maximum: 5}, colour: {type: string, default: red}}}"
+        ),
+    )
     assert (await done(api, "GET", widgets(V1)))["items"][0]["spec"] == {"size": 10, "colour": "red"}
     await done(api, "PATCH", f"{widgets(V1)}/a", {"spec": {"colour": "blue"}})
     refused = await api("PATCH", f"{widgets(V1)}/a", {"spec": {"size": 9}}, content_type=MERGE)
     assert refused.body["message"].endswith("spec.size in body should be less than or equal to 5")
-    assert [path for path, url in (await done(api, "GET", "/openapi/v3"))["paths"].items() if index["paths"][path] != url] == [f"apis/{V1}"]
+    assert [
+        path for path, url in (await done(api, "GET", "/openapi/v3"))["paths"].items() if index["paths"][path] != url
+    ] == [f"apis/{V1}"]
 
 
 async def test_the_storage_version_changes_as_objects_are_written(api: Api, tmp_path: Path) -> None:
@@ -90,9 +100,15 @@ async def test_the_storage_version_changes_as_objects_are_written(api: Api, tmp_
     assert (await done(api, "GET", CRD))["status"]["storedVersions"] == ["v1", "v2"]
     # The webhook is gone: that fails what needs it, and nothing else.
     assert (await done(api, "GET", f"{widgets(V2)}/a"))["spec"] == {"count": 1}
-    assert (await api("GET", f"{widgets(V2)}/b")).body["message"].startswith(f"conversion webhook for {V1}, Kind=Widget failed: Post ")
+    assert (
+        (await api("GET", f"{widgets(V2)}/b"))
+        .body["message"]
+        .startswith(f"conversion webhook for {V1}, Kind=Widget failed: Post ")
+    )
     await done(api, "DELETE", CRD)
-    await until(store_of(api), NAME, lambda crd: "could not issue all deletes: conversion webhook" in str(crd["status"]))
+    await until(
+        store_of(api), NAME, lambda crd: "could not issue all deletes: conversion webhook" in str(crd["status"])
+    )
 
 
 async def test_apply_removes_no_field_that_another_holds_under_another_name(api: Api, tmp_path: Path) -> None:
@@ -120,7 +136,9 @@ async def test_objects_go_before_their_definition_also_when_no_version_is_served
     assert await store.find("default", "a") is None
     await define(api, definition(GROUP, scope="Cluster", names={"plural": "widgets", "kind": "Other"}))
     await done(api, "POST", f"/apis/{V1}/widgets", widget(V1, "b", kind="Other"))
-    assert [(item["kind"], meta.key(item)) for item in (await done(api, "GET", f"/apis/{V1}/widgets"))["items"]] == [("Other", "b")]
+    assert [(item["kind"], meta.key(item)) for item in (await done(api, "GET", f"/apis/{V1}/widgets"))["items"]] == [
+        ("Other", "b")
+    ]
 
 
 async def test_a_definition_cannot_take_the_place_of_a_built_in_kind(api: Api) -> None:
@@ -130,7 +148,9 @@ async def test_a_definition_cannot_take_the_place_of_a_built_in_kind(api: Api) -
     await define(api, twin)
     await done(api, "DELETE", f"{CRDS}/{meta.name(twin)}")
     await until(store_of(api), meta.name(twin), lambda crd: not crd)
-    assert [meta.name(crd) for crd in (await done(api, "GET", CRDS))["items"] if not meta.is_being_deleted(crd)] == [NAME]
+    assert [meta.name(crd) for crd in (await done(api, "GET", CRDS))["items"] if not meta.is_being_deleted(crd)] == [
+        NAME
+    ]
 
 
 async def test_a_kind_with_the_name_of_a_built_in_one_gets_none_of_its_treatment(api: Api) -> None:
@@ -144,7 +164,10 @@ async def test_a_kind_with_the_name_of_a_built_in_one_gets_none_of_its_treatment
 
 
 async def test_a_placeholder_for_authorities_keeps_a_definition_from_being_established(api: Api) -> None:
-    webhook = {"clientConfig": {"service": {"namespace": "default", "name": "none"}, "caBundle": "b2Rk"}, "conversionReviewVersions": ["v1"]}
+    webhook = {
+        "clientConfig": {"service": {"namespace": "default", "name": "none"}, "caBundle": "b2Rk"},
+        "conversionReviewVersions": ["v1"],
+    }
     await define(api, definition(GROUP, conversion={"strategy": "Webhook", "webhook": webhook}))
     assert "InvalidCABundle" in str(await done(api, "GET", CRD))
     await done(api, "PATCH", CRD, {"spec": {"conversion": None}})
@@ -169,7 +192,11 @@ async def test_a_snapshot_stays_as_it_was_and_a_group_version_has_one_owner(api:
     await done(api, "GET", widgets(V1))
     second = catalogue.current
     catalogue.replace_remote([RemoteAPI(GROUP, "v1", 1, 1), RemoteAPI("apps", "v1", 1, 1)])
-    assert [one.find(GROUP, "v1", "widgets") is not None for one in (first, second, catalogue.current)] == [False, True, False]
+    assert [one.find(GROUP, "v1", "widgets") is not None for one in (first, second, catalogue.current)] == [
+        False,
+        True,
+        False,
+    ]
     assert catalogue.current.remote("apps", "v1") is None
 
 
@@ -181,6 +208,10 @@ async def test_what_is_nested_too_deeply_is_refused_and_what_is_taken_can_be_cha
     assert api.app.core.resources.openapi.v2(openapi_protobuf.MEDIA_TYPE).body
     await done(api, "POST", widgets(V1), widget(V1, spec=nested(100)))
     await done(api, "PATCH", f"{widgets(V1)}/a", {"spec": {"b": 1}})
-    for method, rest, media_type in (("POST", "", "application/json"), ("PATCH", "/a", MERGE), ("PATCH", "/a?fieldManager=m", APPLY)):
+    for method, rest, media_type in (
+        ("POST", "", "application/json"),
+        ("PATCH", "/a", MERGE),
+        ("PATCH", "/a?fieldManager=m", APPLY),
+    ):
         refused = await api(method, widgets(V1) + rest, widget(V1, spec=nested(600)), content_type=media_type)
         assert (refused.status, "depth" in refused.body["message"]) == (400, True)

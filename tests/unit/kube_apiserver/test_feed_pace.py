@@ -11,7 +11,9 @@ from kubette.kube_apiserver.storage.feed import LAG_REVISIONS_MAX
 
 
 @pytest.mark.slow
-async def test_no_write_is_answered_far_ahead_of_the_watch_cache(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_no_write_is_answered_far_ahead_of_the_watch_cache(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     async def one_in_a_turn(watcher: Any) -> Any:
         await asyncio.sleep(0)
         return await watcher.responses.get()

@@ -12,13 +12,27 @@ from kubette.kube_apiserver.filters.in_flight import InFlight
     [
         ("", "application/json", ""),
         ("application/vnd.kubernetes.protobuf,application/json", negotiation.PROTOBUF, ""),
-        ("application/json;as=Table;v=v1;g=meta.k8s.io,application/json;as=Table;v=v1beta1;g=meta.k8s.io,application/json", "application/json", "Table"),
-        ("application/vnd.kubernetes.protobuf;as=PartialObjectMetadata;g=meta.k8s.io;v=v1,application/json;as=PartialObjectMetadata;g=meta.k8s.io;v=v1", negotiation.PROTOBUF, "PartialObjectMetadata"),
+        (
+            (
+                "application/json;as=Table;v=v1;g=meta.k8s.io,application/json;as=Table;v=v1beta1;g=meta.k8s.io,"
+                "application/json"
+            ),
+            "application/json",
+            "Table",
+        ),
+        (
+            (
+                "application/vnd.kubernetes.protobuf;as=PartialObjectMetadata;g=meta.k8s.io;v=v1,application/json;"
+                "as=PartialObjectMetadata;g=meta.k8s.io;v=v1"
+            ),
+            negotiation.PROTOBUF,
+            "PartialObjectMetadata",
+        ),
         ("application/json;as=Table;v=v9;g=meta.k8s.io,application/json", "application/json", ""),
         ("application/yaml", "application/yaml", ""),
         ("application/json;q=0.1,application/yaml;q=0.9", "application/yaml", ""),
     ],
-)  # fmt: skip
+)
 def test_the_first_form_we_can_make_is_chosen(accept: str, media: str, transform: str) -> None:
     form = negotiation.negotiate(accept)
     assert (form.media_type, form.transform) == (media, transform)

@@ -1,4 +1,6 @@
-"""What one user can hold of the server with requests that have no deadline: a number of watches, and none that is not read."""
+"""What one user can hold of the server with requests that have no deadline: a number of watches, and none that is not
+read.
+"""
 
 import asyncio
 import contextlib
@@ -18,7 +20,10 @@ pytestmark = pytest.mark.slow
 
 MAPS = "/api/v1/namespaces/default/configmaps"
 NEVER_S = 30.0
-WEBSOCKET = "Connection: Upgrade\r\nUpgrade: websocket\r\nSec-WebSocket-Version: 13\r\nSec-WebSocket-Key: AAAAAAAAAAAAAAAAAAAAAA==\r\n"
+WEBSOCKET = (
+    "Connection: Upgrade\r\nUpgrade: websocket\r\nSec-WebSocket-Version: 13\r\n"
+    "Sec-WebSocket-Key: AAAAAAAAAAAAAAAAAAAAAA==\r\n"
+)
 
 
 class Served:
@@ -31,7 +36,8 @@ class Served:
 
     async def handle(self, request: web.BaseRequest) -> web.StreamResponse:
         assert request.transport is not None
-        request.transport.get_extra_info("socket").setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, 4096)  # else the kernel holds megabytes
+        # else the kernel holds megabytes
+        request.transport.get_extra_info("socket").setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, 4096)
         self.transports.append(request.transport)
         try:
             return await self.api.app.server.handle(request)
@@ -51,12 +57,16 @@ class Served:
 async def serving(directory: Path) -> AsyncIterator[Served]:
     async with api_in_process.serving(directory) as api, contextlib.AsyncExitStack() as stack, asyncio.timeout(NEVER_S):
         served = Served(api, stack)
-        runner = web.ServerRunner(web.Server(served.handle, handler_cancellation=True, **http_server.OPTIONS), shutdown_timeout=0.1)
+        runner = web.ServerRunner(
+            web.Server(served.handle, handler_cancellation=True, **http_server.OPTIONS), shutdown_timeout=0.1
+        )
         served.port = await stack.enter_async_context(http_server.running(runner, "127.0.0.1", 0, None))
         yield served
 
 
-async def test_a_user_has_so_many_watches_and_one_that_ends_makes_room(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_a_user_has_so_many_watches_and_one_that_ends_makes_room(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setattr(long_running, "PER_USER_MAX", 2)
     async with serving(tmp_path) as served:
         held = [await served.watch() for _ in range(2)]
@@ -66,7 +76,9 @@ async def test_a_user_has_so_many_watches_and_one_that_ends_makes_room(tmp_path:
             assert head.startswith(b"HTTP/1.1 429")
             assert b"Retry-After: 1\r\n" in head
             await served.ended.get()
-        assert (await served.api("GET", "/api/v1/namespaces/default/pods/a/log")).body["message"] == "Too many requests, please try again later."
+        assert (await served.api("GET", "/api/v1/namespaces/default/pods/a/log")).body[
+            "message"
+        ] == "Too many requests, please try again later."
         assert (await served.api("GET", MAPS)).status == 200
         assert (await served.watch(token=""))[0].startswith(b"HTTP/1.1 403")  # somebody else is not held to that count
         await served.ended.get()
@@ -90,7 +102,11 @@ async def test_a_watch_that_is_not_read_is_cut_off(tmp_path: Path, monkeypatch: 
     async with serving(tmp_path) as served:
         await served.watch(more)
         for number in range(8):
-            assert (await served.api("POST", MAPS, {"metadata": {"name": f"m{number}"}, "data": {"a": "x" * watch.CHUNK_BYTES}})).status == 201
+            assert (
+                await served.api(
+                    "POST", MAPS, {"metadata": {"name": f"m{number}"}, "data": {"a": "x" * watch.CHUNK_BYTES}}
+                )
+            ).status == 201
         await served.ended.get()
         assert served.transports[0].is_closing()
         assert served.transports[0].get_write_buffer_size() == 0
@@ -105,7 +121,10 @@ async def test_a_watch_that_is_far_behind_is_written_to_piece_by_piece(tmp_path:
         reader, writer = await asyncio.open_connection("127.0.0.1", served.port, limit=4096)
         with contextlib.closing(writer):
             writer.write(
-                f"GET {MAPS}?watch=1&resourceVersion={since} HTTP/1.1\r\nHost: x\r\nAuthorization: Bearer {api_in_process.TOKEN}\r\n\r\n".encode()
+                (
+                    f"GET {MAPS}?watch=1&resourceVersion={since} HTTP/1.1\r\nHost: x\r\n"
+                    f"Authorization: Bearer {api_in_process.TOKEN}\r\n\r\n"
+                ).encode()
             )
             await reader.readuntil(b'"ADDED"')
             assert served.transports[0].get_write_buffer_size() < 3 * watch.CHUNK_BYTES

@@ -27,7 +27,9 @@ async def api(tmp_path):
 async def watched(api):
     """The stream of a watch of ConfigMaps."""
     async with (
-        http_server.running(web.ServerRunner(web.Server(api.app.server.handle, handler_cancellation=True)), "127.0.0.1", 0, None) as port,
+        http_server.running(
+            web.ServerRunner(web.Server(api.app.server.handle, handler_cancellation=True)), "127.0.0.1", 0, None
+        ) as port,
         aiohttp.ClientSession(headers={"Authorization": f"Bearer {api_in_process.TOKEN}"}) as session,
         session.get(f"http://127.0.0.1:{port}{CORE}/configmaps?watch=true") as response,
     ):
@@ -54,8 +56,14 @@ def test_a_record_without_the_wanted_value_is_not_parsed():
     ],
 )
 async def test_selectors_find_what_they_name_also_where_it_is_not_written(api, query, names):
-    await api("POST", f"{CORE}/pods", {"metadata": {"name": "a", "labels": {"app": "web"}}, "spec": {**POD, "nodeName": "n1"}})
-    await api("POST", f"{CORE}/pods", {"metadata": {"name": "b", "labels": {"app": "db"}}, "spec": {**POD, "nodeName": "n10", "hostNetwork": True}})
+    await api(
+        "POST", f"{CORE}/pods", {"metadata": {"name": "a", "labels": {"app": "web"}}, "spec": {**POD, "nodeName": "n1"}}
+    )
+    await api(
+        "POST",
+        f"{CORE}/pods",
+        {"metadata": {"name": "b", "labels": {"app": "db"}}, "spec": {**POD, "nodeName": "n10", "hostNetwork": True}},
+    )
     await api("POST", f"{CORE}/pods", {"metadata": {"name": "n1"}, "spec": POD})
     assert [pod["metadata"]["name"] for pod in (await api("GET", f"{CORE}/pods", query=query)).body["items"]] == names
 

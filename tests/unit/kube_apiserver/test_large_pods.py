@@ -26,6 +26,13 @@ async def test_a_huge_environment_or_a_host_of_containers_is_too_large(tmp_path:
             assert (len(body) > 3 << 20) == (spec is huge)  # the limit of a body does not catch the others
             assert (await api("POST", path, body)).status == 413
         assert (await api("POST", PODS, {"metadata": {"name": "p"}, "spec": {"containers": [one]}})).status == 201
-        some = {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "p"}, "spec": {"initContainers": many["containers"][:10_001]}}
+        some = {
+            "apiVersion": "v1",
+            "kind": "Pod",
+            "metadata": {"name": "p"},
+            "spec": {"initContainers": many["containers"][:10_001]},
+        }
         for form in ("merge-patch+json", "strategic-merge-patch+json", "apply-patch+yaml"):
-            assert (await api("PATCH", f"{PODS}/p?fieldManager=test", some, content_type=f"application/{form}")).status == 413
+            assert (
+                await api("PATCH", f"{PODS}/p?fieldManager=test", some, content_type=f"application/{form}")
+            ).status == 413

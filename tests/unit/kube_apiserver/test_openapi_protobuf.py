@@ -43,11 +43,19 @@ def test_a_definition_keeps_its_types_its_fields_and_what_the_vendor_adds() -> N
     pod = {
         "type": "object",
         "required": ["spec"],
-        "properties": {"spec": {"$ref": "#/definitions/PodSpec"}, "labels": {"type": "object", "additionalProperties": {"type": "string"}}},
+        "properties": {
+            "spec": {"$ref": "#/definitions/PodSpec"},
+            "labels": {"type": "object", "additionalProperties": {"type": "string"}},
+        },
         "x-kubernetes-group-version-kind": [{"group": "", "version": "v1", "kind": "Pod"}],
     }
     body = openapi_protobuf.document(
-        {"swagger": "2.0", "info": {"title": "Kubernetes", "version": "v1.37"}, "paths": {}, "definitions": {"Pod": pod}}
+        {
+            "swagger": "2.0",
+            "info": {"title": "Kubernetes", "version": "v1.37"},
+            "paths": {},
+            "definitions": {"Pod": pod},
+        }
     )
     assert at(body, 1) == b"2.0"
     assert at(body, 2, 2) == b"v1.37"
@@ -74,7 +82,9 @@ def test_an_operation_keeps_its_parameters_by_their_place_and_its_responses() ->
         "responses": {"200": {"description": "OK", "schema": {"$ref": "#/definitions/Pod"}}},
     }
     parameters = [{"name": "name", "in": "path", "required": True, "type": "string"}]
-    item = at(openapi_protobuf.document({"paths": {"/pods/{name}": {"patch": operation, "parameters": parameters}}}), 8, 2)
+    item = at(
+        openapi_protobuf.document({"paths": {"/pods/{name}": {"patch": operation, "parameters": parameters}}}), 8, 2
+    )
     assert at(item, 1) == b"/pods/{name}"
     patch = at(item, 2, 8)
     assert at(patch, 5) == b"readPod"

@@ -11,11 +11,19 @@ from kubette.kube_apiserver.verbs import delete, options
 @pytest.mark.parametrize(
     ("query", "watching", "part"),
     [
-        ({"resourceVersionMatch": "Exact"}, False, "resourceVersionMatch is forbidden unless resourceVersion is provided"),
+        (
+            {"resourceVersionMatch": "Exact"},
+            False,
+            "resourceVersionMatch is forbidden unless resourceVersion is provided",
+        ),
         ({"resourceVersionMatch": "Exact", "resourceVersion": "0"}, False, 'is forbidden for resourceVersion "0"'),
         ({"resourceVersionMatch": "foo", "resourceVersion": "1"}, False, "Unsupported value"),
         ({"sendInitialEvents": "true"}, False, "sendInitialEvents is forbidden for list"),
-        ({"sendInitialEvents": "true", "allowWatchBookmarks": "true"}, True, "requires setting resourceVersionMatch to NotOlderThan"),
+        (
+            {"sendInitialEvents": "true", "allowWatchBookmarks": "true"},
+            True,
+            "requires setting resourceVersionMatch to NotOlderThan",
+        ),
         ({"sendInitialEvents": "true", "resourceVersionMatch": "Exact"}, True, "Unsupported value"),
         ({"resourceVersion": "abc"}, False, "invalid syntax"),
         ({"labelSelector": "a=="}, False, ""),
@@ -36,7 +44,9 @@ def test_continue_tokens_come_back_as_they_went(revision: int, start: str) -> No
     assert options.decode_continue(options.encode_continue(revision, start)) == (revision, start)
 
 
-@pytest.mark.parametrize("token", ["", "!", "e30", options.encode_continue(3, "../secrets/x"), options.encode_continue(0, "a")])
+@pytest.mark.parametrize(
+    "token", ["", "!", "e30", options.encode_continue(3, "../secrets/x"), options.encode_continue(0, "a")]
+)
 def test_a_forged_continue_token_is_a_bad_request(token: str) -> None:
     with pytest.raises(ApiError) as caught:
         options.decode_continue(token)

@@ -19,7 +19,10 @@ LEASE = {"verb": "update", "group": "coordination.k8s.io", "resource": "leases"}
 
 
 def asks(name, *groups, **what):
-    return AuthzAttributes(UserInfo(name, groups=(*groups, "system:authenticated")), **{"verb": "list", "resource": "pods", "namespace": "a", **what})
+    return AuthzAttributes(
+        UserInfo(name, groups=(*groups, "system:authenticated")),
+        **{"verb": "list", "resource": "pods", "namespace": "a", **what},
+    )
 
 
 def seats(total):
@@ -56,7 +59,9 @@ def test_a_request_has_the_level_of_the_first_schema_that_covers_it(asked, level
 def test_a_level_borrows_what_is_lendable_and_the_lenders_keep_their_own():
     made = seats(600)
     assert (made.levels["global-default"].nominal, made.levels["workload-low"].nominal) == (49, 245)
-    assert fill(made, "global-default") == 49 + sum(each.lendable for each in made.levels.values() if each.name != "global-default")
+    assert fill(made, "global-default") == 49 + sum(
+        each.lendable for each in made.levels.values() if each.name != "global-default"
+    )
     assert (fill(made, "leader-election"), fill(made, "node-high")) == (25, 98)
 
 
@@ -118,11 +123,20 @@ async def test_an_own_schema_dangles_until_its_level_exists_and_then_limits(tmp_
             await controller.reconcile(api.app.core, api.app.gate)
             return (await api("GET", f"{API}/flowschemas")).body["items"][0]["status"]["conditions"][0]["status"]
 
-        assert await dangling_after("flowschemas", {"priorityLevelConfiguration": {"name": "jail"}, "rules": [rule]}) == "True"
+        assert (
+            await dangling_after("flowschemas", {"priorityLevelConfiguration": {"name": "jail"}, "rules": [rule]})
+            == "True"
+        )
         assert await dangling_after("prioritylevelconfigurations", {"type": "Limited", "limited": limited}) == "False"
         noisy = asks("noisy", namespace="")
         await api.app.gate.enter(api.app.gate.classify(noisy), noisy, 600)  # takes its one seat
         refused = await api("POST", "/api/v1/namespaces", namespace, **{"Impersonate-User": "noisy"})
         assert (refused.status, refused.headers["Retry-After"]) == (429, "1")
-        assert refused.headers["X-Kubernetes-Pf-Flowschema-Uid"] == (await api("GET", f"{API}/flowschemas/jail")).body["metadata"]["uid"]
-        assert 'rejected_requests_total{flow_schema="jail",priority_level="jail",reason="concurrency-limit"} 1' in (await api("GET", "/metrics")).body
+        assert (
+            refused.headers["X-Kubernetes-Pf-Flowschema-Uid"]
+            == (await api("GET", f"{API}/flowschemas/jail")).body["metadata"]["uid"]
+        )
+        assert (
+            'rejected_requests_total{flow_schema="jail",priority_level="jail",reason="concurrency-limit"} 1'
+            in (await api("GET", "/metrics")).body
+        )

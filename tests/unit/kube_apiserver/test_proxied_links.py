@@ -31,5 +31,7 @@ def test_a_page_keeps_everything_but_its_addresses() -> None:
 <HTML><!-- <a href="/comment"> --><a class=x HREF='/a?b=1&amp;c=2' title="/no">ä</a>
 <img src=/i.png><img src="i.png"/><script>var a = '<a href="/script">';</script><p data-src="/no">&copy; 1 < 2</p>
 """
-    wanted = page.replace("HREF='/a?b=1&amp;c=2'", f'HREF="{PREFIX}/a?b=1&amp;c=2"').replace("src=/i.png", f'src="{PREFIX}/i.png"')
+    wanted = page.replace("HREF='/a?b=1&amp;c=2'", f'HREF="{PREFIX}/a?b=1&amp;c=2"').replace(
+        "src=/i.png", f'src="{PREFIX}/i.png"'
+    )
     assert rewritten(page.encode(), HOST, PREFIX).decode() == wanted

@@ -9,7 +9,10 @@ DEPLOYMENTS = "/apis/apps/v1/namespaces/default/deployments"
 EVENTS = "/apis/events.k8s.io/v1/namespaces/default/events"
 APPLY = "application/apply-patch+yaml"
 CONTAINER = {"name": "c", "image": "a", "livenessProbe": {"grpc": {"port": 80}}}
-TEMPLATE = {"metadata": {"labels": {"a": "b"}}, "spec": {"containers": [CONTAINER], "volumes": [{"name": "v", "projected": {}}]}}
+TEMPLATE = {
+    "metadata": {"labels": {"a": "b"}},
+    "spec": {"containers": [CONTAINER], "volumes": [{"name": "v", "projected": {}}]},
+}
 DEPLOYMENT = {"metadata": {"name": "a"}, "spec": {"selector": {"matchLabels": {"a": "b"}}, "template": TEMPLATE}}
 EVENT = {
     "apiVersion": "events.k8s.io/v1",
@@ -49,7 +52,9 @@ async def test_a_status_has_the_counts_and_states_that_its_writer_left_out(api):
     await api("POST", f"{CORE}/pods", {"metadata": {"name": "a"}, "spec": {"containers": [CONTAINER]}})
     status = {"conditions": [{"type": "Ready", "status": "True"}], "containerStatuses": [{"name": "c"}]}
     got = await api("PATCH", f"{CORE}/pods/a/status", {"status": status}, content_type="application/merge-patch+json")
-    assert got.body["status"]["conditions"] == [{"type": "Ready", "status": "True", "lastProbeTime": None, "lastTransitionTime": None}]
+    assert got.body["status"]["conditions"] == [
+        {"type": "Ready", "status": "True", "lastProbeTime": None, "lastTransitionTime": None}
+    ]
     assert got.body["status"]["containerStatuses"] == [
         {"name": "c", "ready": False, "restartCount": 0, "image": "", "imageID": "", "state": {}, "lastState": {}}
     ]
@@ -62,8 +67,14 @@ async def test_an_empty_list_that_go_always_writes_is_null(api):
 
 async def test_sending_back_what_was_read_writes_nothing(api):
     spec = {"selector": {"matchLabels": {"a": "b"}}, "template": TEMPLATE, "volumeClaimTemplates": []}
-    cron_job = {"schedule": "* * * * *", "jobTemplate": {"spec": {"template": {"spec": {**TEMPLATE["spec"], "restartPolicy": "Never"}}}}}
-    for collection, wanted in (("/apis/apps/v1/namespaces/default/statefulsets", spec), ("/apis/batch/v1/namespaces/default/cronjobs", cron_job)):
+    cron_job = {
+        "schedule": "* * * * *",
+        "jobTemplate": {"spec": {"template": {"spec": {**TEMPLATE["spec"], "restartPolicy": "Never"}}}},
+    }
+    for collection, wanted in (
+        ("/apis/apps/v1/namespaces/default/statefulsets", spec),
+        ("/apis/batch/v1/namespaces/default/cronjobs", cron_job),
+    ):
         made = await api("POST", collection, {"metadata": {"name": "a"}, "spec": wanted})
         assert made.status == 201, made.body
         assert (await api("PUT", f"{collection}/a", made.body)).body == made.body

@@ -15,7 +15,12 @@ from kubette.kube_apiserver import request_info
         ("POST", "/api/v1/namespaces/d/pods", {}, ("create", "d", "pods", "", "")),
         ("DELETE", "/api/v1/namespaces/d/pods", {}, ("deletecollection", "d", "pods", "", "")),
         ("DELETE", "/api/v1/namespaces/d/pods/web", {}, ("delete", "d", "pods", "web", "")),
-        ("PATCH", "/apis/apps/v1/namespaces/d/deployments/web/scale", {}, ("patch", "d", "deployments", "web", "scale")),
+        (
+            "PATCH",
+            "/apis/apps/v1/namespaces/d/deployments/web/scale",
+            {},
+            ("patch", "d", "deployments", "web", "scale"),
+        ),
         ("GET", "/api/v1/namespaces/d", {}, ("get", "d", "namespaces", "d", "")),
         ("PUT", "/api/v1/namespaces/d/finalize", {}, ("update", "d", "namespaces", "d", "finalize")),
         ("GET", "/api/v1/watch/namespaces/d/pods", {}, ("watch", "d", "pods", "", "")),
@@ -28,7 +33,18 @@ def test_resource_paths(method: str, path: str, query: dict[str, str], expected:
 
 
 @pytest.mark.parametrize(
-    "path", ["/", "/version", "/api", "/api/v1", "/apis", "/apis/apps", "/apis/apps/v1", "/healthz/etcd", "/api/v1/namespaces/d/pods/a/b/c/d"]
+    "path",
+    [
+        "/",
+        "/version",
+        "/api",
+        "/api/v1",
+        "/apis",
+        "/apis/apps",
+        "/apis/apps/v1",
+        "/healthz/etcd",
+        "/api/v1/namespaces/d/pods/a/b/c/d",
+    ],
 )
 def test_other_paths_are_not_resources(path: str) -> None:
     assert not request_info.resolve("GET", path, {}).is_resource

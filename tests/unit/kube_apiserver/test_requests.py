@@ -1,4 +1,6 @@
-"""What every request meets before and after its verb: for whom it is, what the client is warned of, what stands where nothing is."""
+"""What every request meets before and after its verb: for whom it is, what the client is warned of, what stands where
+nothing is.
+"""
 
 from collections.abc import AsyncIterator
 from pathlib import Path
@@ -51,15 +53,25 @@ async def test_nobody_is_impersonated_without_a_name(api: Api, header: str, aske
 
 
 async def test_deprecated_versions_warn(api: Api) -> None:
-    assert (await api("GET", "/api/v1/endpoints")).warnings == ["v1 Endpoints is deprecated in v1.33+; use discovery.k8s.io/v1 EndpointSlice"]
+    assert (await api("GET", "/api/v1/endpoints")).warnings == [
+        "v1 Endpoints is deprecated in v1.33+; use discovery.k8s.io/v1 EndpointSlice"
+    ]
     assert (await api("GET", "/api/v1/componentstatuses")).warnings == ["v1 ComponentStatus is deprecated in v1.19+"]
     assert (await api("GET", MAPS)).warnings == []
 
 
 async def test_explain_knows_the_values_of_a_field(api: Api) -> None:
     schemas = (await api("GET", "/openapi/v3/api/v1")).body["components"]["schemas"]
-    assert schemas["io.k8s.api.core.v1.Container"]["properties"]["imagePullPolicy"]["enum"] == ["Always", "IfNotPresent", "Never"]
-    assert schemas["io.k8s.api.core.v1.ServiceSpec"]["properties"]["ipFamilies"]["items"]["enum"] == ["", "IPv4", "IPv6"]
+    assert schemas["io.k8s.api.core.v1.Container"]["properties"]["imagePullPolicy"]["enum"] == [
+        "Always",
+        "IfNotPresent",
+        "Never",
+    ]
+    assert schemas["io.k8s.api.core.v1.ServiceSpec"]["properties"]["ipFamilies"]["items"]["enum"] == [
+        "",
+        "IPv4",
+        "IPv6",
+    ]
 
 
 async def test_where_nothing_is_there_is_no_page(api: Api) -> None:
@@ -79,7 +91,11 @@ async def test_an_owner_is_named_once(api: Api) -> None:
 @pytest.mark.parametrize(
     ("path", "field", "why"),
     [
-        ("/api/v1/configmaps", "spec.x", '"spec.x" is not a known field selector: only "metadata.name", "metadata.namespace"'),
+        (
+            "/api/v1/configmaps",
+            "spec.x",
+            '"spec.x" is not a known field selector: only "metadata.name", "metadata.namespace"',
+        ),
         ("/api/v1/pods", "spec.x", "field label not supported: spec.x"),
         ("/api/v1/nodes", "metadata.namespace", "field label not supported: metadata.namespace"),
         ("/apis/batch/v1/jobs", "spec.x", 'field label "spec.x" not supported for Job'),

@@ -39,9 +39,19 @@ async def test_a_revision_sent_with_blanks_takes_only_the_same_bytes_and_can_be_
             await api("PATCH", f"{REVISIONS}/loose", {"revision": 4}, **PATCH),
             await api("PUT", f"{REVISIONS}/loose", revision("loose", 4, '{"a":"b"}')),
         ):
-            assert refused.body["message"] == 'ControllerRevision.apps "loose" is invalid: data: Invalid value: {"a":"b"}: field is immutable'
-        same = {"apiVersion": "apps/v1", "kind": "ControllerRevision", "metadata": {"name": "loose"}, "data": {"a": "b"}}
-        assert (await api("PATCH", f"{REVISIONS}/loose?fieldManager=a", same, content_type="application/apply-patch+yaml")).status == 200
+            assert (
+                refused.body["message"]
+                == 'ControllerRevision.apps "loose" is invalid: data: Invalid value: {"a":"b"}: field is immutable'
+            )
+        same = {
+            "apiVersion": "apps/v1",
+            "kind": "ControllerRevision",
+            "metadata": {"name": "loose"},
+            "data": {"a": "b"},
+        }
+        assert (
+            await api("PATCH", f"{REVISIONS}/loose?fieldManager=a", same, content_type="application/apply-patch+yaml")
+        ).status == 200
         assert (await api("DELETE", f"{REVISIONS}/loose")).status == 200
 
         await api("POST", REVISIONS, revision("tight", 1, '{"z":"x && y","a":1}'))

@@ -1,4 +1,6 @@
-"""Webhooks and aggregated APIs in the whole server. tests/component/test_extensions_beside_upstream.py compares much more, where the real one is installed."""
+"""Webhooks and aggregated APIs in the whole server. tests/component/test_extensions_beside_upstream.py compares much
+more, where the real one is installed.
+"""
 
 import asyncio
 import json
@@ -65,20 +67,34 @@ async def test_a_configuration_is_told_what_is_wrong_with_it(api: Api, other: Ex
 
 
 async def test_a_sidecar_gets_defaults_and_the_token_and_the_call_is_counted(api: Api, other: ExtensionServer) -> None:
-    sidecar = other.webhook("sidecar", patching(add("/spec/containers/-", {"name": "b", "image": "envoy"})), rule("pods"))
+    sidecar = other.webhook(
+        "sidecar", patching(add("/spec/containers/-", {"name": "b", "image": "envoy"})), rule("pods")
+    )
     await given(api, MUTATING, named("a", webhooks=[sidecar]))
     first, second = (await given(api, f"{CORE}/pods", named("a", spec=POD)))["spec"]["containers"]
     assert second == {**first, "name": "b", "image": "envoy"}
-    counted = 'webhook_request_total{code="200",name="sidecar.example.com",operation="CREATE",rejected="false",type="admit"} 1'
+    counted = (
+        'webhook_request_total{code="200",name="sidecar.example.com",operation="CREATE",rejected="false",type="admit"} '
+        "1"
+    )
     assert counted in (await api("GET", "/metrics")).body
 
 
-async def test_a_custom_object_is_shown_in_the_version_of_the_rule_and_pruned_afterwards(api: Api, other: ExtensionServer) -> None:
+async def test_a_custom_object_is_shown_in_the_version_of_the_rule_and_pruned_afterwards(
+    api: Api, other: ExtensionServer
+) -> None:
     schema = {"openAPIV3Schema": {"type": "object", "properties": {"size": {"type": "integer"}}}}
     versions = [{"name": name, "served": True, "storage": name == "v1", "schema": schema} for name in ("v1", "v2")]
-    spec = {"group": "a.example", "scope": "Cluster", "names": {"kind": "Node", "plural": "nodes"}, "versions": versions}
+    spec = {
+        "group": "a.example",
+        "scope": "Cluster",
+        "names": {"kind": "Node", "plural": "nodes"},
+        "versions": versions,
+    }
     await given(api, "/apis/apiextensions.k8s.io/v1/customresourcedefinitions", named("nodes.a.example", spec=spec))
-    sizing = other.webhook("size", patching(add("/size", 1), add("/unknown", 1)), rule("nodes", group="a.example", version="v1"))
+    sizing = other.webhook(
+        "size", patching(add("/size", 1), add("/unknown", 1)), rule("nodes", group="a.example", version="v1")
+    )
     await given(api, MUTATING, named("a", webhooks=[sizing]))
     async with asyncio.timeout(60):
         while (await api("GET", "/apis/a.example/v2/nodes")).status != 200:
@@ -92,7 +108,9 @@ async def test_a_custom_object_is_shown_in_the_version_of_the_rule_and_pruned_af
 
 async def test_a_service_without_endpoints_stops_all_but_the_repair(api: Api, other: ExtensionServer) -> None:
     address = (await given(api, f"{CORE}/services", named("a", spec={"ports": [{"port": 443}]})))["spec"]["clusterIP"]
-    down = other.webhook("down", answering(), rule("*/*", group="*"), clientConfig={"service": {"namespace": "default", "name": "a"}})
+    down = other.webhook(
+        "down", answering(), rule("*/*", group="*"), clientConfig={"service": {"namespace": "default", "name": "a"}}
+    )
     await given(api, MUTATING, named("a", webhooks=[down]))
     assert (await api("POST", f"{CORE}/configmaps", named("a"))).body["message"] == (
         'Internal error occurred: failed calling webhook "down.example.com": failed to call webhook: '
@@ -106,12 +124,25 @@ async def test_no_answer_of_a_webhook_makes_the_server_panic(api: Api, other: Ex
     await given(api, MUTATING, named("a", webhooks=[other.webhook("odd", answering(), rule("pods/*"))]))
     values = (None, {}, [], [None], "x", 1)
     behaviours = [
-        patching(add(path, value)) for path in ("", "/kind", "/metadata", "/metadata/managedFields", "/spec", "/status") for value in values
+        patching(add(path, value))
+        for path in ("", "/kind", "/metadata", "/metadata/managedFields", "/spec", "/status")
+        for value in values
     ]
-    behaviours += [answering(**{field: value}) for field in ("patch", "warnings", "auditAnnotations") for value in values]
+    behaviours += [
+        answering(**{field: value}) for field in ("patch", "warnings", "auditAnnotations") for value in values
+    ]
     behaviours += [answering(allowed=False, status={"details": value}) for value in values]
-    behaviours += [patching({}), patching({"op": 1, "path": 1}), lambda _: Raw(200, b"<html>"), lambda _: Raw(200, b"null")]
-    requests = [("POST", "", named("b", spec=POD)), ("PATCH", "/a", {"metadata": {"labels": {"a": "b"}}}), ("POST", "/a/eviction", named("a"))]
+    behaviours += [
+        patching({}),
+        patching({"op": 1, "path": 1}),
+        lambda _: Raw(200, b"<html>"),
+        lambda _: Raw(200, b"null"),
+    ]
+    requests = [
+        ("POST", "", named("b", spec=POD)),
+        ("PATCH", "/a", {"metadata": {"labels": {"a": "b"}}}),
+        ("POST", "/a/eviction", named("a")),
+    ]
     for index, behaviour in enumerate(behaviours):
         other.paths["/odd"] = behaviour
         for method, path, body in requests:
@@ -121,10 +152,17 @@ async def test_no_answer_of_a_webhook_makes_the_server_panic(api: Api, other: Ex
 
 
 async def test_a_node_gets_tokens_only_for_its_pods(api: Api) -> None:
-    rbac, node = "/apis/rbac.authorization.k8s.io/v1", {"Impersonate-User": "system:node:a", "Impersonate-Group": "system:nodes"}
-    await given(api, f"{rbac}/clusterroles", named("a", rules=[{"apiGroups": [""], "resources": ["*"], "verbs": ["*"]}]))
+    rbac, node = (
+        "/apis/rbac.authorization.k8s.io/v1",
+        {"Impersonate-User": "system:node:a", "Impersonate-Group": "system:nodes"},
+    )
+    await given(
+        api, f"{rbac}/clusterroles", named("a", rules=[{"apiGroups": [""], "resources": ["*"], "verbs": ["*"]}])
+    )
     subjects = [{"kind": "Group", "name": "system:nodes"}]
-    await given(api, f"{rbac}/clusterrolebindings", named("a", roleRef={"kind": "ClusterRole", "name": "a"}, subjects=subjects))
+    await given(
+        api, f"{rbac}/clusterrolebindings", named("a", roleRef={"kind": "ClusterRole", "name": "a"}, subjects=subjects)
+    )
     api.app.identity.issuer = object()  # never reached
     refused = await api("POST", f"{CORE}/serviceaccounts/default/token", {"spec": {}}, **node)
     assert refused.body["message"].endswith("node requested token not bound to a pod")
@@ -132,9 +170,15 @@ async def test_a_node_gets_tokens_only_for_its_pods(api: Api) -> None:
 
 def test_the_user_whose_name_fits_best_speaks_to_a_webhook(tmp_path: Path) -> None:
     users = [{"name": name, "user": {"token": name}} for name in ("a.b.svc", "*.b.svc:8443", "*")]
-    (tmp_path / "users").write_text(json.dumps({"users": [*users, {"name": "old", "user": {"username": "a", "password": "b"}}]}))
+    (tmp_path / "users").write_text(
+        json.dumps({"users": [*users, {"name": "old", "user": {"username": "a", "password": "b"}}]})
+    )
     credentials = Credentials(str(tmp_path / "users"))
-    assert [credentials.towards(Address("a.b.svc", port)).config.token for port in (443, 8443, 9443)] == ["a.b.svc", "*.b.svc:8443", "*"]
+    assert [credentials.towards(Address("a.b.svc", port)).config.token for port in (443, 8443, 9443)] == [
+        "a.b.svc",
+        "*.b.svc:8443",
+        "*",
+    ]
     assert credentials.towards(Address("old", 443)).headers == {"Authorization": "Basic YTpi"}
 
 
@@ -142,9 +186,14 @@ async def test_an_image_policy_needs_a_configuration_and_fails_closed(tmp_path: 
     def serving(**policy: Any) -> Any:
         plugins = [{"name": "ImagePolicyWebhook", "configuration": {"imagePolicy": policy}}] if policy else []
         (tmp_path / "admission").write_text(
-            json.dumps({"apiVersion": "apiserver.config.k8s.io/v1", "kind": "AdmissionConfiguration", "plugins": plugins})
+            json.dumps(
+                {"apiVersion": "apiserver.config.k8s.io/v1", "kind": "AdmissionConfiguration", "plugins": plugins}
+            )
         )
-        flags = ["--enable-admission-plugins=ImagePolicyWebhook", f"--admission-control-config-file={tmp_path / 'admission'}"]
+        flags = [
+            "--enable-admission-plugins=ImagePolicyWebhook",
+            f"--admission-control-config-file={tmp_path / 'admission'}",
+        ]
         return api_in_process.serving(tmp_path, flags)
 
     backend = tmp_path / "backend"
@@ -156,7 +205,11 @@ async def test_an_image_policy_needs_a_configuration_and_fails_closed(tmp_path: 
         with pytest.raises(StartupError, match=text):
             await serving(**policy).__aenter__()
     clusters = [{"name": "a", "cluster": {"server": other.nobody["url"]}}]
-    backend.write_text(json.dumps({"clusters": clusters, "contexts": [{"name": "a", "context": {"cluster": "a"}}], "current-context": "a"}))
+    backend.write_text(
+        json.dumps(
+            {"clusters": clusters, "contexts": [{"name": "a", "context": {"cluster": "a"}}], "current-context": "a"}
+        )
+    )
     async with serving(kubeConfigFile=str(backend)) as api:
         refused = await api("POST", f"{CORE}/pods", named("a", spec=POD))
         await api.app.webhooks.connections.close()
@@ -171,15 +224,26 @@ async def test_an_aggregated_server_that_talks_nonsense_spoils_no_document(api: 
     await given(api, f"{CORE}/services", named(SERVICE, spec={"type": "ExternalName", "externalName": "localhost"}))
     way = {"service": {"namespace": "default", "name": SERVICE, "port": other.server_port}, "caBundle": other.ca_bundle}
     for version, priority in (("v1beta1", 100), ("v1", 50)):
-        spec = {"group": "zoo.example", "version": version, "groupPriorityMinimum": 17750, "versionPriority": priority, **way}
+        spec = {
+            "group": "zoo.example",
+            "version": version,
+            "groupPriorityMinimum": 17750,
+            "versionPriority": priority,
+            **way,
+        }
         await given(api, services, named(f"{version}.zoo.example", spec=spec))
     cacher = api.app.core.resources.by_group("apiregistration.k8s.io", "apiservices").store.cacher
     async with Scope() as scope, asyncio.timeout(60):
         scope.start(api.app.aggregator.run())
         while not all(b"Passed" in one.data for one in cacher.items.values()):
             await cacher.wait_changed(cacher.end, asyncio.get_running_loop().time() + 60)
-    listed = (await api("GET", "/apis", Accept="application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList")).body["items"]
+    listed = (
+        await api("GET", "/apis", Accept="application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList")
+    ).body["items"]
     groups = {one["metadata"]["name"]: one["versions"] for one in listed}
     assert list(groups).index("apps") < list(groups).index("zoo.example") < list(groups).index("authentication.k8s.io")
-    assert [(one["version"], one["freshness"]) for one in groups["zoo.example"]] == [("v1beta1", "Current"), ("v1", "Stale")]
+    assert [(one["version"], one["freshness"]) for one in groups["zoo.example"]] == [
+        ("v1beta1", "Current"),
+        ("v1", "Stale"),
+    ]
     assert (await api("GET", "/openapi/v2")).status == 200

@@ -1,4 +1,7 @@
-"""What becomes of what people write: typed decoding, the four kinds of patches, who owns which field. The words are upstream's."""
+"""What becomes of what people write: typed decoding, the four kinds of patches, who owns which field.
+
+The words are upstream's.
+"""
 
 from collections.abc import AsyncIterator
 from pathlib import Path
@@ -13,7 +16,8 @@ from kubette.apimachinery.objects import Object
 MAPS = "/api/v1/namespaces/default/configmaps"
 DEPLOYMENTS = "/apis/apps/v1/namespaces/default/deployments"
 APPLY, MERGE, STRATEGIC, JSON_PATCH = (
-    f"application/{name}" for name in ("apply-patch+yaml", "merge-patch+json", "strategic-merge-patch+json", "json-patch+json")
+    f"application/{name}"
+    for name in ("apply-patch+yaml", "merge-patch+json", "strategic-merge-patch+json", "json-patch+json")
 )
 
 
@@ -53,7 +57,9 @@ async def apply(api: Api, path: str, obj: Object, manager: str = "x", **query: s
 
 
 async def test_null_in_a_map_or_list_is_the_zero_value_of_its_type(api: Api) -> None:
-    made = await api("POST", DEPLOYMENTS, deployment(resources={"limits": {"cpu": None}}, command=[None], livenessProbe=None))
+    made = await api(
+        "POST", DEPLOYMENTS, deployment(resources={"limits": {"cpu": None}}, command=[None], livenessProbe=None)
+    )
     assert container(made)["resources"] == {"limits": {"cpu": "0"}}
     assert container(made)["command"] == [""]
     assert "livenessProbe" not in container(made)
@@ -61,11 +67,19 @@ async def test_null_in_a_map_or_list_is_the_zero_value_of_its_type(api: Api) -> 
 
 async def test_a_wrong_type_under_apply_names_object_and_field(api: Api) -> None:
     for obj, path, text in (
-        (config_map(data={"port": 80}), f"{MAPS}/a", "(/a; /v1, Kind=ConfigMap): .data.port: expected string, got &value.valueUnstructured{Value:80}"),
+        (config_map(data={"port": 80}), f"{MAPS}/a", (
+            "(/a; /v1, Kind=ConfigMap): .data.port: expected string, got &value.valueUnstructured{Value:80}"
+        )),
         (config_map(data=["x"]), f"{MAPS}/a", "(/a; /v1, Kind=ConfigMap): .data: expected map, got &{[x]}"),
         (config_map(foo=1), f"{MAPS}/a", "(/a; /v1, Kind=ConfigMap): .foo: field not declared in schema"),
-        (deployment(tty="yes"), f"{DEPLOYMENTS}/web", '(/web; apps/v1, Kind=Deployment): .spec.template.spec.containers[name="c"].tty: expected boolean, got &{yes}'),
-        (deployment(("a", "1"), ("a", "2")), f"{DEPLOYMENTS}/web", '(/web; apps/v1, Kind=Deployment): .spec.template.spec.containers[name="c"].env: duplicate entries for key [name="a"]'),
+        (deployment(tty="yes"), f"{DEPLOYMENTS}/web", (
+            '(/web; apps/v1, Kind=Deployment): .spec.template.spec.containers[name="c"].tty: expected '
+            'boolean, got &{yes}'
+        )),
+        (deployment(("a", "1"), ("a", "2")), f"{DEPLOYMENTS}/web", (
+            '(/web; apps/v1, Kind=Deployment): .spec.template.spec.containers[name="c"].env: duplicate entries '
+            'for key [name="a"]'
+        )),
     ):  # fmt: skip
         answer = await apply(api, path, obj, fieldValidation="Ignore")
         assert (answer.status, answer.body["message"]) == (400, f"failed to create typed patch object {text}")
@@ -77,11 +91,17 @@ async def test_a_wrong_type_under_apply_names_object_and_field(api: Api) -> None
 async def test_a_wrong_type_in_a_patch_is_told_by_the_patch(api: Api) -> None:
     await api("POST", MAPS, config_map())
     for content_type, body, text in (
-        (STRATEGIC, {"data": {"a": 1}}, ' "" is invalid: patch: Invalid value: "map[data:map[a:1]]": cannot convert int64 to string'),
+        (STRATEGIC, {"data": {"a": 1}}, (
+            ' "" is invalid: patch: Invalid value: "map[data:map[a:1]]": cannot convert int64 to string'
+        )),
         (STRATEGIC, {"data": 7}, ' "" is invalid: patch: Invalid value: "map[data:7]": cannot restore map from int64'),
         (MERGE, {"data": {"a": 1}}, "json: cannot unmarshal number into Go struct field ConfigMap.data of type string"),
-        (JSON_PATCH, [{"op": "add", "path": "/data", "value": 7}], "json: cannot unmarshal number into Go struct field ConfigMap.data of type map[string]string"),
-        (JSON_PATCH, [{"op": "remove", "path": "/data/x"}], "the server rejected our request due to an error in our request"),
+        (JSON_PATCH, [{"op": "add", "path": "/data", "value": 7}], (
+            "json: cannot unmarshal number into Go struct field ConfigMap.data of type map[string]string"
+        )),
+        (JSON_PATCH, [{"op": "remove", "path": "/data/x"}], (
+            "the server rejected our request due to an error in our request"
+        )),
     ):  # fmt: skip
         answer = await api("PATCH", f"{MAPS}/a", body, content_type=content_type)
         assert (answer.status, answer.body["message"].endswith(text)) == (422, True), answer.body
@@ -92,29 +112,63 @@ async def test_unknown_and_repeated_fields_of_patches_are_refused_told_or_ignore
     body = b'{"data":{"z":"1","z":"2"},"foo":1}'
     for content_type in (MERGE, STRATEGIC):
         answers = [
-            await api("PATCH", f"{MAPS}/a", body, content_type=content_type, query={"fieldValidation": how}) for how in ("Strict", "Warn", "Ignore")
+            await api("PATCH", f"{MAPS}/a", body, content_type=content_type, query={"fieldValidation": how})
+            for how in ("Strict", "Warn", "Ignore")
         ]
         assert [answer.status for answer in answers] == [422, 200, 200]
-        assert answers[0].body["message"].endswith('strict decoding error: duplicate field "data.z", unknown field "foo"')
+        assert (
+            answers[0].body["message"].endswith('strict decoding error: duplicate field "data.z", unknown field "foo"')
+        )
         assert [answer.warnings for answer in answers[1:]] == [['duplicate field "data.z"', 'unknown field "foo"'], []]
     repeated = b"apiVersion: v1\nkind: ConfigMap\ndata:\n  a: '1'\n  a: '2'\n"
     answer = await api("PATCH", f"{MAPS}/a", repeated, content_type=APPLY, query={"fieldManager": "x"})
-    assert (answer.status, answer.body["data"]["a"], answer.warnings) == (200, "2", ['line 5: key "a" already set in map'])
+    assert (answer.status, answer.body["data"]["a"], answer.warnings) == (
+        200,
+        "2",
+        ['line 5: key "a" already set in map'],
+    )
 
 
 async def test_apply_replaces_items_that_a_list_has_twice(api: Api) -> None:
-    """`create` takes an environment that names a variable twice. Nobody can own one of the two; who applies the variable replaces both."""
-    await api("POST", DEPLOYMENTS, deployment(("a", "1"), ("b", "1"), ("a", "2"), ("c", "3")), query={"fieldManager": "creator"})
+    """`create` takes an environment that names a variable twice.
+
+    Nobody can own one of the two; who applies the variable replaces both.
+    """
+    await api(
+        "POST",
+        DEPLOYMENTS,
+        deployment(("a", "1"), ("b", "1"), ("a", "2"), ("c", "3")),
+        query={"fieldManager": "creator"},
+    )
     path = f"{DEPLOYMENTS}/web"
-    assert environment(await apply(api, path, deployment(("c", "3")))) == [("a", "1"), ("b", "1"), ("a", "2"), ("c", "3")]
+    assert environment(await apply(api, path, deployment(("c", "3")))) == [
+        ("a", "1"),
+        ("b", "1"),
+        ("a", "2"),
+        ("c", "3"),
+    ]
     conflict = await apply(api, path, deployment(("c", "3"), ("a", "7")))
-    assert conflict.body["message"].endswith('conflict with "creator" using apps/v1: .spec.template.spec.containers[name="c"].env[name="a"]')
-    assert environment(await apply(api, path, deployment(("c", "3"), ("a", "7")), force="true")) == [("b", "1"), ("c", "3"), ("a", "7")]
+    assert conflict.body["message"].endswith(
+        'conflict with "creator" using apps/v1: .spec.template.spec.containers[name="c"].env[name="a"]'
+    )
+    assert environment(await apply(api, path, deployment(("c", "3"), ("a", "7")), force="true")) == [
+        ("b", "1"),
+        ("c", "3"),
+        ("a", "7"),
+    ]
 
 
 async def test_a_strategic_merge_keeps_items_of_one_key_together(api: Api) -> None:
     await api("POST", DEPLOYMENTS, deployment(("a", "1"), ("d", "1"), ("a", "2"), ("c", "3")))
-    change = {"spec": {"template": {"spec": {"containers": [{"name": "c", "env": [{"name": "e", "value": "1"}, {"name": "c", "value": "4"}]}]}}}}
+    change = {
+        "spec": {
+            "template": {
+                "spec": {
+                    "containers": [{"name": "c", "env": [{"name": "e", "value": "1"}, {"name": "c", "value": "4"}]}]
+                }
+            }
+        }
+    }
     answer = await api("PATCH", f"{DEPLOYMENTS}/web", change, content_type=STRATEGIC)
     assert environment(answer) == [("e", "1"), ("a", "1"), ("a", "2"), ("d", "1"), ("c", "4")]
 
@@ -124,17 +178,33 @@ async def test_who_applies_an_object_does_not_own_its_status(api: Api) -> None:
     (entry,) = answer.body["metadata"]["managedFields"]
     assert answer.body["status"] == {}
     assert set(entry["fieldsV1"]) == {"f:spec"}
-    answer = await apply(api, f"{DEPLOYMENTS}/web/status", {"apiVersion": "apps/v1", "kind": "Deployment", "status": {"replicas": 3}}, "y")
-    assert [set(entry["fieldsV1"]) for entry in answer.body["metadata"]["managedFields"] if entry["manager"] == "y"] == [{"f:status"}]
+    answer = await apply(
+        api,
+        f"{DEPLOYMENTS}/web/status",
+        {"apiVersion": "apps/v1", "kind": "Deployment", "status": {"replicas": 3}},
+        "y",
+    )
+    assert [
+        set(entry["fieldsV1"]) for entry in answer.body["metadata"]["managedFields"] if entry["manager"] == "y"
+    ] == [{"f:status"}]
 
 
 async def test_a_body_that_is_no_object_is_quoted(api: Api) -> None:
     unrecognized = "the object provided is unrecognized (must be of type ConfigMap): "
     for body, text in (
         (b"{", f"{unrecognized}couldn't get version/kind; json parse error: unexpected end of JSON input ({{)"),
-        (b'{"a":nul}', f"{unrecognized}couldn't get version/kind; json parse error: invalid character '}}' in literal null (expecting 'l') ({{\"a\":nul}})"),
-        (b'{"apiVersion":"v1","kind":"Secret"}', 'Secret in version "v1" cannot be handled as a ConfigMap: converting (v1.Secret) to (core.ConfigMap): unknown conversion'),
-        (b'{"apiVersion":"v2"}', 'ConfigMap in version "v2" cannot be handled as a ConfigMap: no kind "ConfigMap" is registered for version "v2" in scheme "pkg/api/legacyscheme/scheme.go:30"'),
+        (b'{"a":nul}', (
+            f"{unrecognized}couldn't get version/kind; json parse error: invalid character '}}' in literal null "
+            "(expecting 'l') ({\"a\":nul})"
+        )),
+        (b'{"apiVersion":"v1","kind":"Secret"}', (
+            'Secret in version "v1" cannot be handled as a ConfigMap: converting (v1.Secret) to (core.ConfigMap): '
+            'unknown conversion'
+        )),
+        (b'{"apiVersion":"v2"}', (
+            'ConfigMap in version "v2" cannot be handled as a ConfigMap: no kind "ConfigMap" is registered for version '
+            '"v2" in scheme "pkg/api/legacyscheme/scheme.go:30"'
+        )),
     ):  # fmt: skip
         answer = await api("POST", MAPS, body)
         assert (answer.status, answer.body["message"]) == (400, text)
@@ -165,10 +235,16 @@ async def test_a_job_that_is_deleted_without_a_policy_leaves_its_pods(api: Api) 
 
 
 async def test_a_name_that_a_deleted_object_still_holds_is_told_so(api: Api) -> None:
-    maps, held = "/api/v1/namespaces/default/configmaps", {"metadata": {"name": "held", "finalizers": ["example.com/a"]}}
+    maps, held = (
+        "/api/v1/namespaces/default/configmaps",
+        {"metadata": {"name": "held", "finalizers": ["example.com/a"]}},
+    )
     await api("POST", maps, held)
     assert (await api("POST", maps, held)).body["message"] == 'configmaps "held" already exists'
     await api("DELETE", f"{maps}/held")
     for query in ({}, {"dryRun": "All"}):
         refused = (await api("POST", maps, held, query=query)).body
-        assert (refused["reason"], refused["message"]) == ("AlreadyExists", 'object is being deleted: configmaps "held" already exists')
+        assert (refused["reason"], refused["message"]) == (
+            "AlreadyExists",
+            'object is being deleted: configmaps "held" already exists',
+        )

@@ -23,16 +23,24 @@ def signing_request() -> bytes:
 
 
 @pytest.mark.needs("openssl")
-@pytest.mark.parametrize("usages", [["client auth"], ["digital signature", "client auth"], ["digital signature", "key encipherment", "client auth"]])
+@pytest.mark.parametrize(
+    "usages",
+    [["client auth"], ["digital signature", "client auth"], ["digital signature", "key encipherment", "client auth"]],
+)
 def test_a_client_certificate_is_one_for_openssl(tmp_path: Path, usages: list[str]) -> None:
     ca = MadeAuthority(tmp_path, "ca")
     certificate = tmp_path / "jane.crt"
     certificate.write_bytes(Authority(ca.cert, ca.key).sign(signing_request(), usages, 86400, SYSTEM_CLOCK.wall()))
     done = subprocess.run(
-        ["openssl", "verify", "-purpose", "sslclient", "-CAfile", ca.cert, str(certificate)], capture_output=True, text=True, check=False
+        ["openssl", "verify", "-purpose", "sslclient", "-CAfile", ca.cert, str(certificate)],
+        capture_output=True,
+        text=True,
+        check=False,
     )
     assert done.returncode == 0, done.stdout + done.stderr
-    text = subprocess.run(["openssl", "x509", "-in", str(certificate), "-noout", "-text"], capture_output=True, text=True, check=True).stdout
+    text = subprocess.run(
+        ["openssl", "x509", "-in", str(certificate), "-noout", "-text"], capture_output=True, text=True, check=True
+    ).stdout
     assert ("X509v3 Key Usage" in text) == ("digital signature" in usages)
 
 

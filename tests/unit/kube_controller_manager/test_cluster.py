@@ -106,7 +106,9 @@ def test_taints_follow_conditions_and_those_of_others_stay() -> None:
         ("node.kubernetes.io/unreachable", "NoSchedule"),
     ]
     well = node("True", taints)
-    assert lifecycle.with_taints(well, lifecycle.no_schedule_keys(well), lifecycle.no_execute_key(well), NOW) == [foreign]
+    assert lifecycle.with_taints(well, lifecycle.no_schedule_keys(well), lifecycle.no_execute_key(well), NOW) == [
+        foreign
+    ]
     assert lifecycle.with_taints(node("True", [foreign]), [], None, NOW) is None
     cordoned = {**node(), "spec": {"unschedulable": True}}
     assert lifecycle.no_schedule_keys(cordoned) == ["node.kubernetes.io/unschedulable"]
@@ -143,7 +145,11 @@ def test_the_old_timeout_is_that_of_pods_which_say_nothing_themselves() -> None:
     unreachable = {"key": "node.kubernetes.io/unreachable", "effect": "NoExecute"}
     default = {**unreachable, "operator": "Exists", "tolerationSeconds": 300}
     own = {**default, "tolerationSeconds": 60}
-    assert [eviction.stay_s([unreachable], eviction.with_timeout([one], timeout_s)) for one in (default, own) for timeout_s in (300, 20)] == [
+    assert [
+        eviction.stay_s([unreachable], eviction.with_timeout([one], timeout_s))
+        for one in (default, own)
+        for timeout_s in (300, 20)
+    ] == [
         300,
         20,
         60,
@@ -264,10 +270,16 @@ def test_only_a_nodes_plain_identity_is_approved() -> None:
             requests.validate_kubelet_client(bad, wanted)
     csr = {
         "metadata": {"name": "c"},
-        "spec": {"signerName": requests.KUBE_APISERVER_CLIENT_KUBELET, "usages": sorted(usages), "username": "system:node:n1"},
+        "spec": {
+            "signerName": requests.KUBE_APISERVER_CLIENT_KUBELET,
+            "usages": sorted(usages),
+            "username": "system:node:n1",
+        },
     }
     assert requests.is_self_node_client(csr, good)
-    assert not requests.is_self_node_client({**csr, "spec": {**csr["spec"], "username": "system:bootstrap:abcdef"}}, good)
+    assert not requests.is_self_node_client(
+        {**csr, "spec": {**csr["spec"], "username": "system:bootstrap:abcdef"}}, good
+    )
 
 
 def secret(**fields: str) -> Object:
@@ -277,7 +289,10 @@ def secret(**fields: str) -> Object:
         "usage-bootstrap-signing": "true",
         **{k.replace("_", "-"): v for k, v in fields.items()},
     }
-    return {"metadata": {"name": "bootstrap-token-abcdef"}, "data": {k: base64.b64encode(v.encode()).decode() for k, v in data.items()}}
+    return {
+        "metadata": {"name": "bootstrap-token-abcdef"},
+        "data": {k: base64.b64encode(v.encode()).decode() for k, v in data.items()},
+    }
 
 
 def test_only_living_signing_tokens_sign() -> None:
@@ -299,7 +314,9 @@ def owned(uid: str, *owner_uids: str, finalizers: tuple[str, ...] = (), block: b
         "name": uid,
         "uid": uid,
         "namespace": "d",
-        "ownerReferences": [{"uid": o, "kind": "Pod", "apiVersion": "v1", "name": o, "blockOwnerDeletion": block} for o in owner_uids],
+        "ownerReferences": [
+            {"uid": o, "kind": "Pod", "apiVersion": "v1", "name": o, "blockOwnerDeletion": block} for o in owner_uids
+        ],
     }
     if finalizers:
         metadata |= {"finalizers": list(finalizers), "deletionTimestamp": "2026-01-01T00:00:00Z"}
@@ -348,7 +365,12 @@ def test_a_quota_counts_requests_of_living_pods_and_objects_by_name() -> None:
     quota = {"spec": {"hard": {"pods": "10", "requests.cpu": "4", "memory": "8Gi", "count/deployments.apps": "5"}}}
     assert usage.needed_resources(quota["spec"]["hard"]) == {"pods", "deployments.apps"}
     contents = {"pods": [pod, pod, done], "deployments.apps": [{"metadata": {"name": "d"}}]}
-    assert usage.used(quota, contents) == {"pods": "2", "requests.cpu": "1", "memory": "2Gi", "count/deployments.apps": "1"}
+    assert usage.used(quota, contents) == {
+        "pods": "2",
+        "requests.cpu": "1",
+        "memory": "2Gi",
+        "count/deployments.apps": "1",
+    }
 
 
 def test_a_budget_allows_what_is_healthy_beyond_what_must_be() -> None:

@@ -1,4 +1,6 @@
-"""Deployments and ReplicaSets as stories: the pure plans against a small model of the API server and perfect kubelets."""
+"""Deployments and ReplicaSets as stories: the pure plans against a small model of the API server and
+perfect kubelets.
+"""
 
 import copy
 from typing import Any
@@ -18,7 +20,10 @@ def deployment(replicas: int = 3, image: str = "nginx:1", **spec: Any) -> Object
         "spec": {
             "replicas": replicas,
             "selector": {"matchLabels": {"app": "web"}},
-            "template": {"metadata": {"labels": {"app": "web"}}, "spec": {"containers": [{"name": "c", "image": image}]}},
+            "template": {
+                "metadata": {"labels": {"app": "web"}},
+                "spec": {"containers": [{"name": "c", "image": image}]},
+            },
             "strategy": {"type": "RollingUpdate", "rollingUpdate": {"maxSurge": "25%", "maxUnavailable": "25%"}},
             "revisionHistoryLimit": 10,
             "progressDeadlineSeconds": 600,
@@ -44,7 +49,12 @@ class World:
         for rs in self.sets:
             size = rs["spec"]["replicas"]
             ready = 0 if self.image(rs) in self.stuck else size
-            rs["status"] = {"replicas": size, "readyReplicas": ready, "availableReplicas": ready, "observedGeneration": 1}
+            rs["status"] = {
+                "replicas": size,
+                "readyReplicas": ready,
+                "availableReplicas": ready,
+                "observedGeneration": 1,
+            }
 
     def step(self) -> bool:
         """One plan carried out; returns whether it changed anything."""
@@ -54,7 +64,11 @@ class World:
         changed = bool(decided.create or decided.resize or decided.delete or decided.revision)
         if decided.create:
             rs = copy.deepcopy(decided.create)
-            rs["metadata"] |= {"uid": rs["metadata"]["name"], "creationTimestamp": f"2026-01-01T00:00:{len(self.sets):02d}Z", "generation": 1}
+            rs["metadata"] |= {
+                "uid": rs["metadata"]["name"],
+                "creationTimestamp": f"2026-01-01T00:00:{len(self.sets):02d}Z",
+                "generation": 1,
+            }
             self.sets.append(rs)
             self.log.append(f"create {self.image(rs)} {rs['spec']['replicas']}")
         for change in decided.resize:
@@ -146,7 +160,12 @@ def test_recreate_waits_for_the_old_pods_to_end() -> None:
     assert world.log[-1] == "nginx:1 3>0"
     old = world.sets[0]
     ref = {"controller": True, "kind": "ReplicaSet", "uid": old["metadata"]["uid"], "name": old["metadata"]["name"]}
-    still_there = [{"metadata": {"name": "p", "ownerReferences": [ref], "deletionTimestamp": "2026-01-01T00:00:00Z"}, "status": {"phase": "Running"}}]
+    still_there = [
+        {
+            "metadata": {"name": "p", "ownerReferences": [ref], "deletionTimestamp": "2026-01-01T00:00:00Z"},
+            "status": {"phase": "Running"},
+        }
+    ]
     assert plan.plan_deployment(world.deployment, world.sets, still_there, NOW).create is None
     assert plan.plan_deployment(world.deployment, world.sets, [], NOW).create is not None
 
@@ -185,7 +204,13 @@ def test_old_sets_beyond_the_history_limit_go_when_the_rollout_is_complete() -> 
 
 @pytest.mark.parametrize(
     ("replicas", "surge", "unavailable", "resolved"),
-    [(4, "25%", "25%", (1, 1)), (3, "25%", "25%", (1, 0)), (1, 0, 0, (0, 1)), (10, "50%", 2, (5, 2)), (2, 0, "10%", (0, 1))],
+    [
+        (4, "25%", "25%", (1, 1)),
+        (3, "25%", "25%", (1, 0)),
+        (1, 0, 0, (0, 1)),
+        (10, "50%", 2, (5, 2)),
+        (2, 0, "10%", (0, 1)),
+    ],
 )
 def test_fenceposts(replicas: int, surge: int | str, unavailable: int | str, resolved: tuple[int, int]) -> None:
     strategy = {"type": "RollingUpdate", "rollingUpdate": {"maxSurge": surge, "maxUnavailable": unavailable}}
@@ -201,12 +226,23 @@ def test_the_hash_depends_on_the_template_and_the_collision_count_alone() -> Non
     assert conditions.has_deadline(deployment())
 
 
-def pod(name: str, phase: str = "Running", ready: bool = True, node: str = "n1", since: str = "2026-01-01T00:00:00Z", cost: str = "") -> Object:
+def pod(
+    name: str,
+    phase: str = "Running",
+    ready: bool = True,
+    node: str = "n1",
+    since: str = "2026-01-01T00:00:00Z",
+    cost: str = "",
+) -> Object:
     metadata: Object = {"name": name, "creationTimestamp": since}
     if cost:
         metadata["annotations"] = {"controller.kubernetes.io/pod-deletion-cost": cost}
     condition = {"type": "Ready", "status": "True" if ready else "False", "lastTransitionTime": since}
-    return {"metadata": metadata, "spec": {"nodeName": node} if node else {}, "status": {"phase": phase, "conditions": [condition]}}
+    return {
+        "metadata": metadata,
+        "spec": {"nodeName": node} if node else {},
+        "status": {"phase": phase, "conditions": [condition]},
+    }
 
 
 def test_a_replica_set_deletes_the_least_useful_pods_first() -> None:

@@ -16,7 +16,12 @@ SETTINGS = Settings(NOW)
 
 
 def pod(
-    name: str, cpu: str | None = "1000m", age_s: float = 3600.0, ready: str = "True", phase: str = "Running", ready_for_s: float = 3000.0
+    name: str,
+    cpu: str | None = "1000m",
+    age_s: float = 3600.0,
+    ready: str = "True",
+    phase: str = "Running",
+    ready_for_s: float = 3000.0,
 ) -> Object:
     resources = {"requests": {"cpu": cpu}} if cpu else {}
     stamps = [timestamps.format_time(NOW - age) for age in (age_s, min(ready_for_s, age_s))]
@@ -34,7 +39,9 @@ def values(**milli: int) -> dict[str, Value]:
 
 def test_the_ratio_of_use_to_target_decides() -> None:
     three = [pod(name) for name in "abc"]
-    assert replicas.by_utilization(3, 30, three, values(a=300, b=500, c=700), "cpu", SETTINGS) == replicas.Proposal(5, 50, 500)
+    assert replicas.by_utilization(3, 30, three, values(a=300, b=500, c=700), "cpu", SETTINGS) == replicas.Proposal(
+        5, 50, 500
+    )
     assert replicas.by_utilization(3, 50, three, values(a=100, b=300, c=500), "cpu", SETTINGS).replicas == 2
     # Within a tenth of the target nothing moves.
     assert replicas.by_utilization(3, 100, three, values(a=1010, b=1030, c=1020), "cpu", SETTINGS).replicas == 3
@@ -73,7 +80,9 @@ def test_one_value_for_the_whole() -> None:
 @given(st.integers(1, 40), st.integers(1, 2000), st.integers(10, 200))
 def test_equal_pods_settle_where_each_does_its_share(count: int, milli: int, target: int) -> None:
     pods = [pod(f"p{i}") for i in range(count)]
-    found = replicas.by_utilization(count, target, pods, {f"p{i}": Value(milli, NOW) for i in range(count)}, "cpu", SETTINGS)
+    found = replicas.by_utilization(
+        count, target, pods, {f"p{i}": Value(milli, NOW) for i in range(count)}, "cpu", SETTINGS
+    )
     utilization = milli * count * 100 // (1000 * count)
     expected = count if 0.9 <= utilization / target <= 1.1 else math.ceil(utilization / target * count)
     assert found.replicas == expected
@@ -82,7 +91,9 @@ def test_equal_pods_settle_where_each_does_its_share(count: int, milli: int, tar
 # Windows and policies
 
 
-def normalized(spec: Object, current: int, desired: int, history: behavior.History | None = None, now: float = NOW) -> behavior.Outcome:
+def normalized(
+    spec: Object, current: int, desired: int, history: behavior.History | None = None, now: float = NOW
+) -> behavior.Outcome:
     return behavior.normalize({"maxReplicas": 100, **spec}, history or behavior.History(), current, desired, now, 300.0)
 
 
@@ -113,7 +124,14 @@ def test_shrinking_waits_for_the_window() -> None:
 
 
 def test_policies_of_ones_own() -> None:
-    slow = {"behavior": {"scaleDown": {"stabilizationWindowSeconds": 0, "policies": [{"type": "Pods", "value": 1, "periodSeconds": 60}]}}}
+    slow = {
+        "behavior": {
+            "scaleDown": {
+                "stabilizationWindowSeconds": 0,
+                "policies": [{"type": "Pods", "value": 1, "periodSeconds": 60}],
+            }
+        }
+    }
     assert normalized(slow, 5, 1).replicas == 4
     never = {"behavior": {"scaleDown": {"stabilizationWindowSeconds": 0, "selectPolicy": "Disabled"}}}
     assert normalized(never, 5, 1).replicas == 5

@@ -1,4 +1,6 @@
-"""Whatever happens to a job and its pods, the controller writes only what the API server takes: a refused status would hold the job for ever."""
+"""Whatever happens to a job and its pods, the controller writes only what the API server takes: a refused status would
+hold the job for ever.
+"""
 
 import random
 
@@ -44,8 +46,12 @@ def test_every_status_of_a_history_is_valid(spec: Object) -> None:
         for step in range(20):
             decided = plan.plan_job(obj, pods, True, now)
             if decided.status is not None:
-                written = obj | {"status": objects.without_zeros(decided.status, "active", "succeeded", "failed", "completedIndexes")}
-                assert list(map(str, job_status.validate(written, obj, NEWEST_MINOR))) == [], f"seed {seed}, step {step}"
+                written = obj | {
+                    "status": objects.without_zeros(decided.status, "active", "succeeded", "failed", "completedIndexes")
+                }
+                assert list(map(str, job_status.validate(written, obj, NEWEST_MINOR))) == [], (
+                    f"seed {seed}, step {step}"
+                )
                 obj = written
             for pod in decided.release + decided.discard:
                 pod["metadata"]["finalizers"] = []

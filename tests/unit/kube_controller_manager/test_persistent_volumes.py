@@ -1,4 +1,7 @@
-"""Claims and volumes: which volume a claim gets, what becomes of both, and what the scheduler makes of it. Stories of the pure parts."""
+"""Claims and volumes: which volume a claim gets, what becomes of both, and what the scheduler makes of it.
+
+Stories of the pure parts.
+"""
 
 from typing import Any
 
@@ -15,14 +18,31 @@ from kubette.kube_scheduler.node_info import NodeInfo
 from kubette.kube_scheduler.plugins import volume_binding, volume_restrictions
 
 
-def volume(name: str, size: str = "1Gi", modes: tuple[str, ...] = ("ReadWriteOnce",), phase: str = "Available", **spec: Any) -> Object:
-    body = {"capacity": {"storage": size}, "accessModes": list(modes), "hostPath": {"path": f"/tmp/{name}"}, "volumeMode": "Filesystem", **spec}
+def volume(
+    name: str, size: str = "1Gi", modes: tuple[str, ...] = ("ReadWriteOnce",), phase: str = "Available", **spec: Any
+) -> Object:
+    body = {
+        "capacity": {"storage": size},
+        "accessModes": list(modes),
+        "hostPath": {"path": f"/tmp/{name}"},
+        "volumeMode": "Filesystem",
+        **spec,
+    }
     return {"metadata": {"name": name, "resourceVersion": "1"}, "spec": body, "status": {"phase": phase}}
 
 
 def claim(name: str = "data", size: str = "1Gi", modes: tuple[str, ...] = ("ReadWriteOnce",), **spec: Any) -> Object:
-    body = {"resources": {"requests": {"storage": size}}, "accessModes": list(modes), "volumeMode": "Filesystem", **spec}
-    return {"metadata": {"name": name, "namespace": "default", "uid": f"uid-{name}"}, "spec": body, "status": {"phase": "Pending"}}
+    body = {
+        "resources": {"requests": {"storage": size}},
+        "accessModes": list(modes),
+        "volumeMode": "Filesystem",
+        **spec,
+    }
+    return {
+        "metadata": {"name": name, "namespace": "default", "uid": f"uid-{name}"},
+        "spec": body,
+        "status": {"phase": "Pending"},
+    }
 
 
 def pod_with(name: str) -> Object:
@@ -35,7 +55,12 @@ def reference_to(one: Object) -> Object:
 
 
 def test_the_smallest_volume_that_will_do_is_taken() -> None:
-    shelf = [volume("big", "5Gi"), volume("small", "500Mi"), volume("right", "2Gi"), volume("other-mode", "1Gi", ("ReadOnlyMany",))]
+    shelf = [
+        volume("big", "5Gi"),
+        volume("small", "500Mi"),
+        volume("right", "2Gi"),
+        volume("other-mode", "1Gi", ("ReadOnlyMany",)),
+    ]
     step = plan.for_claim(claim(), plan.World(shelf))
     assert (step.phase, step.volume) == ("Bound", shelf[2])
 
@@ -58,7 +83,12 @@ def test_a_volume_that_will_not_do_is_named_when_it_was_asked_for(candidate: Obj
 def test_labels_choose_and_what_is_not_free_is_left_alone() -> None:
     marked = volume("marked")
     marked["metadata"]["labels"] = {"disk": "ssd"}
-    shelf = [volume("plain"), marked, volume("released", phase="Released"), volume("taken", claimRef=reference_to(claim("other")))]
+    shelf = [
+        volume("plain"),
+        marked,
+        volume("released", phase="Released"),
+        volume("taken", claimRef=reference_to(claim("other"))),
+    ]
     assert plan.for_claim(claim(selector={"matchLabels": {"disk": "ssd"}}), plan.World(shelf)).volume is marked
     assert plan.for_claim(claim(), plan.World(shelf[2:])).told == plan.Told(
         "Normal", "FailedBinding", "no persistent volumes available for this claim and no storage class is set"
@@ -66,7 +96,12 @@ def test_labels_choose_and_what_is_not_free_is_left_alone() -> None:
 
 
 def test_a_volume_that_was_made_with_the_claim_is_waited_for_in_silence() -> None:
-    assert plan.for_claim(claim(storageClassName="manual"), plan.World([volume("v", phase="Pending", storageClassName="manual")])) == plan.ClaimStep()
+    assert (
+        plan.for_claim(
+            claim(storageClassName="manual"), plan.World([volume("v", phase="Pending", storageClassName="manual")])
+        )
+        == plan.ClaimStep()
+    )
 
 
 def test_a_volume_made_for_a_claim_waits_for_it_and_nobody_else() -> None:
@@ -79,18 +114,26 @@ def test_a_volume_made_for_a_claim_waits_for_it_and_nobody_else() -> None:
 
 def test_a_class_that_nobody_here_provisions_says_who_should() -> None:
     wanted = claim(storageClassName="fast")
-    assert plan.for_claim(wanted, plan.World([])).told == plan.Told("Warning", "ProvisioningFailed", 'storageclass.storage.k8s.io "fast" not found')
-    step = plan.for_claim(wanted, plan.World([], {"fast": {"metadata": {"name": "fast"}, "provisioner": "example.com/nfs"}}))
+    assert plan.for_claim(wanted, plan.World([])).told == plan.Told(
+        "Warning", "ProvisioningFailed", 'storageclass.storage.k8s.io "fast" not found'
+    )
+    step = plan.for_claim(
+        wanted, plan.World([], {"fast": {"metadata": {"name": "fast"}, "provisioner": "example.com/nfs"}})
+    )
     assert step.provisioner == "example.com/nfs"
     assert step.told is not None
     assert step.told.reason == "ExternalProvisioning"
-    step = plan.for_claim(wanted, plan.World([], {"fast": {"metadata": {"name": "fast"}, "provisioner": "kubernetes.io/aws-ebs"}}))
+    step = plan.for_claim(
+        wanted, plan.World([], {"fast": {"metadata": {"name": "fast"}, "provisioner": "kubernetes.io/aws-ebs"}})
+    )
     assert step.provisioner == "ebs.csi.aws.com"
 
 
 def test_a_bound_claim_that_loses_its_volume_is_lost() -> None:
     bound = plan.claim_bound_to(claim(), volume("v"))
-    assert plan.for_claim(bound, plan.World([])) == plan.ClaimStep("Lost", told=plan.Told("Warning", "ClaimLost", plan.LOST_VOLUME))
+    assert plan.for_claim(bound, plan.World([])) == plan.ClaimStep(
+        "Lost", told=plan.Told("Warning", "ClaimLost", plan.LOST_VOLUME)
+    )
     thief = volume("v", claimRef=reference_to(claim("thief")))
     assert plan.for_claim(bound, plan.World([thief])).told == plan.Told("Warning", "ClaimMisbound", plan.MISBOUND)
 
@@ -107,7 +150,9 @@ def test_the_life_of_a_volume() -> None:
     assert plan.claim_status(bound, kept)["capacity"] == {"storage": "1Gi"}
     # The claim goes, and one of the same name that comes later is another.
     assert plan.for_volume(kept, None) == plan.VolumeStep("Released", reclaims=True)
-    assert plan.for_volume(kept, {**mine, "metadata": {**mine["metadata"], "uid": "later"}}) == plan.VolumeStep("Released", reclaims=True)
+    assert plan.for_volume(kept, {**mine, "metadata": {**mine["metadata"], "uid": "later"}}) == plan.VolumeStep(
+        "Released", reclaims=True
+    )
     # A claim that took another volume sets this one free.
     elsewhere = plan.claim_bound_to(mine, volume("w"))
     step = plan.for_volume(kept, elsewhere)
@@ -141,7 +186,13 @@ def test_no_claim_gets_less_than_it_asked_for_or_more_than_it_must(sizes: list[i
 
 
 def node(name: str) -> NodeInfo:
-    return NodeInfo({"metadata": {"name": name, "labels": {"kubernetes.io/hostname": name}}, "spec": {}, "status": {"allocatable": {"pods": "9"}}})
+    return NodeInfo(
+        {
+            "metadata": {"name": name, "labels": {"kubernetes.io/hostname": name}},
+            "spec": {},
+            "status": {"allocatable": {"pods": "9"}},
+        }
+    )
 
 
 def on(name: str) -> Object:
@@ -165,13 +216,20 @@ def feasible(pod: Object, place: Storage) -> tuple[list[str], str]:
         return [], str(error)
 
 
-LOCAL = {"metadata": {"name": "local"}, "provisioner": "kubernetes.io/no-provisioner", "volumeBindingMode": "WaitForFirstConsumer"}
+LOCAL = {
+    "metadata": {"name": "local"},
+    "provisioner": "kubernetes.io/no-provisioner",
+    "volumeBindingMode": "WaitForFirstConsumer",
+}
 
 
 def test_a_pod_waits_for_claims_that_are_bound_without_it() -> None:
     pod = pod_with("data")
     assert feasible(pod, storage([], []))[1] == '0/2 nodes are available: persistentvolumeclaim "data" not found.'
-    assert feasible(pod, storage([claim()], []))[1] == "0/2 nodes are available: pod has unbound immediate PersistentVolumeClaims."
+    assert (
+        feasible(pod, storage([claim()], []))[1]
+        == "0/2 nodes are available: pod has unbound immediate PersistentVolumeClaims."
+    )
 
 
 def test_a_bound_claim_ties_the_pod_to_where_its_volume_is() -> None:
@@ -214,7 +272,11 @@ def test_two_claims_of_a_pod_do_not_share_a_volume() -> None:
 
 
 def test_a_provisioner_is_told_the_node() -> None:
-    fast = {"metadata": {"name": "fast"}, "provisioner": "example.com/disk", "volumeBindingMode": "WaitForFirstConsumer"}
+    fast = {
+        "metadata": {"name": "fast"},
+        "provisioner": "example.com/disk",
+        "volumeBindingMode": "WaitForFirstConsumer",
+    }
     place = storage([claim(storageClassName="fast")], [], fast)
     chosen = volume_binding.chosen(pod_with("data"), "node02", Snapshot([node("node02")], storage=place))
     assert chosen is not None
@@ -227,7 +289,12 @@ def test_a_provisioner_is_told_the_node() -> None:
 
 def test_a_class_can_be_for_some_nodes_only() -> None:
     term = {"matchLabelExpressions": [{"key": "kubernetes.io/hostname", "values": ["node01"]}]}
-    fast = {"metadata": {"name": "fast"}, "provisioner": "example.com/disk", "volumeBindingMode": "WaitForFirstConsumer", "allowedTopologies": [term]}
+    fast = {
+        "metadata": {"name": "fast"},
+        "provisioner": "example.com/disk",
+        "volumeBindingMode": "WaitForFirstConsumer",
+        "allowedTopologies": [term],
+    }
     assert feasible(pod_with("data"), storage([claim(storageClassName="fast")], [], fast)) == (["node01"], "")
 
 
@@ -248,7 +315,10 @@ def test_a_claim_for_one_pod_keeps_every_other_one_waiting() -> None:
 
 def test_a_claim_without_a_class_gets_the_default_one_when_there_is_one() -> None:
     mark = {"storageclass.kubernetes.io/is-default-class": "true"}
-    older = {"metadata": {"name": "older", "annotations": mark, "creationTimestamp": "2030-01-01T00:00:00Z"}, "provisioner": "example.com/disk"}
+    older = {
+        "metadata": {"name": "older", "annotations": mark, "creationTimestamp": "2030-01-01T00:00:00Z"},
+        "provisioner": "example.com/disk",
+    }
     newer = {**older, "metadata": {**older["metadata"], "name": "newer", "creationTimestamp": "2030-01-02T00:00:00Z"}}
     classes = {"older": older, "newer": newer, "plain": {"metadata": {"name": "plain"}}}
     assert plan.for_claim(claim(), plan.World([], classes)).storage_class == "newer"

@@ -35,12 +35,31 @@ def named(name: str, **fields: Any) -> Object:
 
 
 def pod(name: str, cpu: str = "1", **spec: Any) -> Object:
-    return named(name, spec={"containers": [{"name": "c", "image": "x", "resources": {"requests": {"cpu": cpu}}}], **spec})
+    return named(
+        name, spec={"containers": [{"name": "c", "image": "x", "resources": {"requests": {"cpu": cpu}}}], **spec}
+    )
 
 
 CONTROLLERS = (
-    *("serviceaccount", "deployment", "replicaset", "statefulset", "daemonset", "job", "cronjob", "disruption", "resourcequota"),
-    *("endpoint", "endpointslice", "endpointslicemirroring", "horizontalpodautoscaling", "persistentvolume-binder", "clusterrole-aggregation"),
+    *(
+        "serviceaccount",
+        "deployment",
+        "replicaset",
+        "statefulset",
+        "daemonset",
+        "job",
+        "cronjob",
+        "disruption",
+        "resourcequota",
+    ),
+    *(
+        "endpoint",
+        "endpointslice",
+        "endpointslicemirroring",
+        "horizontalpodautoscaling",
+        "persistentvolume-binder",
+        "clusterrole-aggregation",
+    ),
 )
 QUEUES = (
     "deployment",
@@ -61,9 +80,18 @@ def workload(name: str, **spec: Any) -> Object:
     """Its template has each kind of field that the API server fills in."""
     limit = {"name": "LIMIT", "valueFrom": {"resourceFieldRef": {"resource": "limits.cpu"}}}
     probe = {"httpGet": {"port": 80, "httpHeaders": [{"name": "Empty"}]}}
-    container = {"name": "c", "image": "x", "env": [limit], "readinessProbe": probe, "lifecycle": {"preStop": {"sleep": {}}}}
+    container = {
+        "name": "c",
+        "image": "x",
+        "env": [limit],
+        "readinessProbe": probe,
+        "lifecycle": {"preStop": {"sleep": {}}},
+    }
     volumes = [{"name": "nothing", "projected": {}}]
-    template = {"metadata": {"labels": {"app": name}}, "spec": {"containers": [container], "volumes": volumes, "tolerations": ANY_NODE}}
+    template = {
+        "metadata": {"labels": {"app": name}},
+        "spec": {"containers": [container], "volumes": volumes, "tolerations": ANY_NODE},
+    }
     return named(name, spec={"selector": {"matchLabels": {"app": name}}, "template": template, **spec})
 
 
@@ -90,7 +118,9 @@ async def until_synced(cluster: Cluster, *queues: str) -> None:
 
 
 @pytest.mark.parametrize("resource", [STATEFULSETS, DAEMONSETS], ids=lambda resource: resource.kind)
-async def test_a_revision_that_was_stored_without_unset_fields_still_matches(tmp_path: Path, resource: Resource) -> None:
+async def test_a_revision_that_was_stored_without_unset_fields_still_matches(
+    tmp_path: Path, resource: Resource
+) -> None:
     queue = resource.kind.lower()
     async with running(tmp_path, "serviceaccount", queue) as cluster:
         await cluster.create(NODES, named("n"))
@@ -124,8 +154,12 @@ async def test_restarted_controllers_write_nothing(tmp_path: Path) -> None:
         await cluster.create(CRONJOBS, named("yearly", spec={"schedule": "@yearly", "jobTemplate": {"spec": job}}))
         for app in ("deployments", "idle"):
             await cluster.create(SERVICES, named(app, spec={"selector": {"app": app}, "ports": [{"port": 80}]}))
-            await cluster.create(PODDISRUPTIONBUDGETS, named(app, spec={"selector": {"matchLabels": {"app": app}}, "minAvailable": 1}))
-        await cluster.create(SERVICES, named("portless", spec={"selector": {"app": "deployments"}, "clusterIP": "None"}))
+            await cluster.create(
+                PODDISRUPTIONBUDGETS, named(app, spec={"selector": {"matchLabels": {"app": app}}, "minAvailable": 1})
+            )
+        await cluster.create(
+            SERVICES, named("portless", spec={"selector": {"app": "deployments"}, "clusterIP": "None"})
+        )
         target = {"apiVersion": "apps/v1", "kind": "Deployment", "name": "idle"}
         await cluster.create(HORIZONTALPODAUTOSCALERS, named("idle", spec={"scaleTargetRef": target, "maxReplicas": 2}))
         await cluster.create(RESOURCEQUOTAS, named("q", spec={"hard": {"services": "9"}}))

@@ -8,7 +8,14 @@ import pytest
 from harness.controllers_in_process import Cluster, running
 from kubette.apimachinery import meta
 from kubette.apimachinery.objects import Object
-from kubette.client.resources import CUSTOMRESOURCEDEFINITIONS, DEPLOYMENTS, HORIZONTALPODAUTOSCALERS, PODS, SERVICEACCOUNTS, Resource
+from kubette.client.resources import (
+    CUSTOMRESOURCEDEFINITIONS,
+    DEPLOYMENTS,
+    HORIZONTALPODAUTOSCALERS,
+    PODS,
+    SERVICEACCOUNTS,
+    Resource,
+)
 
 pytestmark = pytest.mark.slow
 
@@ -18,7 +25,9 @@ def named(name: str, **fields: Any) -> Object:
 
 
 def pod(name: str, cpu: str = "1", **spec: Any) -> Object:
-    return named(name, spec={"containers": [{"name": "c", "image": "x", "resources": {"requests": {"cpu": cpu}}}], **spec})
+    return named(
+        name, spec={"containers": [{"name": "c", "image": "x", "resources": {"requests": {"cpu": cpu}}}], **spec}
+    )
 
 
 METRICS = Resource("metrics.k8s.io", "v1beta1", "pods", "PodMetrics")
@@ -28,19 +37,33 @@ async def prepare(cluster: Cluster, used_cpu: str, replicas: int, **pod_spec: An
     """Make a Deployment that selects one running pod, which requests one CPU."""
     schema = {"openAPIV3Schema": {"type": "object", "x-kubernetes-preserve-unknown-fields": True}}
     versions = [{"name": METRICS.version, "served": True, "storage": True, "schema": schema}]
-    spec = {"group": METRICS.group, "scope": "Namespaced", "names": {"plural": "pods", "kind": METRICS.kind}, "versions": versions}
+    spec = {
+        "group": METRICS.group,
+        "scope": "Namespaced",
+        "names": {"plural": "pods", "kind": METRICS.kind},
+        "versions": versions,
+    }
     metadata = {"name": "pods.metrics.k8s.io", "annotations": {"api-approved.kubernetes.io": "unapproved"}}
     await cluster.create(CUSTOMRESOURCEDEFINITIONS, {"metadata": metadata, "spec": spec})
-    await cluster.until(lambda: meta.is_condition_true(cluster.get(CUSTOMRESOURCEDEFINITIONS, "pods.metrics.k8s.io"), "Established"))
+    await cluster.until(
+        lambda: meta.is_condition_true(cluster.get(CUSTOMRESOURCEDEFINITIONS, "pods.metrics.k8s.io"), "Established")
+    )
     await cluster.until(lambda: cluster.get(SERVICEACCOUNTS, "default"))
     template = {"metadata": {"name": "p", "labels": {"app": "w"}}, "spec": pod("p", **pod_spec)["spec"]}
     await cluster.create(PODS, template)
     long_ago = "2020-01-01T00:00:00Z"
     ready = {"type": "Ready", "status": "True", "lastTransitionTime": long_ago}
-    await cluster.patch(PODS, "p", {"status": {"phase": "Running", "startTime": long_ago, "conditions": [ready]}}, "status")
+    await cluster.patch(
+        PODS, "p", {"status": {"phase": "Running", "startTime": long_ago, "conditions": [ready]}}, "status"
+    )
     usage = [{"name": "c", "usage": {"cpu": used_cpu}}]
-    await cluster.create(METRICS, {"metadata": template["metadata"], "timestamp": long_ago, "window": "30s", "containers": usage})
-    await cluster.create(DEPLOYMENTS, named("w", spec={"replicas": replicas, "selector": {"matchLabels": {"app": "w"}}, "template": template}))
+    await cluster.create(
+        METRICS, {"metadata": template["metadata"], "timestamp": long_ago, "window": "30s", "containers": usage}
+    )
+    await cluster.create(
+        DEPLOYMENTS,
+        named("w", spec={"replicas": replicas, "selector": {"matchLabels": {"app": "w"}}, "template": template}),
+    )
 
 
 @pytest.mark.parametrize(
@@ -52,10 +75,15 @@ async def prepare(cluster: Cluster, used_cpu: str, replicas: int, **pod_spec: An
         pytest.param("1050m", 1, {}, {"scaleUp": {"tolerance": "0.01"}}, 2, id="its own tolerance"),
     ],
 )
-async def test_the_first_decision(tmp_path: Path, used_cpu: str, replicas: int, pod_spec: Object, behavior: Object | None, desired: int) -> None:
+async def test_the_first_decision(
+    tmp_path: Path, used_cpu: str, replicas: int, pod_spec: Object, behavior: Object | None, desired: int
+) -> None:
     async with running(tmp_path, "serviceaccount", "horizontalpodautoscaling") as cluster:
         await prepare(cluster, used_cpu, replicas, **pod_spec)
-        metric = {"type": "Resource", "resource": {"name": "cpu", "target": {"type": "Utilization", "averageUtilization": 100}}}
+        metric = {
+            "type": "Resource",
+            "resource": {"name": "cpu", "target": {"type": "Utilization", "averageUtilization": 100}},
+        }
         target = {"apiVersion": "apps/v1", "kind": "Deployment", "name": "w"}
         spec = {"scaleTargetRef": target, "maxReplicas": 20, "metrics": [metric], "behavior": behavior}
         await cluster.create(HORIZONTALPODAUTOSCALERS, named("w", spec=spec))

@@ -85,14 +85,19 @@ async def test_a_deleted_pod_is_a_failure_whose_back_off_outlives_it(tmp_path: P
 
 async def test_the_pods_that_a_failing_job_stops_count_as_failed(tmp_path: Path) -> None:
     async with running(tmp_path, "job") as cluster:
-        first, second, _ = await started(cluster, 3, completionMode="Indexed", completions=3, parallelism=3, backoffLimit=0)
+        first, second, _ = await started(
+            cluster, 3, completionMode="Indexed", completions=3, parallelism=3, backoffLimit=0
+        )
         await cluster.report(first, "Succeeded")
         await cluster.report(second, "Failed")
         await cluster.until(lambda: meta.is_condition_true(cluster.get(JOBS, "j"), "Failed"))
         status = cluster.status(JOBS, "j")
         assert (status["succeeded"], status["completedIndexes"], status["failed"]) == (1, "0", 2)
         await cluster.until(lambda: cluster.messages("BackoffLimitExceeded"))
-        finished = 'job_controller_jobs_finished_total{completion_mode="Indexed",reason="BackoffLimitExceeded",result="failed"} 1'
+        finished = (
+            'job_controller_jobs_finished_total{completion_mode="Indexed",reason="BackoffLimitExceeded",'
+            'result="failed"} 1'
+        )
         assert finished in cluster.metrics.render()
 
 
@@ -113,7 +118,9 @@ async def test_a_cron_job_tells_of_a_missing_job_and_of_one_that_it_did_not_star
         await cluster.patch(CRONJOBS, "c", {"status": overdue}, "status")
         (active,) = await cluster.until(lambda: cluster.status(CRONJOBS, "c").get("active"))
         await cluster.delete(JOBS, active["name"], propagation_policy="Background")
-        assert await cluster.until(lambda: cluster.messages("MissingJob")) == [f"Active job went missing: {active['name']}"]
+        assert await cluster.until(lambda: cluster.messages("MissingJob")) == [
+            f"Active job went missing: {active['name']}"
+        ]
         assert cluster.messages("UnexpectedJob") == []
         by_hand = job()
         by_hand["metadata"]["ownerReferences"] = [meta.controller_reference(cron_job, "batch/v1", "CronJob")]

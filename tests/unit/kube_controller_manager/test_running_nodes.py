@@ -1,4 +1,6 @@
-"""Nodes, taints, preemption and the controllers that clean up, through the real controllers, the scheduler and the API server."""
+"""Nodes, taints, preemption and the controllers that clean up, through the real controllers, the scheduler and the API
+server.
+"""
 
 from pathlib import Path
 from typing import Any
@@ -22,7 +24,9 @@ def named(name: str, **fields: Any) -> Object:
 
 
 def pod(name: str, cpu: str = "1", **spec: Any) -> Object:
-    return named(name, spec={"containers": [{"name": "c", "image": "x", "resources": {"requests": {"cpu": cpu}}}], **spec})
+    return named(
+        name, spec={"containers": [{"name": "c", "image": "x", "resources": {"requests": {"cpu": cpu}}}], **spec}
+    )
 
 
 def node(name: str, ready: str = "True", **status: Any) -> Object:
@@ -44,7 +48,9 @@ async def test_the_first_matching_toleration_decides_and_finished_pods_are_evict
         await cluster.until(lambda: cluster.get(SERVICEACCOUNTS, "default"))
         await cluster.create(NODES, node("n"))
         always = {"key": "repair", "operator": "Exists", "effect": "NoExecute"}
-        await cluster.create(PODS, pod("tolerant", nodeName="n", tolerations=[always, {**always, "tolerationSeconds": 0}]))
+        await cluster.create(
+            PODS, pod("tolerant", nodeName="n", tolerations=[always, {**always, "tolerationSeconds": 0}])
+        )
         await cluster.report(await cluster.create(PODS, pod("finished", nodeName="n")), "Succeeded")
         await cluster.create(PODS, pod("running", nodeName="n"))
         await cluster.patch(NODES, "n", {"spec": {"taints": [{"key": "repair", "effect": "NoExecute"}]}})
@@ -85,7 +91,9 @@ async def test_preemption_takes_the_youngest_victim_and_a_hopeless_pod_loses_its
             await cluster.create(NODES, node(name))
             await cluster.create(PODS, pod(f"on-{name}", "2", nodeName=name))
             await cluster.patch(PODS, f"on-{name}", {"status": {"startTime": f"{year}-01-01T00:00:00Z"}}, "status")
-        await cluster.until(lambda: len(cluster.all(NODES)) == 2 and not taints(cluster, "a") and not taints(cluster, "b"))
+        await cluster.until(
+            lambda: len(cluster.all(NODES)) == 2 and not taints(cluster, "a") and not taints(cluster, "b")
+        )
         cluster.start_scheduler()
         await cluster.create(PODS, pod("urgent", "2", priorityClassName="high"))
         assert (await condition(cluster, "urgent", "PodScheduled"))["observedGeneration"] == 1
@@ -112,7 +120,9 @@ async def test_a_pod_waits_for_the_features_it_needs_and_for_room_that_a_resize_
 
         await report_holding("2")
         cluster.start_scheduler()
-        await cluster.create(PODS, pod("homeless", volumes=[{"name": "v", "persistentVolumeClaim": {"claimName": "data"}}]))
+        await cluster.create(
+            PODS, pod("homeless", volumes=[{"name": "v", "persistentVolumeClaim": {"claimName": "data"}}])
+        )
         refusal = await condition(cluster, "homeless", "PodScheduled")
         assert refusal["message"] == '0/1 nodes are available: persistentvolumeclaim "data" not found. not found'
         restarting = pod("next")
@@ -142,7 +152,9 @@ async def test_a_deleted_token_leaves_the_secrets_of_its_account(tmp_path: Path)
     key = tmp_path / "signing.key"
     pem = (serialization.Encoding.PEM, serialization.PrivateFormat.PKCS8, serialization.NoEncryption())
     key.write_bytes(ec.generate_private_key(ec.SECP256R1()).private_bytes(*pem))
-    async with running(tmp_path, "serviceaccount-token", flags=[f"--service-account-private-key-file={key}"]) as cluster:
+    async with running(
+        tmp_path, "serviceaccount-token", flags=[f"--service-account-private-key-file={key}"]
+    ) as cluster:
         await cluster.create(SERVICEACCOUNTS, named("robot", secrets=[{"name": "token"}, {"name": "other"}]))
         metadata = {"name": "token", "annotations": {"kubernetes.io/service-account.name": "robot"}}
         await cluster.create(SECRETS, {"metadata": metadata, "type": "kubernetes.io/service-account-token"})

@@ -15,7 +15,9 @@ pytestmark = pytest.mark.slow
 SELECTOR = {"app": "w"}
 
 
-async def add_pod(cluster: Cluster, name: str, phase: str = "Running", node: str = "", ports: tuple[str, ...] = (), **metadata: Any) -> None:
+async def add_pod(
+    cluster: Cluster, name: str, phase: str = "Running", node: str = "", ports: tuple[str, ...] = (), **metadata: Any
+) -> None:
     named = [{"name": port, "containerPort": 8000 + ord(port)} for port in ports]
     spec = {"nodeName": node, "containers": [{"name": "c", "image": "i", "ports": named}]}
     pod = await cluster.create(PODS, {"metadata": {"name": name, "labels": SELECTOR, **metadata}, "spec": spec})
@@ -28,7 +30,9 @@ async def add_service(cluster: Cluster, ports: list[Object] | None = None, **met
 
 
 async def add_budget(cluster: Cluster, **spec: Any) -> None:
-    await cluster.create(PODDISRUPTIONBUDGETS, {"metadata": {"name": "w"}, "spec": {"selector": {"matchLabels": SELECTOR}, **spec}})
+    await cluster.create(
+        PODDISRUPTIONBUDGETS, {"metadata": {"name": "w"}, "spec": {"selector": {"matchLabels": SELECTOR}, **spec}}
+    )
 
 
 def endpoints(cluster: Cluster) -> list[Object]:
@@ -49,7 +53,10 @@ async def test_a_budget_expects_finished_pods_too(tmp_path: Path) -> None:
 
 @pytest.mark.parametrize(
     ("kind", "message"),
-    [("DaemonSet", "daemonsets.apps does not implement the scale subresource"), ("ReplicaSet", 'found no controllers for pod "p"')],
+    [
+        ("DaemonSet", "daemonsets.apps does not implement the scale subresource"),
+        ("ReplicaSet", 'found no controllers for pod "p"'),
+    ],
 )
 async def test_a_budget_whose_scale_is_unknown_says_why(tmp_path: Path, kind: str, message: str) -> None:
     async with running(tmp_path, "disruption") as cluster:
@@ -69,14 +76,18 @@ async def test_a_disruption_that_never_came_is_taken_back(tmp_path: Path) -> Non
         await add_pod(cluster, "p")
         condition = {"type": "DisruptionTarget", "status": "True", "lastTransitionTime": "2020-01-01T00:00:00Z"}
         await cluster.patch(PODS, "p", {"status": {"conditions": [condition]}}, "status")
-        await cluster.until(lambda: (meta.condition(cluster.get(PODS, "p"), "DisruptionTarget") or {}).get("status") == "False")
+        await cluster.until(
+            lambda: (meta.condition(cluster.get(PODS, "p"), "DisruptionTarget") or {}).get("status") == "False"
+        )
 
 
 async def test_endpoints_group_ports_by_the_pods_that_serve_them(tmp_path: Path) -> None:
     async with running(tmp_path, "endpoint") as cluster:
         await add_pod(cluster, "both", ports=("a", "b"))
         await add_pod(cluster, "one", ports=("a",))
-        await add_service(cluster, [{"name": "a", "port": 1, "targetPort": "a"}, {"name": "b", "port": 2, "targetPort": "b"}])
+        await add_service(
+            cluster, [{"name": "a", "port": 1, "targetPort": "a"}, {"name": "b", "port": 2, "targetPort": "b"}]
+        )
 
         def sizes() -> list[tuple[int, int]]:
             subsets = cluster.get(ENDPOINTS, "w").get("subsets") or []
@@ -110,20 +121,29 @@ async def test_a_slice_is_reused_and_leaves_out_a_pod_whose_node_is_gone(tmp_pat
 
 async def test_a_mirrored_slice_follows_its_endpoints_to_their_new_uid(tmp_path: Path) -> None:
     async with running(tmp_path, "endpointslicemirroring") as cluster:
-        await cluster.create(SERVICES, {"metadata": {"name": "w"}, "spec": {"clusterIP": "None", "ports": [{"port": 80}]}})
+        await cluster.create(
+            SERVICES, {"metadata": {"name": "w"}, "spec": {"clusterIP": "None", "ports": [{"port": 80}]}}
+        )
         subsets = [{"addresses": [{"ip": "10.0.0.1"}], "ports": [{"port": 80}]}]
         source = await cluster.create(ENDPOINTS, {"metadata": {"name": "w"}, "subsets": subsets})
         (mirrored,) = await cluster.until(lambda: cluster.all(ENDPOINTSLICES))
         earlier = meta.controller_reference(source, "v1", "Endpoints") | {"uid": "earlier"}
         await cluster.patch(ENDPOINTSLICES, meta.name(mirrored), {"metadata": {"ownerReferences": [earlier]}})
-        await cluster.until(lambda: [one for one in cluster.all(ENDPOINTSLICES) if one != mirrored and meta.is_controlled_by(one, source)])
+        await cluster.until(
+            lambda: [
+                one for one in cluster.all(ENDPOINTSLICES) if one != mirrored and meta.is_controlled_by(one, source)
+            ]
+        )
 
 
 async def test_automatic_hints_share_the_endpoints_as_the_zones_share_the_cpu(tmp_path: Path) -> None:
     async with running(tmp_path, "endpointslice") as cluster:
         for zone in ("a", "b"):
             node_status = {"allocatable": {"cpu": "2"}, "conditions": [{"type": "Ready", "status": "True"}]}
-            await cluster.create(NODES, {"metadata": {"name": zone, "labels": {"topology.kubernetes.io/zone": zone}}, "status": node_status})
+            await cluster.create(
+                NODES,
+                {"metadata": {"name": zone, "labels": {"topology.kubernetes.io/zone": zone}}, "status": node_status},
+            )
         await add_service(cluster, annotations={"service.kubernetes.io/topology-mode": "Auto"})
         await cluster.until(lambda: cluster.messages("TopologyAwareHintsDisabled"))
         for number, node in enumerate("aaab"):

@@ -27,12 +27,16 @@ def named(name: str, **fields: Any) -> Object:
 
 
 def pod(name: str, cpu: str = "1", **spec: Any) -> Object:
-    return named(name, spec={"containers": [{"name": "c", "image": "x", "resources": {"requests": {"cpu": cpu}}}], **spec})
+    return named(
+        name, spec={"containers": [{"name": "c", "image": "x", "resources": {"requests": {"cpu": cpu}}}], **spec}
+    )
 
 
 def volume(name: str, size: str, *modes: str, **spec: Any) -> Object:
     source = {"driver": "disks.example.com", "volumeHandle": name}
-    return named(name, spec={"capacity": {"storage": size}, "accessModes": ["ReadWriteOnce", *modes], "csi": source, **spec})
+    return named(
+        name, spec={"capacity": {"storage": size}, "accessModes": ["ReadWriteOnce", *modes], "csi": source, **spec}
+    )
 
 
 def claim(name: str, **spec: Any) -> Object:
@@ -51,7 +55,9 @@ async def test_only_the_attachments_that_pods_needed_are_detached(tmp_path: Path
         await cluster.create(PERSISTENTVOLUMES, volume("disk", "1Gi"))
         await cluster.create(PERSISTENTVOLUMECLAIMS, claim("data"))
         await cluster.until(lambda: cluster.status(PERSISTENTVOLUMECLAIMS, "data").get("phase") == "Bound")
-        await cluster.create(PODS, pod("user", nodeName="n", volumes=[{"name": "v", "persistentVolumeClaim": {"claimName": "data"}}]))
+        await cluster.create(
+            PODS, pod("user", nodeName="n", volumes=[{"name": "v", "persistentVolumeClaim": {"claimName": "data"}}])
+        )
         await cluster.until(lambda: len(cluster.all(VOLUMEATTACHMENTS)) == 2)
         await cluster.delete(PODS, "user", grace_period_s=0)
         await cluster.until(lambda: list(map(meta.name, cluster.all(VOLUMEATTACHMENTS))) == ["foreign"])
@@ -60,16 +66,24 @@ async def test_only_the_attachments_that_pods_needed_are_detached(tmp_path: Path
 async def test_a_claim_gets_the_least_versatile_volume_of_its_attributes_class_and_keeps_it(tmp_path: Path) -> None:
     async with running(tmp_path, "persistentvolume-binder") as cluster:
         await cluster.create(PERSISTENTVOLUMES, volume("plain", "1Gi"))
-        await cluster.create(PERSISTENTVOLUMES, volume("shared", "2Gi", "ReadWriteMany", volumeAttributesClassName="gold"))
+        await cluster.create(
+            PERSISTENTVOLUMES, volume("shared", "2Gi", "ReadWriteMany", volumeAttributesClassName="gold")
+        )
         await cluster.create(PERSISTENTVOLUMES, volume("single", "3Gi", volumeAttributesClassName="gold"))
-        await cluster.until(lambda: [one["status"]["phase"] for one in cluster.all(PERSISTENTVOLUMES)] == ["Available"] * 3)
+        await cluster.until(
+            lambda: [one["status"]["phase"] for one in cluster.all(PERSISTENTVOLUMES)] == ["Available"] * 3
+        )
         await cluster.create(PERSISTENTVOLUMECLAIMS, claim("data", volumeAttributesClassName="gold"))
         await cluster.until(lambda: cluster.status(PERSISTENTVOLUMECLAIMS, "data").get("phase") == "Bound")
         assert cluster.get(PERSISTENTVOLUMECLAIMS, "data")["spec"]["volumeName"] == "single"
         assert cluster.status(PERSISTENTVOLUMECLAIMS, "data")["currentVolumeAttributesClassName"] == "gold"
 
-        await cluster.patch(PERSISTENTVOLUMES, "single", {"metadata": {"labels": {"freed": "yes"}}, "spec": {"claimRef": None}})
-        await cluster.until(lambda: meta.labels(now := cluster.get(PERSISTENTVOLUMES, "single")) and now["spec"].get("claimRef"))
+        await cluster.patch(
+            PERSISTENTVOLUMES, "single", {"metadata": {"labels": {"freed": "yes"}}, "spec": {"claimRef": None}}
+        )
+        await cluster.until(
+            lambda: meta.labels(now := cluster.get(PERSISTENTVOLUMES, "single")) and now["spec"].get("claimRef")
+        )
 
         await cluster.delete(PERSISTENTVOLUMES, "single")
         await cluster.patch(PERSISTENTVOLUMES, "single", {"metadata": {"finalizers": None}})
@@ -94,13 +108,17 @@ async def test_a_claim_counts_for_the_attributes_class_that_it_has_until_its_sta
         await cluster.create(PERSISTENTVOLUMECLAIMS, claim("data", volumeAttributesClassName="silver"))
         await until_used(cluster, "gold", {"persistentvolumeclaims": "0"})
         for current, count in (("gold", "1"), ("silver", "0")):
-            await cluster.patch(PERSISTENTVOLUMECLAIMS, "data", {"status": {"currentVolumeAttributesClassName": current}}, "status")
+            await cluster.patch(
+                PERSISTENTVOLUMECLAIMS, "data", {"status": {"currentVolumeAttributesClassName": current}}, "status"
+            )
             await until_used(cluster, "gold", {"persistentvolumeclaims": count})
 
 
 async def test_a_pod_is_charged_when_it_enters_a_scope_and_for_what_it_still_holds(tmp_path: Path) -> None:
     async with running(tmp_path, "serviceaccount", "resourcequota") as cluster:
-        await cluster.create(RESOURCEQUOTAS, named("odd", spec={"hard": {"services": "1", "limits.example.com/gpu": "1"}}))
+        await cluster.create(
+            RESOURCEQUOTAS, named("odd", spec={"hard": {"services": "1", "limits.example.com/gpu": "1"}})
+        )
         await until_used(cluster, "odd", {"services": "0"})
         hard = {"requests.cpu": "1"}
         await cluster.create(RESOURCEQUOTAS, named("batch", spec={"hard": hard, "scopes": ["Terminating"]}))

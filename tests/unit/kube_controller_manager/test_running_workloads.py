@@ -8,7 +8,16 @@ import pytest
 from harness.controllers_in_process import Cluster, running
 from kubette.apimachinery import meta
 from kubette.apimachinery.objects import Object
-from kubette.client.resources import CONTROLLERREVISIONS, DAEMONSETS, DEPLOYMENTS, NODES, PODS, REPLICASETS, STATEFULSETS, Resource
+from kubette.client.resources import (
+    CONTROLLERREVISIONS,
+    DAEMONSETS,
+    DEPLOYMENTS,
+    NODES,
+    PODS,
+    REPLICASETS,
+    STATEFULSETS,
+    Resource,
+)
 
 pytestmark = pytest.mark.slow
 
@@ -18,7 +27,10 @@ def template(image: str) -> Object:
 
 
 def workload(**spec: Any) -> Object:
-    return {"metadata": {"name": "w"}, "spec": {"selector": {"matchLabels": {"app": "w"}}, "template": template("one"), **spec}}
+    return {
+        "metadata": {"name": "w"},
+        "spec": {"selector": {"matchLabels": {"app": "w"}}, "template": template("one"), **spec},
+    }
 
 
 def images(cluster: Cluster) -> list[str]:
@@ -59,7 +71,9 @@ async def test_on_delete_updates_the_pod_that_is_deleted_and_no_other(tmp_path: 
 async def test_only_the_partition_keeps_a_recreated_pod_at_the_old_revision(tmp_path: Path) -> None:
     async with running(tmp_path, "statefulset") as cluster:
         strategy = {"rollingUpdate": {"partition": 1}}
-        await cluster.create(STATEFULSETS, workload(replicas=4, podManagementPolicy="Parallel", updateStrategy=strategy))
+        await cluster.create(
+            STATEFULSETS, workload(replicas=4, podManagementPolicy="Parallel", updateStrategy=strategy)
+        )
         await start_pods(cluster, 4)
         await change(cluster, STATEFULSETS, template=template("two"))
         # The update stops here, because the new pod never gets ready.
@@ -74,12 +88,16 @@ async def test_a_stateful_pod_gets_its_name_label_back(tmp_path: Path) -> None:
         await cluster.create(STATEFULSETS, workload(replicas=1))
         await start_pods(cluster, 1)
         await cluster.patch(PODS, "w-0", {"metadata": {"labels": {label: None}}})
-        assert await cluster.until(lambda: cluster.messages("SuccessfulUpdate")) == ["Update Pod w-0 in StatefulSet w successful"]
+        assert await cluster.until(lambda: cluster.messages("SuccessfulUpdate")) == [
+            "Update Pod w-0 in StatefulSet w successful"
+        ]
         assert meta.labels(await cluster.client.get(PODS, "default", "w-0"))[label] == "w-0"
 
 
 @pytest.mark.parametrize("resource", [STATEFULSETS, DAEMONSETS], ids=lambda resource: resource.kind)
-async def test_a_set_that_is_made_again_adopts_its_orphaned_pods_and_revisions(tmp_path: Path, resource: Resource) -> None:
+async def test_a_set_that_is_made_again_adopts_its_orphaned_pods_and_revisions(
+    tmp_path: Path, resource: Resource
+) -> None:
     async with running(tmp_path, resource.kind.lower(), "garbagecollector") as cluster:
         await cluster.create(NODES, {"metadata": {"name": "a"}})
         await cluster.patch(NODES, "a", {"spec": {"taints": None}})
@@ -106,7 +124,12 @@ async def test_during_a_surge_the_old_daemon_pod_stands_for_its_node(tmp_path: P
         await cluster.create(DAEMONSETS, workload(updateStrategy=strategy))
         await start_pods(cluster, 1)
         # Both pods may be created within one second. A bound pod counts as the older one.
-        binding = {"apiVersion": "v1", "kind": "Binding", "metadata": {"name": meta.name(cluster.all(PODS)[0])}, "target": {"name": "a"}}
+        binding = {
+            "apiVersion": "v1",
+            "kind": "Binding",
+            "metadata": {"name": meta.name(cluster.all(PODS)[0])},
+            "target": {"name": "a"},
+        }
         await cluster.client.create(PODS, "default", binding, name=meta.name(binding), subresource="binding")
         await change(cluster, DAEMONSETS, template=template("two"))
         await cluster.until(lambda: len(images(cluster)) == 2)
@@ -132,7 +155,11 @@ async def test_the_rollback_annotation_restores_the_revision_before(tmp_path: Pa
         await cluster.until(lambda: cluster.all(REPLICASETS))
         await change(cluster, DEPLOYMENTS, template=template("two"))
         await cluster.patch(DEPLOYMENTS, "w", {"metadata": {"annotations": {"deprecated.deployment.rollback.to": "0"}}})
-        assert await cluster.until(lambda: cluster.messages("DeploymentRollback")) == ['Rolled back deployment "w" to revision 1']
-        await cluster.until(lambda: meta.annotations(cluster.get(DEPLOYMENTS, "w")) == {"deployment.kubernetes.io/revision": "3"})
+        assert await cluster.until(lambda: cluster.messages("DeploymentRollback")) == [
+            'Rolled back deployment "w" to revision 1'
+        ]
+        await cluster.until(
+            lambda: meta.annotations(cluster.get(DEPLOYMENTS, "w")) == {"deployment.kubernetes.io/revision": "3"}
+        )
         await change(cluster, DEPLOYMENTS, progressDeadlineSeconds=2**31 - 1)
         assert meta.condition(cluster.get(DEPLOYMENTS, "w"), "Progressing") is None

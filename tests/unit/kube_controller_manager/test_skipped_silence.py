@@ -11,7 +11,10 @@ LEASE = {"spec": {"renewTime": "1"}}
 
 
 def node(ready: str) -> dict[str, Any]:
-    return {"metadata": {"name": "a"}, "status": {"conditions": [{"type": "Ready", "status": ready, "lastHeartbeatTime": "1"}]}}
+    return {
+        "metadata": {"name": "a"},
+        "status": {"conditions": [{"type": "Ready", "status": ready, "lastHeartbeatTime": "1"}]},
+    }
 
 
 def test_skipped_time_is_silence_and_being_called_unknown_is_no_sign_of_life() -> None:
@@ -26,7 +29,9 @@ def test_skipped_time_is_silence_and_being_called_unknown_is_no_sign_of_life() -
 
 def test_a_pod_is_unwelcome_since_the_taint_or_since_it_came_whichever_was_later() -> None:
     def since(created_ago_s: float, taint: dict[str, str]) -> float:
-        return eviction.unwelcome_since({"metadata": {"creationTimestamp": timestamps.format_time(NOW - created_ago_s)}}, [taint], NOW)
+        return eviction.unwelcome_since(
+            {"metadata": {"creationTimestamp": timestamps.format_time(NOW - created_ago_s)}}, [taint], NOW
+        )
 
     dated = {"timeAdded": timestamps.format_time(NOW - 300)}
     assert (since(1000, dated), since(10, dated), since(1000, {})) == (NOW - 300, NOW - 10, NOW)

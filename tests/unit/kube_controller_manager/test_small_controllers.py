@@ -1,4 +1,6 @@
-"""Mirrored endpoints, nodes' time to live, the claims of pods, tokens that nobody uses: the plans of the controllers that do one thing."""
+"""Mirrored endpoints, nodes' time to live, the claims of pods, tokens that nobody uses: the plans of the controllers
+that do one thing.
+"""
 
 import hashlib
 from pathlib import Path
@@ -25,7 +27,8 @@ YEAR_S = 365 * 86400.0
 
 def test_the_manual_names_how_many_there_are() -> None:
     assert (
-        f"| kube-controller-manager | [{len(controllers.CONTROLLERS)} controllers]" in (Path(__file__).parents[3] / "docs/what-works.md").read_text()
+        f"| kube-controller-manager | [{len(controllers.CONTROLLERS)} controllers]"
+        in (Path(__file__).parents[3] / "docs/what-works.md").read_text()
     )
 
 
@@ -33,7 +36,11 @@ def test_the_manual_names_how_many_there_are() -> None:
 
 
 def endpoints(*ips: str, port: int = 80, not_ready: tuple[str, ...] = (), **metadata: Any) -> Object:
-    subset = {"addresses": [{"ip": ip} for ip in ips], "notReadyAddresses": [{"ip": ip} for ip in not_ready], "ports": [{"port": port}]}
+    subset = {
+        "addresses": [{"ip": ip} for ip in ips],
+        "notReadyAddresses": [{"ip": ip} for ip in not_ready],
+        "ports": [{"port": port}],
+    }
     return {"metadata": {"name": "db", "namespace": "d", "uid": "e", **metadata}, "subsets": [subset]}
 
 
@@ -46,7 +53,10 @@ def test_endpoints_of_both_families_are_two_slices() -> None:
     wanted = endpoints("10.0.0.1", "fd00::1", not_ready=("10.0.0.2",), labels={"app": "db"}, annotations=annotations)
     created = mirroring.plan_mirror(wanted, [], 1000).changes.create
     assert [one["addressType"] for one in created] == ["IPv4", "IPv6"]
-    assert [(e["addresses"], e["conditions"]) for e in created[0]["endpoints"]] == [(["10.0.0.1"], {"ready": True}), (["10.0.0.2"], {"ready": False})]
+    assert [(e["addresses"], e["conditions"]) for e in created[0]["endpoints"]] == [
+        (["10.0.0.1"], {"ready": True}),
+        (["10.0.0.2"], {"ready": False}),
+    ]
     assert created[0]["ports"] == [{"name": "", "port": 80}]
     assert created[0]["metadata"]["labels"] == {
         "app": "db",
@@ -84,7 +94,9 @@ def test_what_cannot_be_mirrored_is_counted() -> None:
         (endpoints("10.0.0.1", annotations={"control-plane.alpha.kubernetes.io/leader": "{}"}), {"spec": {}}, False),
     ],
 )
-def test_only_endpoints_written_by_hand_are_mirrored(endpoints_: Object, service: Object | None, expected: bool) -> None:
+def test_only_endpoints_written_by_hand_are_mirrored(
+    endpoints_: Object, service: Object | None, expected: bool
+) -> None:
     assert mirroring.is_mirrored(endpoints_, service) is expected
 
 
@@ -131,25 +143,42 @@ def test_an_ephemeral_volume_is_a_claim_that_its_pod_owns() -> None:
 
 
 def test_a_bound_claim_that_asks_for_more_than_it_has_waits_for_somebody() -> None:
-    claim = {"spec": {"resources": {"requests": {"storage": "2Gi"}}}, "status": {"phase": "Bound", "capacity": {"storage": "1Gi"}}}
+    claim = {
+        "spec": {"resources": {"requests": {"storage": "2Gi"}}},
+        "status": {"phase": "Bound", "capacity": {"storage": "1Gi"}},
+    }
     assert expand.wants_more(claim)
     assert not expand.wants_more({**claim, "status": {"phase": "Bound", "capacity": {"storage": "2Gi"}}})
     assert not expand.wants_more({**claim, "status": {"phase": "Pending"}})
 
 
 def test_a_claim_uses_the_attributes_it_has_wants_and_changes_to() -> None:
-    status = {"currentVolumeAttributesClassName": "silver", "modifyVolumeStatus": {"targetVolumeAttributesClassName": "gold"}}
-    assert attributes.classes_of({"spec": {"volumeAttributesClassName": "gold"}, "status": status}) == ("gold", "silver")
+    status = {
+        "currentVolumeAttributesClassName": "silver",
+        "modifyVolumeStatus": {"targetVolumeAttributesClassName": "gold"},
+    }
+    assert attributes.classes_of({"spec": {"volumeAttributesClassName": "gold"}, "status": status}) == (
+        "gold",
+        "silver",
+    )
     assert attributes.classes_of({"spec": {}}) == ()
 
 
 def test_a_pod_needs_its_csi_volume_on_its_node_alone() -> None:
     claim = {"metadata": {"name": "c", "namespace": "d"}, "spec": {"volumeName": "pv"}}
-    volume: Object = {"metadata": {"name": "pv"}, "spec": {"csi": {"driver": "x.y", "volumeHandle": "h"}, "accessModes": ["ReadWriteOnce"]}}
-    pod = {"metadata": {"name": "p", "namespace": "d"}, "spec": {"nodeName": "n1", "volumes": [{"persistentVolumeClaim": {"claimName": "c"}}]}}
+    volume: Object = {
+        "metadata": {"name": "pv"},
+        "spec": {"csi": {"driver": "x.y", "volumeHandle": "h"}, "accessModes": ["ReadWriteOnce"]},
+    }
+    pod = {
+        "metadata": {"name": "p", "namespace": "d"},
+        "spec": {"nodeName": "n1", "volumes": [{"persistentVolumeClaim": {"claimName": "c"}}]},
+    }
 
     def wanted(driver: Object | None = None, **status: str) -> list[str]:
-        return list(attach.wanted("n1", [{**pod, "status": status}], {"d/c": claim}.get, {"pv": volume}.get, lambda _: driver))
+        return list(
+            attach.wanted("n1", [{**pod, "status": status}], {"d/c": claim}.get, {"pv": volume}.get, lambda _: driver)
+        )
 
     (name,) = wanted()
     assert name == "csi-" + hashlib.sha256(b"hx.yn1").hexdigest()
@@ -178,7 +207,9 @@ def test_a_token_is_marked_after_a_year_without_use_and_deleted_after_another() 
     }
 
     def step(labels: dict[str, str], account: Object | None = account, mounted: tuple[str, ...] = ()) -> Step:
-        return cleaner.step({**secret, "metadata": {**secret["metadata"], "labels": labels}}, account, mounted, NOW, YEAR_S)
+        return cleaner.step(
+            {**secret, "metadata": {**secret["metadata"], "labels": labels}}, account, mounted, NOW, YEAR_S
+        )
 
     assert step({}) is Step.INVALIDATE
     assert step({cleaner.LAST_USED: ago(0.5)}) is Step.KEEP

@@ -35,7 +35,9 @@ def owned_by(one: Object, kind: str) -> Object:
         ("Delete", "Delete", ["StatefulSet"], ["Pod"]),
     ],
 )
-def test_a_claim_goes_with_what_its_policy_says(when_deleted: str, when_scaled: str, while_wanted: list[str], when_scaled_away: list[str]) -> None:
+def test_a_claim_goes_with_what_its_policy_says(
+    when_deleted: str, when_scaled: str, while_wanted: list[str], when_scaled_away: list[str]
+) -> None:
     wanted = stateful_set(when_deleted, when_scaled)
     held = claim(owned_by(pod(1), "Pod"))
     assert [ref["kind"] for ref in claims.owners(held, wanted, pod(1))] == while_wanted
@@ -65,6 +67,8 @@ def test_a_claim_that_somebody_else_controls_is_left_to_him() -> None:
 
 def test_a_claim_is_known_by_its_name() -> None:
     named = [
-        name for name in ("data-db-1", "data-db-x", "data-web-1", "logs-db-1") if pods_of.is_claim_of(stateful_set(), {"metadata": {"name": name}})
+        name
+        for name in ("data-db-1", "data-db-x", "data-web-1", "logs-db-1")
+        if pods_of.is_claim_of(stateful_set(), {"metadata": {"name": name}})
     ]
     assert named == ["data-db-1"]

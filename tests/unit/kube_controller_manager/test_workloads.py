@@ -51,7 +51,13 @@ def test_ownership_is_by_uid_and_strangers_are_left_alone() -> None:
             metadata["deletionTimestamp"] = "2026-01-01T00:00:00Z"
         return {"metadata": metadata}
 
-    children = [child("mine", "new"), child("stranger", "old"), child("orphan"), child("lost", "new", "other"), child("dying", deleting=True)]
+    children = [
+        child("mine", "new"),
+        child("stranger", "old"),
+        child("orphan"),
+        child("lost", "new", "other"),
+        child("dying", deleting=True),
+    ]
     claims = ownership.claim(owner, selector, children)
     names = [[c["metadata"]["name"] for c in part] for part in (claims.owned, claims.adopt, claims.release)]
     assert names == [["mine"], ["orphan"], ["lost"]]
@@ -64,7 +70,10 @@ def test_ownership_is_by_uid_and_strangers_are_left_alone() -> None:
 
 def daemon_set(**spec: Any) -> Object:
     template = {"metadata": {"labels": {"app": "agent"}}, "spec": {"containers": [{"name": "c", "image": "i"}], **spec}}
-    return {"metadata": {"name": "agent", "namespace": "d", "uid": "ds", "generation": 1}, "spec": {"template": template}}
+    return {
+        "metadata": {"name": "agent", "namespace": "d", "uid": "ds", "generation": 1},
+        "spec": {"template": template},
+    }
 
 
 def node(name: str, taints: list[Object] | None = None, labels: dict[str, str] | None = None) -> Object:
@@ -105,7 +114,12 @@ def test_a_daemon_goes_where_selector_and_affinity_say() -> None:
 
 def test_one_daemon_a_node_failed_ones_replaced_misplaced_ones_removed() -> None:
     all_nodes = [node("a"), node("b"), node("c"), node("bad", [{"key": "x", "effect": "NoExecute"}])]
-    owned = [daemon_pod("a1", "a"), daemon_pod("a2", "a"), daemon_pod("b1", "b", phase="Failed"), daemon_pod("bad1", "bad")]
+    owned = [
+        daemon_pod("a1", "a"),
+        daemon_pod("a2", "a"),
+        daemon_pod("b1", "b", phase="Failed"),
+        daemon_pod("bad1", "bad"),
+    ]
     decided = daemon.plan_manage(daemon_set(), all_nodes, owned)
     assert decided.create == ["c"]
     assert sorted(p["metadata"]["name"] for p in decided.delete) == ["a2", "b1", "bad1"]
@@ -116,7 +130,9 @@ def test_a_daemon_update_replaces_useless_pods_at_once_and_useful_ones_one_by_on
     healthy = [daemon_pod(n, n, "old") for n in "abc"]
     assert len(daemon.plan_update(daemon_set(), all_nodes, healthy, "new", NOW).delete) == 1
     one_broken = [daemon_pod("a", "a", "old", ready=False), *healthy[1:]]
-    assert [p["metadata"]["name"] for p in daemon.plan_update(daemon_set(), all_nodes, one_broken, "new", NOW).delete] == ["a"]
+    assert [
+        p["metadata"]["name"] for p in daemon.plan_update(daemon_set(), all_nodes, one_broken, "new", NOW).delete
+    ] == ["a"]
     one_starting = [daemon_pod("a", "a", "new", ready=False), *healthy[1:]]
     assert daemon.plan_update(daemon_set(), all_nodes, one_starting, "new", NOW).delete == []
 
@@ -125,7 +141,11 @@ def test_a_daemon_update_replaces_useless_pods_at_once_and_useful_ones_one_by_on
 
 
 def stateful_set(replicas: int = 3, **spec: Any) -> Object:
-    return {"metadata": {"name": "db", "namespace": "d", "uid": "s", "generation": 1}, "spec": {"replicas": replicas, **spec}, "status": {}}
+    return {
+        "metadata": {"name": "db", "namespace": "d", "uid": "s", "generation": 1},
+        "spec": {"replicas": replicas, **spec},
+        "status": {},
+    }
 
 
 def member(number: int, revision: str = "r1", ready: bool = True, deleting: bool = False) -> Object:
@@ -135,7 +155,9 @@ def member(number: int, revision: str = "r1", ready: bool = True, deleting: bool
     return found
 
 
-def decided(obj: Object, pods: list[Object], update: str = "r1", room: int = 1) -> tuple[list[tuple[int, bool]], list[str]]:
+def decided(
+    obj: Object, pods: list[Object], update: str = "r1", room: int = 1
+) -> tuple[list[tuple[int, bool]], list[str]]:
     found = stateful.plan_set(obj, pods, "r1", update, NOW, room)
     return found.create, [p["metadata"]["name"] for p in found.delete]
 
@@ -171,7 +193,13 @@ def test_a_set_without_a_partition_brings_a_member_back_as_it_was_before_its_tur
 def job(**spec: Any) -> Object:
     return {
         "metadata": {"name": "pi", "namespace": "d", "uid": "j", "creationTimestamp": timestamps.format_time(NOW)},
-        "spec": {"parallelism": 2, "completions": 3, "backoffLimit": 2, "template": {"spec": {"restartPolicy": "Never"}}, **spec},
+        "spec": {
+            "parallelism": 2,
+            "completions": 3,
+            "backoffLimit": 2,
+            "template": {"spec": {"restartPolicy": "Never"}},
+            **spec,
+        },
         "status": {"startTime": timestamps.format_time(NOW)},
     }
 

@@ -32,8 +32,14 @@ def test_what_kubeadm_writes_are_the_defaults(tmp_path: Path) -> None:
         assert getattr(found, name) == getattr(default, name)
 
 
-def test_every_file_that_upstream_takes_is_taken_and_what_has_no_effect_is_said(tmp_path: Path, capfd: pytest.CaptureFixture[str]) -> None:
-    changed = {"ipvs": {"strictARP": True, "strictArp": True}, "conntrack": {"maxPerCore": 32768, "min": None}, "bindAddress": "10.0.0.1"}
+def test_every_file_that_upstream_takes_is_taken_and_what_has_no_effect_is_said(
+    tmp_path: Path, capfd: pytest.CaptureFixture[str]
+) -> None:
+    changed = {
+        "ipvs": {"strictARP": True, "strictArp": True},
+        "conntrack": {"maxPerCore": 32768, "min": None},
+        "bindAddress": "10.0.0.1",
+    }
     assert load(tmp_path, mode="ipvs", **changed).mode == ""
     said = capfd.readouterr().err
     assert 'unknown field \\"ipvs.strictArp\\"' in said
@@ -64,6 +70,8 @@ def test_what_would_be_wrong_in_silence_is_refused(tmp_path: Path) -> None:
     ],
 )
 def test_node_ports_answer_on_the_addresses_that_are_asked_for(tmp_path, wanted, chosen):
-    node = {"status": {"addresses": [{"type": "Hostname", "address": "n1"}, {"type": "InternalIP", "address": "192.0.2.7"}]}}
+    node = {
+        "status": {"addresses": [{"type": "Hostname", "address": "n1"}, {"type": "InternalIP", "address": "192.0.2.7"}]}
+    }
     setting = load(tmp_path, nodePortAddresses=wanted).node_port_addresses
     assert " ".join(node_port_addresses.choose(setting, node, ["127.0.0.1", "10.1.1.1", "192.0.2.7"])) == chosen

@@ -17,7 +17,13 @@ async def _ask(port: int) -> tuple[int, Any]:
 
 async def test_a_node_is_healthy_while_it_has_endpoints() -> None:
     port = free_port()
-    spec = {"type": "LoadBalancer", "clusterIP": "10.96.0.5", "externalTrafficPolicy": "Local", "healthCheckNodePort": port, "ports": [{"port": 80}]}
+    spec = {
+        "type": "LoadBalancer",
+        "clusterIP": "10.96.0.5",
+        "externalTrafficPolicy": "Local",
+        "healthCheckNodePort": port,
+        "ports": [{"port": 80}],
+    }
     service = {"metadata": {"name": "web", "namespace": "default"}, "spec": spec}
     labels = {"kubernetes.io/service-name": "web"}
     slice_ = {
@@ -28,7 +34,10 @@ async def test_a_node_is_healthy_while_it_has_endpoints() -> None:
     checks = HealthChecks(lambda: True)
     try:
         await checks.apply(service_ports([service], [slice_], "n1"))
-        assert await _ask(port) == (200, {"service": {"namespace": "default", "name": "web"}, "localEndpoints": 1, "serviceProxyHealthy": True})
+        assert await _ask(port) == (
+            200,
+            {"service": {"namespace": "default", "name": "web"}, "localEndpoints": 1, "serviceProxyHealthy": True},
+        )
         await checks.apply(service_ports([service], [slice_], "n2"))
         status, body = await _ask(port)
         assert (status, body["localEndpoints"]) == (503, 0)

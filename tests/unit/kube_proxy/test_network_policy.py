@@ -1,4 +1,6 @@
-"""NetworkPolicies compiled for a node: stories, and a naive reading of the API's definition beside it on random clusters."""
+"""NetworkPolicies compiled for a node: stories, and a naive reading of the API's definition beside it on random
+clusters.
+"""
 
 import ipaddress
 import random
@@ -14,7 +16,14 @@ from kubette.kube_proxy.network_policy import Allowances, Rules, compile_rules
 NODE = "node01"
 
 
-def pod(name: str, address: str, namespace: str = "default", node: str = NODE, ports: dict[str, int] | None = None, **labels: str) -> Object:
+def pod(
+    name: str,
+    address: str,
+    namespace: str = "default",
+    node: str = NODE,
+    ports: dict[str, int] | None = None,
+    **labels: str,
+) -> Object:
     named = [{"name": each, "containerPort": number} for each, number in (ports or {}).items()]
     return {
         "metadata": {"name": name, "namespace": namespace, "labels": labels},
@@ -35,13 +44,17 @@ def passes(rules: Rules, source: str, destination: str, port: int, protocol: str
     """How the packet filter reads the rules."""
     if source == destination:
         return True
-    return _allowed(rules.egress.get(source), destination, port, protocol) and _allowed(rules.ingress.get(destination), source, port, protocol)
+    return _allowed(rules.egress.get(source), destination, port, protocol) and _allowed(
+        rules.ingress.get(destination), source, port, protocol
+    )
 
 
 def _allowed(allowances: Allowances | None, peer: str, port: int, protocol: str) -> bool:
     number = int(ipaddress.ip_address(peer))
     return allowances is None or any(
-        each.protocol in ("", protocol) and each.first_port <= port <= each.last_port and any(a <= number <= b for a, b in each.peers)
+        each.protocol in ("", protocol)
+        and each.first_port <= port <= each.last_port
+        and any(a <= number <= b for a, b in each.peers)
         for each in allowances
     )
 
@@ -56,7 +69,9 @@ PODS = [
 
 
 def test_a_pod_that_no_policy_selects_is_free() -> None:
-    rules = compile_rules([policy(podSelector={"matchLabels": {"app": "db"}}, policyTypes=["Ingress", "Egress"])], PODS, NAMESPACES, NODE)
+    rules = compile_rules(
+        [policy(podSelector={"matchLabels": {"app": "db"}}, policyTypes=["Ingress", "Egress"])], PODS, NAMESPACES, NODE
+    )
     assert rules == Rules()
 
 
@@ -81,14 +96,25 @@ def test_a_selector_of_pods_is_about_the_policy_s_own_namespace() -> None:
 def test_ports_by_number_range_name_and_protocol() -> None:
     ports = [{"port": 80}, {"port": 7000, "endPort": 7002}, {"port": "admin"}, {"protocol": "UDP", "port": 53}]
     rules = compile_rules([policy(ingress=[{"ports": ports}])], PODS, NAMESPACES, NODE)
-    assert [port for port in (80, 81, 6999, 7000, 7002, 7003, 8080, 9090) if passes(rules, CLIENT, WEB, port)] == [80, 7000, 7002, 9090]
+    assert [port for port in (80, 81, 6999, 7000, 7002, 7003, 8080, 9090) if passes(rules, CLIENT, WEB, port)] == [
+        80,
+        7000,
+        7002,
+        9090,
+    ]
     assert passes(rules, CLIENT, WEB, 53, "UDP")
     assert not passes(rules, CLIENT, WEB, 53)
 
 
 def test_a_named_port_of_an_egress_rule_is_the_destination_s() -> None:
-    pods = [*PODS, pod("a", "10.244.3.1", node="n", ports={"http": 81}), pod("b", "10.244.3.2", node="n", ports={"http": 82})]
-    rules = compile_rules([policy(policyTypes=["Egress"], egress=[{"ports": [{"port": "http"}]}])], pods, NAMESPACES, NODE)
+    pods = [
+        *PODS,
+        pod("a", "10.244.3.1", node="n", ports={"http": 81}),
+        pod("b", "10.244.3.2", node="n", ports={"http": 82}),
+    ]
+    rules = compile_rules(
+        [policy(policyTypes=["Egress"], egress=[{"ports": [{"port": "http"}]}])], pods, NAMESPACES, NODE
+    )
     assert passes(rules, WEB, "10.244.3.1", 81)
     assert passes(rules, WEB, "10.244.3.2", 82)
     assert not passes(rules, WEB, "10.244.3.1", 82)
@@ -96,15 +122,21 @@ def test_a_named_port_of_an_egress_rule_is_the_destination_s() -> None:
 
 def test_a_block_of_addresses_has_exceptions() -> None:
     block = {"cidr": "192.0.2.0/24", "except": ["192.0.2.128/25", "192.0.2.0/32"]}
-    rules = compile_rules([policy(policyTypes=["Egress"], egress=[{"to": [{"ipBlock": block}]}])], PODS, NAMESPACES, NODE)
+    rules = compile_rules(
+        [policy(policyTypes=["Egress"], egress=[{"to": [{"ipBlock": block}]}])], PODS, NAMESPACES, NODE
+    )
     assert [last for last in (0, 1, 127, 128, 255) if passes(rules, WEB, f"192.0.2.{last}", 80)] == [1, 127]
 
 
 def test_a_policy_that_cannot_be_read_is_not_in_the_way_of_others() -> None:
     broken = policy(ingress=[{"from": [{"ipBlock": {"cidr": "everywhere"}}]}])
-    rules, unreadable = network_policy.compile_readable([broken, policy(podSelector={"matchLabels": {"app": "web"}})], PODS, NAMESPACES, NODE)
+    rules, unreadable = network_policy.compile_readable(
+        [broken, policy(podSelector={"matchLabels": {"app": "web"}})], PODS, NAMESPACES, NODE
+    )
     assert rules == Rules({WEB: ()})
-    assert [(each, str(error)) for each, error in unreadable] == [(broken, "'everywhere' does not appear to be an IPv4 or IPv6 network")]
+    assert [(each, str(error)) for each, error in unreadable] == [
+        (broken, "'everywhere' does not appear to be an IPv4 or IPv6 network")
+    ]
 
 
 def test_pods_of_the_host_s_network_and_ended_ones_are_nobody() -> None:
@@ -127,7 +159,9 @@ class Definition:
         if source == destination:
             return True
         arguments = (destination, port, protocol)
-        return self._direction("Egress", source, destination, *arguments) and self._direction("Ingress", destination, source, *arguments)
+        return self._direction("Egress", source, destination, *arguments) and self._direction(
+            "Ingress", destination, source, *arguments
+        )
 
     def _direction(self, direction: str, subject: str, peer: str, destination: str, port: int, protocol: str) -> bool:
         own = self.pods.get(subject)
@@ -162,7 +196,11 @@ class Definition:
             elif address in self.pods:
                 pod = self.pods[address]
                 home = pod["metadata"]["namespace"]
-                there = self._matches(peer["namespaceSelector"], self.namespaces[home]) if "namespaceSelector" in peer else home == namespace
+                there = (
+                    self._matches(peer["namespaceSelector"], self.namespaces[home])
+                    if "namespaceSelector" in peer
+                    else home == namespace
+                )
                 if there and self._matches(peer.get("podSelector", {}), pod):
                     return True
         return False
@@ -205,14 +243,24 @@ class Dice:
 
     def _selector(self, key: str, values: str) -> Object:
         value = self.rng.choice(values)
-        return self.rng.choice([{}, {"matchLabels": {key: value}}, {"matchExpressions": [{"key": key, "operator": "NotIn", "values": [value]}]}])
+        return self.rng.choice(
+            [
+                {},
+                {"matchLabels": {key: value}},
+                {"matchExpressions": [{"key": key, "operator": "NotIn", "values": [value]}]},
+            ]
+        )
 
     def _some(self, make: Any) -> list[Object]:
         return [make() for _ in range(self.rng.randint(0, 2))]
 
     def _peer(self) -> Object:
         if self.rng.random() < 0.3:
-            return {"ipBlock": self.rng.choice([{"cidr": "10.244.0.0/16", "except": ["10.244.1.0/29", "10.244.2.8/29"]}, {"cidr": "192.0.2.0/25"}])}
+            return {
+                "ipBlock": self.rng.choice(
+                    [{"cidr": "10.244.0.0/16", "except": ["10.244.1.0/29", "10.244.2.8/29"]}, {"cidr": "192.0.2.0/25"}]
+                )
+            }
         peer = {"podSelector": self._selector("app", "xyz"), "namespaceSelector": self._selector("stage", "xy")}
         for gone in self.rng.choice([[], ["podSelector"], ["namespaceSelector"]]):
             del peer[gone]
@@ -220,7 +268,14 @@ class Dice:
 
     def _port(self) -> Object:
         return self.rng.choice(
-            [{}, {"port": 80}, {"port": 80, "endPort": 81}, {"port": "http"}, {"port": 80, "protocol": "UDP"}, {"protocol": "UDP"}]
+            [
+                {},
+                {"port": 80},
+                {"port": 80, "endPort": 81},
+                {"port": "http"},
+                {"port": 80, "protocol": "UDP"},
+                {"protocol": "UDP"},
+            ]
         )
 
     def _policy(self) -> Object:
@@ -243,7 +298,12 @@ def test_the_rules_of_all_nodes_are_the_definition(seed: int) -> None:
         for destination in everybody:
             for port, protocol in ((80, "TCP"), (81, "TCP"), (82, "TCP"), (80, "UDP")):
                 found = all(passes(rules, source, destination, port, protocol) for rules in per_node)
-                assert found == definition.passes(source, destination, port, protocol), (source, destination, port, protocol)
+                assert found == definition.passes(source, destination, port, protocol), (
+                    source,
+                    destination,
+                    port,
+                    protocol,
+                )
 
 
 def test_ranges_are_merged_and_subtracted() -> None:

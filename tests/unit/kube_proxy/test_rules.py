@@ -14,7 +14,12 @@ def service(name: str = "web", **spec: Any) -> dict[str, Any]:
 def endpoint_slice(*endpoints: dict[str, Any], service: str = "web") -> dict[str, Any]:
     labels = {"kubernetes.io/service-name": service}
     ports = [{"name": "http", "port": 8080, "protocol": "TCP"}]
-    return {"metadata": {"name": "s", "namespace": "default", "labels": labels}, "addressType": "IPv4", "ports": ports, "endpoints": list(endpoints)}
+    return {
+        "metadata": {"name": "s", "namespace": "default", "labels": labels},
+        "addressType": "IPv4",
+        "ports": ports,
+        "endpoints": list(endpoints),
+    }
 
 
 def endpoint(address: str, node: str = "n1", **conditions: bool) -> dict[str, Any]:
@@ -58,16 +63,23 @@ def test_traffic_is_spread_evenly_over_endpoint_chains() -> None:
     text = rules.render([port], "10.244.0.0/16")
     chain = rules.service_chain(port)
     chances = [
-        line.split("--probability ")[1].split()[0] for line in text.splitlines() if line.startswith(f"-A {chain} ") and "--probability" in line
+        line.split("--probability ")[1].split()[0]
+        for line in text.splitlines()
+        if line.startswith(f"-A {chain} ") and "--probability" in line
     ]
     assert chances == ["0.3333333333", "0.5000000000"]
-    assert f'-A KUBE-SERVICES -m comment --comment "default/web:http cluster IP" -m tcp -p tcp -d 10.96.0.5 --dport 80 -j {chain}' in text
+    assert (
+        '-A KUBE-SERVICES -m comment --comment "default/web:http cluster IP" -m tcp -p tcp -d 10.96.0.5 '
+        f"--dport 80 -j {chain}"
+    ) in text
     assert text.count("-j DNAT --to-destination 10.244.1.") == 3
     assert "! -s 10.244.0.0/16 -j KUBE-MARK-MASQ" in text
 
 
 def test_a_service_without_endpoints_is_refused_at_once() -> None:
-    (port,) = service_ports([service(type="NodePort", ports=[{"name": "http", "port": 80, "nodePort": 30080}])], [], "n1")
+    (port,) = service_ports(
+        [service(type="NodePort", ports=[{"name": "http", "port": 80, "nodePort": 30080}])], [], "n1"
+    )
     text = rules.render([port], "")
     assert '"default/web:http has no endpoints" -m tcp -p tcp -d 10.96.0.5 --dport 80 -j REJECT' in text
     assert "--dst-type LOCAL -m tcp -p tcp --dport 30080 -j REJECT" in text
@@ -75,7 +87,11 @@ def test_a_service_without_endpoints_is_refused_at_once() -> None:
 
 
 def test_node_ports_with_local_policy_use_the_endpoints_of_this_node() -> None:
-    spec = {"type": "NodePort", "externalTrafficPolicy": "Local", "ports": [{"name": "http", "port": 80, "nodePort": 30080}]}
+    spec = {
+        "type": "NodePort",
+        "externalTrafficPolicy": "Local",
+        "ports": [{"name": "http", "port": 80, "nodePort": 30080}],
+    }
     slices = [endpoint_slice(endpoint("10.244.1.2", "n1"), endpoint("10.244.2.2", "n2"))]
     (port,) = service_ports([service(**spec)], slices, "n1")
     text = rules.render([port], "10.244.0.0/16")
@@ -97,7 +113,12 @@ def test_chains_that_are_gone_are_deleted_and_every_used_chain_is_declared() -> 
 
 def test_without_an_endpoint_of_its_own_a_node_is_silent_for_what_others_would_answer() -> None:
     elsewhere = [endpoint_slice(endpoint("10.244.2.2", "n2"))]
-    spec = {"type": "NodePort", "externalTrafficPolicy": "Local", "internalTrafficPolicy": "Local", "healthCheckNodePort": 30001}
+    spec = {
+        "type": "NodePort",
+        "externalTrafficPolicy": "Local",
+        "internalTrafficPolicy": "Local",
+        "healthCheckNodePort": 30001,
+    }
     (port,) = service_ports([service(**spec, ports=[{"name": "http", "port": 80, "nodePort": 30080}])], elsewhere, "n1")
     text = rules.render([port], "")
     assert '"default/web:http has no local endpoints" -m tcp -p tcp -d 10.96.0.5 --dport 80 -j DROP' in text
@@ -106,14 +127,18 @@ def test_without_an_endpoint_of_its_own_a_node_is_silent_for_what_others_would_a
 
 
 def test_a_load_balancer_s_address_is_for_its_source_ranges() -> None:
-    balancer = service(type="LoadBalancer", loadBalancerSourceRanges=[" 192.0.2.0/24", "2001:db8::/32", "192.0.2.0/77"], externalIPs=["198.51.100.1"])
+    balancer = service(
+        type="LoadBalancer",
+        loadBalancerSourceRanges=[" 192.0.2.0/24", "2001:db8::/32", "192.0.2.0/77"],
+        externalIPs=["198.51.100.1"],
+    )
     balancer["status"] = {"loadBalancer": {"ingress": [{"ip": "203.0.113.5"}]}}
     (port,) = service_ports([balancer], [endpoint_slice(endpoint("10.244.1.2"))], "n1")
     text, firewall = rules.render([port], ""), rules.firewall_chain(port)
     assert f"-d 203.0.113.5 --dport 80 -j {firewall}" in text
-    assert [line.split("-s ")[1] for line in text.splitlines() if line.startswith(f"-A {firewall} ") and "-s " in line] == [
-        f"192.0.2.0/24 -j {rules.external_chain(port)}"
-    ]
+    assert [
+        line.split("-s ")[1] for line in text.splitlines() if line.startswith(f"-A {firewall} ") and "-s " in line
+    ] == [f"192.0.2.0/24 -j {rules.external_chain(port)}"]
     assert "-d 203.0.113.5 --dport 80 -j DROP" in text
     assert f"-d 198.51.100.1 --dport 80 -j {rules.external_chain(port)}" in text
 

@@ -17,7 +17,9 @@ def test_a_change_is_pending_until_it_is_in_the_rules_and_its_way_is_measured() 
     metrics = SyncMetrics(registry, Clock())
 
     def changed(moment: str) -> dict[str, object]:
-        return {"metadata": {"name": "web-1", "annotations": {"endpoints.kubernetes.io/last-change-trigger-time": moment}}}
+        return {
+            "metadata": {"name": "web-1", "annotations": {"endpoints.kubernetes.io/last-change-trigger-time": moment}}
+        }
 
     metrics.endpoints_changed(changed("2027-01-15T07:00:00Z"))
     metrics.synced(0.1, [], is_first=True)  # from before this process followed

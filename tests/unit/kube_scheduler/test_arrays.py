@@ -27,7 +27,9 @@ def answers(profile: Profile, pod: dict[str, Any], snapshot: Snapshot) -> Any:
         return failure.rejections, preemption.preempt(profile, pod, snapshot, failure, [])
     refused, totals = profile.rejections(pod, snapshot, snapshot.nodes), profile.totals(pod, snapshot, nodes)
     best = {node.name for node, total in zip(nodes, totals, strict=True) if total == max(totals)}
-    assert {profile.winner(pod, snapshot, refused, (place + 0.5) / len(best)).name for place in range(len(best))} == best
+    assert {
+        profile.winner(pod, snapshot, refused, (place + 0.5) / len(best)).name for place in range(len(best))
+    } == best
     return refused, profile.scores(pod, snapshot, nodes), totals
 
 
@@ -35,7 +37,9 @@ def siblings(pod: dict[str, Any]) -> selectors.Selector:
     return selectors.from_label_selector({"matchLabels": meta.labels(pod)})
 
 
-@pytest.mark.parametrize("seeds", [range(12), pytest.param(range(12, 300), marks=pytest.mark.long)], ids=["few", "many"])
+@pytest.mark.parametrize(
+    "seeds", [range(12), pytest.param(range(12, 300), marks=pytest.mark.long)], ids=["few", "many"]
+)
 def test_arrays_agree_with_their_naive_twin(seeds: range, monkeypatch: pytest.MonkeyPatch) -> None:
     refusers = set()
     for seed in seeds:
@@ -46,8 +50,17 @@ def test_arrays_agree_with_their_naive_twin(seeds: range, monkeypatch: pytest.Mo
         templates = [random_clusters.pod(dice, "new") for _ in range(15)]  # few, so that columns are asked for again
         for step in range(90):
             name, other = f"n{dice.randrange(12)}", dice.choice(templates)
-            metadata = other["metadata"] | {"name": f"p{dice.randrange(30)}"} | random_clusters.some(dice, 0.1, {"deletionTimestamp": "now"})
-            cache.set_pod({"metadata": metadata, "spec": other["spec"] | {"nodeName": f"n{dice.randrange(12)}", "priority": -dice.randrange(3)}})
+            metadata = (
+                other["metadata"]
+                | {"name": f"p{dice.randrange(30)}"}
+                | random_clusters.some(dice, 0.1, {"deletionTimestamp": "now"})
+            )
+            cache.set_pod(
+                {
+                    "metadata": metadata,
+                    "spec": other["spec"] | {"nodeName": f"n{dice.randrange(12)}", "priority": -dice.randrange(3)},
+                }
+            )
             if (change := dice.random()) < 0.4:
                 cache.set_node(random_clusters.node(dice, name))
             elif change < 0.5:
@@ -57,7 +70,9 @@ def test_arrays_agree_with_their_naive_twin(seeds: range, monkeypatch: pytest.Mo
             if step == 30:
                 cache.observe(fast.table)
             if step >= 30:
-                snapshot = Snapshot(cache.nodes(), {one: {"team": dice.choice("ab")} for one in random_clusters.NAMESPACES}, siblings)
+                snapshot = Snapshot(
+                    cache.nodes(), {one: {"team": dice.choice("ab")} for one in random_clusters.NAMESPACES}, siblings
+                )
                 pod = dice.choice(templates)
                 expected = answers(naive, pod, snapshot)
                 assert answers(fast, pod, snapshot) == expected, (seed, step)
@@ -81,4 +96,7 @@ def test_an_equal_pod_costs_only_the_rows_that_changed() -> None:
 
 
 def test_the_program_is_imported_without_numpy() -> None:
-    subprocess.run([sys.executable, "-c", "import sys, kubette.kube_scheduler.__main__; assert 'numpy' not in sys.modules"], check=True)
+    subprocess.run(
+        [sys.executable, "-c", "import sys, kubette.kube_scheduler.__main__; assert 'numpy' not in sys.modules"],
+        check=True,
+    )

@@ -18,14 +18,24 @@ MISTAKES = {
     "paralelism: 2": 'strict decoding error: unknown field "paralelism"',
     "profiles: [{plugins: {scores: {}}}]": 'unknown field "profiles[0].plugins.scores"',
     "percentageOfNodesToScore: 101": "percentageOfNodesToScore: Invalid value: 101: not in valid range",
-    "podInitialBackoffSeconds: 11": "podMaxBackoffSeconds: Invalid value: 10: must be greater than or equal to PodInitialBackoffSeconds",
+    "podInitialBackoffSeconds: 11": (
+        "podMaxBackoffSeconds: Invalid value: 10: must be greater than or equal to PodInitialBackoffSeconds"
+    ),
     "leaderElection: {leaseDuration: soon}": 'time: invalid duration "soon"',
     "profiles: [{schedulerName: a}, {schedulerName: a}]": "profiles[1].schedulerName: Duplicate value",
-    "profiles: [{plugins: {score: {enabled: [{name: Nope}]}}}]": 'scheduler name default-scheduler: ScorePlugin "Nope" does not exist',
-    "profiles: [{plugins: {score: {enabled: [{name: NodePorts}]}}}]": 'plugin "NodePorts" does not extend ScorePlugin plugin',
+    "profiles: [{plugins: {score: {enabled: [{name: Nope}]}}}]": (
+        'scheduler name default-scheduler: ScorePlugin "Nope" does not exist'
+    ),
+    (
+        "profiles: [{plugins: {score: {enabled: [{name: NodePorts}]}}}]"
+    ): 'plugin "NodePorts" does not extend ScorePlugin plugin',
     "profiles: [{plugins: {bind: {disabled: [{name: '*'}]}}}]": "at least one bind plugin is needed for profile",
-    "profiles: [{pluginConfig: [{name: NodeResourcesFit, args: {scoringStrategy: {type: Best}}}]}]": 'type: Unsupported value: "Best"',
-    "extenders: [{urlPrefix: 'http://127.0.0.1:1', prioritizeVerb: p}]": "extenders[0].weight: Invalid value: 0: must have a positive weight",
+    (
+        "profiles: [{pluginConfig: [{name: NodeResourcesFit, args: {scoringStrategy: {type: Best}}}]}]"
+    ): 'type: Unsupported value: "Best"',
+    "extenders: [{urlPrefix: 'http://127.0.0.1:1', prioritizeVerb: p}]": (
+        "extenders[0].weight: Invalid value: 0: must have a positive weight"
+    ),
 }
 
 
@@ -54,12 +64,20 @@ def test_upstream_has_the_same_words_and_the_same_defaults(tmp_path: Path) -> No
         assert words in upstream(f"--config={file}", f"--write-config-to={defaults}")
     upstream(f"--write-config-to={defaults}")
     written = load(defaults).policies["default-scheduler"].profile
-    assert [(plugin.name, weight) for plugin, weight in written.scorers] == [(plugin.name, weight) for plugin, weight in PROFILE.scorers]
+    assert [(plugin.name, weight) for plugin, weight in written.scorers] == [
+        (plugin.name, weight) for plugin, weight in PROFILE.scorers
+    ]
 
 
 def test_a_volume_of_some_zones_is_reached_from_those() -> None:
     zone, plugin = "topology.kubernetes.io/zone", VolumeZone()
-    storage = Storage({"default/data": {"spec": {"volumeName": "disk"}}}, {"disk": {"metadata": {"labels": {zone: "a__b"}}}})
+    storage = Storage(
+        {"default/data": {"spec": {"volumeName": "disk"}}}, {"disk": {"metadata": {"labels": {zone: "a__b"}}}}
+    )
     user = pod("db", volumes=[{"name": "data", "persistentVolumeClaim": {"claimName": "data"}}])
     state = plugin.pre_filter(user, Snapshot([], storage=storage))
-    assert [plugin.filter(state, user, node("n", **labels)) is None for labels in ({zone: "b"}, {zone: "c"}, {})] == [True, False, True]
+    assert [plugin.filter(state, user, node("n", **labels)) is None for labels in ({zone: "b"}, {zone: "c"}, {})] == [
+        True,
+        False,
+        True,
+    ]

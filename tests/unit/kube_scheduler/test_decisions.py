@@ -13,13 +13,19 @@ from kubette.kube_scheduler.node_info import NodeInfo, requests
 PROFILE = profiles.build({}, Release(1, 37, 0), FeatureGates("v1.37.0")).profile
 
 
-def node(name: str, cpu: str = "4", taints: list[dict[str, str]] | None = None, unschedulable: bool = False, **labels: str) -> NodeInfo:
+def node(
+    name: str, cpu: str = "4", taints: list[dict[str, str]] | None = None, unschedulable: bool = False, **labels: str
+) -> NodeInfo:
     metadata = {"name": name, "labels": {"kubernetes.io/hostname": name, **labels}}
     spec: dict[str, Any] = {"taints": taints or [], "unschedulable": unschedulable}
-    return NodeInfo({"metadata": metadata, "spec": spec, "status": {"allocatable": {"cpu": cpu, "memory": "16Gi", "pods": "110"}}})
+    return NodeInfo(
+        {"metadata": metadata, "spec": spec, "status": {"allocatable": {"cpu": cpu, "memory": "16Gi", "pods": "110"}}}
+    )
 
 
-def pod(name: str, cpu: str = "", priority: int = 0, labels: dict[str, str] | None = None, **spec: Any) -> dict[str, Any]:
+def pod(
+    name: str, cpu: str = "", priority: int = 0, labels: dict[str, str] | None = None, **spec: Any
+) -> dict[str, Any]:
     resources = {"requests": {"cpu": cpu}} if cpu else {}
     containers = [{"name": "c", "image": "x", "resources": resources}]
     return {
@@ -55,7 +61,9 @@ def test_a_large_pod_goes_to_the_node_with_most_left() -> None:
 def test_reasons_are_counted_and_sorted() -> None:
     taint = {"key": "node-role.kubernetes.io/control-plane", "effect": "NoSchedule"}
     text = refusal(pod("web", "10"), node("cp", "16", [taint]), node("a", "1"), node("b", "16", unschedulable=True))
-    assert text == ("0/3 nodes are available: 1 Insufficient cpu, 1 node(s) had untolerated taint(s), 1 node(s) were unschedulable.")
+    assert text == (
+        "0/3 nodes are available: 1 Insufficient cpu, 1 node(s) had untolerated taint(s), 1 node(s) were unschedulable."
+    )
     assert refusal(pod("web")) == "no nodes available to schedule pods"
 
 
@@ -72,7 +80,10 @@ def test_selector_affinity_and_ports() -> None:
 
 def test_anti_affinity_keeps_replicas_apart_and_refuses_the_third() -> None:
     term = {"topologyKey": "kubernetes.io/hostname", "labelSelector": {"matchLabels": {"app": "db"}}}
-    spec = {"affinity": {"podAntiAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": [term]}}, "labels": {"app": "db"}}
+    spec = {
+        "affinity": {"podAntiAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": [term]}},
+        "labels": {"app": "db"},
+    }
     nodes = [node("a"), node("b")]
     nodes[0].add_pod(pod("db-0", **spec))
     assert fitting(pod("db-1", **spec), *nodes) == ["b"]
@@ -82,7 +93,12 @@ def test_anti_affinity_keeps_replicas_apart_and_refuses_the_third() -> None:
 
 def test_topology_spread_bounds_the_skew() -> None:
     selector = {"matchLabels": {"app": "web"}}
-    constraint = {"maxSkew": 1, "topologyKey": "kubernetes.io/hostname", "whenUnsatisfiable": "DoNotSchedule", "labelSelector": selector}
+    constraint = {
+        "maxSkew": 1,
+        "topologyKey": "kubernetes.io/hostname",
+        "whenUnsatisfiable": "DoNotSchedule",
+        "labelSelector": selector,
+    }
     nodes = [node("a"), node("b")]
     nodes[0].add_pod(pod("w0", labels={"app": "web"}))
     assert fitting(pod("w1", labels={"app": "web"}, topologySpreadConstraints=[constraint]), *nodes) == ["b"]
@@ -92,7 +108,9 @@ def test_init_containers_count_by_their_peak_and_sidecars_by_their_sum() -> None
     def container(cpu: str, **more: str) -> dict[str, Any]:
         return {"name": "c", "resources": {"requests": {"cpu": cpu}}, **more}
 
-    body = pod("p", containers=[container("1")], initContainers=[container("2", restartPolicy="Always"), container("4")])
+    body = pod(
+        "p", containers=[container("1")], initContainers=[container("2", restartPolicy="Always"), container("4")]
+    )
     assert requests(body)["cpu"] == 6000
     body["spec"]["initContainers"].pop()
     assert requests(body)["cpu"] == 3000
@@ -113,7 +131,9 @@ def test_preemption_takes_the_least_important_and_spares_what_still_fits() -> No
     with pytest.raises(FitError) as failure:
         PROFILE.feasible(too_big, snapshot)
     verdict = preemption.preempt(PROFILE, too_big, snapshot, failure.value, [])
-    assert verdict.message == "no new claims to deallocate, preemption: 0/1 nodes are available: 1 Preemption is not helpful for scheduling."
+    assert verdict.message == (
+        "no new claims to deallocate, preemption: 0/1 nodes are available: 1 Preemption is not helpful for scheduling."
+    )
 
 
 @pytest.mark.parametrize(("release", "score"), [(Release(1, 35, 0), 75), (Release(1, 36, 0), 62)])

@@ -41,7 +41,9 @@ def test_nobody_else_has_to_go_while_a_victim_is_leaving() -> None:
     here = node("a", "4")
     leaving, other = pod("leaving", "2"), pod("other", "2")
     leaving["metadata"]["deletionTimestamp"] = "2026-01-01T00:00:00Z"
-    leaving["status"] = {"conditions": [{"type": "DisruptionTarget", "status": "True", "reason": "PreemptionByScheduler"}]}
+    leaving["status"] = {
+        "conditions": [{"type": "DisruptionTarget", "status": "True", "reason": "PreemptionByScheduler"}]
+    }
     for each in (leaving, other):
         here.add_pod(each)
     vip, snapshot = pod("vip", "2", priority=10), Snapshot([here])
@@ -59,5 +61,8 @@ def test_a_pod_that_claims_a_device_waits_for_it() -> None:
     claiming = pod("trainer", resourceClaims=[{"name": "gpu", "resourceClaimName": "big"}])
     with pytest.raises(FitError) as failure:
         PROFILE.feasible(claiming, Snapshot([node("a")]))
-    assert str(failure.value) == '0/1 nodes are available: resourceclaim "big" cannot be allocated: this scheduler allocates no devices.'
+    assert (
+        str(failure.value)
+        == '0/1 nodes are available: resourceclaim "big" cannot be allocated: this scheduler allocates no devices.'
+    )
     assert preemption.preempt(PROFILE, claiming, Snapshot([node("a")]), failure.value, []).message == ""

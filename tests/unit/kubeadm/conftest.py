@@ -1,4 +1,6 @@
-"""kubeadm asks for the address that leads out; a laptop that is offline has none, nor have tests that run side by side."""
+"""kubeadm asks for the address that leads out; a laptop that is offline has none,
+nor have tests that run side by side.
+"""
 
 from collections.abc import Iterator
 

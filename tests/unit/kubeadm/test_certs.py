@@ -26,7 +26,11 @@ def machine(tmp_path_factory: pytest.TempPathFactory) -> Path:
     root = tmp_path_factory.mktemp("kubernetes")
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(config, "KUBERNETES_DIR", str(root))
-        context = Context(Cluster("v1.37.0", certificates_dir=str(root / "pki")), Local("controlplane", "192.168.56.11"), lambda _: None)
+        context = Context(
+            Cluster("v1.37.0", certificates_dir=str(root / "pki")),
+            Local("controlplane", "192.168.56.11"),
+            lambda _: None,
+        )
         certs.run(context, NOW)
         kubeconfig.run(context, NOW)
     return root
@@ -52,7 +56,10 @@ def test_report_is_upstreams_two_tables() -> None:
     ]
     text = expiration.report(leaves, [Finding("ca", "", NOW + datetime.timedelta(days=3649))], NOW)
     assert text.splitlines() == [
-        "CERTIFICATE                EXPIRES                  RESIDUAL TIME   CERTIFICATE AUTHORITY   EXTERNALLY MANAGED",
+        (
+            "CERTIFICATE                EXPIRES                  RESIDUAL TIME   CERTIFICATE AUTHORITY   "
+            "EXTERNALLY MANAGED"
+        ),
         "admin.conf                 Nov 22, 2027 22:36 UTC   364d            ca                      no      ",
         "apiserver-kubelet-client   Nov 22, 2027 22:36 UTC   364d            ca                      yes     ",
         "!MISSING! etcd-peer                                                                         ",
@@ -64,7 +71,16 @@ def test_report_is_upstreams_two_tables() -> None:
 
 
 @pytest.mark.parametrize(
-    ("seconds", "text"), [(-5, "<invalid>"), (-0.5, "0s"), (59, "59s"), (3599, "59m"), (86399, "23h"), (86400 * 364, "364d"), (86400 * 3649, "9y")]
+    ("seconds", "text"),
+    [
+        (-5, "<invalid>"),
+        (-0.5, "0s"),
+        (59, "59s"),
+        (3599, "59m"),
+        (86399, "23h"),
+        (86400 * 364, "364d"),
+        (86400 * 3649, "9y"),
+    ],
 )
 def test_a_tokens_time_is_in_the_largest_whole_unit(seconds: float, text: str) -> None:
     assert tables.short_duration(seconds) == text
@@ -86,7 +102,9 @@ def test_renewal_keeps_names_and_changes_key_and_date(place: renewal.Place) -> N
         assert new.not_valid_after_utc - old.not_valid_after_utc == datetime.timedelta(days=100)
     certificate = str(place.certificates / "apiserver.crt")
     moment = str(int((NOW + datetime.timedelta(days=400)).timestamp()))
-    openssl("verify", "-attime", moment, "-purpose", "sslserver", "-CAfile", str(place.certificates / "ca.crt"), certificate)
+    openssl(
+        "verify", "-attime", moment, "-purpose", "sslserver", "-CAfile", str(place.certificates / "ca.crt"), certificate
+    )
     assert "IP Address:192.168.56.11" in openssl("x509", "-in", certificate, "-noout", "-ext", "subjectAltName")
 
 
@@ -107,7 +125,12 @@ def test_an_authority_without_its_key_renews_nothing(place: renewal.Place) -> No
     (place.certificates / "ca.key").unlink()
     before = (place.certificates / "apiserver.crt").read_bytes()
     said: list[str] = []
-    renewal.renew(place, [managed for managed in expiration.MANAGED if managed.name in ("apiserver", "front-proxy-client")], NOW, said.append)
+    renewal.renew(
+        place,
+        [managed for managed in expiration.MANAGED if managed.name in ("apiserver", "front-proxy-client")],
+        NOW,
+        said.append,
+    )
     assert said == [
         "Detected external ca, certificate for serving the Kubernetes API can't be renewed",
         "certificate for the front proxy client renewed",
@@ -121,9 +144,22 @@ def test_check_expiration_works_without_a_cluster(place: renewal.Place, capsys: 
         document = yaml.safe_load((place.kubernetes_dir / "admin.conf").read_text())
         document["clusters"][0]["cluster"]["server"] = f"https://127.0.0.1:{nobody.getsockname()[1]}"
         (place.kubernetes_dir / "admin.conf").write_text(yaml.safe_dump(document))
-        assert main(["certs", "check-expiration", f"--cert-dir={place.certificates}", f"--kubeconfig={place.kubernetes_dir / 'admin.conf'}"]) == 0
+        assert (
+            main(
+                [
+                    "certs",
+                    "check-expiration",
+                    f"--cert-dir={place.certificates}",
+                    f"--kubeconfig={place.kubernetes_dir / 'admin.conf'}",
+                ]
+            )
+            == 0
+        )
     text = capsys.readouterr().out
-    assert "[check-expiration] Error reading configuration from the Cluster. Falling back to default configuration\n\nCERTIFICATE " in text
+    assert (
+        "[check-expiration] Error reading configuration from the Cluster. Falling back to default configuration\n\n"
+        "CERTIFICATE "
+    ) in text
     words = ["certs", "check-expiration", f"--cert-dir={place.certificates}", "--kubeconfig=/nonexistent"]
     assert main(words) == 0
     assert capsys.readouterr().out == text[text.index("CERTIFICATE ") :]
@@ -140,7 +176,9 @@ def test_renewing_an_unknown_certificate_is_refused(capsys: pytest.CaptureFixtur
     assert 'unknown command "kubelet.conf" for "kubeadm certs renew"' in capsys.readouterr().err
 
 
-def test_kubeconfig_user_makes_a_client_of_its_organizations(place: renewal.Place, tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_kubeconfig_user_makes_a_client_of_its_organizations(
+    place: renewal.Place, tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
     assert main(["kubeconfig", "user"]) == 1
     assert 'required flag(s) "client-name" not set' in capsys.readouterr().err
     file = tmp_path / "cluster.yaml"
@@ -153,7 +191,10 @@ def test_kubeconfig_user_makes_a_client_of_its_organizations(place: renewal.Plac
     document = yaml.safe_load(capsys.readouterr().out)
     assert document["clusters"][0]["cluster"]["server"] == "https://api.example:6443"
     (tmp_path / "jane.crt").write_bytes(base64.b64decode(document["users"][0]["user"]["client-certificate-data"]))
-    assert openssl("x509", "-in", str(tmp_path / "jane.crt"), "-noout", "-subject").strip() == "subject=O = dev, O = ops, CN = jane"
+    assert (
+        openssl("x509", "-in", str(tmp_path / "jane.crt"), "-noout", "-subject").strip()
+        == "subject=O = dev, O = ops, CN = jane"
+    )
     certificate = pki.load_certificate(tmp_path / "jane.crt")
     left = certificate.not_valid_after_utc - datetime.datetime.now(datetime.UTC)
     assert datetime.timedelta(hours=9) < left <= datetime.timedelta(hours=10)

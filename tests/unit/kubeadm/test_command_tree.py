@@ -14,22 +14,31 @@ from kubette.kubeadm.cli import command_line, main
 UPSTREAM = {
     "": "certs completion config help init join kubeconfig reset token upgrade version",
     "certs": "certificate-key check-expiration generate-csr renew",
-    "certs renew": "admin.conf all apiserver apiserver-etcd-client apiserver-kubelet-client controller-manager.conf etcd-healthcheck-client "
-    "etcd-peer etcd-server front-proxy-client scheduler.conf super-admin.conf",
+    "certs renew": (
+        "admin.conf all apiserver apiserver-etcd-client apiserver-kubelet-client controller-manager.conf "
+        "etcd-healthcheck-client etcd-peer etcd-server front-proxy-client scheduler.conf super-admin.conf"
+    ),
     "config": "images migrate print validate",
     "config images": "list pull",
     "config print": "init-defaults join-defaults reset-defaults upgrade-defaults",
     "init": "phase",
-    "init phase": "addon bootstrap-token certs control-plane etcd kubeconfig kubelet-finalize kubelet-start mark-control-plane preflight "
-    "show-join-command upload-certs upload-config wait-control-plane",
-    "init phase certs": "all apiserver apiserver-etcd-client apiserver-kubelet-client ca etcd-ca etcd-healthcheck-client etcd-peer etcd-server "
-    "front-proxy-ca front-proxy-client sa",
+    "init phase": (
+        "addon bootstrap-token certs control-plane etcd kubeconfig kubelet-finalize kubelet-start mark-control-plane "
+        "preflight show-join-command upload-certs upload-config wait-control-plane"
+    ),
+    "init phase certs": (
+        "all apiserver apiserver-etcd-client apiserver-kubelet-client ca etcd-ca etcd-healthcheck-client etcd-peer "
+        "etcd-server front-proxy-ca front-proxy-client sa"
+    ),
     "init phase kubeconfig": "admin all controller-manager kubelet scheduler super-admin",
     "init phase control-plane": "all apiserver controller-manager scheduler",
     "init phase upload-config": "all kubeadm kubelet",
     "init phase addon": "all coredns kube-proxy",
     "join": "phase",
-    "join phase": "control-plane-join control-plane-prepare etcd-join kubelet-start kubelet-wait-bootstrap preflight wait-control-plane",
+    "join phase": (
+        "control-plane-join control-plane-prepare etcd-join kubelet-start kubelet-wait-bootstrap preflight "
+        "wait-control-plane"
+    ),
     "join phase control-plane-prepare": "all certs control-plane download-certs kubeconfig",
     "kubeconfig": "user",
     "reset": "phase",
@@ -67,7 +76,9 @@ def test_a_group_alone_shows_itself_and_fails(capsys: pytest.CaptureFixture[str]
     assert main(["certs", "renew"]) == 1
     assert listed(capsys.readouterr().out) == UPSTREAM["certs renew"].split()
     assert main(["token", "nonsense"]) == 1
-    assert capsys.readouterr().err.startswith("error: invalid subcommand \"nonsense\"\nSee 'kubeadm token -h' for help and examples\n")
+    assert capsys.readouterr().err.startswith(
+        "error: invalid subcommand \"nonsense\"\nSee 'kubeadm token -h' for help and examples\n"
+    )
     assert main(["help", "nonsense"]) == 0
     assert capsys.readouterr().out.startswith("Unknown help topic [`nonsense`]\n")
 
@@ -81,10 +92,14 @@ def test_flags_stand_in_columns(capsys: pytest.CaptureFixture[str]) -> None:
         '      --cert-dir string     The path where to save the certificates. (default "/etc/kubernetes/pki")\n'
         "      --config string       Path to a kubeadm configuration file.\n"
         "  -h, --help                help for check-expiration\n"
-        '      --kubeconfig string   The kubeconfig file to use when talking to the cluster. (default "/etc/kubernetes/admin.conf")\n'
-        '  -o, --output string       Output format. One of: text|json|yaml|kyaml|go-template|go-template-file|template|templatefile|jsonpath|jsonpath-as-json|jsonpath-file. (default "text")\n\n'
+        "      --kubeconfig string   The kubeconfig file to use when talking to the cluster. (default "
+        '"/etc/kubernetes/admin.conf")\n'
+        "  -o, --output string       Output format. One of: "
+        "text|json|yaml|kyaml|go-template|go-template-file|template|templatefile|jsonpath|jsonpath-as-json|"
+        'jsonpath-file. (default "text")\n\n'
         "Global Flags:\n"
-        "      --rootfs string   The path to the 'real' host root filesystem. This will cause kubeadm to chroot into the provided path.\n"
+        "      --rootfs string   The path to the 'real' host root filesystem. This will cause kubeadm to chroot into "
+        "the provided path.\n"
         "  -v, --v Level         number for the log level verbosity\n"
     )
 
@@ -95,10 +110,15 @@ def test_images_as_a_document(capsys: pytest.CaptureFixture[str]) -> None:
     assert (found["kind"], found["apiVersion"]) == ("Images", "output.kubeadm.k8s.io/v1alpha3")
     assert found["images"][0] == "registry.k8s.io/kube-apiserver:v1.31.0"
     assert main(["config", "images", "list", "-o", "table"]) == 1
-    assert 'unable to match a printer suitable for the output format "table", allowed formats are: ' in capsys.readouterr().err
+    assert (
+        'unable to match a printer suitable for the output format "table", allowed formats are: '
+        in capsys.readouterr().err
+    )
     assert main(["config", "images", "list", "--kubernetes-version=v1.31.0", "-o", "jsonpath={.images[0]}"]) == 0
     assert capsys.readouterr().out == "registry.k8s.io/kube-apiserver:v1.31.0"
-    assert main(["config", "images", "list", "--kubernetes-version=v1.31.0", "-o", "go-template={{index .images 0}}"]) == 0
+    assert (
+        main(["config", "images", "list", "--kubernetes-version=v1.31.0", "-o", "go-template={{index .images 0}}"]) == 0
+    )
     assert capsys.readouterr().out == "registry.k8s.io/kube-apiserver:v1.31.0"
 
 
@@ -108,17 +128,29 @@ def images(form: str, capsys: pytest.CaptureFixture[str]) -> str:
 
 
 def test_yaml_is_in_the_order_of_names_and_kyaml_in_that_of_fields(capsys: pytest.CaptureFixture[str]) -> None:
-    assert images("yaml", capsys).startswith("apiVersion: output.kubeadm.k8s.io/v1alpha3\nimages:\n- registry.k8s.io/kube-apiserver:")
+    assert images("yaml", capsys).startswith(
+        "apiVersion: output.kubeadm.k8s.io/v1alpha3\nimages:\n- registry.k8s.io/kube-apiserver:"
+    )
     assert images("kyaml", capsys).startswith(
-        '---\n{\n  kind: "Images",\n  apiVersion: "output.kubeadm.k8s.io/v1alpha3",\n  images: [\n    "registry.k8s.io/kube-apiserver:'
+        '---\n{\n  kind: "Images",\n  apiVersion: "output.kubeadm.k8s.io/v1alpha3",\n  images: [\n'
+        '    "registry.k8s.io/kube-apiserver:'
     )
 
 
 @pytest.mark.parametrize(
     ("release", "wish", "known"),
-    [("v1.33.0", "true", False), ("v1.34.0", "", False), ("v1.34.0", "true", True), ("v1.35.0", "", True), ("v1.36.0", "False", False), ("v1.37.0", "false", True)],
-)  # fmt: skip
-def test_kyaml_came_by_degrees(release: str, wish: str, known: bool, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]) -> None:
+    [
+        ("v1.33.0", "true", False),
+        ("v1.34.0", "", False),
+        ("v1.34.0", "true", True),
+        ("v1.35.0", "", True),
+        ("v1.36.0", "False", False),
+        ("v1.37.0", "false", True),
+    ],
+)
+def test_kyaml_came_by_degrees(
+    release: str, wish: str, known: bool, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
     monkeypatch.setenv(version.VARIABLE, release)
     monkeypatch.setenv("KUBECTL_KYAML", wish)
     assert main(["config", "images", "list", "-o", "kyaml"]) == (0 if known else 1)
@@ -157,7 +189,12 @@ def test_bash_completes(tmp_path: Path) -> None:
             "$(complete -p kubeadm | sed 's/.*-F \\([^ ]*\\) .*/\\1/')\nprintf '%s\\n' \"${COMPREPLY[@]}\"\n"
         )
         done = subprocess.run(
-            ["bash", "-c", script], env={"PATH": f"{Path(program).parent}:/usr/bin:/bin"}, capture_output=True, text=True, timeout=30, check=True
+            ["bash", "-c", script],
+            env={"PATH": f"{Path(program).parent}:/usr/bin:/bin"},
+            capture_output=True,
+            text=True,
+            timeout=30,
+            check=True,
         )
         return [one.split()[0] for one in done.stdout.splitlines() if one]
 
@@ -169,7 +206,11 @@ def test_bash_completes(tmp_path: Path) -> None:
 
 @pytest.mark.parametrize(
     ("words", "text"),
-    [([], "shell not specified"), (["bash", "zsh"], "too many arguments; expected only the shell type"), (["fish"], 'unsupported shell type "fish"')],
+    [
+        ([], "shell not specified"),
+        (["bash", "zsh"], "too many arguments; expected only the shell type"),
+        (["fish"], 'unsupported shell type "fish"'),
+    ],
 )
 def test_completion_refuses(words: list[str], text: str, capsys: pytest.CaptureFixture[str]) -> None:
     assert main(["completion", *words]) == 1

@@ -36,7 +36,9 @@ def machine(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     return tmp_path
 
 
-async def test_it_goes_from_a_flag_to_a_file_and_the_flag_of_the_pause_image_goes(machine: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_it_goes_from_a_flag_to_a_file_and_the_flag_of_the_pause_image_goes(
+    machine: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     def endpoint(name: str) -> str:
         return str(yaml.safe_load((machine / name).read_text())["containerRuntimeEndpoint"])
 
@@ -46,7 +48,14 @@ async def test_it_goes_from_a_flag_to_a_file_and_the_flag_of_the_pause_image_goe
         return [word.partition("=")[0].removeprefix("--") for word in value.strip().strip('"').split(" ")]
 
     monkeypatch.setenv(version.VARIABLE, "v1.32.0")
-    kubelet_start.write(Context(Cluster("v1.32.0"), Local("not-the-hostname", "192.0.2.1", cri_socket=SOCKET), lambda _: None, control_plane=False))
+    kubelet_start.write(
+        Context(
+            Cluster("v1.32.0"),
+            Local("not-the-hostname", "192.0.2.1", cri_socket=SOCKET),
+            lambda _: None,
+            control_plane=False,
+        )
+    )
     always = ["hostname-override"]
     for minor, wanted in (
         (33, ["container-runtime-endpoint", *always, "pod-infra-container-image"]),

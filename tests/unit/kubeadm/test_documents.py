@@ -35,16 +35,28 @@ INIT = "apiVersion: kubeadm.k8s.io/v1beta4\nkind: InitConfiguration\n"
 @pytest.mark.parametrize(
     ("text", "words"),
     [
-        (HEAD + "podSubnet: 10.0.0.0/8\n", 'Kind:"ClusterConfiguration"}: strict decoding error: unknown field "podSubnet"'),
-        (HEAD + "networking: {podCidr: x, podSubnets: y}\n", 'unknown field "networking.podCidr", unknown field "networking.podSubnets"'),
+        (
+            HEAD + "podSubnet: 10.0.0.0/8\n",
+            'Kind:"ClusterConfiguration"}: strict decoding error: unknown field "podSubnet"',
+        ),
+        (
+            HEAD + "networking: {podCidr: x, podSubnets: y}\n",
+            'unknown field "networking.podCidr", unknown field "networking.podSubnets"',
+        ),
         (
             HEAD + "apiServer: {extraArgs: {v: '4'}}\n",
             "json: cannot unmarshal object into Go struct field ClusterConfiguration.apiServer.extraArgs of type slice",
         ),
-        (HEAD + "clusterName: 5\n", "cannot unmarshal number into Go struct field ClusterConfiguration.clusterName of type string"),
+        (
+            HEAD + "clusterName: 5\n",
+            "cannot unmarshal number into Go struct field ClusterConfiguration.clusterName of type string",
+        ),
         (
             HEAD + "encryptionAlgorithm: DSA\n",
-            'encryptionAlgorithm: Invalid value: "DSA": Invalid encryption algorithm "DSA". Must be one of [ECDSA-P256 ECDSA-P384 RSA-2048 RSA-3072 RSA-4096]',
+            (
+                'encryptionAlgorithm: Invalid value: "DSA": Invalid encryption algorithm "DSA". Must be one of '
+                "[ECDSA-P256 ECDSA-P384 RSA-2048 RSA-3072 RSA-4096]"
+            ),
         ),
         (
             HEAD + "featureGates: {Rootless: true}\n",
@@ -57,22 +69,55 @@ INIT = "apiVersion: kubeadm.k8s.io/v1beta4\nkind: InitConfiguration\n"
         (HEAD + "certificatesDir: pki\n", 'certificatesDir: Invalid value: "pki": path is not absolute'),
         (
             HEAD + "certificatesDir: pki\netcd: {local: {dataDir: db}}\n",  # all at once
-            '[certificatesDir: Invalid value: "pki": path is not absolute, etcd.local.dataDir: Invalid value: "db": path is not absolute]',
+            (
+                '[certificatesDir: Invalid value: "pki": path is not absolute, etcd.local.dataDir: Invalid value: '
+                '"db": path is not absolute]'
+            ),
         ),
-        (HEAD + "controlPlaneEndpoint: a:b\n", "hostport a:b: port b must be a valid number between 1 and 65535, inclusive"),
+        (
+            HEAD + "controlPlaneEndpoint: a:b\n",
+            "hostport a:b: port b must be a valid number between 1 and 65535, inclusive",
+        ),
         (
             HEAD + "controlPlaneEndpoint: https://lb:6443\n",
-            "hostport https://lb:6443: host 'https://lb:6443' must be a valid IP address or a valid RFC-1123 DNS subdomain",
+            (
+                "hostport https://lb:6443: host 'https://lb:6443' must be a valid IP address or a valid "
+                "RFC-1123 DNS subdomain"
+            ),
         ),
         (HEAD + "imageRepository: 'a b'\n", 'imageRepository: Invalid value: "a b": invalid image repository format'),
-        (HEAD + "apiServer: {certSANs: [a_b]}\n", 'apiServer.certSANs: Invalid value: "a_b": altname is not a valid IP address, DNS label or'),
-        (HEAD + "networking: {serviceSubnet: 10.0.0.0/8}\n", "specified service subnet is too large; for 32-bit addresses, the mask must be >= 12"),
-        (HEAD + "networking: {serviceSubnet: 10.0.0.0/30}\n", "subnet with 4 address(es) is too small, the minimum is 10"),
-        (HEAD + "networking: {podSubnet: 10.244.0.0}\n", 'networking.podSubnet: Invalid value: "10.244.0.0": couldn\'t parse subnet'),
-        (HEAD + "networking: {podSubnet: '10.0.0.0/16,10.1.0.0/16'}\n", "expected one (IPv4 or IPv6) CIDR or two CIDRs from each family"),
-        (HEAD + "networking: {podSubnet: '10.0.0.0/16,2001:db8::/56'}\n", "this cluster is IPv4 only: IPv6 and dual-stack networking"),
-        (HEAD + "networking: {serviceSubnet: '2001:db8::/112'}\n", "this cluster is IPv4 only: IPv6 and dual-stack networking"),
-        (HEAD + "networking: {podSubnet: 10.0.0.0/25}\n", "the size of pod subnet with mask 25 is smaller than the size of node subnet with mask 24"),
+        (
+            HEAD + "apiServer: {certSANs: [a_b]}\n",
+            'apiServer.certSANs: Invalid value: "a_b": altname is not a valid IP address, DNS label or',
+        ),
+        (
+            HEAD + "networking: {serviceSubnet: 10.0.0.0/8}\n",
+            "specified service subnet is too large; for 32-bit addresses, the mask must be >= 12",
+        ),
+        (
+            HEAD + "networking: {serviceSubnet: 10.0.0.0/30}\n",
+            "subnet with 4 address(es) is too small, the minimum is 10",
+        ),
+        (
+            HEAD + "networking: {podSubnet: 10.244.0.0}\n",
+            'networking.podSubnet: Invalid value: "10.244.0.0": couldn\'t parse subnet',
+        ),
+        (
+            HEAD + "networking: {podSubnet: '10.0.0.0/16,10.1.0.0/16'}\n",
+            "expected one (IPv4 or IPv6) CIDR or two CIDRs from each family",
+        ),
+        (
+            HEAD + "networking: {podSubnet: '10.0.0.0/16,2001:db8::/56'}\n",
+            "this cluster is IPv4 only: IPv6 and dual-stack networking",
+        ),
+        (
+            HEAD + "networking: {serviceSubnet: '2001:db8::/112'}\n",
+            "this cluster is IPv4 only: IPv6 and dual-stack networking",
+        ),
+        (
+            HEAD + "networking: {podSubnet: 10.0.0.0/25}\n",
+            "the size of pod subnet with mask 25 is smaller than the size of node subnet with mask 24",
+        ),
         (
             HEAD + "networking: {dnsDomain: Cluster}\n",
             'networking.dnsDomain: Invalid value: "Cluster": a lowercase RFC 1123 subdomain must consist of',
@@ -82,13 +127,19 @@ INIT = "apiVersion: kubeadm.k8s.io/v1beta4\nkind: InitConfiguration\n"
         ("kind: ClusterConfiguration\n", "kind and apiVersion is mandatory information"),
         (
             "apiVersion: kubeadm.k8s.io/v1beta2\nkind: ClusterConfiguration\n",
-            'uses an old API spec: "kubeadm.k8s.io/v1beta2" (kind: "ClusterConfiguration"). Please use kubeadm v1.22 instead and run',
+            (
+                'uses an old API spec: "kubeadm.k8s.io/v1beta2" (kind: "ClusterConfiguration"). Please use kubeadm '
+                "v1.22 instead and run"
+            ),
         ),
         (
             "apiVersion: kubeadm.k8s.io/v2\nkind: ClusterConfiguration\n",
             'no kind "ClusterConfiguration" is registered for version "kubeadm.k8s.io/v2"',
         ),
-        ("apiVersion: v1\nkind: Pod\n", "no InitConfiguration, ClusterConfiguration or JoinConfiguration kind was found"),
+        (
+            "apiVersion: v1\nkind: Pod\n",
+            "no InitConfiguration, ClusterConfiguration or JoinConfiguration kind was found",
+        ),
         ("a: [", "error converting YAML to JSON"),
     ],
 )
@@ -102,13 +153,18 @@ def test_v1beta3_reaches_the_manifests_in_v1beta4s_form() -> None:
     loaded = documents.load(V1BETA3)
     assert "uses a deprecated API spec" in loaded.warnings[0]
     cluster = loaded.cluster()
-    assert loaded.by_kind["InitConfiguration"]["nodeRegistration"]["kubeletExtraArgs"] == [{"name": "node-labels", "value": "zone=a"}]
+    assert loaded.by_kind["InitConfiguration"]["nodeRegistration"]["kubeletExtraArgs"] == [
+        {"name": "node-labels", "value": "zone=a"}
+    ]
     pod = manifests.kube_apiserver(cluster, Local("cp", "192.168.56.11"))
     container = pod["spec"]["containers"][0]
     assert "--v=4" in container["command"]
     assert {"mountPath": "/logs", "name": "audit"} in container["volumeMounts"]
     assert {"hostPath": {"path": "/var/log", "type": "DirectoryOrCreate"}, "name": "audit"} in pod["spec"]["volumes"]
-    assert "--data-dir=/data/etcd" in manifests.etcd(cluster, Local("cp", "192.168.56.11"), {})["spec"]["containers"][0]["command"]
+    assert (
+        "--data-dir=/data/etcd"
+        in manifests.etcd(cluster, Local("cp", "192.168.56.11"), {})["spec"]["containers"][0]["command"]
+    )
 
 
 def test_v1beta3s_wait_for_the_control_plane_is_among_the_timeouts() -> None:
@@ -124,15 +180,24 @@ def test_extra_environment_reaches_each_component() -> None:
         HEAD + "".join(f"{part}: {{extraEnvs: [{{name: B, value: '2'}}, {{name: A, value: '1'}}]}}\n" for part in parts)
     ).cluster()
     local = Local("cp", "192.168.56.11")
-    pods = [manifests.kube_apiserver(cluster, local), manifests.kube_controller_manager(cluster, local), manifests.kube_scheduler(cluster, local)]
-    assert [pod["spec"]["containers"][0]["env"] for pod in pods] == [[{"name": "A", "value": "1"}, {"name": "B", "value": "2"}]] * 3
+    pods = [
+        manifests.kube_apiserver(cluster, local),
+        manifests.kube_controller_manager(cluster, local),
+        manifests.kube_scheduler(cluster, local),
+    ]
+    assert [pod["spec"]["containers"][0]["env"] for pod in pods] == [
+        [{"name": "A", "value": "1"}, {"name": "B", "value": "2"}]
+    ] * 3
 
 
 @pytest.mark.parametrize(
     ("fields", "words"),
     [
         ("caCertPath: ca.crt", 'caCertPath: Invalid value: "ca.crt": the ca certificate path must be an absolute path'),
-        ("nodeRegistration: {imagePullPolicy: Once}", 'nodeRegistration.imagePullPolicy: Invalid value: "Once": invalid pull policy'),
+        (
+            "nodeRegistration: {imagePullPolicy: Once}",
+            'nodeRegistration.imagePullPolicy: Invalid value: "Once": invalid pull policy',
+        ),
     ],
 )
 def test_a_joining_machines_mistakes(fields: str, words: str) -> None:
@@ -147,7 +212,9 @@ def test_what_is_stored_is_read_back_the_same() -> None:
 
 
 def test_migrate_writes_what_kubeadm_reads(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
-    """Its own kinds in the newest version, with every default, also of kinds that are not in the file; read again they stay as they are."""
+    """Its own kinds in the newest version, with every default, also of kinds that are not in the file; read again they
+    stay as they are.
+    """
     old, new = tmp_path / "old.yaml", tmp_path / "new.yaml"
     old.write_text(V1BETA3 + "---\napiVersion: kubelet.config.k8s.io/v1beta1\nkind: KubeletConfiguration\n")
     assert main(["config", "migrate", f"--old-config={old}", f"--new-config={new}"]) == 0
@@ -157,17 +224,25 @@ def test_migrate_writes_what_kubeadm_reads(tmp_path: Path, capsys: pytest.Captur
         ("kubeadm.k8s.io/v1beta4", "ClusterConfiguration"),
     }
     assert init["nodeRegistration"]["kubeletExtraArgs"] == [{"name": "node-labels", "value": "zone=a"}]
-    assert init["nodeRegistration"]["taints"] == [{"effect": "NoSchedule", "key": "node-role.kubernetes.io/control-plane"}]
+    assert init["nodeRegistration"]["taints"] == [
+        {"effect": "NoSchedule", "key": "node-role.kubernetes.io/control-plane"}
+    ]
     assert init["localAPIEndpoint"]["bindPort"] == 6443
     assert init["bootstrapTokens"][0]["ttl"] == "24h0m0s"
     assert cluster["networking"] == {"dnsDomain": "cluster.local", "serviceSubnet": "10.96.0.0/12"}
-    assert cluster["apiServer"]["extraArgs"] == [{"name": "audit-log-path", "value": "/var/log/audit.log"}, {"name": "v", "value": "4"}]
+    assert cluster["apiServer"]["extraArgs"] == [
+        {"name": "audit-log-path", "value": "/var/log/audit.log"},
+        {"name": "v", "value": "4"},
+    ]
     assert main(["config", "migrate", f"--old-config={new}"]) == 0
     assert capsys.readouterr().out == new.read_text()
 
 
 def test_migrate_completes_a_joining_control_plane(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
-    head = "apiVersion: kubeadm.k8s.io/v1beta3\nkind: JoinConfiguration\ncontrolPlane: {localAPIEndpoint: {advertiseAddress: 192.168.56.12}}\n"
+    head = (
+        "apiVersion: kubeadm.k8s.io/v1beta3\nkind: JoinConfiguration\n"
+        "controlPlane: {localAPIEndpoint: {advertiseAddress: 192.168.56.12}}\n"
+    )
     by_token = "{apiServerEndpoint: 'a:6443', token: abcdef.0123456789abcdef, unsafeSkipCAVerification: true}"
     (tmp_path / "join").write_text(f"{head}discovery: {{timeout: 1m0s, bootstrapToken: {by_token}}}\n")
     assert main(["config", "migrate", f"--old-config={tmp_path / 'join'}"]) == 0
@@ -185,30 +260,46 @@ def test_migrate_completes_a_joining_control_plane(tmp_path: Path, capsys: pytes
             HEAD + "---\napiVersion: v1\nkind: Pod\n",
             'unknown configuration APIs: []schema.GroupVersionKind{schema.GroupVersionKind{Group:"", Version:"v1"',
         ),
-        (INIT + "nodeRegistration: {name: a_b}\n", 'nodeRegistration.name: Invalid value: "a_b": a lowercase RFC 1123 subdomain must consist of'),
+        (
+            INIT + "nodeRegistration: {name: a_b}\n",
+            'nodeRegistration.name: Invalid value: "a_b": a lowercase RFC 1123 subdomain must consist of',
+        ),
         (
             INIT + "localAPIEndpoint: {advertiseAddress: here}\n",
             'couldn\'t use "here" as "apiserver-advertise-address", must be ipv4 or ipv6 address',
         ),
-        (INIT + "localAPIEndpoint: {advertiseAddress: 127.0.0.1}\n", "unable to select an IP from lo network interface"),
+        (
+            INIT + "localAPIEndpoint: {advertiseAddress: 127.0.0.1}\n",
+            "unable to select an IP from lo network interface",
+        ),
         (INIT + "bootstrapTokens: [{token: short}]\n", 'the bootstrap token "short" was not of the form'),
         (INIT + "timeouts: {discovery: soon}\n", 'timeouts.discovery: Invalid value: "soon"'),
     ],
 )
-def test_validate_says_what_init_would(text: str, words: str, tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_validate_says_what_init_would(
+    text: str, words: str, tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
     (tmp_path / "file").write_text(text)
     assert main(["config", "validate", *([f"--config={tmp_path / 'file'}"] if text else [])]) == 1
     assert words in capsys.readouterr().err
 
 
 @pytest.mark.parametrize("version", ["v1beta3", "v1beta4"])
-def test_images_are_those_of_the_configuration(version: str, tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
-    parts = "imageRepository: example.com/k8s\netcd: {local: {imageTag: 3.5.99-0}}\ndns: {imageRepository: example.com/dns, imageTag: v9}\n"
+def test_images_are_those_of_the_configuration(
+    version: str, tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
+    parts = (
+        "imageRepository: example.com/k8s\netcd: {local: {imageTag: 3.5.99-0}}\n"
+        "dns: {imageRepository: example.com/dns, imageTag: v9}\n"
+    )
     (tmp_path / "file").write_text(HEAD.replace("v1beta4", version) + parts)
     assert main(["config", "images", "list", f"--config={tmp_path / 'file'}"]) == 0
     said = capsys.readouterr()
     assert said.out.splitlines() == [
-        *(f"example.com/k8s/{name}:v1.37.0" for name in ("kube-apiserver", "kube-controller-manager", "kube-scheduler", "kube-proxy")),
+        *(
+            f"example.com/k8s/{name}:v1.37.0"
+            for name in ("kube-apiserver", "kube-controller-manager", "kube-scheduler", "kube-proxy")
+        ),
         "example.com/dns/coredns:v9",
         "example.com/k8s/pause:3.10.2",
         "example.com/k8s/etcd:3.5.99-0",
@@ -218,7 +309,9 @@ def test_images_are_those_of_the_configuration(version: str, tmp_path: Path, cap
 
 def test_probes_have_a_port_with_a_name_since_1_34() -> None:
     def container(release: str) -> dict[str, Any]:
-        found: dict[str, Any] = manifests.kube_scheduler(Cluster(release), Local("cp", "192.168.56.11"))["spec"]["containers"][0]
+        found: dict[str, Any] = manifests.kube_scheduler(Cluster(release), Local("cp", "192.168.56.11"))["spec"][
+            "containers"
+        ][0]
         return found
 
     assert "ports" not in container("v1.33.0")
@@ -228,7 +321,10 @@ def test_probes_have_a_port_with_a_name_since_1_34() -> None:
 
 
 def test_what_follows_from_a_configuration_is_filled_in() -> None:
-    wanted = HEAD + "controlPlaneEndpoint: lb\napiServer: {certSANs: [LB-1.Example.com]}\nnetworking: {serviceSubnet: 10.96.0.1/12}\n"
+    wanted = HEAD + (
+        "controlPlaneEndpoint: lb\napiServer: {certSANs: [LB-1.Example.com]}\n"
+        "networking: {serviceSubnet: 10.96.0.1/12}\n"
+    )
     cluster = documents.load(f"{wanted}---\n{INIT}localAPIEndpoint: {{bindPort: 7443}}\n").cluster()
     assert (cluster.control_plane_endpoint, cluster.api_server_cert_sans) == ("lb:7443", ("lb-1.example.com",))
     assert (cluster.service_subnet, cluster.service_ip, cluster.dns_ip) == ("10.96.0.1/12", "10.96.0.1", "10.96.0.10")
@@ -253,7 +349,8 @@ def test_addons_that_are_left_out_need_no_images() -> None:
 
 
 @pytest.mark.parametrize(
-    ("label", "release"), [("1.36.0", "v1.36.0"), ("stable-1.31", "v1.31.14"), ("stable", "v1.37.1"), ("latest-1.32", "v1.32.13")]
+    ("label", "release"),
+    [("1.36.0", "v1.36.0"), ("stable-1.31", "v1.31.14"), ("stable", "v1.37.1"), ("latest-1.32", "v1.32.13")],
 )
 def test_labels_of_releases_are_resolved(label: str, release: str) -> None:
     assert documents.resolve_version(label) == release
@@ -267,12 +364,17 @@ def test_a_kubeadm_installs_the_newest_release_of_its_own_minor() -> None:
 def test_the_innermost_mount_of_the_kubelet_goes_first() -> None:
     mounts = "proc /proc proc rw 0 0\ntmpfs /var/lib/kubelet tmpfs rw 0 0\ntmpfs /var/lib/kubelet/pods/a tmpfs rw 0 0\n"
     mounts += "tmpfs /var/lib/kubelet/pods/a/with\\040space tmpfs rw 0 0\ntmpfs /var/lib/kubelet-other tmpfs rw 0 0\n"
-    assert unmounting.below("/var/lib/kubelet", mounts) == ["/var/lib/kubelet/pods/a/with space", "/var/lib/kubelet/pods/a"]
+    assert unmounting.below("/var/lib/kubelet", mounts) == [
+        "/var/lib/kubelet/pods/a/with space",
+        "/var/lib/kubelet/pods/a",
+    ]
 
 
 def test_an_argument_given_several_times_reaches_the_command_line_as_often() -> None:
     issuers = "".join(f"  - {{name: service-account-issuer, value: https://{name}}}\n" for name in "ba")
-    cluster = documents.load(f"{HEAD}apiServer:\n  extraArgs:\n{issuers}  - {{name: secure-port, value: '7443'}}\n").cluster()
+    cluster = documents.load(
+        f"{HEAD}apiServer:\n  extraArgs:\n{issuers}  - {{name: secure-port, value: '7443'}}\n"
+    ).cluster()
     pod = manifests.kube_apiserver(cluster, Local("n", "192.168.56.11"))
     flags = [each for each in pod["spec"]["containers"][0]["command"] if "issuer" in each or "secure-port" in each]
     assert flags == ["--secure-port=7443", "--service-account-issuer=https://a", "--service-account-issuer=https://b"]

@@ -16,11 +16,15 @@ NOW = datetime.datetime(2026, 11, 22, tzinfo=datetime.UTC)
 
 
 def context(directory: Path, lines: list[str]) -> Context:
-    return Context(Cluster("v1.37.1", certificates_dir=str(directory)), Local("controlplane", "192.168.56.11"), lines.append)
+    return Context(
+        Cluster("v1.37.1", certificates_dir=str(directory)), Local("controlplane", "192.168.56.11"), lines.append
+    )
 
 
 def request(path: Path, *more: str) -> str:
-    done = subprocess.run(["openssl", "req", "-in", str(path), "-noout", "-verify", *more], capture_output=True, text=True, check=True)
+    done = subprocess.run(
+        ["openssl", "req", "-in", str(path), "-noout", "-verify", *more], capture_output=True, text=True, check=True
+    )
     return done.stdout + done.stderr
 
 
@@ -28,7 +32,9 @@ def request(path: Path, *more: str) -> str:
 def test_generate_csr_writes_a_key_and_a_request_for_everything_that_is_signed(tmp_path: Path) -> None:
     signing_requests.generate(context(tmp_path / "pki", []), tmp_path / "conf")
     stems = {str(path.relative_to(tmp_path / "pki").with_suffix("")) for path in (tmp_path / "pki").rglob("*.csr")}
-    assert stems == {str(path.relative_to(tmp_path / "pki").with_suffix("")) for path in (tmp_path / "pki").rglob("*.key")}
+    assert stems == {
+        str(path.relative_to(tmp_path / "pki").with_suffix("")) for path in (tmp_path / "pki").rglob("*.key")
+    }
     assert {"apiserver", "apiserver-kubelet-client", "front-proxy-client", "etcd/server", "etcd/peer"} <= stems
     assert "DNS:kubernetes.default.svc" in request(tmp_path / "pki/apiserver.csr", "-text")
     assert "O = kubeadm:cluster-admins, CN = kubernetes-admin" in request(tmp_path / "conf/admin.conf.csr", "-subject")

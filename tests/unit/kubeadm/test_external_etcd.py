@@ -21,7 +21,12 @@ LOCAL = Local("controlplane", "192.168.56.11", ignore_preflight_errors=frozenset
 
 
 def load(version: str = "v1beta4", **etcd: Any) -> Cluster:
-    document = {"apiVersion": f"kubeadm.k8s.io/{version}", "kind": "ClusterConfiguration", "kubernetesVersion": "v1.37.0", "etcd": etcd}
+    document = {
+        "apiVersion": f"kubeadm.k8s.io/{version}",
+        "kind": "ClusterConfiguration",
+        "kubernetesVersion": "v1.37.0",
+        "etcd": etcd,
+    }
     return documents.load(yaml.safe_dump(document)).cluster()
 
 
@@ -38,7 +43,10 @@ def test_it_is_read_and_kept(version: str) -> None:
     ("etcd", "words"),
     [
         ({"external": EXTERNAL, "local": {"dataDir": "/x"}}, "mutually exclusive"),
-        ({"external": EXTERNAL | {"keyFile": ""}}, "either both or none of .Etcd.External.CertFile and .Etcd.External.KeyFile must be set"),
+        (
+            {"external": EXTERNAL | {"keyFile": ""}},
+            "either both or none of .Etcd.External.CertFile and .Etcd.External.KeyFile must be set",
+        ),
         ({"external": EXTERNAL | {"caFile": ""}}, "requires .Etcd.External.CAFile"),
         ({"external": EXTERNAL | {"endpoints": ["http://10.0.0.9:2379"]}}, "the URL must be using the HTTPS scheme"),
         ({"external": EXTERNAL | {"endpoints": ["10.0.0.9:2379"]}}, "first path segment in URL cannot contain colon"),
@@ -75,7 +83,8 @@ def test_none_of_its_certificates_is_made_and_no_member(tmp_path: Path) -> None:
 @pytest.mark.slow
 def test_its_certificates_are_not_kubeadms_to_renew(tmp_path: Path) -> None:
     certs.run(
-        Context(Cluster("v1.37.0", certificates_dir=str(tmp_path)), LOCAL, lambda _: None), datetime.datetime(2026, 11, 22, tzinfo=datetime.UTC)
+        Context(Cluster("v1.37.0", certificates_dir=str(tmp_path)), LOCAL, lambda _: None),
+        datetime.datetime(2026, 11, 22, tzinfo=datetime.UTC),
     )
     place = renewal.Place(tmp_path, tmp_path)
     for with_etcd in (True, False):
@@ -99,7 +108,10 @@ async def test_no_image_of_it_is_needed_and_a_missing_certificate_is_told() -> N
     with pytest.raises(PhaseError) as refused:
         await preflight.run(Context(cluster, LOCAL, said.append), joining=False)
     assert "[ERROR ExternalEtcdClientCertificates]: /nonexistent/ca.crt doesn't exist" in str(refused.value)
-    loading = "couldn't load external etcd's server certificate /nonexistent/ca.crt: open /nonexistent/ca.crt: no such file or directory"
+    loading = (
+        "couldn't load external etcd's server certificate /nonexistent/ca.crt: open /nonexistent/ca.crt: no such "
+        "file or directory"
+    )
     assert f"[ERROR ExternalEtcdVersion]: {loading}" in str(refused.value)
 
 
@@ -107,7 +119,11 @@ async def test_no_image_of_it_is_needed_and_a_missing_certificate_is_told() -> N
     ("found", "release", "wrong"),
     [
         ("3.5.11", "v1.31.0", ""),
-        ("3.5.9", "v1.31.0", "this version of kubeadm only supports external etcd version >= 3.5.11-0. Current version: 3.5.9"),
+        (
+            "3.5.9",
+            "v1.31.0",
+            "this version of kubeadm only supports external etcd version >= 3.5.11-0. Current version: 3.5.9",
+        ),
         ("3.4.30", "v1.30.0", ""),
     ],
 )

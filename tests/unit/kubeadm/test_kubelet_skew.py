@@ -1,4 +1,6 @@
-"""Row R05: a kubelet may be three lines older than its control plane, never newer; kubeadm says so before it does anything."""
+"""Row R05: a kubelet may be three lines older than its control plane, never newer; kubeadm says so before it does
+anything.
+"""
 
 from pathlib import Path
 
@@ -21,7 +23,9 @@ def joining(kubelet: str, cluster: str, monkeypatch: pytest.MonkeyPatch, *ignore
 
 
 @pytest.mark.parametrize("kubelet", ["v1.34.0", "v1.34.9", "v1.36.1", "v1.37.0", "v1.37.5"])
-def test_kubelets_of_the_four_newest_lines_may_join(kubelet: str, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]) -> None:
+def test_kubelets_of_the_four_newest_lines_may_join(
+    kubelet: str, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
     joining(kubelet, "v1.37.0", monkeypatch)
     assert capsys.readouterr() == ("", "")
 
@@ -31,14 +35,20 @@ def test_a_newer_kubelet_may_not(monkeypatch: pytest.MonkeyPatch) -> None:
         joining("v1.32.0", "v1.31.9", monkeypatch)
     assert str(refused.value) == (
         "error execution phase preflight: [preflight] Some fatal errors occurred:\n"
-        "\t[ERROR KubeletVersion]: the kubelet version is higher than the control plane version. This is not a supported version skew and may lead to "
+        "\t[ERROR KubeletVersion]: the kubelet version is higher than the control plane version. This is not a "
+        "supported version skew and may lead to "
         'a malfunctional cluster. Kubelet version: "1.32.0" Control plane version: "1.31.9"\n'
-        "[preflight] If you know what you are doing, you can make a check non-fatal with `--ignore-preflight-errors=...`"
+        "[preflight] If you know what you are doing, you can make a check non-fatal with "
+        "`--ignore-preflight-errors=...`"
     )
 
 
-def test_a_kubelet_four_lines_older_may_not_unless_the_check_is_ignored(monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]) -> None:
-    with pytest.raises(PhaseError, match='Kubelet version "1.33.7" is lower than kubeadm can support. Please upgrade kubelet'):
+def test_a_kubelet_four_lines_older_may_not_unless_the_check_is_ignored(
+    monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
+    with pytest.raises(
+        PhaseError, match='Kubelet version "1.33.7" is lower than kubeadm can support. Please upgrade kubelet'
+    ):
         joining("v1.33.7", "v1.37.0", monkeypatch)
     joining("v1.33.7", "v1.37.0", monkeypatch, "kubeletversion")
     words = 'Kubelet version "1.33.7" is lower than kubeadm can support. Please upgrade kubelet'

@@ -74,7 +74,9 @@ async def test_a_reader_that_has_gone_is_no_failure_of_the_phase() -> None:
         await workflow.run([Phase("told", "", tell)], story()[2])
 
 
-@pytest.mark.parametrize(("words", "expected"), [(["one"], "one"), (["two", "all"], "two/a/b"), (["two", "b"], "two/b")])
+@pytest.mark.parametrize(
+    ("words", "expected"), [(["one"], "one"), (["two", "all"], "two/a/b"), (["two", "b"], "two/b")]
+)
 async def test_one_phase_runs_alone(words: list[str], expected: str) -> None:
     ran, phases, context = story()
     await workflow.run_one(phases, words, context)
@@ -121,8 +123,14 @@ def test_a_single_certificate_phase_makes_that_one_alone(tmp_path: Path) -> None
         ({"bootstrapToken": {}}, "Required value: APIServerEndpoint is not set"),
         ({"bootstrapToken": {"apiServerEndpoint": "a:1"}}, "the bootstrap token is invalid"),
         ({"bootstrapToken": {"apiServerEndpoint": "a:1", "token": TOKEN}}, "without caCertHashes can be unsafe"),
-        ({"bootstrapToken": {"apiServerEndpoint": "a", "token": TOKEN, "caCertHashes": [PIN]}}, "missing port in address"),
-        ({"bootstrapToken": {"apiServerEndpoint": "a:1"}, "file": {"kubeConfigPath": "/f"}}, "bootstrapToken and file cannot both be set"),
+        (
+            {"bootstrapToken": {"apiServerEndpoint": "a", "token": TOKEN, "caCertHashes": [PIN]}},
+            "missing port in address",
+        ),
+        (
+            {"bootstrapToken": {"apiServerEndpoint": "a:1"}, "file": {"kubeConfigPath": "/f"}},
+            "bootstrapToken and file cannot both be set",
+        ),
         ({"file": {}}, "discovery.file.kubeConfigPath"),
         ({"file": {"kubeConfigPath": "http://a/f"}}, "if a URL is used, the scheme must be https"),
     ],
@@ -161,13 +169,17 @@ def test_registration_of_the_file_reaches_the_kubelets_flags() -> None:
 
 
 def test_a_node_with_another_name_than_its_machine_has_it_told_to_the_kubelet() -> None:
-    flags = kubelet_config.kubeadm_flags_env(Cluster("v1.37.0"), Local("blue", "a"), 37, hostname="node01", control_plane=False)
+    flags = kubelet_config.kubeadm_flags_env(
+        Cluster("v1.37.0"), Local("blue", "a"), 37, hostname="node01", control_plane=False
+    )
     assert flags == 'KUBELET_KUBEADM_ARGS="--hostname-override=blue"\n'
 
 
 def test_older_kubelets_are_told_their_runtime_and_pause_image_by_flags() -> None:
     def added(minor: int) -> str:
-        flags = kubelet_config.kubeadm_flags_env(Cluster(f"v1.{minor}.0"), Local("n", "a"), minor, hostname="n", control_plane=False)
+        flags = kubelet_config.kubeadm_flags_env(
+            Cluster(f"v1.{minor}.0"), Local("n", "a"), minor, hostname="n", control_plane=False
+        )
         return flags.partition('"')[2].strip('"\n')
 
     endpoint = "--container-runtime-endpoint=unix:///var/run/containerd/containerd.sock"
@@ -188,7 +200,8 @@ def test_component_documents_overrule_the_defaults_object_by_object() -> None:
 def test_published_cluster_info_is_a_discovery_file_when_a_token_comes_with_it(tmp_path: Path) -> None:
     file = tmp_path / "cluster-info.yaml"
     file.write_text(
-        "apiVersion: v1\nkind: Config\nclusters:\n- name: ''\n  cluster: {server: 'https://a:1', certificate-authority-data: Q0E=}\n"
+        "apiVersion: v1\nkind: Config\nclusters:\n- name: ''\n"
+        "  cluster: {server: 'https://a:1', certificate-authority-data: Q0E=}\n"
         "contexts: null\nusers: null\ncurrent-context: ''\n"
     )
     found = from_file(str(file), TOKEN)
@@ -198,12 +211,19 @@ def test_published_cluster_info_is_a_discovery_file_when_a_token_comes_with_it(t
         from_file(str(file), "")
 
 
-def test_a_discovery_file_is_fetched_from_whom_the_machine_trusts(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_discovery_file_is_fetched_from_whom_the_machine_trusts(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     now = datetime.datetime.now(datetime.UTC)
     ca_key, key = pki.new_keys(2, "ECDSA-P256")
     authority = pki.new_authority("ca", ca_key, now)
     pki.write_pair(tmp_path, "ca", authority.certificate, ca_key)
-    pki.write_pair(tmp_path, "server", pki.sign(pki.Leaf("server", "ca", "server", server=True, sans=("127.0.0.1",)), key, authority, now), key)
+    pki.write_pair(
+        tmp_path,
+        "server",
+        pki.sign(pki.Leaf("server", "ca", "server", server=True, sans=("127.0.0.1",)), key, authority, now),
+        key,
+    )
     (tmp_path / "file").write_text("clusters: [{cluster: {server: 'https://a:1', certificate-authority-data: Q0E=}}]\n")
     tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     tls.load_cert_chain(tmp_path / "server.crt", tmp_path / "server.key")
@@ -227,7 +247,9 @@ def test_another_port_of_the_endpoint_is_told(endpoint: str, is_told: bool, caps
     assert (words in capsys.readouterr().err) == is_told
 
 
-def test_an_endpoint_without_an_address_is_named(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]) -> None:
+def test_an_endpoint_without_an_address_is_named(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
     def unknown(*_: Any, **__: Any) -> None:
         raise socket.gaierror(socket.EAI_NONAME, "Name or service not known")
 
@@ -237,4 +259,7 @@ def test_an_endpoint_without_an_address_is_named(tmp_path: Path, monkeypatch: py
     (tmp_path / "join").write_text(f"{head}discovery: {{bootstrapToken: {by_token}}}\n")
     assert main(["join", f"--config={tmp_path / 'join'}", "--ignore-preflight-errors=all"]) == 1
     failed = "couldn't validate the identity of the API Server: failed to request the cluster-info ConfigMap: "
-    assert re.search(rf'{failed}Get "https://nowhere.invalid:6443/\S+": dial tcp: lookup nowhere.invalid: no such host\n', capsys.readouterr().err)
+    assert re.search(
+        rf'{failed}Get "https://nowhere.invalid:6443/\S+": dial tcp: lookup nowhere.invalid: no such host\n',
+        capsys.readouterr().err,
+    )

@@ -18,7 +18,11 @@ NOW = datetime.datetime(2026, 11, 22, tzinfo=datetime.UTC)
 def make(directory: Path, **fields: Any) -> list[str]:
     lines: list[str] = []
     cluster = Cluster(
-        "v1.37.0", certificates_dir=str(directory), control_plane_endpoint="192.168.56.10:6443", api_server_cert_sans=("127.0.0.1",), **fields
+        "v1.37.0",
+        certificates_dir=str(directory),
+        control_plane_endpoint="192.168.56.10:6443",
+        api_server_cert_sans=("127.0.0.1",),
+        **fields,
     )
     certs.run(Context(cluster, Local("controlplane", "192.168.56.11"), lines.append), NOW)
     return lines
@@ -50,10 +54,26 @@ def test_openssl_verifies_every_leaf_for_its_purpose(tmp_path: Path, fields: dic
         ("apiserver-etcd-client", "etcd/ca", "sslclient"),
     ):
         moment = str(int(NOW.timestamp()))
-        openssl("verify", "-attime", moment, "-purpose", purpose, "-CAfile", str(tmp_path / f"{authority}.crt"), str(tmp_path / f"{stem}.crt"))
-        assert f"Public Key Algorithm: {kind}\n" in openssl("x509", "-noout", "-text", "-in", str(tmp_path / f"{stem}.crt"))
+        openssl(
+            "verify",
+            "-attime",
+            moment,
+            "-purpose",
+            purpose,
+            "-CAfile",
+            str(tmp_path / f"{authority}.crt"),
+            str(tmp_path / f"{stem}.crt"),
+        )
+        assert f"Public Key Algorithm: {kind}\n" in openssl(
+            "x509", "-noout", "-text", "-in", str(tmp_path / f"{stem}.crt")
+        )
     names = openssl("x509", "-in", str(tmp_path / "apiserver.crt"), "-noout", "-ext", "subjectAltName")
-    for name in ("DNS:kubernetes.default.svc.cluster.local", "DNS:controlplane", "IP Address:10.96.0.1", "IP Address:192.168.56.10"):
+    for name in (
+        "DNS:kubernetes.default.svc.cluster.local",
+        "DNS:controlplane",
+        "IP Address:10.96.0.1",
+        "IP Address:192.168.56.10",
+    ):
         assert name in names
 
 
@@ -71,7 +91,9 @@ def test_running_the_phase_again_keeps_every_file(tmp_path: Path) -> None:
 def test_shared_certificates_survive_encryption_and_refuse_a_wrong_key(tmp_path: Path) -> None:
     make(tmp_path / "first")
     key = shared_certs.new_key()
-    first, second, third = (shared_certs.files_of(Cluster("v1.37.0"), tmp_path / name) for name in ("first", "second", "third"))
+    first, second, third = (
+        shared_certs.files_of(Cluster("v1.37.0"), tmp_path / name) for name in ("first", "second", "third")
+    )
     assert {"ca.key", "etcd-ca.key"} <= first.keys()
     data = shared_certs.encrypt(first, key)
     shared_certs.decrypt(second, key, data)
@@ -84,7 +106,9 @@ def test_shared_certificates_survive_encryption_and_refuse_a_wrong_key(tmp_path:
 @pytest.mark.slow
 def test_pin_is_openssls_hash_of_the_public_key(tmp_path: Path) -> None:
     make(tmp_path)
-    pipeline = f"openssl x509 -pubkey -in {tmp_path / 'ca.crt'} | openssl pkey -pubin -outform der | openssl dgst -sha256 -hex"
+    pipeline = (
+        f"openssl x509 -pubkey -in {tmp_path / 'ca.crt'} | openssl pkey -pubin -outform der | openssl dgst -sha256 -hex"
+    )
     expected = subprocess.run(["bash", "-c", pipeline], capture_output=True, text=True, check=True).stdout.split()[-1]
     assert pki.public_key_hash(pki.load_certificate(tmp_path / "ca.crt")) == f"sha256:{expected}"
 

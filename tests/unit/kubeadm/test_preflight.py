@@ -56,7 +56,9 @@ def test_a_further_control_plane_needs_the_shared_certificates(tmp_path: Path) -
 @pytest.mark.parametrize("uploads", [True, False])
 def test_init_tells_further_control_planes_how_they_get_the_certificates(uploads: bool, tmp_path: Path) -> None:
     (key,) = pki.new_keys(1, "ECDSA-P256")
-    pki.write_pair(tmp_path, "ca", pki.new_authority("kubernetes", key, datetime.datetime.now(datetime.UTC)).certificate, key)
+    pki.write_pair(
+        tmp_path, "ca", pki.new_authority("kubernetes", key, datetime.datetime.now(datetime.UTC)).certificate, key
+    )
     cluster = Cluster("v1.37.0", control_plane_endpoint="lb:6443", certificates_dir=str(tmp_path))
     said = init.epilogue(Context(cluster, Local("cp", "a"), print, upload_certs=uploads, certificate_key="00ff"))
     assert (" \\\n\t--control-plane --certificate-key 00ff\n" in said) == uploads

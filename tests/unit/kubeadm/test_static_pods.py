@@ -1,4 +1,6 @@
-"""Static Pods upgraded one by one: backups, the way back, going on after a kill; the kubelet is played by a fake that reads the manifests."""
+"""Static Pods upgraded one by one: backups, the way back, going on after a kill; the kubelet is played by a fake that
+reads the manifests.
+"""
 
 import hashlib
 from dataclasses import replace
@@ -20,7 +22,9 @@ pytestmark = pytest.mark.looptime  # waiting for what never gets healthy costs n
 
 
 class Kubelet:
-    """Answers for mirror Pods as they follow from the files; a component of `broken` never gets Ready in its new form."""
+    """Answers for mirror Pods as they follow from the files;
+    a component of `broken` never gets Ready in its new form.
+    """
 
     def __init__(self, manifests: Path, broken: str = "") -> None:
         self.manifests, self.broken, self.first = manifests, broken, self._hashes(manifests)
@@ -93,7 +97,11 @@ async def test_a_component_that_does_not_get_healthy_takes_all_back_but_etcd(mac
     before = texts()
     kubelet = Kubelet(Path(config.MANIFESTS_DIR), broken="kube-controller-manager")
     with pytest.raises(
-        PhaseError, match="kubeadm has tried to recover everything into the earlier state. .*kube-controller-manager did not become healthy"
+        PhaseError,
+        match=(
+            "kubeadm has tried to recover everything into the earlier state. .*kube-controller-manager did "
+            "not become healthy"
+        ),
     ):
         await static_pods.upgrade(run_of(machine, kubelet))
     after = texts()

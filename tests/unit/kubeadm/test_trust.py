@@ -1,4 +1,6 @@
-"""A joining machine trusts only the cluster that knows its token and has the pinned CA, and tells nobody its secret before that."""
+"""A joining machine trusts only the cluster that knows its token and has the pinned CA, and tells nobody its secret
+before that.
+"""
 
 import base64
 from pathlib import Path
@@ -35,17 +37,28 @@ async def test_a_cluster_that_cannot_prove_itself_is_not_joined(tmp_path: Path, 
     if wrong == "a digit of the pin":
         pin = pin[:-1] + ("0" if pin[-1] != "0" else "1")
     shown = Path((other if wrong == "the authority in cluster-info" else ours).cert).read_bytes()
-    text = yaml.safe_dump({"clusters": [{"cluster": {"server": "https://api", "certificate-authority-data": base64.b64encode(shown).decode()}}]})
+    text = yaml.safe_dump(
+        {
+            "clusters": [
+                {"cluster": {"server": "https://api", "certificate-authority-data": base64.b64encode(shown).decode()}}
+            ]
+        }
+    )
     signature = {
         "another token's signature": discovery.jws_signature(text, "abcdef.fedcba9876543210"),
-        "a signature without an algorithm": base64.urlsafe_b64encode(b'{"alg":"none","kid":"abcdef"}').decode().rstrip("=") + "..",
+        "a signature without an algorithm": base64.urlsafe_b64encode(b'{"alg":"none","kid":"abcdef"}')
+        .decode()
+        .rstrip("=")
+        + "..",
         "a signature that is no ASCII": "é",
     }.get(wrong, discovery.jws_signature(text, TOKEN))
     heard: list[str] = []
 
     async def cluster_info(request: web.Request) -> web.Response:
         heard.append(f"{request.path_qs} {request.raw_headers}")
-        return web.json_response({"data": {"kubeconfig": text, **({} if wrong == "no signature" else {"jws-kubeconfig-abcdef": signature})}})
+        return web.json_response(
+            {"data": {"kubeconfig": text, **({} if wrong == "no signature" else {"jws-kubeconfig-abcdef": signature})}}
+        )
 
     app = web.Application()
     app.router.add_get("/api/v1/namespaces/kube-public/configmaps/cluster-info", cluster_info)
@@ -65,7 +78,10 @@ async def test_a_cluster_that_cannot_prove_itself_is_not_joined(tmp_path: Path, 
 def test_the_shared_certificates_open_with_their_key_alone(tmp_path: Path, key: str) -> None:
     (tmp_path / "ca.key").write_text("secret")
     right = shared_certs.new_key()
-    data, copy = shared_certs.encrypt({"ca.key": tmp_path / "ca.key"}, right), {"ca.key": tmp_path / "joined" / "ca.key"}
+    data, copy = (
+        shared_certs.encrypt({"ca.key": tmp_path / "ca.key"}, right),
+        {"ca.key": tmp_path / "joined" / "ca.key"},
+    )
     with pytest.raises(ConfigError):
         shared_certs.decrypt(copy, key, data)
     assert not copy["ca.key"].exists()

@@ -9,7 +9,9 @@ from kubette.kubeadm.upgrade_policy import Allowed, Objections, State
 NODES = ["controlplane", "node01"]
 
 
-def judge(wanted: str, cluster: str, kubeadm: str, kubelets: tuple[str, ...] = (), allowed: Allowed | None = None) -> Objections:
+def judge(
+    wanted: str, cluster: str, kubeadm: str, kubelets: tuple[str, ...] = (), allowed: Allowed | None = None
+) -> Objections:
     parse = releases.parse
     return upgrade_policy.objections(parse(wanted), parse(cluster), parse(kubeadm), kubelets, allowed or Allowed())
 
@@ -17,13 +19,20 @@ def judge(wanted: str, cluster: str, kubeadm: str, kubelets: tuple[str, ...] = (
 def state(cluster: str, kubeadm: str, kubelets: dict[str, list[str]] | None = None) -> State:
     release = releases.parse(cluster)
     companions = releases.companions(release.minor)
-    components = {name: {cluster: ["controlplane"]} for name in ("kube-apiserver", "kube-controller-manager", "kube-scheduler")}
-    components |= {"kube-proxy": {cluster[1:]: [""]}, "CoreDNS": {companions.coredns: [""]}, "etcd": {companions.etcd: ["controlplane"]}}
+    components = {
+        name: {cluster: ["controlplane"]} for name in ("kube-apiserver", "kube-controller-manager", "kube-scheduler")
+    }
+    components |= {
+        "kube-proxy": {cluster[1:]: [""]},
+        "CoreDNS": {companions.coredns: [""]},
+        "etcd": {companions.etcd: ["controlplane"]},
+    }
     return State(release, releases.parse(kubeadm), components, {cluster: NODES} if kubelets is None else kubelets)
 
 
 @pytest.mark.parametrize(
-    ("wanted", "cluster", "kubeadm"), [("v1.31.0", "v1.30.0", "v1.31.0"), ("v1.30.6", "v1.30.0", "v1.30.6"), ("v1.31.0", "v1.31.0", "v1.31.0")]
+    ("wanted", "cluster", "kubeadm"),
+    [("v1.31.0", "v1.30.0", "v1.31.0"), ("v1.30.6", "v1.30.0", "v1.30.6"), ("v1.31.0", "v1.31.0", "v1.31.0")],
 )
 def test_one_minor_a_patch_and_the_same_again_are_allowed(wanted: str, cluster: str, kubeadm: str) -> None:
     assert judge(wanted, cluster, kubeadm, ("v1.30.0",)) == Objections()
@@ -32,9 +41,24 @@ def test_one_minor_a_patch_and_the_same_again_are_allowed(wanted: str, cluster: 
 @pytest.mark.parametrize(
     ("wanted", "cluster", "kubeadm", "words"),
     [
-        ("v1.33.0", "v1.31.0", "v1.33.0", 'upgrade to "v1.33.0" is too high; kubeadm can upgrade only 1 minor version at a time'),
-        ("v1.30.0", "v1.32.0", "v1.32.0", 'downgrade to "v1.30.0" is too low; kubeadm can downgrade only 1 minor version at a time'),
-        ("v1.32.0", "v1.31.0", "v1.31.0", "is at least one minor release higher than the kubeadm minor release (32 > 31)"),
+        (
+            "v1.33.0",
+            "v1.31.0",
+            "v1.33.0",
+            'upgrade to "v1.33.0" is too high; kubeadm can upgrade only 1 minor version at a time',
+        ),
+        (
+            "v1.30.0",
+            "v1.32.0",
+            "v1.32.0",
+            'downgrade to "v1.30.0" is too low; kubeadm can downgrade only 1 minor version at a time',
+        ),
+        (
+            "v1.32.0",
+            "v1.31.0",
+            "v1.31.0",
+            "is at least one minor release higher than the kubeadm minor release (32 > 31)",
+        ),
         ("v1.29.0", "v1.30.0", "v1.30.0", "is equal to or lower than the minimum supported version"),
     ],
 )
@@ -50,7 +74,13 @@ def test_fatal_errors_cannot_be_forced(wanted: str, cluster: str, kubeadm: str, 
     ("wanted", "cluster", "kubeadm", "kubelets", "words"),
     [
         ("v1.31.5", "v1.31.0", "v1.31.2", (), 'is higher than the kubeadm version "v1.31.2". Upgrade kubeadm first'),
-        ("v1.31.0", "v1.31.0", "v1.32.0", (), "Kubeadm version v1.32.0 can only be used to upgrade to Kubernetes version 1.32"),
+        (
+            "v1.31.0",
+            "v1.31.0",
+            "v1.32.0",
+            (),
+            "Kubeadm version v1.32.0 can only be used to upgrade to Kubernetes version 1.32",
+        ),
         (
             "v1.32.0-beta.0",
             "v1.31.0",
@@ -58,10 +88,18 @@ def test_fatal_errors_cannot_be_forced(wanted: str, cluster: str, kubeadm: str, 
             (),
             "is an unstable version and such upgrades weren't allowed via setting the --allow-*-upgrades flags",
         ),
-        ("v1.34.0", "v1.33.0", "v1.34.0", ("v1.31.0", "v1.30.2", "v1.30.0"), "too old that have these versions [v1.30.0 v1.30.2]"),
+        (
+            "v1.34.0",
+            "v1.33.0",
+            "v1.34.0",
+            ("v1.31.0", "v1.30.2", "v1.30.0"),
+            "too old that have these versions [v1.30.0 v1.30.2]",
+        ),
     ],
 )
-def test_other_errors_yield_to_force(wanted: str, cluster: str, kubeadm: str, kubelets: tuple[str, ...], words: str) -> None:
+def test_other_errors_yield_to_force(
+    wanted: str, cluster: str, kubeadm: str, kubelets: tuple[str, ...], words: str
+) -> None:
     found = judge(wanted, cluster, kubeadm, kubelets)
     assert found.mandatory == ()
     assert any(words in line for line in found.skippable)
@@ -137,7 +175,17 @@ def test_a_plan_for_programs_lists_components_as_upstream_does() -> None:
     upgrades = upgrade_policy.possible(now, releases.parse("v1.31.0"), releases.parse("v1.31.0"), Allowed())
     (found,) = upgrade_report.document(now, upgrades, {})["availableUpgrades"]
     assert [component["name"] for component in found["components"]] == [
-        *("kubelet", "kubelet", "kube-apiserver", "kube-controller-manager", "kube-scheduler", "kube-proxy", "CoreDNS", "kubeadm", "etcd")
+        *(
+            "kubelet",
+            "kubelet",
+            "kube-apiserver",
+            "kube-controller-manager",
+            "kube-scheduler",
+            "kube-proxy",
+            "CoreDNS",
+            "kubeadm",
+            "etcd",
+        )
     ]
     assert found["components"][-2] == {"name": "kubeadm", "currentVersion": "v1.31.0", "newVersion": "v1.31.0"}
 
@@ -151,13 +199,17 @@ def test_whoever_names_a_version_is_taken_to_know_the_newest_of_every_line() -> 
 
 def test_plan_tells_when_kubeadm_itself_comes_first() -> None:
     now = state("v1.30.0", "v1.30.0")
-    text = upgrade_report.render(now, upgrade_policy.possible(now, releases.parse("v1.31.0"), releases.latest("v1.30"), Allowed()), {})
+    text = upgrade_report.render(
+        now, upgrade_policy.possible(now, releases.parse("v1.31.0"), releases.latest("v1.30"), Allowed()), {}
+    )
     assert "Note: Before you can perform this upgrade, you have to update kubeadm to v1.31.0." in text
 
 
 def test_kubelets_that_are_there_already_are_not_listed() -> None:
     now = state("v1.30.0", "v1.31.0", {"v1.31.0": NODES})
-    text = upgrade_report.render(now, upgrade_policy.possible(now, releases.parse("v1.31.0"), releases.latest("v1.30"), Allowed())[1:], {})
+    text = upgrade_report.render(
+        now, upgrade_policy.possible(now, releases.parse("v1.31.0"), releases.latest("v1.30"), Allowed())[1:], {}
+    )
     assert "must be upgraded manually" not in text
 
 

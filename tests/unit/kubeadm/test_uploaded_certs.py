@@ -1,4 +1,6 @@
-"""A certificate key is good for two hours: kubeadm's phases against the API server, with the two controllers that see to it."""
+"""A certificate key is good for two hours: kubeadm's phases against the API server, with the two controllers that see
+to it.
+"""
 
 import asyncio
 import contextlib
@@ -35,15 +37,26 @@ TWO_HOURS_S = 7200
 
 
 def machine(directory: Path, key: str = "") -> Context:
-    return Context(Cluster("v1.37.0", certificates_dir=str(directory)), Local("cp", "a"), lambda _: None, upload_certs=True, certificate_key=key)
+    return Context(
+        Cluster("v1.37.0", certificates_dir=str(directory)),
+        Local("cp", "a"),
+        lambda _: None,
+        upload_certs=True,
+        certificate_key=key,
+    )
 
 
 async def clean_up_at(now: float, client: Client) -> None:
     """Run the controllers at that time of day until the certificates are gone."""
     clock: Any = SimpleNamespace(wall=lambda: now, monotonic=SYSTEM_CLOCK.monotonic)
     options, features = SimpleNamespace(concurrent_gc_syncs=1), FeatureGates(version.git_version())
-    async with Scope() as scope, client.watch(resources.SECRETS, "kube-system", field_selector="metadata.name=kubeadm-certs") as changes:
-        context = manager.Context(options, client, InformerFactory(client), lambda _: client, scope, Registry(), features, clock)
+    async with (
+        Scope() as scope,
+        client.watch(resources.SECRETS, "kube-system", field_selector="metadata.name=kubeadm-certs") as changes,
+    ):
+        context = manager.Context(
+            options, client, InformerFactory(client), lambda _: client, scope, Registry(), features, clock
+        )
         controllers = TokenCleaner(context), GarbageCollector(context)
         context.informers.start(scope)
         for controller in controllers:
@@ -60,7 +73,9 @@ async def test_a_certificate_key_opens_nothing_after_the_next_upload_or_after_tw
         path.write_text("secret")
     async with api_in_process.serving(tmp_path) as api, contextlib.AsyncExitStack() as stack, asyncio.timeout(NEVER_S):
         await api("POST", "/api/v1/namespaces", {"metadata": {"name": "kube-system"}})
-        runner = web.ServerRunner(web.Server(api.app.server.handle, handler_cancellation=True, **http_server.OPTIONS), shutdown_timeout=0.1)
+        runner = web.ServerRunner(
+            web.Server(api.app.server.handle, handler_cancellation=True, **http_server.OPTIONS), shutdown_timeout=0.1
+        )
         port = await stack.enter_async_context(http_server.running(runner, "127.0.0.1", 0, None))
         kubeconfig = {
             "clusters": [{"name": "c", "cluster": {"server": f"http://127.0.0.1:{port}"}}],

@@ -41,7 +41,9 @@ async def test_a_kubelet_is_asked_where_its_configuration_says(tmp_path: Path) -
 
 async def test_a_kubelet_that_does_not_get_healthy(tmp_path: Path) -> None:
     machine = Machine("500 Internal Server Error")
-    with pytest.raises(PhaseError, match=r"The HTTP call equal to 'curl -sSL http://127.0.0.1:\d+/healthz' returned status code: 500\n"):
+    with pytest.raises(
+        PhaseError, match=r"The HTTP call equal to 'curl -sSL http://127.0.0.1:\d+/healthz' returned status code: 500\n"
+    ):
         await machine.wait(wait_control_plane.wait_kubelet, tmp_path)
     assert "\t- 'journalctl -xeu kubelet'\n" in machine.said[-1]
 
@@ -53,13 +55,20 @@ async def test_each_component_that_does_not_get_healthy_is_named(tmp_path: Path)
     machine = Machine("")
     with pytest.raises(PhaseError) as failed:
         await machine.wait(wait_control_plane.wait_components, tmp_path)
-    refused = 'check failed at https://127.0.0.1:1/{0}: Get "https://127.0.0.1:1/{0}": dial tcp 127.0.0.1:1: connect: connection refused'
+    refused = (
+        'check failed at https://127.0.0.1:1/{0}: Get "https://127.0.0.1:1/{0}": dial tcp 127.0.0.1:1: connect: '
+        "connection refused"
+    )
     assert str(failed.value) == (
         "error execution phase wait-control-plane: failed while waiting for the control plane to start: "
-        f"[kube-apiserver {refused.format('livez')}, kube-controller-manager {refused.format('healthz')}, kube-scheduler {refused.format('livez')}]"
+        f"[kube-apiserver {refused.format('livez')}, kube-controller-manager {refused.format('healthz')}, "
+        f"kube-scheduler {refused.format('livez')}]"
     )
     assert "crictl --runtime-endpoint unix:///var/run/containerd/containerd.sock logs CONTAINERID" in machine.said[-1]
 
 
 def test_a_component_without_an_address_of_its_own_is_asked_at_home() -> None:
-    assert wait_control_plane.health_url("kube-scheduler", ["kube-scheduler", "--leader-elect=true"]) == "https://127.0.0.1:10259/livez"
+    assert (
+        wait_control_plane.health_url("kube-scheduler", ["kube-scheduler", "--leader-elect=true"])
+        == "https://127.0.0.1:10259/livez"
+    )

@@ -61,14 +61,22 @@ def test_defaults_of_v1_30(capsys: pytest.CaptureFixture[str]) -> None:
     assert capsys.readouterr().out == INIT_DEFAULTS
     assert main(["config", "print", "join-defaults"]) == 0
     join = yaml.safe_load(capsys.readouterr().out)
-    assert (join["apiVersion"], join["discovery"]["timeout"], "timeouts" in join) == ("kubeadm.k8s.io/v1beta3", "5m0s", False)
+    assert (join["apiVersion"], join["discovery"]["timeout"], "timeouts" in join) == (
+        "kubeadm.k8s.io/v1beta3",
+        "5m0s",
+        False,
+    )
 
 
 @pytest.mark.usefixtures("v1_30")
-def test_v1_30_migrates_to_v1beta3_and_to_v1beta4_when_told_to(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_v1_30_migrates_to_v1beta3_and_to_v1beta4_when_told_to(
+    tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
     old, new = tmp_path / "old", tmp_path / "new"
     arguments = "apiServer: {timeoutForControlPlane: 6m0s, extraArgs: {v: '4'}}\n"
-    old.write_text(f"apiVersion: kubeadm.k8s.io/v1beta3\nkind: ClusterConfiguration\nkubernetesVersion: v1.30.4\n{arguments}")
+    old.write_text(
+        f"apiVersion: kubeadm.k8s.io/v1beta3\nkind: ClusterConfiguration\nkubernetesVersion: v1.30.4\n{arguments}"
+    )
     assert main(["config", "validate", f"--config={old}"]) == 0
     assert "deprecated API spec" not in capsys.readouterr().err
     assert main(["config", "migrate", f"--old-config={old}"]) == 0
@@ -77,7 +85,10 @@ def test_v1_30_migrates_to_v1beta3_and_to_v1beta4_when_told_to(tmp_path: Path, c
     assert main(["config", "migrate", "--allow-experimental-api", f"--old-config={old}", f"--new-config={new}"]) == 0
     assert {each["apiVersion"] for each in yaml.safe_load_all(new.read_text())} == {"kubeadm.k8s.io/v1beta4"}
     assert main(["init", f"--config={new}"]) == 1
-    assert 'experimental API spec: "kubeadm.k8s.io/v1beta4" (kind: "InitConfiguration") is not allowed.' in capsys.readouterr().err
+    assert (
+        'experimental API spec: "kubeadm.k8s.io/v1beta4" (kind: "InitConfiguration") is not allowed.'
+        in capsys.readouterr().err
+    )
 
 
 def test_an_upgrade_rewrites_what_the_cluster_keeps(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -12,5 +12,7 @@ def test_paths_map_to_subresources_by_release() -> None:
 
 
 def test_a_certificate_names_its_user() -> None:
-    user = user_of_certificate({"subject": ((("organizationName", "system:masters"),), (("commonName", "kube-apiserver-kubelet-client"),))})
+    user = user_of_certificate(
+        {"subject": ((("organizationName", "system:masters"),), (("commonName", "kube-apiserver-kubelet-client"),))}
+    )
     assert (user.name, user.groups) == ("kube-apiserver-kubelet-client", ("system:masters", "system:authenticated"))

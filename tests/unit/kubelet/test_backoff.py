@@ -54,7 +54,16 @@ def test_ten_minutes_of_life_make_up_for_failed_probes() -> None:
 
 @pytest.mark.parametrize(
     ("seconds", "text"),
-    [(0, "0s"), (10, "10s"), (160, "2m40s"), (300, "5m0s"), (3661.5, "1h1m1.5s"), (0.35, "350ms"), (1.234567, "1.234567s"), (0.0000015, "1.5µs")],
+    [
+        (0, "0s"),
+        (10, "10s"),
+        (160, "2m40s"),
+        (300, "5m0s"),
+        (3661.5, "1h1m1.5s"),
+        (0.35, "350ms"),
+        (1.234567, "1.234567s"),
+        (0.0000015, "1.5µs"),
+    ],
 )
 def test_durations_read_as_gos(seconds: float, text: str) -> None:
     assert format_duration(seconds) == text

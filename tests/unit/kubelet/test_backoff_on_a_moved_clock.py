@@ -11,7 +11,13 @@ LEAD_S = 86400.0
 @pytest.mark.parametrize("runtime_behind_s", [0.0, LEAD_S])
 def test_a_container_waits_from_its_end_whichever_clock_stamped_that(runtime_behind_s: float) -> None:
     def attempt(began: float, ended: float) -> Container:
-        return Container("id", "app", ContainerState.EXITED, created_at=began - runtime_behind_s, finished_at=ended - runtime_behind_s)
+        return Container(
+            "id",
+            "app",
+            ContainerState.EXITED,
+            created_at=began - runtime_behind_s,
+            finished_at=ended - runtime_behind_s,
+        )
 
     backoff, start = KeyedBackoff(), 1.8e9
     assert restart_delay_s(backoff, "key", [attempt(start - 5, start - 1)], start, LEAD_S) == 0

@@ -1,4 +1,6 @@
-"""KubeletConfiguration: every valid file is accepted, what it says has its effect, and what is wrong is refused in the real kubelet's words."""
+"""KubeletConfiguration: every valid file is accepted, what it says has its effect, and what is wrong is refused in the
+real kubelet's words.
+"""
 
 import json
 from pathlib import Path
@@ -28,39 +30,65 @@ def refusal(directory: Path, text: str, *argv: str) -> str:
 
 def test_flags_win_over_the_file_and_zero_durations_are_defaults(tmp_path: Path) -> None:
     found = load(
-        tmp_path, "staticPodPath: /m\nclusterDNS: [10.96.0.10]\nsyncFrequency: 0s\nmaxPods: 20\nport: 10350\n", "--max-pods=30", "--node-ip=1.2.3.4"
+        tmp_path,
+        "staticPodPath: /m\nclusterDNS: [10.96.0.10]\nsyncFrequency: 0s\nmaxPods: 20\nport: 10350\n",
+        "--max-pods=30",
+        "--node-ip=1.2.3.4",
     )
-    assert (found.node_name, found.static_pod_path, found.cluster_dns, found.sync_frequency_s) == ("node01", "/m", ("10.96.0.10",), 60.0)
+    assert (found.node_name, found.static_pod_path, found.cluster_dns, found.sync_frequency_s) == (
+        "node01",
+        "/m",
+        ("10.96.0.10",),
+        60.0,
+    )
     assert (found.max_pods, found.node_ips, found.port) == (30, ("1.2.3.4",), 10350)
 
 
 def test_every_field_has_a_flag_that_sets_it_alone(tmp_path: Path) -> None:
     found = load(
         tmp_path,
-        "authentication: {x509: {clientCAFile: ''}, webhook: {cacheTTL: 1m}}\nsystemReserved: {memory: 1Gi}\nfeatureGates: {WatchList: false}\n",
-        "--authentication-token-webhook=false", "--system-reserved=cpu=100m", "--sync-frequency=90s", "--resolv-conf=", "--feature-gates=AllAlpha=false",
-        "--register-with-taints=a=b:NoSchedule,c:NoExecute", "--fail-swap-on=false",
-    )  # fmt: skip
-    assert (found.webhook_authentication, found.webhook_authentication_ttl_s, found.system_reserved) == (False, 60.0, {"cpu": "100m"})
+        (
+            "authentication: {x509: {clientCAFile: ''}, webhook: {cacheTTL: 1m}}\nsystemReserved: {memory: 1Gi}\n"
+            "featureGates: {WatchList: false}\n"
+        ),
+        "--authentication-token-webhook=false",
+        "--system-reserved=cpu=100m",
+        "--sync-frequency=90s",
+        "--resolv-conf=",
+        "--feature-gates=AllAlpha=false",
+        "--register-with-taints=a=b:NoSchedule,c:NoExecute",
+        "--fail-swap-on=false",
+    )
+    assert (found.webhook_authentication, found.webhook_authentication_ttl_s, found.system_reserved) == (
+        False,
+        60.0,
+        {"cpu": "100m"},
+    )
     assert (found.sync_frequency_s, found.resolv_conf, found.features["WatchList"]) == (90.0, "", False)
     assert found.taints == [{"key": "a", "value": "b", "effect": "NoSchedule"}, {"key": "c", "effect": "NoExecute"}]
 
 
 SAMPLES: dict[str, Any] = {
-    "string": "x", "bool": True, "int32": 3, "int64": 65536, "float64": 0.9, "duration": "5m", "[]string": ["x"], "[]int32": [29], "[]object": [],
-    "map[string]string": {}, "map[string]bool": {}, "map[string][]string": {"a": ["b"]}, "any": {},
+    "string": "x", "bool": True, "int32": 3, "int64": 65536, "float64": 0.9, "duration": "5m", "[]string": ["x"],
+    "[]int32": [29], "[]object": [], "map[string]string": {}, "map[string]bool": {},
+    "map[string][]string": {"a": ["b"]}, "any": {},
 }  # fmt: skip
 # Where not every value of the type is valid.
 VALID: dict[str, Any] = {"tlsMinVersion": "VersionTLS13", "tlsCipherSuites": ["TLS_RSA_WITH_AES_128_CBC_SHA"],
-    "apiVersion": config.CONFIG_API_VERSION, "kind": "KubeletConfiguration", "imageGCHighThresholdPercent": 90, "podLogsDir": "/logs", "runOnce": False,
-    "enforceNodeAllocatable": ["pods"], "hairpinMode": "none", "topologyManagerPolicy": "restricted", "topologyManagerScope": "pod", "maxParallelImagePulls": 5,
-    "serializeImagePulls": False, "reservedSystemCPUs": "0-1", "containerLogMaxSize": "5Mi", "imageMaximumGCAge": "24h", "cgroupRoot": "/", "clientCAFile": "",
-    "mode": "AlwaysAllow", "swapBehavior": "LimitedSwap", "shutdownGracePeriodCriticalPods": "10s", "maxContainerRestartPeriod": "1m",
+    "apiVersion": config.CONFIG_API_VERSION, "kind": "KubeletConfiguration", "imageGCHighThresholdPercent": 90,
+    "podLogsDir": "/logs", "runOnce": False, "enforceNodeAllocatable": ["pods"], "hairpinMode": "none",
+    "topologyManagerPolicy": "restricted", "topologyManagerScope": "pod", "maxParallelImagePulls": 5,
+    "serializeImagePulls": False, "reservedSystemCPUs": "0-1", "containerLogMaxSize": "5Mi", "imageMaximumGCAge": "24h",
+    "cgroupRoot": "/", "clientCAFile": "", "mode": "AlwaysAllow", "swapBehavior": "LimitedSwap",
+    "shutdownGracePeriodCriticalPods": "10s", "maxContainerRestartPeriod": "1m",
 }  # fmt: skip
 
 
 def sample(fields: dict[str, config_fields.Field]) -> dict[str, Any]:
-    return {name: sample(f.kind) if isinstance(f.kind, dict) else VALID.get(name, SAMPLES[f.kind]) for name, f in fields.items()}
+    return {
+        name: sample(f.kind) if isinstance(f.kind, dict) else VALID.get(name, SAMPLES[f.kind])
+        for name, f in fields.items()
+    }
 
 
 def test_a_file_with_every_field_of_the_release_is_accepted_and_what_has_no_effect_is_said_once(
@@ -76,15 +104,29 @@ def test_a_file_with_every_field_of_the_release_is_accepted_and_what_has_no_effe
 
 
 def test_headers_for_the_server_of_manifests_are_pairs() -> None:
-    found = config.load(config.flag_set((1, 37)).parse(["--manifest-url=http://web/pods", "--manifest-url-header=a:hello,b:again,b:beautiful"]))
-    assert (found.static_pod_url, found.static_pod_url_header) == ("http://web/pods", {"a": ["hello"], "b": ["again", "beautiful"]})
+    found = config.load(
+        config.flag_set((1, 37)).parse(
+            ["--manifest-url=http://web/pods", "--manifest-url-header=a:hello,b:again,b:beautiful"]
+        )
+    )
+    assert (found.static_pod_url, found.static_pod_url_header) == (
+        "http://web/pods",
+        {"a": ["hello"], "b": ["again", "beautiful"]},
+    )
 
 
 def test_defaults_ask_for_nothing() -> None:
     written = {name: field.default for name, field in config_fields.FIELDS.items() if field.default is not None}
     assert config_fields.without_effect(written) == {}
-    assert config_fields.without_effect({"cpuManagerReconcilePeriod": "0s", "memorySwap": {}, "logging": {"flushFrequency": 0}}) == {}
-    assert list(config_fields.without_effect({"memorySwap": {"swapBehavior": "LimitedSwap"}, "cpuManagerPolicy": "static"})) == [
+    assert (
+        config_fields.without_effect(
+            {"cpuManagerReconcilePeriod": "0s", "memorySwap": {}, "logging": {"flushFrequency": 0}}
+        )
+        == {}
+    )
+    assert list(
+        config_fields.without_effect({"memorySwap": {"swapBehavior": "LimitedSwap"}, "cpuManagerPolicy": "static"})
+    ) == [
         "memorySwap.swapBehavior",
         "cpuManagerPolicy",
     ]
@@ -103,9 +145,21 @@ def test_what_the_release_does_not_know_is_passed_over(tmp_path: Path) -> None:
     [
         ("tlsMinVersion: TLS12", 'unknown tls version "TLS12"'),
         ("tlsCipherSuites: [RC4]", "Cipher suite RC4 not supported or doesn't exist"),
-        ("maxPods: many", "failed to decode: json: cannot unmarshal string into Go struct field KubeletConfiguration.maxPods of type int32"),
-        ("maxPods: 1.5", "json: cannot unmarshal number 1.5 into Go struct field KubeletConfiguration.maxPods of type int32"),
-        ("clusterDNS: [1]", "json: cannot unmarshal number into Go struct field KubeletConfiguration.clusterDNS of type string"),
+        (
+            "maxPods: many",
+            (
+                "failed to decode: json: cannot unmarshal string into Go struct field "
+                "KubeletConfiguration.maxPods of type int32"
+            ),
+        ),
+        (
+            "maxPods: 1.5",
+            "json: cannot unmarshal number 1.5 into Go struct field KubeletConfiguration.maxPods of type int32",
+        ),
+        (
+            "clusterDNS: [1]",
+            "json: cannot unmarshal number into Go struct field KubeletConfiguration.clusterDNS of type string",
+        ),
         (
             "evictionHard: {memory.available: 100}",
             "json: cannot unmarshal number into Go struct field KubeletConfiguration.evictionHard of type string",
@@ -114,17 +168,27 @@ def test_what_the_release_does_not_know_is_passed_over(tmp_path: Path) -> None:
         ("authorization: {mode: Maybe}", "unknown authorization mode Maybe"),
         (
             "healthzPort: 99999\nmaxPods: -1",
-            "failed to validate kubelet configuration, error: [invalid configuration: healthzPort (--healthz-port) 99999 must be between 1 and 65535, "
-            "inclusive, invalid configuration: maxPods (--max-pods) -1 must not be a negative number], path: &TypeMeta{Kind:,APIVersion:,}",
+            "failed to validate kubelet configuration, error: [invalid configuration: healthzPort (--healthz-port) "
+            "99999 must be between 1 and 65535, inclusive, invalid configuration: maxPods (--max-pods) -1 must not be "
+            "a negative number], path: &TypeMeta{Kind:,APIVersion:,}",
         ),
         (
             "shutdownGracePeriod: 10s\nshutdownGracePeriodCriticalPods: 20s",
-            "error: invalid configuration: shutdownGracePeriodCriticalPods {20s} must be <= shutdownGracePeriod {10s}, path",
+            (
+                "error: invalid configuration: shutdownGracePeriodCriticalPods {20s} must be <= "
+                "shutdownGracePeriod {10s}, path"
+            ),
         ),
         ("registerWithTaints: [{key: a, effect: Bad}]", "error: invalid taint: {a  Bad <nil>}, path"),
-        ("enforceNodeAllocatable: [pods]\ncgroupsPerQOS: false", 'must be set to true when "pods" contained in enforceNodeAllocatable'),
+        (
+            "enforceNodeAllocatable: [pods]\ncgroupsPerQOS: false",
+            'must be set to true when "pods" contained in enforceNodeAllocatable',
+        ),
         ("evictionHard: {memory: 1Gi}", "failed to run Kubelet: unrecognized eviction signal memory"),
-        ("evictionSoft: {memory.available: 1Gi}", "grace period must be specified for the soft eviction threshold memory.available"),
+        (
+            "evictionSoft: {memory.available: 1Gi}",
+            "grace period must be specified for the soft eviction threshold memory.available",
+        ),
         ("kubeReserved: {gpu: '1'}", 'cannot reserve "gpu" resource'),
     ],
 )
@@ -132,8 +196,12 @@ def test_a_wrong_file_is_refused(tmp_path: Path, text: str, message: str) -> Non
     assert message in refusal(tmp_path, text)
 
 
-def test_gates_of_upstream_are_accepted_and_others_are_a_mistake(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
-    assert not load(tmp_path, "featureGates: {NodeSwap: true, GracefulNodeShutdown: true, WatchList: false}\n").features["WatchList"]
+def test_gates_of_upstream_are_accepted_and_others_are_a_mistake(
+    tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
+    assert not load(
+        tmp_path, "featureGates: {NodeSwap: true, GracefulNodeShutdown: true, WatchList: false}\n"
+    ).features["WatchList"]
     assert "featureGates.NodeSwap: nothing here depends on it" in capsys.readouterr().err
     assert "unrecognized feature gate: NodeSwpa" in refusal(tmp_path, "featureGates: {NodeSwpa: true}\n")
 
@@ -144,8 +212,14 @@ def test_drop_ins_are_merged_in_the_order_of_their_names(tmp_path: Path) -> None
     (drop_ins / "90-late.conf").write_text(HEADER + "maxPods: 9\nclusterDNS: [1.1.1.1]\n")
     (drop_ins / "10-early.conf").write_text(HEADER + "maxPods: 1\nsystemReserved: {cpu: 100m}\n")
     (drop_ins / "99-editor.conf~").write_text("broken: [")
-    found = load(tmp_path, "systemReserved: {memory: 1Gi}\nclusterDNS: [2.2.2.2, 3.3.3.3]\n", f"--config-dir={drop_ins}")
-    assert (found.max_pods, found.cluster_dns, found.system_reserved) == (9, ("1.1.1.1",), {"memory": "1Gi", "cpu": "100m"})
+    found = load(
+        tmp_path, "systemReserved: {memory: 1Gi}\nclusterDNS: [2.2.2.2, 3.3.3.3]\n", f"--config-dir={drop_ins}"
+    )
+    assert (found.max_pods, found.cluster_dns, found.system_reserved) == (
+        9,
+        ("1.1.1.1",),
+        {"memory": "1Gi", "cpu": "100m"},
+    )
 
 
 def test_reports_follow_the_updates_unless_they_have_a_frequency_of_their_own(tmp_path: Path) -> None:
@@ -155,7 +229,9 @@ def test_reports_follow_the_updates_unless_they_have_a_frequency_of_their_own(tm
 
 
 def test_images_are_pulled_one_by_one_unless_several_are_wanted(tmp_path: Path) -> None:
-    assert [load(tmp_path, text).pulls_max for text in ("", "maxParallelImagePulls: 4\n", "serializeImagePulls: false\n")] == [1, 4, 0]
+    assert [
+        load(tmp_path, text).pulls_max for text in ("", "maxParallelImagePulls: 4\n", "serializeImagePulls: false\n")
+    ] == [1, 4, 0]
 
 
 def test_a_node_keeps_room_and_may_limit_its_pods_by_processor(tmp_path: Path) -> None:
@@ -165,8 +241,14 @@ def test_a_node_keeps_room_and_may_limit_its_pods_by_processor(tmp_path: Path) -
 
 
 def test_pods_have_their_time_at_a_shutdown_by_priority(tmp_path: Path) -> None:
-    assert load(tmp_path, "shutdownGracePeriod: 30s\nshutdownGracePeriodCriticalPods: 10s\n").shutdown_periods == ((2_000_000_000, 10), (0, 20))
-    text = "shutdownGracePeriodByPodPriority: [{priority: 0, shutdownGracePeriodSeconds: 5}, {priority: 10, shutdownGracePeriodSeconds: 7}]\n"
+    assert load(tmp_path, "shutdownGracePeriod: 30s\nshutdownGracePeriodCriticalPods: 10s\n").shutdown_periods == (
+        (2_000_000_000, 10),
+        (0, 20),
+    )
+    text = (
+        "shutdownGracePeriodByPodPriority: [{priority: 0, shutdownGracePeriodSeconds: 5}, {priority: 10, "
+        "shutdownGracePeriodSeconds: 7}]\n"
+    )
     assert load(tmp_path, text).shutdown_periods == ((10, 7), (0, 5))
 
 
@@ -193,8 +275,13 @@ def test_nothing_and_everything_are_no_thresholds(tmp_path: Path, none: str) -> 
 
 
 def test_reserved_labels_are_refused(tmp_path: Path) -> None:
-    assert "unknown 'kubernetes.io' or 'k8s.io' labels" in refusal(tmp_path, "", "--node-labels=node-role.kubernetes.io/worker=")
-    assert load(tmp_path, "", "--node-labels=node.kubernetes.io/x=1,a=b").node_labels == {"node.kubernetes.io/x": "1", "a": "b"}
+    assert "unknown 'kubernetes.io' or 'k8s.io' labels" in refusal(
+        tmp_path, "", "--node-labels=node-role.kubernetes.io/worker="
+    )
+    assert load(tmp_path, "", "--node-labels=node.kubernetes.io/x=1,a=b").node_labels == {
+        "node.kubernetes.io/x": "1",
+        "a": "b",
+    }
 
 
 def test_the_infra_image_flag_went_away_with_its_release() -> None:

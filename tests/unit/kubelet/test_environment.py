@@ -37,7 +37,8 @@ def test_environment_comes_from_everywhere_and_expands_in_order() -> None:
     )
     made = make(spec, {"SVC": "10.96.0.1"})
     assert made == {
-        "SVC": "10.96.0.1", "P_key": "value", "A": "1", "B": "1-value-$(A)-$(MISSING)-10.96.0.1", "PW": "hunter2", "IP": "10.0.0.1", "CPU": "1", "MEM": "1024",
+        "SVC": "10.96.0.1", "P_key": "value", "A": "1", "B": "1-value-$(A)-$(MISSING)-10.96.0.1", "PW": "hunter2",
+        "IP": "10.0.0.1", "CPU": "1", "MEM": "1024",
     }  # fmt: skip
 
 
@@ -55,9 +56,15 @@ def test_a_missing_reference_says_what_is_missing(source: dict, message: str) ->
 
 
 def test_service_variables_are_docker_links() -> None:
-    service = {"metadata": {"name": "my-db", "namespace": "default"}, "spec": {"clusterIP": "10.96.0.7", "ports": [{"name": "sql", "port": 5432}]}}
+    service = {
+        "metadata": {"name": "my-db", "namespace": "default"},
+        "spec": {"clusterIP": "10.96.0.7", "ports": [{"name": "sql", "port": 5432}]},
+    }
     headless = {"metadata": {"name": "none", "namespace": "default"}, "spec": {"clusterIP": "None"}}
-    api = {"metadata": {"name": "kubernetes", "namespace": "default"}, "spec": {"clusterIP": "10.96.0.1", "ports": [{"port": 443}]}}
+    api = {
+        "metadata": {"name": "kubernetes", "namespace": "default"},
+        "spec": {"clusterIP": "10.96.0.1", "ports": [{"port": 443}]},
+    }
     found = environment.service_variables([service, headless, api], "default", True)
     assert found["MY_DB_SERVICE_HOST"] == "10.96.0.7"
     assert found["MY_DB_SERVICE_PORT_SQL"] == "5432"
@@ -77,5 +84,7 @@ def test_variables_come_from_a_file_that_the_pod_has_written() -> None:
     assert environment.needed_files(a_container) == {("data", "config.env")}
     objects = {("files/data", "config.env"): env_files.parse(text)}
     assert environment.make_environment(pod(a_container), a_container, objects, {}, {}) == {"DB": "db:1"}
-    with pytest.raises(environment.InvalidEnvironment, match='environment variable key "ADDRESS" not found in file "config.env"'):
+    with pytest.raises(
+        environment.InvalidEnvironment, match='environment variable key "ADDRESS" not found in file "config.env"'
+    ):
         environment.make_environment(pod(a_container), a_container, {}, {}, {})

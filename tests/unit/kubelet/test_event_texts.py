@@ -14,4 +14,7 @@ def test_event_texts_are_those_of_the_release() -> None:
         event_texts.pulled((1, 31), "nginx", 1.25, 2.5, 7)
         == 'Successfully pulled image "nginx" in 1.25s (2.5s including waiting). Image size: 7 bytes.'
     )
-    assert event_texts.crash_loop(20, "web", "web_default(1)") == "back-off 20s restarting failed container=web pod=web_default(1)"
+    assert (
+        event_texts.crash_loop(20, "web", "web_default(1)")
+        == "back-off 20s restarting failed container=web pod=web_default(1)"
+    )

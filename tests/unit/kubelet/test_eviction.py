@@ -25,12 +25,21 @@ def test_a_threshold_once_met_stays_so_until_enough_is_reclaimed() -> None:
 def test_pressure_lasts_for_the_transition_period() -> None:
     state = eviction.PressureState(300)
     state.observe([eviction.Threshold("memory.available", "1Gi")], 0)
-    assert (state.has("MemoryPressure", 299), state.has("MemoryPressure", 300), state.has("DiskPressure", 0)) == (True, False, False)
+    assert (state.has("MemoryPressure", 299), state.has("MemoryPressure", 300), state.has("DiskPressure", 0)) == (
+        True,
+        False,
+        False,
+    )
 
 
 def test_the_evicted_pod_learns_what_it_used() -> None:
-    a_pod = pod(container("web", resources={"requests": {"memory": "10Mi"}}), container("small", resources={"requests": {"memory": "1Gi"}}))
-    text = eviction.message(eviction.Threshold("memory.available", "100Mi"), 40 * MIB, a_pod, {"web": 20 * MIB, "small": MIB})
+    a_pod = pod(
+        container("web", resources={"requests": {"memory": "10Mi"}}),
+        container("small", resources={"requests": {"memory": "1Gi"}}),
+    )
+    text = eviction.message(
+        eviction.Threshold("memory.available", "100Mi"), 40 * MIB, a_pod, {"web": 20 * MIB, "small": MIB}
+    )
     assert text == (
         "The node was low on resource: memory. Threshold quantity: 100Mi, available: 40Mi. "
         "Container web was using 20Mi, request is 10Mi, has larger consumption of memory. "
@@ -47,7 +56,9 @@ def test_the_evicted_pod_learns_what_it_used() -> None:
         ({"memory": 3 * MIB}, {}, ""),
     ],
 )
-def test_who_writes_more_than_it_may_is_evicted(volumes: dict[str, int], containers: dict[str, int], reason: str) -> None:
+def test_who_writes_more_than_it_may_is_evicted(
+    volumes: dict[str, int], containers: dict[str, int], reason: str
+) -> None:
     a_pod = pod(
         container("web", resources={"limits": {"ephemeral-storage": "2Mi"}}),
         volumes=[

@@ -1,4 +1,6 @@
-"""What a pod or a careless file can put in a kubelet's way: links in volumes and among logs, manifests that are none."""
+"""What a pod or a careless file can put in a kubelet's way:
+links in volumes and among logs, manifests that are none.
+"""
 
 import asyncio
 import errno
@@ -30,7 +32,9 @@ def outside(tmp_path: Path) -> Path:
 
 
 @pytest.mark.parametrize("swapped", ["a", "a/b"])
-def test_a_sub_path_that_became_a_link_before_the_start_is_not_mounted(tmp_path: Path, outside: Path, swapped: str) -> None:
+def test_a_sub_path_that_became_a_link_before_the_start_is_not_mounted(
+    tmp_path: Path, outside: Path, swapped: str
+) -> None:
     source = sub_path_of(tmp_path / "inside", "a/b")
     (tmp_path / "inside" / swapped).rename(tmp_path / "inside" / "aside")
     (tmp_path / "inside" / swapped).symlink_to(outside)
@@ -47,7 +51,9 @@ def test_what_was_opened_beneath_a_folder_stays_the_same_whatever_takes_its_name
 
 
 @pytest.mark.parametrize(
-    "name", ["../outside/secret", "a/../../outside/secret", "link/secret", "circle", "a\0b", "x" * 5000], ids=lambda name: repr(name[:24])
+    "name",
+    ["../outside/secret", "a/../../outside/secret", "link/secret", "circle", "a\0b", "x" * 5000],
+    ids=lambda name: repr(name[:24]),
 )
 def test_the_logs_of_a_node_end_at_their_folder(tmp_path: Path, outside: Path, name: str) -> None:
     root = (tmp_path / "inside").resolve()
@@ -64,7 +70,9 @@ async def test_a_log_that_became_a_link_is_not_read(tmp_path: Path, outside: Pat
         await anext(log_reader.read(str(tmp_path / "0.log"), log_reader.Options(), lambda: asyncio.sleep(0, False)))
 
 
-def test_files_that_are_no_manifests_keep_no_other_from_running(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_files_that_are_no_manifests_keep_no_other_from_running(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setattr(pod_sources, "MANIFEST_BYTES_MAX", 4096)
     folder = tmp_path / "manifests"
     folder.mkdir()
@@ -78,12 +86,18 @@ def test_files_that_are_no_manifests_keep_no_other_from_running(tmp_path: Path, 
     (tmp_path / "elsewhere").write_text(GOOD % "linked")
     (folder / "linked").symlink_to(tmp_path / "elsewhere")
     started: list[str] = []
-    pod_sources.FileSource(str(folder), "n", SYSTEM_CLOCK, 20, lambda pod: started.append(pod["metadata"]["name"]), lambda _: None).scan()
+    pod_sources.FileSource(
+        str(folder), "n", SYSTEM_CLOCK, 20, lambda pod: started.append(pod["metadata"]["name"]), lambda _: None
+    ).scan()
     assert sorted(started) == ["linked-n", "plain-n"]
 
 
 def naming(container: dict[str, Any] | None = None, volume: dict[str, Any] | None = None, **spec: Any) -> str:
-    whole = {"containers": [{"name": "c", "image": "x", **(container or {})}], "volumes": [{"name": "v", **(volume or {})}], **spec}
+    whole = {
+        "containers": [{"name": "c", "image": "x", **(container or {})}],
+        "volumes": [{"name": "v", **(volume or {})}],
+        **spec,
+    }
     return json.dumps({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "naming"}, "spec": whole})
 
 
@@ -93,9 +107,15 @@ def naming(container: dict[str, Any] | None = None, volume: dict[str, Any] | Non
         (naming(volume={"secret": {"secretName": "a"}}), "secrets"),
         (naming(imagePullSecrets=[{"name": "a"}]), "secrets"),
         (naming({"env": [{"name": "A", "valueFrom": {"secretKeyRef": {"name": "a", "key": "a"}}}]}), "secrets"),
-        (naming(initContainers=[{"name": "i", "image": "x", "envFrom": [{"configMapRef": {"name": "a"}}]}]), "configmaps"),
+        (
+            naming(initContainers=[{"name": "i", "image": "x", "envFrom": [{"configMapRef": {"name": "a"}}]}]),
+            "configmaps",
+        ),
         (naming(volume={"projected": {"sources": [{"configMap": {"name": "a"}}]}}), "configmaps"),
-        (naming(volume={"projected": {"sources": [{"serviceAccountToken": {"path": "a"}}]}}), "serviceaccounts (via projected volumes)"),
+        (
+            naming(volume={"projected": {"sources": [{"serviceAccountToken": {"path": "a"}}]}}),
+            "serviceaccounts (via projected volumes)",
+        ),
         (naming(serviceAccountName="a"), "serviceaccounts"),
         (naming(volume={"persistentVolumeClaim": {"claimName": "a"}}), "persistentvolumeclaims"),
         (naming(resourceClaims=[{"name": "a", "resourceClaimName": "a"}]), "resourceclaims"),
@@ -108,19 +128,26 @@ def test_a_static_pod_that_names_an_object_of_the_api_is_skipped(tmp_path: Path,
     started: list[Any] = []
     pod_sources.FileSource(str(tmp_path), "n", SYSTEM_CLOCK, 20, started.append, started.remove).scan()
     with pytest.raises(static_pods.InvalidManifest) as refusal:
-        url_source.UrlSource("http://web", {}, "n", SYSTEM_CLOCK, 20, started.append, started.remove).take(manifest.encode())
+        url_source.UrlSource("http://web", {}, "n", SYSTEM_CLOCK, 20, started.append, started.remove).take(
+            manifest.encode()
+        )
     assert str(refusal.value) == f"static pods may not reference {what}"
     assert [pod["metadata"]["name"] for pod in started] == ["plain-n"]
 
 
 def test_a_static_pod_may_be_told_of_itself() -> None:
-    assert static_pods.from_manifest(json.loads(naming(volume={"projected": {"sources": [{"downwardAPI": {}}]}})), "/a", "n", "now")
+    assert static_pods.from_manifest(
+        json.loads(naming(volume={"projected": {"sources": [{"downwardAPI": {}}]}})), "/a", "n", "now"
+    )
 
 
 @pytest.mark.parametrize(
-    ("release", "gates", "runs"), [("v1.33.0", {}, True), ("v1.34.0", {}, False), ("v1.34.0", {"PreventStaticPodAPIReferences": False}, True)]
+    ("release", "gates", "runs"),
+    [("v1.33.0", {}, True), ("v1.34.0", {}, False), ("v1.34.0", {"PreventStaticPodAPIReferences": False}, True)],
 )
-def test_release_and_gate_decide_whether_a_static_pod_may_name_a_secret(tmp_path: Path, release: str, gates: dict[str, bool], runs: bool) -> None:
+def test_release_and_gate_decide_whether_a_static_pod_may_name_a_secret(
+    tmp_path: Path, release: str, gates: dict[str, bool], runs: bool
+) -> None:
     (tmp_path / "naming").write_text(naming(volume={"secret": {"secretName": "a"}}))
     started: list[Any] = []
     may = static_pods.may_reference(FeatureGates(release, gates))

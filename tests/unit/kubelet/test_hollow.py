@@ -18,13 +18,25 @@ BORN = 1_800_000_000
 
 
 def born(uid: str = "u", **metadata: Any) -> dict[str, Any]:
-    return {"metadata": {"name": "web", "namespace": "default", "uid": uid, "creationTimestamp": timestamps.format_time(BORN), **metadata}}
+    return {
+        "metadata": {
+            "name": "web",
+            "namespace": "default",
+            "uid": uid,
+            "creationTimestamp": timestamps.format_time(BORN),
+            **metadata,
+        }
+    }
 
 
 class Life:
     def __init__(self, settings: dict[str, str], container: dict[str, Any] | None = None, **pod_spec: Any) -> None:
         self.pod = born(annotations={hollow_nodes.ANNOTATION_PREFIX + name: text for name, text in settings.items()})
-        self.pod["spec"] = {"containers": [{"name": "c", "image": "x", **(container or {})}], "terminationGracePeriodSeconds": 30, **pod_spec}
+        self.pod["spec"] = {
+            "containers": [{"name": "c", "image": "x", **(container or {})}],
+            "terminationGracePeriodSeconds": 30,
+            **pod_spec,
+        }
         self.book = Book(self.pod, BORN)
         self.book.ip = "10.244.3.2"
 
@@ -32,9 +44,16 @@ class Life:
         """What is shown, at each moment at which the book wants to be looked at."""
         told, now = [], BORN + begin_s
         while now <= BORN + end_s:
-            self.pod["status"] = self.book.sync(self.pod, hollow_nodes.plan(None, 0).of_pod(self.pod, now).settings, Inputs(now, (1, 34)))
+            self.pod["status"] = self.book.sync(
+                self.pod, hollow_nodes.plan(None, 0).of_pod(self.pod, now).settings, Inputs(now, (1, 34))
+            )
             (state,) = self.shown["state"].values()
-            told.append((now - BORN, state.get("reason") or ("Ready" if meta.is_condition_true(self.pod, "Ready") else "Running")))
+            told.append(
+                (
+                    now - BORN,
+                    state.get("reason") or ("Ready" if meta.is_condition_true(self.pod, "Ready") else "Running"),
+                )
+            )
             now = self.book.due
         return told
 
@@ -54,19 +73,34 @@ def test_a_pod_starts_initializes_and_gets_ready_and_then_needs_no_timer() -> No
 
 def test_a_crash_loop_backs_off_as_on_a_real_node() -> None:
     life = Life({"exit-code": "3"})
-    assert life.story(end_s=33) == [(0, "Ready"), (1, "Ready"), (2, "CrashLoopBackOff"), (12, "Ready"), (13, "CrashLoopBackOff"), (33, "Ready")]
+    assert life.story(end_s=33) == [
+        (0, "Ready"),
+        (1, "Ready"),
+        (2, "CrashLoopBackOff"),
+        (12, "Ready"),
+        (13, "CrashLoopBackOff"),
+        (33, "Ready"),
+    ]
     assert (life.shown["restartCount"], life.shown["lastState"]["terminated"]["exitCode"]) == (3, 3)
 
 
 @pytest.mark.parametrize(("code", "reason", "phase"), [("0", "Completed", "Succeeded"), ("1", "Error", "Failed")])
 def test_a_pod_that_is_not_restarted_ends(code: str, reason: str, phase: str) -> None:
-    life = Life({"run-for": "1m", "exit-code": code}, restartPolicy="Never", initContainers=[{"name": "s", "image": "x", "restartPolicy": "Always"}])
+    life = Life(
+        {"run-for": "1m", "exit-code": code},
+        restartPolicy="Never",
+        initContainers=[{"name": "s", "image": "x", "restartPolicy": "Always"}],
+    )
     assert life.story() == [(0, "Ready"), (60, reason)]
     assert life.pod["status"]["phase"] == phase
 
 
 def test_a_failing_liveness_probe_kills_at_its_threshold() -> None:
-    life = Life({"fail-probes": "liveness"}, {"livenessProbe": {"periodSeconds": 4, "failureThreshold": 3}}, restartPolicy="Never")
+    life = Life(
+        {"fail-probes": "liveness"},
+        {"livenessProbe": {"periodSeconds": 4, "failureThreshold": 3}},
+        restartPolicy="Never",
+    )
     assert life.story() == [(0, "Ready"), (4, "Ready"), (8, "Error")]
 
 
@@ -84,11 +118,16 @@ def test_a_pod_without_its_image_waits_until_its_deadline() -> None:
 
 
 def test_stages_select_begin_and_end_and_annotations_win() -> None:
-    plan = hollow_nodes.plan({"nodeStages": [{"selector": "a=b", "after": "1m", "for": "30s", "set": {"state": "NotReady"}}]}, 0)
+    plan = hollow_nodes.plan(
+        {"nodeStages": [{"selector": "a=b", "after": "1m", "for": "30s", "set": {"state": "NotReady"}}]}, 0
+    )
     seen = [plan.of_node(born(labels={"a": "b"}), BORN + age) for age in (0, 60, 90)]
     assert [(one.settings, one.until - BORN) for one in seen] == [({}, 60), ({"state": "NotReady"}, 90), ({}, math.inf)]
     assert plan.of_node(born(), BORN + 60).settings == {}
-    told = plan.of_node(born(labels={"a": "b"}, annotations={"hollow.kubette.io/state": "Ready", "hollow.kubette.io/pressure": "Air"}), BORN + 60)
+    told = plan.of_node(
+        born(labels={"a": "b"}, annotations={"hollow.kubette.io/state": "Ready", "hollow.kubette.io/pressure": "Air"}),
+        BORN + 60,
+    )
     assert told.settings == {"state": "Ready"}
     assert "must be some of Memory, Disk, PID" in told.mistakes[0]
 
@@ -122,7 +161,9 @@ def test_a_mistake_is_named(document: Any, words: str) -> None:
 
 def test_the_pod_network_of_a_new_cluster_is_as_wide_as_its_nodes_need() -> None:
     new = spec.plan("large", 1, 2, "v1.37.0")
-    widths = [spec.from_json(spec.with_hollow_nodes(new, count).to_json()).pod_network for count in (253, 254, 1000, 5000)]
+    widths = [
+        spec.from_json(spec.with_hollow_nodes(new, count).to_json()).pod_network for count in (253, 254, 1000, 5000)
+    ]
     assert widths == ["10.244.0.0/16", "10.244.0.0/15", "10.244.0.0/14", "10.224.0.0/11"]
     with pytest.raises(spec.SpecError, match="has room for 253 hollow nodes, not 254"):
         spec.with_hollow_nodes(dataclasses.replace(new, initialized=True), 254)

@@ -27,9 +27,15 @@ class Runtime:
         del self.held[name]
 
 
-@pytest.mark.parametrize(("running", "left"), [(74, ["running", "newest"]), (70, ["running", "shared", "big", "newest"])])
-async def test_from_the_high_mark_down_to_the_low_one(monkeypatch: pytest.MonkeyPatch, running: int, left: list[str]) -> None:
+@pytest.mark.parametrize(
+    ("running", "left"), [(74, ["running", "newest"]), (70, ["running", "shared", "big", "newest"])]
+)
+async def test_from_the_high_mark_down_to_the_low_one(
+    monkeypatch: pytest.MonkeyPatch, running: int, left: list[str]
+) -> None:
     runtime = Runtime(running=running, shared=0, big=10, newest=2)
-    monkeypatch.setattr(os, "statvfs", lambda _: SimpleNamespace(f_blocks=100, f_bavail=100 - sum(runtime.held.values())))
+    monkeypatch.setattr(
+        os, "statvfs", lambda _: SimpleNamespace(f_blocks=100, f_bavail=100 - sum(runtime.held.values()))
+    )
     await GarbageCollector(Config("node", "node", image_minimum_age_s=0), runtime, None, SYSTEM_CLOCK)._collect()
     assert list(runtime.held) == left

@@ -12,7 +12,9 @@ from kubette.kubelet.volumes.local import LocalVolumes
 from kubette.kubelet.volumes.payloads import VolumeError
 from kubette.kubelet.volumes.persistent import Claimed
 
-needs_tools = pytest.mark.skipif(not (shutil.which("blkid") and shutil.which("mkfs.ext2")), reason="no blkid or mkfs.ext2")
+needs_tools = pytest.mark.skipif(
+    not (shutil.which("blkid") and shutil.which("mkfs.ext2")), reason="no blkid or mkfs.ext2"
+)
 
 
 def held(path: Path, **status: Any) -> Claimed:
@@ -62,7 +64,12 @@ def test_a_plain_file_is_no_local_volume(disk: Path, tmp_path: Path) -> None:
 
 @pytest.mark.parametrize(
     ("state", "size"),
-    [("NodeResizePending", "2Gi"), ("NodeResizeInProgress", "2Gi"), ("ControllerResizeInProgress", ""), ("NodeResizeInfeasible", "")],
+    [
+        ("NodeResizePending", "2Gi"),
+        ("NodeResizeInProgress", "2Gi"),
+        ("ControllerResizeInProgress", ""),
+        ("NodeResizeInfeasible", ""),
+    ],
 )
 def test_a_resizer_says_when_the_node_expands_and_how_far(state: str, size: str) -> None:
     claimed = held(Path("/data"), allocatedResources={"storage": "2Gi"}, allocatedResourceStatuses={"storage": state})

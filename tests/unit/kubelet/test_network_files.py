@@ -11,7 +11,9 @@ def test_cluster_first_asks_the_cluster_dns_and_falls_back_with_a_warning() -> N
     node = network_files.parse_resolv_conf("nameserver 1.1.1.1\nsearch home.example\noptions edns0\n")
     dns, warning = network_files.pod_dns(pod(), node, ("10.96.0.10",), "cluster.local")
     assert dns == network_files.Dns(
-        ("10.96.0.10",), ("default.svc.cluster.local", "svc.cluster.local", "cluster.local", "home.example"), ("ndots:5",)
+        ("10.96.0.10",),
+        ("default.svc.cluster.local", "svc.cluster.local", "cluster.local", "home.example"),
+        ("ndots:5",),
     )
     assert warning == ""
     dns, warning = network_files.pod_dns(pod(), node, (), "cluster.local")

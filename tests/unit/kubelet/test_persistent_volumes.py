@@ -15,12 +15,17 @@ LABELS = {"kubernetes.io/hostname": "node01"}
 
 
 def held(**spec: Any) -> persistent.Claimed:
-    return persistent.Claimed({"metadata": {"name": "data"}}, {"metadata": {"name": "pv"}, "spec": {"volumeMode": "Filesystem", **spec}})
+    return persistent.Claimed(
+        {"metadata": {"name": "data"}}, {"metadata": {"name": "pv"}, "spec": {"volumeMode": "Filesystem", **spec}}
+    )
 
 
 def pod(field: str = "volumeMounts", limits: tuple[str, ...] = ()) -> Object:
     container: Object = {"name": "c", field: [{"name": "data", "mountPath": "/data"}]}
-    return {"metadata": {"name": "p"}, "spec": {"containers": [{**container, "resources": {"limits": {"memory": m}}} for m in limits] or [container]}}
+    return {
+        "metadata": {"name": "p"},
+        "spec": {"containers": [{**container, "resources": {"limits": {"memory": m}}} for m in limits] or [container]},
+    }
 
 
 def on(node: str) -> Object:
@@ -50,7 +55,12 @@ def test_files_and_devices_are_not_mixed_up(mode: str, field: str, why: str) -> 
 
 def test_volumes_of_the_cluster_are_read_only_and_claims_when_asked() -> None:
     claim = {"claimName": "data"}
-    read_only = [{"configMap": {}}, {"secret": {}}, {"projected": {}}, {"persistentVolumeClaim": {**claim, "readOnly": True}}]
+    read_only = [
+        {"configMap": {}},
+        {"secret": {}},
+        {"projected": {}},
+        {"persistentVolumeClaim": {**claim, "readOnly": True}},
+    ]
     assert all(map(persistent.is_read_only, read_only))
     assert not any(map(persistent.is_read_only, [{"emptyDir": {}}, {"hostPath": {}}, {"persistentVolumeClaim": claim}]))
 
@@ -94,9 +104,13 @@ def test_usage_counts_each_file_once(tmp_path: Path) -> None:
 
 def test_a_claim_is_named_where_its_volume_is_measured() -> None:
     one = stats.Usage(used=1, inodes_used=2, capacity=10, available=9, inodes=20, inodes_free=18)
-    claimed = persistent.Claimed({"metadata": {"name": "data", "namespace": "shop"}}, {"metadata": {"name": "pv"}, "spec": {}})
+    claimed = persistent.Claimed(
+        {"metadata": {"name": "data", "namespace": "shop"}}, {"metadata": {"name": "pv"}, "spec": {}}
+    )
     shown = stats.entry("v", one, claimed, 0.0)
     assert (shown["name"], shown["usedBytes"], shown["pvcRef"]) == ("v", 1, {"name": "data", "namespace": "shop"})
     assert "pvcRef" not in stats.entry("v", one, None, 0.0)
-    assert 'kubelet_volume_stats_available_bytes{namespace="shop",persistentvolumeclaim="data"} 9\n' in stats.metrics([(claimed, one)])
+    assert 'kubelet_volume_stats_available_bytes{namespace="shop",persistentvolumeclaim="data"} 9\n' in stats.metrics(
+        [(claimed, one)]
+    )
     assert stats.metrics([]) == ""

@@ -34,7 +34,9 @@ def test_init_containers_run_one_after_the_other() -> None:
     assert (actions.start_init, actions.start) == ([], ["web"])
 
 
-@pytest.mark.parametrize(("policy", "again", "killed"), [("Always", ["one"], False), ("OnFailure", ["one"], False), ("Never", [], True)])
+@pytest.mark.parametrize(
+    ("policy", "again", "killed"), [("Always", ["one"], False), ("OnFailure", ["one"], False), ("Never", [], True)]
+)
 def test_a_failed_init_container_follows_the_restart_policy(policy: str, again: list[str], killed: bool) -> None:
     actions = plan(pod(init=[container("one")], policy=policy), runtime(ran("one", EXITED, 1)))
     assert (actions.start_init, actions.kill_pod, actions.start) == (again, killed, [])
@@ -77,7 +79,9 @@ def test_a_container_in_unknown_state_is_killed_before_it_is_started() -> None:
 def test_a_failed_liveness_probe_restarts_the_container() -> None:
     actions = plan(pod(), runtime(ran("web")), liveness={"web-0": Result.FAILURE})
     assert actions.start == ["web"]
-    assert [(k.message, k.reason) for k in actions.kill] == [("Container web failed liveness probe, will be restarted", "LivenessProbe")]
+    assert [(k.message, k.reason) for k in actions.kill] == [
+        ("Container web failed liveness probe, will be restarted", "LivenessProbe")
+    ]
 
 
 def test_a_pod_that_never_restarts_is_only_killed_by_its_liveness_probe() -> None:
@@ -145,7 +149,10 @@ def test_a_container_may_have_a_policy_and_rules_of_its_own(fields: dict[str, ob
 
 
 def test_a_rule_may_begin_the_whole_pod_anew() -> None:
-    a_pod = pod(container("web", restartPolicy="Never", restartPolicyRules=[rule("RestartAllContainers", 42)]), container("other"))
+    a_pod = pod(
+        container("web", restartPolicy="Never", restartPolicyRules=[rule("RestartAllContainers", 42)]),
+        container("other"),
+    )
     actions = plan(a_pod, runtime(ran("web", EXITED, 42), ran("other")))
     assert (actions.restart_all, actions.start, actions.kill_pod) == ("web", [], False)
     assert plan(a_pod, runtime(ran("web", EXITED, 1), ran("other"))).restart_all == ""

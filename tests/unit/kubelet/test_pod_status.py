@@ -76,7 +76,11 @@ def test_phases_of_pods_that_ended() -> None:
 def test_a_completed_pod_is_unready_and_says_why() -> None:
     found = status(pod(policy="Never"), runtime(ran("web", EXITED)))
     reasons = {c["type"]: c.get("reason") for c in found["conditions"]}
-    assert (reasons["Ready"], reasons["ContainersReady"], reasons["Initialized"]) == ("PodCompleted", "PodCompleted", "PodCompleted")
+    assert (reasons["Ready"], reasons["ContainersReady"], reasons["Initialized"]) == (
+        "PodCompleted",
+        "PodCompleted",
+        "PodCompleted",
+    )
 
 
 def test_an_ended_pod_never_lives_again() -> None:
@@ -87,7 +91,11 @@ def test_an_ended_pod_never_lives_again() -> None:
 
 def test_how_a_pod_ended_stays_true_for_the_next_kubelet() -> None:
     a_pod = pod()
-    a_pod["status"] = {"phase": "Failed", "reason": "Terminated", "message": "Pod was terminated in response to imminent node shutdown."}
+    a_pod["status"] = {
+        "phase": "Failed",
+        "reason": "Terminated",
+        "message": "Pod was terminated in response to imminent node shutdown.",
+    }
     found = status(a_pod, runtime(ran("web", EXITED), ready=False), is_terminal=True)
     assert (found["phase"], found["reason"]) == ("Failed", "Terminated")
 
@@ -105,12 +113,18 @@ def test_readiness_and_startup_follow_their_probes() -> None:
 def test_a_sidecar_counts_for_readiness() -> None:
     a_pod = pod(init=[sidecar("proxy", readinessProbe={"periodSeconds": 1})])
     found = status(a_pod, runtime(ran("proxy"), ran("web")))
-    assert (found["phase"], conditions(found)["Ready"], conditions(found)["Initialized"]) == ("Running", "False", "True")
+    assert (found["phase"], conditions(found)["Ready"], conditions(found)["Initialized"]) == (
+        "Running",
+        "False",
+        "True",
+    )
 
 
 def test_a_condition_keeps_its_time_while_it_does_not_change() -> None:
     a_pod = pod()
-    a_pod["status"] = {"conditions": [{"type": "Ready", "status": "True", "lastTransitionTime": "2020-01-01T00:00:00Z"}]}
+    a_pod["status"] = {
+        "conditions": [{"type": "Ready", "status": "True", "lastTransitionTime": "2020-01-01T00:00:00Z"}]
+    }
     found = status(a_pod, runtime(ran("web")))
     times = {c["type"]: c["lastTransitionTime"] for c in found["conditions"]}
     assert times["Ready"] == "2020-01-01T00:00:00Z"
@@ -131,7 +145,14 @@ def test_others_conditions_and_readiness_gates_are_respected() -> None:
 def test_a_container_lost_in_a_reboot_counts_as_one_restart() -> None:
     a_pod = pod()
     a_pod["status"] = {
-        "containerStatuses": [{"name": "web", "restartCount": 2, "state": {"running": {"startedAt": "2026-01-01T00:00:00Z"}}, "lastState": {}}]
+        "containerStatuses": [
+            {
+                "name": "web",
+                "restartCount": 2,
+                "state": {"running": {"startedAt": "2026-01-01T00:00:00Z"}},
+                "lastState": {},
+            }
+        ]
     }
     entry = status(a_pod, NOTHING)["containerStatuses"][0]
     assert entry["restartCount"] == 3
@@ -139,7 +160,12 @@ def test_a_container_lost_in_a_reboot_counts_as_one_restart() -> None:
 
 
 def test_an_evicted_pod_fails_with_its_reason() -> None:
-    found = status(pod(), runtime(ran("web", EXITED, 137)), is_terminal=True, terminated_reason=("Evicted", "The node was low on resource: memory."))
+    found = status(
+        pod(),
+        runtime(ran("web", EXITED, 137)),
+        is_terminal=True,
+        terminated_reason=("Evicted", "The node was low on resource: memory."),
+    )
     assert (found["phase"], found["reason"]) == ("Failed", "Evicted")
 
 
@@ -155,15 +181,18 @@ def test_a_pod_whose_initialization_failed_for_good_never_was_initialized() -> N
         found = status(a_pod, runtime(ran("one", EXITED, 5)), is_terminal=is_terminal)
         assert (found["phase"], conditions(found)["Initialized"]) == ("Failed", "False")
         assert found["initContainerStatuses"][0]["state"]["terminated"]["exitCode"] == 5
-        assert [s["state"]["waiting"]["reason"] for s in (found["initContainerStatuses"][1], found["containerStatuses"][0])] == [
-            "PodInitializing"
-        ] * 2
+        assert [
+            s["state"]["waiting"]["reason"] for s in (found["initContainerStatuses"][1], found["containerStatuses"][0])
+        ] == ["PodInitializing"] * 2
         a_pod["status"] = found
 
 
 def test_a_pod_that_ends_before_its_containers_began_fails_and_its_conditions_tell_how_far_it_came() -> None:
     found = status(pod(), runtime(), is_terminal=True)
-    assert (found["phase"], found["containerStatuses"][0]["state"]["terminated"]["reason"]) == ("Failed", "ContainerStatusUnknown")
+    assert (found["phase"], found["containerStatuses"][0]["state"]["terminated"]["reason"]) == (
+        "Failed",
+        "ContainerStatusUnknown",
+    )
     assert next(c["reason"] for c in found["conditions"] if c["type"] == "Ready") == "ContainersNotReady"
 
 
@@ -187,7 +216,10 @@ def test_containers_share_the_room_for_termination_messages() -> None:
 
 
 def test_a_pod_shows_what_it_has_as_a_whole() -> None:
-    a_pod = pod(container("a", resources={"requests": {"cpu": "100m"}}), container("b", resources={"requests": {"cpu": "1"}, "limits": {"cpu": "2"}}))
+    a_pod = pod(
+        container("a", resources={"requests": {"cpu": "100m"}}),
+        container("b", resources={"requests": {"cpu": "1"}, "limits": {"cpu": "2"}}),
+    )
     found = compute_status(a_pod, runtime(ran("a"), ran("b")), Inputs(now=NOW, release=(1, 36)))
     assert (found["resources"], found["allocatedResources"]) == ({"requests": {"cpu": "1100m"}}, {"cpu": "1100m"})
     pending = compute_status(a_pod, runtime(), Inputs(now=NOW, release=(1, 36)))

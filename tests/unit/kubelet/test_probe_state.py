@@ -32,7 +32,9 @@ def test_a_startup_probe_is_over_when_it_has_succeeded() -> None:
 
 
 @given(st.lists(st.sampled_from([Result.SUCCESS, Result.FAILURE])), st.integers(1, 4), st.integers(1, 4))
-def test_a_probe_result_is_the_last_run_that_was_long_enough(outcomes: list[Result], successes: int, failures: int) -> None:
+def test_a_probe_result_is_the_last_run_that_was_long_enough(
+    outcomes: list[Result], successes: int, failures: int
+) -> None:
     state = ProbeState.begin(Kind.READINESS, {"successThreshold": successes, "failureThreshold": failures})
     expected, run = Result.FAILURE, 0
     for index, outcome in enumerate(outcomes):

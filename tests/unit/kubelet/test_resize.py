@@ -18,7 +18,9 @@ ALLOCATABLE = {"cpu": "2", "memory": "1Gi", "pods": "9"}
 
 
 def asks(cpu: str, memory: str = "64Mi", **fields: Any) -> dict[str, Any]:
-    return container("web", resources={"requests": {"cpu": cpu, "memory": memory}, "limits": {"memory": memory}}, **fields)
+    return container(
+        "web", resources={"requests": {"cpu": cpu, "memory": memory}, "limits": {"memory": memory}}, **fields
+    )
 
 
 def running(before: dict[str, Any], after: dict[str, Any]) -> dict[str, Any]:
@@ -64,7 +66,9 @@ def test_what_does_not_fit_waits_with_the_reason(cpu: str, pending: tuple[str, s
     a_pod = running(asks("500m"), asks(cpu))
     found = resize.plan(a_pod, lambda: [a_pod, neighbour], ALLOCATABLE)
     assert (found.pending, found.changes) == (pending, [])
-    shown = compute_status(found.pod, runtime(ran("web")), Inputs(now=0, release=(1, 37), resize=("PodResizePending", *pending)))
+    shown = compute_status(
+        found.pod, runtime(ran("web")), Inputs(now=0, release=(1, 37), resize=("PodResizePending", *pending))
+    )
     assert shown["containerStatuses"][0]["allocatedResources"]["cpu"] == "500m"
     condition = next(c for c in shown["conditions"] if c["type"] == "PodResizePending")
     assert (condition["reason"], condition["message"]) == pending
@@ -77,7 +81,9 @@ def test_what_does_not_fit_waits_with_the_reason(cpu: str, pending: tuple[str, s
 
 
 def test_the_class_of_service_that_the_server_shows_is_left_alone() -> None:
-    assert status_patch({"qosClass": "Burstable"}, {"qosClass": "BestEffort", "phase": "Running"}) == {"phase": "Running"}
+    assert status_patch({"qosClass": "Burstable"}, {"qosClass": "BestEffort", "phase": "Running"}) == {
+        "phase": "Running"
+    }
 
 
 def test_a_deferred_resize_of_higher_priority_gets_the_room_first() -> None:
@@ -104,7 +110,9 @@ def test_a_deferred_resize_of_higher_priority_gets_the_room_first() -> None:
 
 def test_new_limits_of_the_pod_reach_the_containers_that_have_none() -> None:
     def limited(memory: str) -> dict[str, Any]:
-        return pod(asks("1"), container("free"), resources={"limits": {"memory": memory}, "requests": {"memory": memory}})
+        return pod(
+            asks("1"), container("free"), resources={"limits": {"memory": memory}, "requests": {"memory": memory}}
+        )
 
     status = compute_status(limited("128Mi"), runtime(ran("web"), ran("free")), Inputs(now=0, release=(1, 36)))
     found = resize.plan({**limited("256Mi"), "status": status}, list, ALLOCATABLE)

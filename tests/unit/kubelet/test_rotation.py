@@ -17,7 +17,9 @@ class SeenEnough(Exception):
     pass
 
 
-async def test_a_certificate_is_replaced_when_most_of_its_life_is_over(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_a_certificate_is_replaced_when_most_of_its_life_is_over(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     authority, now = Authority(tmp_path, "ca"), [BEGIN_OF_2030]
     first, second = (Path(authority.issue("node", years=(year, year + 1)).cert).read_bytes() for year in (2030, 2031))
     config: Any = SimpleNamespace(cert_dir=str(tmp_path))

@@ -21,11 +21,19 @@ from kubette.kubelet.volumes.file import File
 
 from .builders import container, pod
 
-MANIFEST = {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "etcd", "namespace": "kube-system"}, "spec": {"hostNetwork": True}}
+MANIFEST = {
+    "apiVersion": "v1",
+    "kind": "Pod",
+    "metadata": {"name": "etcd", "namespace": "kube-system"},
+    "spec": {"hostNetwork": True},
+}
 
 
 def manifest(image: str = "etcd:1") -> dict[str, Any]:
-    spec = {"hostNetwork": True, "containers": [{"name": "etcd", "image": image, "livenessProbe": {"httpGet": {"port": 2381}}}]}
+    spec = {
+        "hostNetwork": True,
+        "containers": [{"name": "etcd", "image": image, "livenessProbe": {"httpGet": {"port": 2381}}}],
+    }
     return {**MANIFEST, "spec": spec}
 
 
@@ -60,11 +68,19 @@ def test_a_static_pod_is_defaulted_named_and_hashed() -> None:
 def test_the_mirror_is_owned_by_the_node_and_named_by_the_hash() -> None:
     made = static_pods.from_manifest(manifest(), "/m/etcd.yaml", "n", "now")
     mirror = static_pods.mirror_of(made, {"metadata": {"name": "n", "uid": "u"}})
-    assert mirror["metadata"]["ownerReferences"][0] == {"apiVersion": "v1", "kind": "Node", "name": "n", "uid": "u", "controller": True}
+    assert mirror["metadata"]["ownerReferences"][0] == {
+        "apiVersion": "v1",
+        "kind": "Node",
+        "name": "n",
+        "uid": "u",
+        "controller": True,
+    }
     assert "uid" not in mirror["metadata"]
     assert static_pods.is_mirror_of(mirror, made)
     assert pod_spec.is_mirror(mirror)
-    assert not static_pods.is_mirror_of(mirror, static_pods.from_manifest(manifest("etcd:2"), "/m/etcd.yaml", "n", "now"))
+    assert not static_pods.is_mirror_of(
+        mirror, static_pods.from_manifest(manifest("etcd:2"), "/m/etcd.yaml", "n", "now")
+    )
 
 
 @pytest.mark.parametrize(
@@ -73,7 +89,10 @@ def test_the_mirror_is_owned_by_the_node_and_named_by_the_hash() -> None:
         (None, "/m/x.yaml: couldn't parse as pod(Object 'Kind' is missing in 'null'), please check config file"),
         ([], "Object 'Kind' is missing in '[]'"),
         ({"kind": "Pod"}, "Object 'apiVersion' is missing in '{\"kind\":\"Pod\"}'"),
-        ({"apiVersion": "v1", "kind": "Service"}, "couldn't parse as pod(invalid pod: Service; a file describes one Pod)"),
+        (
+            {"apiVersion": "v1", "kind": "Service"},
+            "couldn't parse as pod(invalid pod: Service; a file describes one Pod)",
+        ),
         ({**MANIFEST, "apiVersion": "v2"}, 'no kind "Pod" is registered for version "v2"'),
         (MANIFEST, "spec.containers: Required value"),
     ],
@@ -136,11 +155,23 @@ def test_a_backup_beside_its_manifest_counts_and_is_told(tmp_path: Path, capfd: 
     assert shown == ["old"]
     said = capfd.readouterr().err
     assert (
-        said.count(f'"Two manifests describe the same pod, the last by name counts" path="{tmp_path}/etcd.yaml.bak" ignored="{tmp_path}/etcd.yaml"')
+        said.count(
+            f'"Two manifests describe the same pod, the last by name counts" path="{tmp_path}/etcd.yaml.bak" '
+            f'ignored="{tmp_path}/etcd.yaml"'
+        )
         == 1
     )
-    assert said.count(f'"A file that looks like a backup is a manifest like any other" path="{tmp_path}/etcd.yaml.bak" pod="default/etcd-n"') == 1
-    assert f"{tmp_path}/etcd.yaml.swp: couldn't parse as pod(yaml: line 1: control characters are not allowed), please check config file" in said
+    assert (
+        said.count(
+            f'"A file that looks like a backup is a manifest like any other" path="{tmp_path}/etcd.yaml.bak" '
+            'pod="default/etcd-n"'
+        )
+        == 1
+    )
+    assert (
+        f"{tmp_path}/etcd.yaml.swp: couldn't parse as pod(yaml: line 1: control characters are not allowed), "
+        "please check config file"
+    ) in said
     (tmp_path / "etcd.yaml.bak").unlink()
     source.scan()
     assert shown == ["new"]
@@ -152,7 +183,12 @@ ALLOCATABLE = {"cpu": "2", "memory": "1Gi", "pods": "3"}
 
 
 def admit(a_pod: dict[str, Any], others: list[dict[str, Any]], **node: Any) -> tuple[str, str] | None:
-    rejection = admission.admit(a_pod, others, {"metadata": {"name": "n", **node.get("metadata", {})}, "spec": node.get("spec", {})}, ALLOCATABLE)
+    rejection = admission.admit(
+        a_pod,
+        others,
+        {"metadata": {"name": "n", **node.get("metadata", {})}, "spec": node.get("spec", {})},
+        ALLOCATABLE,
+    )
     return (rejection.reason, rejection.message) if rejection else None
 
 
@@ -169,7 +205,10 @@ def test_a_pod_that_does_not_fit_is_rejected_with_the_numbers() -> None:
         "Node didn't have enough resource: cpu, requested: 1500, used: 1500, capacity: 2000",
     )
     plain = [{**pod(), "metadata": {"name": "p", "uid": str(i)}} for i in range(3)]
-    assert admit(pod(), plain) == ("OutOfpods", "Node didn't have enough resource: pods, requested: 1, used: 3, capacity: 3")
+    assert admit(pod(), plain) == (
+        "OutOfpods",
+        "Node didn't have enough resource: pods, requested: 1, used: 3, capacity: 3",
+    )
 
 
 def test_labels_ports_and_taints_are_the_nodes_last_word() -> None:
@@ -181,14 +220,23 @@ def test_labels_ports_and_taints_are_the_nodes_last_word() -> None:
     port = container("web", ports=[{"containerPort": 80, "hostPort": 8080}])
     taken = pod(port)
     taken["metadata"]["uid"] = "x"
-    assert admit(pod(port), [taken]) == ("NodePorts", "Predicate NodePorts failed: node(s) didn't have free ports for the requested pod ports")
+    assert admit(pod(port), [taken]) == (
+        "NodePorts",
+        "Predicate NodePorts failed: node(s) didn't have free ports for the requested pod ports",
+    )
     taint = {"taints": [{"key": "k", "effect": "NoExecute"}]}
-    assert admit(pod(), [], spec=taint) == ("TaintToleration", "Predicate TaintToleration failed: node(s) had taints that the pod didn't tolerate")
+    assert admit(pod(), [], spec=taint) == (
+        "TaintToleration",
+        "Predicate TaintToleration failed: node(s) had taints that the pod didn't tolerate",
+    )
     assert admit(pod(tolerations=[{"operator": "Exists"}]), [], spec=taint) is None
 
 
 def test_another_system_is_not_run_here() -> None:
-    assert admit(pod(os={"name": "windows"}), []) == ("PodOSNotSupported", "Failed to admit pod as the OS field doesn't match node OS")
+    assert admit(pod(os={"name": "windows"}), []) == (
+        "PodOSNotSupported",
+        "Failed to admit pod as the OS field doesn't match node OS",
+    )
     assert admit(pod(os={"name": "linux"}), []) is None
 
 
@@ -294,12 +342,18 @@ def test_a_sub_path_stays_inside_its_volume(tmp_path: Path) -> None:
 
 
 def log_file(path: Path, lines: int) -> Path:
-    path.write_bytes(b"".join(b"2026-01-01T00:00:%02d.000000000Z stdout F line %d %s\n" % (i % 60, i, b"x" * 100) for i in range(lines)))
+    path.write_bytes(
+        b"".join(
+            b"2026-01-01T00:00:%02d.000000000Z stdout F line %d %s\n" % (i % 60, i, b"x" * 100) for i in range(lines)
+        )
+    )
     return path
 
 
 async def read(path: Path, **options: Any) -> list[bytes]:
-    return b"".join([piece async for piece in log_reader.read(str(path), log_reader.Options(**options), stopped)]).splitlines()
+    return b"".join(
+        [piece async for piece in log_reader.read(str(path), log_reader.Options(**options), stopped)]
+    ).splitlines()
 
 
 async def stopped() -> bool:
@@ -336,7 +390,9 @@ def test_rotation_keeps_the_configured_number_of_files(tmp_path: Path) -> None:
     assert sorted(os.listdir(tmp_path)) == ["0.log", *(f"0.log.2026010{s}-000000.gz" for s in (3, 4, 5))]
 
 
-def test_for_a_group_that_the_machine_cannot_have_the_nearest_gets_the_files(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_for_a_group_that_the_machine_cannot_have_the_nearest_gets_the_files(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setattr("kubette.stdx.id_maps.nearest", lambda *_: os.getgid())
     atomic_writer.write(tmp_path / "v", {"token": File(b"x", 0o600)}, group=2000)
     assert (tmp_path / "v/token").stat().st_gid == os.getgid()

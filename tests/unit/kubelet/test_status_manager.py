@@ -21,7 +21,9 @@ def ready(value):
 async def test_a_pod_that_is_marked_unready_again_and_again_is_put_right_each_time():
     written, pods, shown = asyncio.Queue(), PodManager(), {**pod(), "status": ready("False")}
     client = types.SimpleNamespace(patch=lambda resource, namespace, name, body, *_: written.put(body["status"]))
-    statuses = StatusManager(client, pods, types.SimpleNamespace(monotonic=asyncio.get_running_loop().time), lambda uid: False)
+    statuses = StatusManager(
+        client, pods, types.SimpleNamespace(monotonic=asyncio.get_running_loop().time), lambda uid: False
+    )
     pods.put(shown)
     statuses.set(shown, ready("True"))
     async with asyncio.timeout(100), Scope() as scope:
@@ -36,7 +38,11 @@ async def test_a_finished_pod_that_is_deleted_during_a_write_is_removed():
     removed = asyncio.Event()
 
     async def patch(*_):
-        deleted = {**shown, "metadata": {**shown["metadata"], "deletionTimestamp": "2026-01-01T00:00:00Z"}, "status": ready("False")}
+        deleted = {
+            **shown,
+            "metadata": {**shown["metadata"], "deletionTimestamp": "2026-01-01T00:00:00Z"},
+            "status": ready("False"),
+        }
         pods.put(deleted)
         statuses.observed(deleted, "1234")
 

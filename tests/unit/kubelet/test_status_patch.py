@@ -4,7 +4,12 @@ from kubette.kubelet.status import status_patch
 
 
 def test_the_patch_holds_what_differs_and_nothing_else() -> None:
-    shown = {"phase": "Pending", "podIPs": [{"ip": "1"}], "conditions": [{"type": "Ready", "status": "False", "lastProbeTime": None}], "message": "x"}
+    shown = {
+        "phase": "Pending",
+        "podIPs": [{"ip": "1"}],
+        "conditions": [{"type": "Ready", "status": "False", "lastProbeTime": None}],
+        "message": "x",
+    }
     known = {
         "phase": "Running",
         "podIPs": [{"ip": "2"}],

@@ -19,12 +19,22 @@ from kubette.kubelet.serving import log_reader, server
 
 NEVER_S = 30.0
 LOGS = "/containerLogs/default/p/c?follow=true"
-STREAMS = (LOGS, "/exec/default/p/c?output=1", "/attach/default/p/c?output=1", "/run/default/p/c?cmd=x", "/portForward/default/p")
+STREAMS = (
+    LOGS,
+    "/exec/default/p/c?output=1",
+    "/attach/default/p/c?output=1",
+    "/run/default/p/c?cmd=x",
+    "/portForward/default/p",
+)
 CHECKPOINT = "/checkpoint/default/p/c"
 POD = {
     "metadata": {"name": "p", "uid": "1"},
     "spec": {"containers": [{"name": "c"}]},
-    "status": {"containerStatuses": [{"name": "c", "containerID": "containerd://1", "state": {"running": {"startedAt": "now"}}}]},
+    "status": {
+        "containerStatuses": [
+            {"name": "c", "containerID": "containerd://1", "state": {"running": {"startedAt": "now"}}}
+        ]
+    },
 }
 
 
@@ -35,17 +45,31 @@ def line(text: str) -> str:
 async def review(_resource: Any, _namespace: str, body: Any) -> Any:
     """An API server for which a token is its user's name, and `admin` alone has rights."""
     spec = body["spec"]
-    return {"status": {"authenticated": True, "user": {"username": spec.get("token")}, "allowed": spec.get("user") == "admin"}}
+    return {
+        "status": {
+            "authenticated": True,
+            "user": {"username": spec.get("token")},
+            "allowed": spec.get("user") == "admin",
+        }
+    }
 
 
 @contextlib.asynccontextmanager
 async def kubelet(directory: Path) -> AsyncIterator[tuple[aiohttp.ClientSession, str]]:
-    """Its ports, with one pod that runs: a session of `admin` with the guarded one, and the address of the one for everybody."""
+    """Its ports, with one pod that runs: a session of `admin` with the guarded one, and the address of the one for
+    everybody.
+    """
     (directory / "0.log").write_text(line("first"))
     issued = Authority(directory, "ca").issue("server")
     ports = {"address": "127.0.0.1", "port": free_port(), "read_only_port": free_port(), "healthz_port": 0}
     guards = {"anonymous": False, "webhook_authentication": True, "authorization_mode": "Webhook"}
-    given: Any = {**ports, **guards, "tls_cert_file": str(issued.cert), "tls_key_file": str(issued.key), "cert_dir": str(directory)}
+    given: Any = {
+        **ports,
+        **guards,
+        "tls_cert_file": str(issued.cert),
+        "tls_key_file": str(issued.key),
+        "cert_dir": str(directory),
+    }
     config = Config(hostname="n", node_name="n", **given)
     parts: Any = SimpleNamespace(
         create=review,
@@ -59,7 +83,9 @@ async def kubelet(directory: Path) -> AsyncIterator[tuple[aiohttp.ClientSession,
     async with contextlib.AsyncExitStack() as stack, asyncio.timeout(NEVER_S):
         await server.start(stack, config, parts, parts, parts, parts, parts, Registry(), parts)
         connector, admin = aiohttp.TCPConnector(ssl=False), {"Authorization": "Bearer admin"}
-        async with aiohttp.ClientSession(f"https://127.0.0.1:{config.port}", connector=connector, headers=admin) as session:
+        async with aiohttp.ClientSession(
+            f"https://127.0.0.1:{config.port}", connector=connector, headers=admin
+        ) as session:
             yield session, f"http://127.0.0.1:{config.read_only_port}"
 
 
@@ -77,7 +103,9 @@ async def test_strangers_get_no_stream_and_nobody_a_checkpoint(tmp_path: Path) -
         assert await code(session, CHECKPOINT) == 404
 
 
-async def test_streams_are_so_many_and_one_that_ends_makes_room(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_streams_are_so_many_and_one_that_ends_makes_room(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setattr(server, "STREAMS_MAX", 2)
     async with kubelet(tmp_path) as (session, _), session.get(LOGS) as first, session.get(LOGS) as second:
         assert [await one.content.readline() for one in (first, second)] == [b"first\n"] * 2
@@ -113,7 +141,9 @@ async def test_followers_leave_inotify_instances_to_others(tmp_path: Path, monke
 async def test_a_follower_keeps_no_rotated_log_on_the_disk(tmp_path: Path) -> None:
     log = tmp_path / "0.log"
     log.write_text(line("0"))
-    async with contextlib.aclosing(log_reader.read(str(log), log_reader.Options(follow=True), lambda: asyncio.sleep(0, True))) as pieces:
+    async with contextlib.aclosing(
+        log_reader.read(str(log), log_reader.Options(follow=True), lambda: asyncio.sleep(0, True))
+    ) as pieces:
         for number in range(3):
             assert await anext(pieces) == b"%d\n" % number
             assert descriptors(str(log)) == 1

@@ -22,7 +22,15 @@ class Kubelet:
         self.told: asyncio.Queue[str] = asyncio.Queue()
 
     def source(self, url: str = "http://web/pods", headers: Any = None) -> UrlSource:
-        return UrlSource(url, headers or {}, "Node01", SYSTEM_CLOCK, 0.01, lambda pod: self.note("+", pod), lambda pod: self.note("-", pod))
+        return UrlSource(
+            url,
+            headers or {},
+            "Node01",
+            SYSTEM_CLOCK,
+            0.01,
+            lambda pod: self.note("+", pod),
+            lambda pod: self.note("-", pod),
+        )
 
     def note(self, sign: str, pod: Any) -> None:
         assert pod_spec.annotations(pod)[pod_spec.CONFIG_SOURCE] == "http"
@@ -42,7 +50,9 @@ async def test_a_pod_or_a_list_of_them_is_followed() -> None:
     source.take(POD.replace("NAME", "a").encode())
     assert kubelet.heard() == ["+a-node01"]
     spec = '"spec": {"containers": [{"name": "c", "image": "nginx"}]}'
-    source.take(f'{{"apiVersion": "v1", "kind": "PodList", "items": [{{"metadata": {{"name": "b"}}, {spec}}}]}}'.encode())
+    source.take(
+        f'{{"apiVersion": "v1", "kind": "PodList", "items": [{{"metadata": {{"name": "b"}}, {spec}}}]}}'.encode()
+    )
     assert kubelet.heard() == ["-a-node01", "+b-node01"]
     source.take(b'{"apiVersion": "v1", "kind": "PodList", "items": []}')
     assert kubelet.heard() == ["-b-node01"]

@@ -15,7 +15,11 @@ class Clock:
 
 
 def samples(registry):
-    return {line.rsplit(" ", 1)[0]: float(line.rsplit(" ", 1)[1]) for line in registry.render().splitlines() if not line.startswith("#")}
+    return {
+        line.rsplit(" ", 1)[0]: float(line.rsplit(" ", 1)[1])
+        for line in registry.render().splitlines()
+        if not line.startswith("#")
+    }
 
 
 def volumes(plugin, state):

@@ -1,4 +1,6 @@
-"""A machine's packages: the stories of testdata/*.story are sessions at its shell, output included (the texts were compared with apt 2.6 and a repository)."""
+"""A machine's packages: the stories of testdata/*.story are sessions at its shell, output included (the texts were
+compared with apt 2.6 and a repository).
+"""
 
 import contextlib
 import io
@@ -16,7 +18,9 @@ from kubette.machines.packages import apt, debian_version, fetch, new_machine, r
 from kubette.machines.packages.database import Database
 from kubette.machines.packages.sources import SourcesError
 
-HOLD_LOCK = "import fcntl, sys; f = open(sys.argv[1], 'w'); fcntl.lockf(f, fcntl.LOCK_EX); print('held', flush=True); input()"
+HOLD_LOCK = (
+    "import fcntl, sys; f = open(sys.argv[1], 'w'); fcntl.lockf(f, fcntl.LOCK_EX); print('held', flush=True); input()"
+)
 STORIES = sorted((Path(__file__).parent / "testdata").glob("*.story"))
 
 
@@ -30,7 +34,10 @@ def machine(tmp_path: Path) -> Path:
 
 
 def run(machine: Path, line: str, monkeypatch: pytest.MonkeyPatch) -> str:
-    """What a command prints (both streams), and its exit status when it is not 0. `cat`, `rm` and `echo > FILE` act on the machine's files; `<<< TEXT` is typed."""
+    """What a command prints (both streams), and its exit status when it is not 0.
+
+    `cat`, `rm` and `echo > FILE` act on the machine's files; `<<< TEXT` is typed.
+    """
     command, _, answer = line.partition(" <<< ")
     words = shlex.split(command)
     if words[0] == "cat":
@@ -43,7 +50,10 @@ def run(machine: Path, line: str, monkeypatch: pytest.MonkeyPatch) -> str:
         return ""
     output = io.StringIO()
     monkeypatch.setattr("sys.stdin", io.StringIO(answer + "\n" if answer else ""))
-    monkeypatch.setattr("kubette.machines.packages.apt.shutil.which", lambda name: f"/usr/bin/{name}" if name == "curl" else None)  # the host's
+    # the host's
+    monkeypatch.setattr(
+        "kubette.machines.packages.apt.shutil.which", lambda name: f"/usr/bin/{name}" if name == "curl" else None
+    )
     with contextlib.redirect_stdout(output), contextlib.redirect_stderr(output):
         code = apt.main(words[0], words[1:], machine)
     return output.getvalue() + (f"[exit status {code}]\n" if code else "")
@@ -51,7 +61,8 @@ def run(machine: Path, line: str, monkeypatch: pytest.MonkeyPatch) -> str:
 
 @pytest.mark.parametrize("story", STORIES, ids=lambda path: path.stem)
 def test_story(story: Path, machine: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("kubette.machines.packages.apt.os.uname", lambda: type("uname", (), {"machine": "x86_64"}))  # the story's list is of amd64
+    # the story's list is of amd64
+    monkeypatch.setattr("kubette.machines.packages.apt.os.uname", lambda: type("uname", (), {"machine": "x86_64"}))
     monkeypatch.setattr(fetch, "SYSTEM_CLOCK", type("clock", (), {"monotonic": staticmethod(lambda: 0.0)}))
     told = [line for line in story.read_text().splitlines() if line.startswith("$ ")]
     heading = story.read_text().partition("$ ")[0]
@@ -59,11 +70,22 @@ def test_story(story: Path, machine: Path, monkeypatch: pytest.MonkeyPatch) -> N
     assert happened == story.read_text()
 
 
-def test_installed_packages_decide_which_release_a_program_runs_as(machine: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_installed_packages_decide_which_release_a_program_runs_as(
+    machine: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     folder = str(machine / version.RELEASES_DIRECTORY.lstrip("/"))
-    run(machine, "echo 'deb [trusted=yes] https://pkgs.k8s.io/core:/prerelease:/v1.31/deb/ /' > /etc/apt/sources.list.d/kubernetes.list", monkeypatch)
+    run(
+        machine,
+        (
+            "echo 'deb [trusted=yes] https://pkgs.k8s.io/core:/prerelease:/v1.31/deb/ /' > "
+            "/etc/apt/sources.list.d/kubernetes.list"
+        ),
+        monkeypatch,
+    )
     run(machine, "apt-get update", monkeypatch)
-    assert run(machine, "apt-get install -qq kubelet=1.31.0~beta.0-1.1", monkeypatch).endswith("Setting up kubelet (1.31.0~beta.0-1.1) ...\n")
+    assert run(machine, "apt-get install -qq kubelet=1.31.0~beta.0-1.1", monkeypatch).endswith(
+        "Setting up kubelet (1.31.0~beta.0-1.1) ...\n"
+    )
     installed = {name: version.installed(name, folder) for name in ("kubelet", "kubeadm", "kube-proxy")}
     assert installed == {"kubelet": "v1.31.0-beta.0", "kubeadm": "v1.30.0", "kube-proxy": "v1.30.0"}
     assert repository.RELEASES_DIRECTORY == version.RELEASES_DIRECTORY
@@ -82,10 +104,14 @@ def test_one_process_at_a_time_changes_packages(machine: Path, monkeypatch: pyte
         said = run(machine, "apt-get install -y kubeadm=1.30.6-1.1", monkeypatch)
         holder.communicate(b"\n")
     assert f"E: Could not get lock /var/lib/dpkg/lock-frontend. It is held by process {holder.pid}\n" in said
-    assert run(machine, "apt-get install -y kubeadm=1.30.6-1.1", monkeypatch).endswith("Setting up kubeadm (1.30.6-1.1) ...\n")
+    assert run(machine, "apt-get install -y kubeadm=1.30.6-1.1", monkeypatch).endswith(
+        "Setting up kubeadm (1.30.6-1.1) ...\n"
+    )
 
 
-def test_an_installation_that_was_interrupted_is_mended_by_the_next(machine: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_an_installation_that_was_interrupted_is_mended_by_the_next(
+    machine: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     with monkeypatch.context() as patched:
         patched.setattr(Database, "_write_status", lambda *_: (_ for _ in ()).throw(KeyboardInterrupt))
         assert run(machine, "apt-get install -y kubeadm=1.30.6-1.1", monkeypatch).endswith("[exit status 130]\n")
@@ -94,7 +120,16 @@ def test_an_installation_that_was_interrupted_is_mended_by_the_next(machine: Pat
 
 
 def test_versions_are_in_debians_order() -> None:
-    ascending = ["1.30.14-1.1", "1.31.0~alpha.1-1.1", "1.31.0~rc.1-1.1", "1.31.0-1.1", "1.31.0-2.1", "1.31.2-1.1", "1.31.10-1.1", "1:0.1"]
+    ascending = [
+        "1.30.14-1.1",
+        "1.31.0~alpha.1-1.1",
+        "1.31.0~rc.1-1.1",
+        "1.31.0-1.1",
+        "1.31.0-2.1",
+        "1.31.2-1.1",
+        "1.31.10-1.1",
+        "1:0.1",
+    ]
     assert sorted({*ascending}, key=debian_version.key) == ascending
     if shutil.which("dpkg"):
         for older, newer in itertools.pairwise(ascending):
@@ -102,7 +137,15 @@ def test_versions_are_in_debians_order() -> None:
 
 
 @pytest.mark.parametrize(
-    ("number", "text"), [(0, "0 B"), (9999, "9999 B"), (17000, "17.0 kB"), (99_950, "100.0 kB"), (123_456, "123 kB"), (12_345_678, "12.3 MB")]
+    ("number", "text"),
+    [
+        (0, "0 B"),
+        (9999, "9999 B"),
+        (17000, "17.0 kB"),
+        (99_950, "100.0 kB"),
+        (123_456, "123 kB"),
+        (12_345_678, "12.3 MB"),
+    ],
 )
 def test_sizes_are_written_as_apt_writes_them(number: int, text: str) -> None:
     assert fetch.size(number) == text
@@ -127,7 +170,9 @@ MALFORMED = {
         "Types: deb\nSuites: /": "Malformed entry 1 in sources file {} (URI)",
         "Types: deb\nURIs: https://a": "Malformed entry 1 in sources file {} (Suite)",
         "Types: deb\nURIs: https://a\nSuites: x": "Malformed entry 1 in sources file {} (Component)",
-        "types: deb\nURIs: https://a\nSuites: /\nComponents: x": "Malformed entry 1 in sources file {} (absolute Suite Component)",
+        "types: deb\nURIs: https://a\nSuites: /\nComponents: x": (
+            "Malformed entry 1 in sources file {} (absolute Suite Component)"
+        ),
     },
 }
 
@@ -141,7 +186,9 @@ def test_a_malformed_source_is_named(tmp_path: Path, name: str, text: str) -> No
         Database(tmp_path).sources()
     assert str(raised.value) == MALFORMED[name][text].format(f"/etc/apt/sources.list.d/{name}")
     if apt_get := shutil.which("apt-get"):
-        options = [f"-oDir::Etc::{key}={value}" for key, value in (("sourcelist", "/dev/null"), ("sourceparts", file.parent))]
+        options = [
+            f"-oDir::Etc::{key}={value}" for key, value in (("sourcelist", "/dev/null"), ("sourceparts", file.parent))
+        ]
         said = subprocess.run([apt_get, "indextargets", *options], capture_output=True, text=True, check=False).stderr
         assert f"E: {MALFORMED[name][text].format(file)}\n" in said
 
@@ -156,7 +203,10 @@ def test_what_is_no_source_by_its_name_is_told_except_for_backups(tmp_path: Path
         [],
         [
             "N: Ignoring file 'c' in directory '/etc/apt/sources.list.d/' as it has no filename extension",
-            "N: Ignoring file 'd.list.txt' in directory '/etc/apt/sources.list.d/' as it has an invalid filename extension",
+            (
+                "N: Ignoring file 'd.list.txt' in directory '/etc/apt/sources.list.d/' as it has an invalid "
+                "filename extension"
+            ),
         ],
     )
 

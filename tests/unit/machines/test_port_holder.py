@@ -27,7 +27,9 @@ server.bind(("127.0.0.1", 0))
 print(server.getsockname()[1], flush=True)
 input()
 """
-    with subprocess.Popen([sys.executable, "-c", script], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as gateway:
+    with subprocess.Popen(
+        [sys.executable, "-c", script], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True
+    ) as gateway:
         assert gateway.stdout is not None
         port = int(gateway.stdout.readline())
         assert holder(port, "UDP") == 'cluster "first"'

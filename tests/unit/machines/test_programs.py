@@ -1,4 +1,6 @@
-"""The programs of a machine: apt's commands are laid over the host's, and sudo runs commands as the root that one is."""
+"""The programs of a machine: apt's commands are laid over the host's,
+and sudo runs commands as the root that one is.
+"""
 
 import os
 import subprocess

@@ -18,8 +18,16 @@ def test_a_colon_names_a_host_unless_a_slash_stands_before_it() -> None:
 
 def test_options_and_their_values_are_told_from_files() -> None:
     order = scp.parse(["-rp", "-o", "StrictHostKeyChecking=no", "-i/key", "-P", "22", "a", "b", "node01:/srv", "-q"])
-    assert (order.letters, [source.path for source in order.sources], order.target) == ("rp", ["a", "b"], scp.Place("node01", "/srv"))
-    for words, said in (["a"], "^$"), (["-Z", "a", "b"], "unknown option -- Z"), (["-l", "8", "a", "b"], "is not for the machines"):
+    assert (order.letters, [source.path for source in order.sources], order.target) == (
+        "rp",
+        ["a", "b"],
+        scp.Place("node01", "/srv"),
+    )
+    for words, said in (
+        (["a"], "^$"),
+        (["-Z", "a", "b"], "unknown option -- Z"),
+        (["-l", "8", "a", "b"], "is not for the machines"),
+    ):
         with pytest.raises(ssh.UsageError, match=said):
             scp.parse(words)
 
@@ -32,7 +40,9 @@ def sent(paths: list[Path], target: Path, recursive: bool = False, preserve: boo
     return gave, scp.take(str(target), len(paths) > 1, preserve, stream)
 
 
-def test_a_file_goes_into_a_folder_or_takes_the_name_of_the_target(tmp_path: Path, capfd: pytest.CaptureFixture[str]) -> None:
+def test_a_file_goes_into_a_folder_or_takes_the_name_of_the_target(
+    tmp_path: Path, capfd: pytest.CaptureFixture[str]
+) -> None:
     script = tmp_path / "script"
     script.write_text("echo\n")
     script.chmod(0o750)
@@ -47,20 +57,29 @@ def test_a_file_goes_into_a_folder_or_takes_the_name_of_the_target(tmp_path: Pat
     assert capfd.readouterr().err == f"scp: {tmp_path}/copy: Not a directory\n"
 
 
-def test_a_folder_goes_with_what_is_in_it_and_links_as_what_they_lead_to(tmp_path: Path, capfd: pytest.CaptureFixture[str]) -> None:
+def test_a_folder_goes_with_what_is_in_it_and_links_as_what_they_lead_to(
+    tmp_path: Path, capfd: pytest.CaptureFixture[str]
+) -> None:
     notes = tmp_path / "notes"
     (notes / "deep").mkdir(parents=True)
     (notes / "deep/one").write_text("1")
     (notes / "link").symlink_to("deep/one")
     assert sent([notes], tmp_path / "other", recursive=True) == (0, 0)
     assert sent([tmp_path / "other/."], notes, recursive=True) == (0, 0)
-    assert sorted(str(path.relative_to(tmp_path / "other")) for path in (tmp_path / "other").rglob("*")) == ["deep", "deep/one", "link"]
+    assert sorted(str(path.relative_to(tmp_path / "other")) for path in (tmp_path / "other").rglob("*")) == [
+        "deep",
+        "deep/one",
+        "link",
+    ]
     assert (tmp_path / "other/link").read_text() == "1"
     assert not (tmp_path / "other/link").is_symlink()
     assert capfd.readouterr().err == ""
     assert sent([notes], tmp_path / "third") == (1, 0)
     assert sent([tmp_path / "missing"], tmp_path / "third") == (1, 0)
-    assert capfd.readouterr().err == f"scp: {notes}: not a regular file\nscp: {tmp_path}/missing: No such file or directory\n"
+    assert (
+        capfd.readouterr().err
+        == f"scp: {notes}: not a regular file\nscp: {tmp_path}/missing: No such file or directory\n"
+    )
 
 
 def test_a_source_may_be_a_pattern(tmp_path: Path) -> None:

@@ -57,7 +57,9 @@ def test_cluster_json_gives_the_same_cluster_back() -> None:
         ("ok", 1, 1, "v1.37.0", "magic"),
     ],
 )
-def test_what_cannot_be_a_cluster_is_refused(name: str, control_planes: int, workers: int, version: str, style: str) -> None:
+def test_what_cannot_be_a_cluster_is_refused(
+    name: str, control_planes: int, workers: int, version: str, style: str
+) -> None:
     with pytest.raises(spec.SpecError):
         spec.plan(name, control_planes, workers, version, style)
 
@@ -86,7 +88,10 @@ def test_routes_and_ports_are_what_nodes_and_services_say() -> None:
             "status": {"addresses": [{"type": "InternalIP", "address": "192.168.56.12"}]},
         },
         {"metadata": {"name": "no-address"}, "spec": {"podCIDR": "10.244.2.0/24"}},
-        {"metadata": {"name": "no-network"}, "status": {"addresses": [{"type": "InternalIP", "address": "192.168.56.13"}]}},
+        {
+            "metadata": {"name": "no-network"},
+            "status": {"addresses": [{"type": "InternalIP", "address": "192.168.56.13"}]},
+        },
     ]
     assert node_ports.wanted_routes(nodes) == {"10.244.1.0/24": "192.168.56.12"}
     services = [

@@ -21,7 +21,14 @@ def described(root: Path) -> dict[str, Any]:
         info = path.lstat()
         content = os.readlink(path) if path.is_symlink() else path.read_bytes() if stat.S_ISREG(info.st_mode) else None
         name = str(path.relative_to(root))
-        found[name] = (info.st_mode, info.st_uid, info.st_gid, info.st_mtime_ns, content, names.setdefault(info.st_ino, name))
+        found[name] = (
+            info.st_mode,
+            info.st_uid,
+            info.st_gid,
+            info.st_mtime_ns,
+            content,
+            names.setdefault(info.st_ino, name),
+        )
     return found
 
 
@@ -63,7 +70,9 @@ def test_zeros_take_no_room(source: Path, tmp_path: Path) -> None:
     assert (tmp_path / "copy/wal").stat().st_blocks * 512 < 1 << 20
 
 
-def test_only_what_changed_or_is_mapped_is_copied_again(source: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_only_what_changed_or_is_mapped_is_copied_again(
+    source: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setattr(tree_copy, "_TIME_GRAIN_NS", -(10**12))  # as if the files were old
     for name in ("same", "grown", "mapped"):
         (source / name).write_bytes(b"old")
@@ -76,13 +85,21 @@ def test_only_what_changed_or_is_mapped_is_copied_again(source: Path, tmp_path: 
     (source / "new").write_bytes(b"newer")
     (source / "new").rename(source / "grown")
     copy.finish({(source / "mapped").stat().st_ino})
-    assert [(tmp_path / "copy" / name).read_bytes() for name in ("same", "grown", "mapped")] == [b"the draft's", b"newer", b"two"]
+    assert [(tmp_path / "copy" / name).read_bytes() for name in ("same", "grown", "mapped")] == [
+        b"the draft's",
+        b"newer",
+        b"two",
+    ]
 
 
 def change(root: Path, rng: random.Random) -> None:
     folder = rng.choice([root, *(path for path in sorted(root.rglob("*")) if path.is_dir() and not path.is_symlink())])
     path, kind = folder / rng.choice("abc"), rng.choice(["file", "folder", "link", "twin", "nothing", "append"])
-    regular = [one for one in sorted(root.rglob("*")) if one.is_file() and not one.is_symlink() and not one.is_relative_to(path)]
+    regular = [
+        one
+        for one in sorted(root.rglob("*"))
+        if one.is_file() and not one.is_symlink() and not one.is_relative_to(path)
+    ]
     shutil.rmtree(path) if path.is_dir() and not path.is_symlink() else path.unlink(missing_ok=True)
     if kind == "file":
         path.write_bytes(rng.randbytes(3))

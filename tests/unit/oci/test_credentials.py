@@ -25,4 +25,7 @@ def test_an_entry_covers(address: str, repository: str, fits: bool) -> None:
 
 def test_the_most_specific_entry_comes_first_and_an_empty_one_not_at_all() -> None:
     auths = {"https://a.io": {"username": "all"}, "a.io/team": {"auth": "dGVhbTpwOnc"}, "a.io/team/app": {}}
-    assert credentials.matching({"auths": auths}, "a.io/team/app") == [credentials.Credentials("team", "p:w"), credentials.Credentials("all")]
+    assert credentials.matching({"auths": auths}, "a.io/team/app") == [
+        credentials.Credentials("team", "p:w"),
+        credentials.Credentials("all"),
+    ]

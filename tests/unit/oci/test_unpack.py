@@ -24,18 +24,27 @@ def unpacked(folder: Path, archive: bytes, bytes_max: int = 1 << 30) -> Path:
 
 def stored(folder: Path, *archives: bytes, claimed: bytes | None = None) -> list[Path]:
     kept = store.Store(folder)
-    configuration = manifests.Configuration("id", [digest(claimed or one) for one in archives], [], [], [], [], "", "", "")
+    configuration = manifests.Configuration(
+        "id", [digest(claimed or one) for one in archives], [], [], [], [], "", "", ""
+    )
     with kept.adding():
-        image = kept.unpack(configuration, [store.Source(manifests.Blob("", len(one)), lambda _, one=one: iter([one])) for one in archives])
+        image = kept.unpack(
+            configuration,
+            [store.Source(manifests.Blob("", len(one)), lambda _, one=one: iter([one])) for one in archives],
+        )
     return [index.layer_path(folder, name) for name in image.layers]
 
 
 @pytest.mark.needs("tar")
-@pytest.mark.parametrize("flags", ["--format=gnu", *(f"--format=pax --sparse-version={version}" for version in ("0.0", "0.1", "1.0"))])
+@pytest.mark.parametrize(
+    "flags", ["--format=gnu", *(f"--format=pax --sparse-version={version}" for version in ("0.0", "0.1", "1.0"))]
+)
 def test_gnu_tar_finds_no_difference_and_holes_take_no_room(tmp_path: Path, flags: str) -> None:
-    make = f"""mkdir -p in/{"d" * 200}; cd in; echo long >{"n" * 200}; ln n* hard; ln -s /{"t" * 200} soft; mkfifo pipe; touch "$(printf '\\377')"
+    make = f"""mkdir -p in/{"d" * 200}; cd in; echo long >{"n" * 200}; ln n* hard; ln -s /{"t" * 200} soft; mkfifo \
+pipe; touch "$(printf '\\377')"
         for at in 1 2 3 4 5 6; do echo $at | dd of=holes bs=1M seek=$at status=none; done; truncate -s 9M holes
-        chown 3000000:42 hard; chmod 6755 hard; chmod 500 d*; touch -d @{MTIME} -h *; tar --sparse {flags} -cf ../a.tar *"""
+        chown 3000000:42 hard; chmod 6755 hard; chmod 500 d*; touch -d @{MTIME} -h *; tar --sparse {flags} \
+-cf ../a.tar *"""
     subprocess.run(["sh", "-ec", make], cwd=tmp_path, check=True)
     root = unpacked(tmp_path, (tmp_path / "a.tar").read_bytes(), bytes_max=1 << 20)
     compared = subprocess.run(["tar", "--compare", "-f", "../a.tar"], cwd=root, capture_output=True, check=False)
@@ -52,7 +61,9 @@ def test_an_archive_may_come_in_several_frames_and_end_without_padding(tmp_path:
 def test_attributes_are_kept_except_those_that_steer_an_overlay(tmp_path: Path) -> None:
     attributes = {"user.any": b"\xff\0\n", "user.overlay.redirect": b"/x", "trusted.overlay.metacopy": b""}
     made = unpacked(tmp_path, layer(file("a", attributes=attributes))) / "a"
-    assert {name: os.getxattr(made, name) for name in os.listxattr(made) if name in attributes} == {"user.any": b"\xff\0\n"}
+    assert {name: os.getxattr(made, name) for name in os.listxattr(made) if name in attributes} == {
+        "user.any": b"\xff\0\n"
+    }
 
 
 @pytest.mark.parametrize(
@@ -91,7 +102,13 @@ def test_what_is_refused_is_refused_with_its_reason(tmp_path: Path, archive: byt
         [symlink("link", "../outside/a"), file("link", "theirs")],
         [symlink("link", "../outside/a"), hardlink("b", "link")],
         [symlink("link", "../outside"), directory("link", 0o777)],
-        [directory("link", 0o777), file("link/.wh.b"), file("link/.wh..wh..opq"), symlink("link", "../outside"), file("link/a", "theirs")],
+        [
+            directory("link", 0o777),
+            file("link/.wh.b"),
+            file("link/.wh..wh..opq"),
+            symlink("link", "../outside"),
+            file("link/a", "theirs"),
+        ],
     ],
 )
 def test_links_are_followed_inside_the_tree(tmp_path: Path, entries: list[Entry]) -> None:
@@ -105,7 +122,10 @@ def test_links_are_followed_inside_the_tree(tmp_path: Path, entries: list[Entry]
 
 def test_device_nodes_are_skipped_with_a_word(tmp_path: Path) -> None:
     (made,) = stored(tmp_path, layer(entry("null", tarfile.CHRTYPE, devmajor=1, devminor=3)))
-    assert (list((made / "fs").iterdir()), layers.describe(str(made)).notes) == ([], ["device nodes were skipped (/null)"])
+    assert (list((made / "fs").iterdir()), layers.describe(str(made)).notes) == (
+        [],
+        ["device nodes were skipped (/null)"],
+    )
 
 
 def test_a_layer_cannot_take_the_name_of_another(tmp_path: Path) -> None:

@@ -1,7 +1,9 @@
-"""One test per sentence of Ongaro's dissertation on membership changes (chapter 4), linearizable reads (§6.4) and pre-vote (§9.6).
+"""One test per sentence of Ongaro's dissertation on membership changes (chapter 4), linearizable reads (§6.4) and
+pre-vote (§9.6).
 
-Where etcd differs, and we with it, the docstring says so: a configuration is in force when its entry is applied, not when it is appended. A change is then
-made by committed entries only, and no member ever has to go back to an earlier configuration.
+Where etcd differs, and we with it, the docstring says so: a configuration is in force when its entry is applied, not
+when it is appended. A change is then made by committed entries only, and no member ever has to go back to an earlier
+configuration.
 """
 
 import itertools
@@ -44,7 +46,9 @@ def elected(*lines: str, members: str = "members 3") -> Stage:
 
 @given(clusters, nodes)
 def test_any_two_majorities_overlap_across_a_single_change(config: Config, node: int) -> None:
-    """§4.1: when adding or removing a single server, any majority of the old cluster overlaps with any majority of the new one."""
+    """§4.1: when adding or removing a single server, any majority of the old cluster overlaps with any majority of the
+    new one.
+    """
     change = ((REMOVE if node in config.voters else ADD), node)
     if config.voters == (node,):
         return
@@ -69,15 +73,19 @@ def test_configurations_are_entries_of_the_log() -> None:
 
 
 def test_clients_are_served_while_a_change_is_in_progress() -> None:
-    """§4.1: it also allows the cluster to continue to service client requests while configuration changes are in progress."""
+    """§4.1: it also allows the cluster to continue to service client requests while configuration changes are in
+    progress.
+    """
     stage = elected("propose 1 a", "change 1 v4", "propose 1 b", "newcomer 4", "run")
     assert [e.data for e in stage.raft(4).log.slice(1, 9)] == [b"", b"a", b"v4 auto", b"b"]
     assert stage.raft(1).log.committed == 4
 
 
 def test_a_change_is_in_force_when_it_is_applied() -> None:
-    """§4.1: takes effect on each server as soon as it is added to its log. Here, as in etcd: when it is applied there; so a majority of the old
-    configuration commits it, and it need not be forgotten when another leader removes the entry."""
+    """§4.1: takes effect on each server as soon as it is added to its log. Here, as in etcd: when it is applied there;
+    so a majority of the old configuration commits it, and it need not be forgotten when another leader removes the
+    entry.
+    """
     stage = elected("change 1 v4", "ready 1", "synced 1", "receive 2", "ready 2", "synced 2")
     assert [stage.raft(node).log.last_index for node in (1, 2)] == [2, 2]
     assert [stage.raft(node).tracker.config.voters for node in (1, 2)] == [(1, 2, 3), (1, 2, 3)]
@@ -86,8 +94,12 @@ def test_a_change_is_in_force_when_it_is_applied() -> None:
 
 
 def test_a_change_that_another_leader_replaces_was_never_in_force() -> None:
-    """§4.1: a log entry for a configuration change can be removed (if leadership changes); a server must be prepared for it."""
-    stage = elected("change 1 v4", "ready 1", "synced 1", "drop", "crash 1", "campaign 2", "run 2 3", "restart 1", "tick 2", "run")
+    """§4.1: a log entry for a configuration change can be removed (if leadership changes); a server must be prepared
+    for it.
+    """
+    stage = elected(
+        "change 1 v4", "ready 1", "synced 1", "drop", "crash 1", "campaign 2", "run 2 3", "restart 1", "tick 2", "run"
+    )
     assert b"v4 auto" not in [e.data for e in stage.raft(1).log.slice(1, 9)]
     assert {stage.raft(node).tracker.config.voters for node in (1, 2, 3)} == {(1, 2, 3)}
 
@@ -107,7 +119,9 @@ def test_a_removed_server_can_be_shut_down_when_its_removal_is_committed() -> No
 
 
 def test_a_leader_from_elsewhere_is_believed() -> None:
-    """§4.1: a server accepts AppendEntries requests from a leader that is not part of the server's latest configuration."""
+    """§4.1: a server accepts AppendEntries requests from a leader that is not part of the server's latest
+    configuration.
+    """
     node = member()
     node.step(Message(T.APP, 1, 7, 1, entries=(Entry(1, 1, b"x"),)))
     assert not sent(finish(node), T.APP_RESP)[0].reject
@@ -122,8 +136,12 @@ def test_a_candidate_from_elsewhere_gets_the_vote() -> None:
 
 
 def test_the_vote_of_a_new_server_may_be_needed() -> None:
-    """§4.1: adding a fourth server to a three-server cluster: if one server were to fail, the new server's vote would be needed."""
-    stage = elected("newcomer 4", "change 1 v4", "run", "propose 1 a", "run 1 2 3", "drop", "crash 1", "campaign 2", "run 2 3")
+    """§4.1: adding a fourth server to a three-server cluster: if one server were to fail, the new server's vote would
+    be needed.
+    """
+    stage = elected(
+        "newcomer 4", "change 1 v4", "run", "propose 1 a", "run 1 2 3", "drop", "crash 1", "campaign 2", "run 2 3"
+    )
     assert not stage.led_by(2)
     stage.tell("run 2 4")
     assert stage.led_by(2)
@@ -152,7 +170,9 @@ def test_it_is_not_counted_for_commitment() -> None:
 
 def test_it_is_not_counted_for_voting_and_does_not_stand() -> None:
     """§4.2.1: nor for voting purposes; and without a vote of its own it starts no election."""
-    stage = elected("newcomer 4", "change 1 l4", "run", "crash 1 3", "tick 4 times=50", "campaign 4", "campaign 2", "run 2 4")
+    stage = elected(
+        "newcomer 4", "change 1 l4", "run", "crash 1 3", "tick 4 times=50", "campaign 4", "campaign 2", "run 2 4"
+    )
     assert [stage.raft(node).role for node in (2, 4)] == [Role.CANDIDATE, Role.FOLLOWER]
 
 
@@ -160,13 +180,18 @@ def test_a_vote_for_one_that_has_caught_up() -> None:
     """§4.2.1: once the new server has caught up with the rest of the cluster, the reconfiguration can proceed."""
     stage = elected("newcomer 4", "change 1 l4", "run")
     progress = stage.raft(1).tracker.progress[4]
-    assert (progress.match, progress.is_learner) == (stage.raft(1).log.last_index, True), "by this the driver knows that it has caught up"
+    assert (progress.match, progress.is_learner) == (stage.raft(1).log.last_index, True), (
+        "by this the driver knows that it has caught up"
+    )
     stage.tell("change 1 v4", "run")
     assert {stage.raft(node).tracker.config for node in (1, 2, 3, 4)} == {Config((1, 2, 3, 4))}
 
 
 def test_adding_an_empty_server_at_once_risks_availability() -> None:
-    """§4.2.1, figure 4.4 (a): S4 is added, then S3 fails: nothing can be committed until S4 has caught up. What the learner's phase avoids."""
+    """§4.2.1, figure 4.4 (a): S4 is added, then S3 fails: nothing can be committed until S4 has caught up.
+
+    What the learner's phase avoids.
+    """
     stage = elected("change 1 v4", "run 1 2 3", "crash 3", "propose 1 a", "run 1 2")
     assert stage.raft(1).log.committed == 2
     stage.tell("newcomer 4", "tick 1", "run 1 2 4")
@@ -174,7 +199,9 @@ def test_adding_an_empty_server_at_once_risks_availability() -> None:
 
 
 def test_an_empty_log_is_found_at_the_first_answer() -> None:
-    """§4.2.1: have followers return the length of their logs; this allows the leader to cap the follower's nextIndex accordingly."""
+    """§4.2.1: have followers return the length of their logs; this allows the leader to cap the follower's nextIndex
+    accordingly.
+    """
     stage = elected(*(f"propose 1 {word}" for word in "abcdefgh"), "run", "newcomer 4", "change 1 l4", "run 1 2 3")
     refused = stage.tell("run 4")
     assert "rejected (hint 0)" in refused
@@ -188,14 +215,18 @@ def test_an_empty_log_is_found_at_the_first_answer() -> None:
 
 
 def test_a_leader_may_hand_over_before_it_is_removed() -> None:
-    """§4.2.2: a leader that is asked to remove itself would transfer its leadership to another server, which carries out the change normally."""
+    """§4.2.2: a leader that is asked to remove itself would transfer its leadership to another server, which carries
+    out the change normally.
+    """
     stage = elected("transfer 1 to=2", "run", "change 2 r1", "run")
     assert stage.led_by(2)
     assert stage.raft(2).tracker.config.voters == (2, 3)
 
 
 def test_a_removed_leader_steps_down_when_that_is_committed() -> None:
-    """§4.2.2: a leader that is removed from the configuration steps down once the entry is committed (here an election timeout after it)."""
+    """§4.2.2: a leader that is removed from the configuration steps down once the entry is committed (here an election
+    timeout after it).
+    """
     stage = elected("change 1 r1", "ready 1", "synced 1", "tick 1 times=5")
     assert stage.led_by(1), "not before"
     stage.tell("run")
@@ -205,7 +236,9 @@ def test_a_removed_leader_steps_down_when_that_is_committed() -> None:
 
 
 def test_the_last_but_one_server_leads_until_the_other_knows() -> None:
-    """§4.2.2, figure 4.6: removal of S1 from a two-server cluster: S2 cannot become leader until it receives the entry from S1."""
+    """§4.2.2, figure 4.6: removal of S1 from a two-server cluster: S2 cannot become leader until it receives the entry
+    from S1.
+    """
     stage = elected("change 1 r1", "ready 1", "synced 1", "campaign 2", "ready 2", "synced 2", members="members 2")
     assert "rejected" in stage.tell("run 1"), "S1's log is more up to date"
     stage = elected("change 1 r1", "run", members="members 2")
@@ -215,13 +248,17 @@ def test_the_last_but_one_server_leads_until_the_other_knows() -> None:
 
 
 def test_those_who_stay_elect_a_leader() -> None:
-    """§4.2.2: after the removed leader steps down, a server in the new configuration will time out and win an election."""
+    """§4.2.2: after the removed leader steps down,
+    a server in the new configuration will time out and win an election.
+    """
     stage = elected("change 1 r1", "run", "tick 1 times=10", "run 1", "crash 1", "tick 2 times=20", "run 2 3")
     assert stage.led_by(2)
 
 
 def test_a_leader_that_is_no_member_does_not_count_itself() -> None:
-    """§4.2.2: a leader can manage a cluster that does not include itself; it replicates log entries but does not count itself in majorities."""
+    """§4.2.2: a leader can manage a cluster that does not include itself; it replicates log entries but does not count
+    itself in majorities.
+    """
     stage = elected("propose 1 a", "change 1 r1", "propose 1 b", "ready 1", "synced 1", "drop 3", "run 1 2")
     # The removal is committed by 1 and 2, and b after it would need 2 and 3.
     assert (stage.raft(1).log.last_index, stage.raft(1).log.committed) == (4, 4)
@@ -234,8 +271,9 @@ def test_a_leader_that_is_no_member_does_not_count_itself() -> None:
 
 
 def test_who_is_no_member_starts_no_election() -> None:
-    """§4.2.2: a server that is not part of its own latest configuration should still start new elections. Here it need not: a removal is in force
-    only when it is committed, and the others can then go on without it."""
+    """§4.2.2: a server that is not part of its own latest configuration should still start new elections. Here it need
+    not: a removal is in force only when it is committed, and the others can then go on without it.
+    """
     stage = elected("change 1 r3", "run", "tick 3 times=50", "campaign 3")
     assert stage.raft(3).role is Role.FOLLOWER
 
@@ -244,21 +282,27 @@ def test_who_is_no_member_starts_no_election() -> None:
 
 
 def test_a_removed_server_hears_nothing_more() -> None:
-    """§4.2.3: a server that is not in the new configuration will no longer receive heartbeats; it may not learn that it has been removed."""
+    """§4.2.3: a server that is not in the new configuration will no longer receive heartbeats; it may not learn that it
+    has been removed.
+    """
     stage = elected("change 1 r3", "run 1 2", "drop 3", "tick 1", "run 1 2")
     assert not [m for m in stage.network if m.to == 3]
     assert stage.raft(3).tracker.config.voters == (1, 2, 3)
 
 
 def test_a_removed_server_could_depose_a_leader() -> None:
-    """§4.2.3: the server will send RequestVote RPCs with new term numbers, and this will cause the current leader to revert to follower state."""
+    """§4.2.3: the server will send RequestVote RPCs with new term numbers, and this will cause the current leader to
+    revert to follower state.
+    """
     stage = elected("change 1 r3", "run 1 2", "drop 3", "tick 3 times=20", "run 3 1")
     assert stage.raft(1).role is Role.FOLLOWER
 
 
 @pytest.mark.parametrize(("option", "deposed"), [("pre-vote", True), ("check-quorum", False)])
 def test_comparing_logs_is_not_enough(option: str, deposed: bool) -> None:
-    """§4.2.3, figure 4.7: S1 is being removed, its log as up to date as a majority's: the pre-vote phase doesn't help, hearing a leader does."""
+    """§4.2.3, figure 4.7: S1 is being removed, its log as up to date as a majority's: the pre-vote phase doesn't help,
+    hearing a leader does.
+    """
     stage = told(f"members 4 {option}", "campaign 4", "run", "change 4 r1", "ready 4", "synced 4", "drop")
     # Its heartbeat is heard by 2 and 3; its entry is not there yet.
     stage.tell("tick 4", "ready 4", "synced 4", "drop 1", "receive 2", "receive 3", "ready 2 3", "synced 2 3", "drop 4")
@@ -267,7 +311,9 @@ def test_comparing_logs_is_not_enough(option: str, deposed: bool) -> None:
 
 
 def test_a_vote_request_is_ignored_while_a_leader_is_heard() -> None:
-    """§4.2.3: within the minimum election timeout of hearing from a current leader, it does not update its term or grant its vote."""
+    """§4.2.3: within the minimum election timeout of hearing from a current leader, it does not update its term or
+    grant its vote.
+    """
     node = member(term=1, check_quorum=True)
     node.step(Message(T.HEARTBEAT, 1, 2, 1))
     for _ in range(node.raft.options.election_ticks - 1):
@@ -278,7 +324,9 @@ def test_a_vote_request_is_ignored_while_a_leader_is_heard() -> None:
 
 
 def test_a_normal_election_is_not_affected() -> None:
-    """§4.2.3: this does not affect normal elections, where each server waits at least a minimum election timeout before starting one."""
+    """§4.2.3: this does not affect normal elections, where each server waits at least a minimum election timeout before
+    starting one.
+    """
     node = member(term=1, check_quorum=True)
     node.step(Message(T.HEARTBEAT, 1, 2, 1))
     node.raft.randomized_election_ticks = 2 * node.raft.options.election_ticks
@@ -290,14 +338,18 @@ def test_a_normal_election_is_not_affected() -> None:
 
 
 def test_a_leader_that_is_heard_is_not_deposed_by_larger_terms() -> None:
-    """§4.2.3: while a leader is able to get heartbeats to its cluster, it will not be deposed by larger term numbers."""
+    """§4.2.3: while a leader is able to get heartbeats to its cluster,
+    it will not be deposed by larger term numbers.
+    """
     node = leader(check_quorum=True)
     node.step(Message(T.VOTE, 1, 3, 9, index=9, log_term=9))
     assert (node.raft.role, node.raft.term) == (Role.LEADER, 1)
 
 
 def test_a_transfer_may_disrupt_the_leader() -> None:
-    """§4.2.3: RequestVote messages of a transfer should be processed even when servers believe a leader exists: they include a special flag."""
+    """§4.2.3: RequestVote messages of a transfer should be processed even when servers believe a leader exists: they
+    include a special flag.
+    """
     stage = elected("transfer 1 to=2", "run", members="members 3 check-quorum")
     assert stage.led_by(2)
     assert stage.raft(1).role is Role.FOLLOWER
@@ -332,14 +384,20 @@ def test_agreement_needs_both_majorities() -> None:
 
 
 def test_clients_are_served_throughout_a_joint_change() -> None:
-    """§4.3: joint consensus allows the cluster to continue servicing client requests throughout the configuration change."""
+    """§4.3: joint consensus allows the cluster to continue servicing client requests throughout the configuration
+    change.
+    """
     stage = elected(*JOINT, "propose 1 a", "run", "leave 1", "propose 1 b", "run")
     assert {stage.raft(node).log.committed for node in (3, 4, 5)} == {5}
 
 
 @pytest.mark.parametrize(("survivors", "wins"), [((2, 3), True), ((3, 4, 5), False)])
-def test_before_the_joint_entry_is_known_only_the_old_configuration_decides(survivors: tuple[int, ...], wins: bool) -> None:
-    """§4.3: if the leader crashes, a new leader may be chosen under either; in any case the new configuration cannot make unilateral decisions."""
+def test_before_the_joint_entry_is_known_only_the_old_configuration_decides(
+    survivors: tuple[int, ...], wins: bool
+) -> None:
+    """§4.3: if the leader crashes, a new leader may be chosen under either; in any case the new configuration cannot
+    make unilateral decisions.
+    """
     stage = elected("newcomer 4 5", "change 1 r1 r2 v4 v5 joint=explicit", "run 1", "drop", "crash 1")
     runs = " ".join(map(str, survivors))
     stage.tell(f"campaign {survivors[-1]}", f"run {runs}", "campaign 3", f"run {runs}")
@@ -347,7 +405,9 @@ def test_before_the_joint_entry_is_known_only_the_old_configuration_decides(surv
 
 
 def test_only_who_has_the_joint_entry_can_be_elected_once_it_is_committed() -> None:
-    """§4.3: the Leader Completeness Property ensures that only servers with the joint log entry can be elected as leader."""
+    """§4.3: the Leader Completeness Property ensures that only servers with the joint log entry can be elected as
+    leader.
+    """
     stage = elected("newcomer 4 5", "change 1 r1 r2 v4 v5 joint=explicit", "run 1 2", "drop", "crash 1")
     stage.tell("campaign 3", "run 2 3 4 5")
     assert not stage.led_by(3)
@@ -356,7 +416,9 @@ def test_only_who_has_the_joint_entry_can_be_elected_once_it_is_committed() -> N
 
 
 def test_a_joint_configuration_is_followed_by_the_new_one() -> None:
-    """§4.3: it is now safe for the leader to create a log entry describing the new configuration and replicate it to the cluster."""
+    """§4.3: it is now safe for the leader to create a log entry describing the new configuration and replicate it to
+    the cluster.
+    """
     stage = elected("newcomer 4 5", "change 1 r2 v4 v5", "run")
     assert [e.data for e in stage.raft(1).log.slice(2, 9)] == [b"r2 v4 v5 auto", b""], "left by the leader itself"
     assert {stage.raft(node).tracker.config for node in (1, 3, 4, 5)} == {Config((1, 3, 4, 5))}
@@ -370,7 +432,9 @@ def test_the_old_servers_can_be_shut_down_when_the_new_entry_is_committed() -> N
 
 
 def test_a_change_during_a_change_is_rejected() -> None:
-    """§4.3: a leader rejects additional changes when its latest configuration is not committed or is not a simple majority."""
+    """§4.3: a leader rejects additional changes when its latest configuration is not committed or is not a simple
+    majority.
+    """
     stage = elected("change 1 v4 v5 joint=explicit", "change 1 v6", "newcomer 4 5", "run", "change 1 v6", "run")
     config = Config((1, 2, 3, 4, 5), (1, 2, 3))
     assert stage.raft(1).tracker.config == config, "neither before it was committed nor while it was joint"
@@ -388,23 +452,31 @@ def test_a_rejected_change_can_be_tried_again_later() -> None:
 # §4.4 System integration
 
 
-@pytest.mark.parametrize(("steps", "serves"), [(("change 1 v4", "run", "crash 3"), True), (("change 1 r3", "run", "crash 2"), False)])
+@pytest.mark.parametrize(
+    ("steps", "serves"), [(("change 1 v4", "run", "crash 3"), True), (("change 1 r3", "run", "crash 2"), False)]
+)
 def test_it_is_preferable_to_add_before_removing(steps: tuple[str, ...], serves: bool) -> None:
-    """§4.4: adding one server and then removing the other allows the system to handle one failure throughout; two-server clusters mask none."""
+    """§4.4: adding one server and then removing the other allows the system to handle one failure throughout;
+    two-server clusters mask none.
+    """
     stage = elected("newcomer 4", *steps, "propose 1 a")
     stage.tell("run 1 2 4" if serves else "run 1 4")
     assert (stage.raft(1).log.committed == stage.raft(1).log.last_index) is serves
 
 
 def test_a_cluster_begins_with_one_server() -> None:
-    """§4.4: one server is initialized with a configuration entry; it alone forms a majority, so it can consider this configuration committed."""
+    """§4.4: one server is initialized with a configuration entry; it alone forms a majority, so it can consider this
+    configuration committed.
+    """
     stage = elected(members="members 1")
     assert stage.led_by(1)
     assert stage.raft(1).log.committed == 1
 
 
 def test_a_server_without_a_configuration_waits_to_be_added() -> None:
-    """§4.4: other servers should be initialized with empty logs; they learn of the current configuration through the change mechanism."""
+    """§4.4: other servers should be initialized with empty logs; they learn of the current configuration through the
+    change mechanism.
+    """
     node = member(voters=0)
     for _ in range(50):
         node.tick()
@@ -419,7 +491,9 @@ def test_a_server_without_a_configuration_waits_to_be_added() -> None:
 
 
 def test_a_read_waits_for_an_entry_of_the_leaders_term() -> None:
-    """§6.4, 1: if the leader has not yet marked an entry from its current term committed, it waits until it has done so."""
+    """§6.4, 1: if the leader has not yet marked an entry from its current term committed, it waits until it has done
+    so.
+    """
     stage = elected("campaign 2", "ready 2", "synced 2", "receive 3", "ready 3", "synced 3", "receive 2", "read 2 r")
     assert stage.led_by(2)
     assert "HEARTBEAT" not in stage.tell("ready 2", "synced 2", "network")
@@ -427,13 +501,17 @@ def test_a_read_waits_for_an_entry_of_the_leaders_term() -> None:
 
 
 def test_the_no_op_brings_the_commit_index_up_to_everyone_elses() -> None:
-    """§6.4, 1: as soon as this no-op entry is committed, the leader's commit index will be at least as large as any other servers'."""
+    """§6.4, 1: as soon as this no-op entry is committed, the leader's commit index will be at least as large as any
+    other servers'.
+    """
     stage = elected("propose 1 a", "run 1 2", "drop", "campaign 2", "run 2 3")
     assert all(stage.raft(2).log.committed >= stage.raft(node).log.committed for node in (1, 2, 3))
 
 
 def test_the_read_index_is_the_commit_index_when_the_read_came() -> None:
-    """§6.4, 2: the leader saves its current commit index in readIndex, a lower bound for the version of the state the query operates against."""
+    """§6.4, 2: the leader saves its current commit index in readIndex, a lower bound for the version of the state the
+    query operates against.
+    """
     stage = elected("read 1 r", "ready 1", "synced 1", "propose 1 a")
     answers = stage.tell("run")
     assert stage.raft(1).log.committed == 2
@@ -442,7 +520,9 @@ def test_the_read_index_is_the_commit_index_when_the_read_came() -> None:
 
 @pytest.mark.parametrize(("heard", "answered"), [((), False), ((2,), False), ((2, 3), True)])
 def test_a_majority_must_acknowledge_the_round(heard: tuple[int, ...], answered: bool) -> None:
-    """§6.4, 3: it issues a new round of heartbeats and waits for their acknowledgments from a majority of the cluster."""
+    """§6.4, 3: it issues a new round of heartbeats and waits for their acknowledgments from a majority
+    of the cluster.
+    """
     node = leader(5)
     node.step(Message(T.APP_RESP, 1, 3, 1, index=1))
     node.read_index(b"r")
@@ -453,7 +533,9 @@ def test_a_majority_must_acknowledge_the_round(heard: tuple[int, ...], answered:
 
 
 def test_an_older_round_confirms_nothing() -> None:
-    """§6.4, 3: a new round: an acknowledgment of a heartbeat that was sent before the read came tells nothing of the time after."""
+    """§6.4, 3: a new round: an acknowledgment of a heartbeat that was sent before the read came tells nothing of the
+    time after.
+    """
     node = leader()
     node.read_index(b"old")
     finish(node)
@@ -495,7 +577,9 @@ def test_one_round_answers_all_that_have_come() -> None:
 
 
 def test_a_follower_asks_the_leader_for_a_read_index() -> None:
-    """§6.4: the follower could issue a request to the leader that just asked for a current readIndex (steps 1-3); it executes 4 and 5 itself."""
+    """§6.4: the follower could issue a request to the leader that just asked for a current readIndex (steps 1-3); it
+    executes 4 and 5 itself.
+    """
     stage = elected("propose 1 a", "run 1 2", "drop 3", "read 3 r", "run 3")
     answers = stage.tell("run")
     assert "1->3 READ_INDEX_RESP term 1 log 0/2 context b'r'" in answers
@@ -509,7 +593,10 @@ def test_a_single_server_needs_no_round() -> None:
 
 
 def test_clocks_are_not_trusted_for_reads() -> None:
-    """§6.4.1: using clocks instead of messages: not offered. However short ago a majority was heard, a read waits for its own round."""
+    """§6.4.1: using clocks instead of messages: not offered.
+
+    However short ago a majority was heard, a read waits for its own round.
+    """
     stage = elected("tick 1", "run", "read 1 r", members="members 3 check-quorum")
     assert "may answer" not in stage.tell("ready 1", "synced 1")
     assert "may answer" in stage.tell("run")
@@ -519,7 +606,9 @@ def test_clocks_are_not_trusted_for_reads() -> None:
 
 
 def test_without_pre_vote_a_returning_server_disrupts() -> None:
-    """§9.6: its larger term number will force the cluster leader to step down, and a new election will have to take place."""
+    """§9.6: its larger term number will force the cluster leader to step down, and a new election will have to take
+    place.
+    """
     stage = elected("tick 3 times=60", "ready 3", "synced 3", "drop")
     assert (stage.raft(3).term > 1, stage.led_by(1)) == (True, True)
     stage.tell("tick 3 times=20", "run 3 1")
@@ -528,7 +617,9 @@ def test_without_pre_vote_a_returning_server_disrupts() -> None:
 
 @pytest.mark.parametrize(("granted", "term"), [((), 1), ((2,), 1), ((2, 3), 2)])
 def test_the_term_grows_only_with_a_majority_behind_it(granted: tuple[int, ...], term: int) -> None:
-    """§9.6: a candidate only increments its term if it first learns from a majority that they would be willing to grant their votes."""
+    """§9.6: a candidate only increments its term if it first learns from a majority that they would be willing to grant
+    their votes.
+    """
     node = member(5, term=1, pre_vote=True)
     node.campaign()
     for peer in granted:
@@ -546,7 +637,9 @@ def test_a_pre_vote_looks_at_the_log(index: int, log_term: int, granted: bool) -
 
 @pytest.mark.parametrize(("ticks", "granted"), [(9, False), (10, True)])
 def test_a_pre_vote_is_granted_only_by_who_hears_no_leader(ticks: int, granted: bool) -> None:
-    """§9.6: and the voters have not received heartbeats from a valid leader for at least a baseline election timeout."""
+    """§9.6: and the voters have not received heartbeats from a valid leader for at least a baseline
+    election timeout.
+    """
     node = member(term=1, pre_vote=True, check_quorum=True)
     node.step(Message(T.HEARTBEAT, 1, 2, 1))
     node.raft.randomized_election_ticks = 2 * node.raft.options.election_ticks
@@ -568,13 +661,17 @@ def test_a_pre_vote_binds_nobody() -> None:
 
 
 def test_a_partitioned_server_keeps_its_term() -> None:
-    """§9.6: while a server is partitioned, it won't be able to increment its term, since it can't receive permission from a majority."""
+    """§9.6: while a server is partitioned, it won't be able to increment its term, since it can't receive permission
+    from a majority.
+    """
     stage = elected("tick 3 times=200", "ready 3", "synced 3", "drop", members="members 3 pre-vote check-quorum")
     assert stage.raft(3).term == 1
 
 
 def test_a_server_that_rejoins_is_refused_and_follows() -> None:
-    """§9.6: when it rejoins, the others will have been receiving heartbeats; with one itself it returns to the follower state (in the same term)."""
+    """§9.6: when it rejoins, the others will have been receiving heartbeats; with one itself it returns to the follower
+    state (in the same term).
+    """
     stage = elected("tick 3 times=50", "run 3 2 1", members="members 3 pre-vote check-quorum")
     assert (stage.raft(3).role, stage.raft(3).term) == (Role.PRE_CANDIDATE, 1)
     stage.tell("tick 1", "run")

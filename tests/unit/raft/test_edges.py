@@ -1,4 +1,6 @@
-"""What Raft does at its edges: messages at the wrong time or from nobody, limits reached, changes that cannot be made."""
+"""What Raft does at its edges: messages at the wrong time or from nobody, limits reached,
+changes that cannot be made.
+"""
 
 import pytest
 
@@ -30,7 +32,10 @@ from kubette.raft.tracker import Config
 # Messages
 
 
-@pytest.mark.parametrize("kind", [MessageType.HUP, MessageType.BEAT, MessageType.UNREACHABLE, MessageType.SNAP_STATUS, MessageType.CHECK_QUORUM])
+@pytest.mark.parametrize(
+    "kind",
+    [MessageType.HUP, MessageType.BEAT, MessageType.UNREACHABLE, MessageType.SNAP_STATUS, MessageType.CHECK_QUORUM],
+)
 def test_what_is_local_does_not_come_from_the_network(kind: MessageType) -> None:
     node = member()
     node.step(Message(kind, 1, 2))
@@ -144,7 +149,9 @@ def test_a_member_that_is_not_heard_gets_no_snapshot() -> None:
 
 
 def test_entries_of_a_term_that_the_hard_state_does_not_know_are_of_that_term() -> None:
-    """A torn write: found by scripts/simulate --raft 449231, where a pre-vote could not be refused (a refusal tells the term, and 0 is none)."""
+    """A torn write: found by scripts/simulate --raft 449231, where a pre-vote could not be refused (a refusal tells the
+    term, and 0 is none).
+    """
     node = member(entries=((2, 1),), term=0, vote=3)
     assert (node.raft.term, node.raft.vote) == (2, NO_NODE)
     node.step(Message(T.PRE_VOTE, 1, 2, 3, index=1, log_term=1))

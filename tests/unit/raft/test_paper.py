@@ -1,5 +1,5 @@
-"""One test per sentence of figure 2 of the Raft paper (and §5, §8), and of what stands elsewhere in it on time, snapshots and handing over.
-The dissertation's chapters on membership, reads and pre-vote: test_dissertation.py.
+"""One test per sentence of figure 2 of the Raft paper (and §5, §8), and of what stands elsewhere in it on time,
+snapshots and handing over. The dissertation's chapters on membership, reads and pre-vote: test_dissertation.py.
 
 Messages are fed to one member; what it would send, persist and apply is what is asserted.
 """
@@ -37,7 +37,9 @@ def test_a_higher_term_makes_a_follower_of_anyone(role: Role) -> None:
     assert (node.raft.term, node.raft.role, node.raft.lead) == (7, Role.FOLLOWER, 2)
 
 
-@pytest.mark.parametrize(("role", "answer"), [(Role.LEADER, T.APP_RESP), (Role.LEADER, T.HEARTBEAT_RESP), (Role.CANDIDATE, T.VOTE_RESP)])
+@pytest.mark.parametrize(
+    ("role", "answer"), [(Role.LEADER, T.APP_RESP), (Role.LEADER, T.HEARTBEAT_RESP), (Role.CANDIDATE, T.VOTE_RESP)]
+)
 def test_an_answer_of_a_higher_term_deposes(role: Role, answer: T) -> None:
     """Figure 2, results of both RPCs: term, for leader (candidate) to update itself."""
     node = leader() if role is Role.LEADER else member()
@@ -58,11 +60,16 @@ def test_terms_begin_at_0_and_only_grow() -> None:
 
 
 def test_the_first_entry_has_index_1_and_its_leaders_term() -> None:
-    """Figure 2, persistent state: log[]: each entry contains command, and term when entry was received by leader (first index is 1)."""
+    """Figure 2, persistent state: log[]: each entry contains command, and term when entry was received by leader (first
+    index is 1).
+    """
     node = leader()
     node.propose([b"cmd"])
     finish(node)
-    assert [(entry.index, entry.term, entry.data) for entry in node.raft.log.slice(1, 9)] == [(1, 1, b""), (2, 1, b"cmd")]
+    assert [(entry.index, entry.term, entry.data) for entry in node.raft.log.slice(1, 9)] == [
+        (1, 1, b""),
+        (2, 1, b"cmd"),
+    ]
 
 
 def test_committed_entries_are_applied_in_order() -> None:
@@ -74,7 +81,9 @@ def test_committed_entries_are_applied_in_order() -> None:
 
 
 def test_what_is_persistent_survives_a_restart() -> None:
-    """Figure 2, persistent state: currentTerm, votedFor, log[]; volatile: commitIndex (here kept as a hint) and lastApplied, which is replayed."""
+    """Figure 2, persistent state: currentTerm, votedFor, log[]; volatile: commitIndex (here kept as a hint) and
+    lastApplied, which is replayed.
+    """
     node = member(entries=((1, 1), (2, 2)), term=3, vote=2, commit=1)
     raft = node.raft
     assert (raft.term, raft.vote, raft.log.last_index, raft.log.committed, raft.log.applied) == (3, 2, 2, 1, 0)
@@ -107,7 +116,9 @@ def test_one_vote_a_term(vote: int, granted: bool) -> None:
     assert sent(finish(node), T.VOTE_RESP)[0].reject is not granted
 
 
-@pytest.mark.parametrize(("index", "log_term", "granted"), [(2, 2, True), (3, 2, True), (1, 3, True), (1, 2, False), (9, 1, False)])
+@pytest.mark.parametrize(
+    ("index", "log_term", "granted"), [(2, 2, True), (3, 2, True), (1, 3, True), (1, 2, False), (9, 1, False)]
+)
 def test_a_vote_goes_only_to_an_up_to_date_log(index: int, log_term: int, granted: bool) -> None:
     """§5.4.1: later last term, or the same and a longer log."""
     node = member(entries=((1, 1), (2, 2)), term=2)
@@ -127,7 +138,10 @@ def test_a_vote_is_persisted_before_it_is_sent() -> None:
 
 
 def test_a_single_voter_leads_only_when_its_own_vote_is_on_disk() -> None:
-    """Figure 2, persistent state: also a vote for oneself. A bug the simulation found (seed 3879): entries went to a learner before."""
+    """Figure 2, persistent state: also a vote for oneself.
+
+    A bug the simulation found (seed 3879): entries went to a learner before.
+    """
     state = ConfState((1,), learners=(2,))
     node = Node(Options(1), RaftLog(Snapshot(0, 0, state)), HardState(), state, random.Random(1))
     node.campaign()
@@ -184,7 +198,9 @@ def test_commit_follows_the_leader_but_not_beyond_what_it_sent(commit: int, expe
 
 
 def test_a_follower_sends_clients_to_the_leader() -> None:
-    """Figure 2, AppendEntries, arguments: leaderId, so follower can redirect clients (here it passes their requests on itself)."""
+    """Figure 2, AppendEntries, arguments: leaderId, so follower can redirect clients (here it passes their requests on
+    itself).
+    """
     node = member()
     node.step(Message(T.APP, 1, 2, 1))
     finish(node)
@@ -206,7 +222,11 @@ def test_an_append_is_persisted_before_it_is_acknowledged() -> None:
     node.step(Message(T.APP, 1, 2, 1, entries=(Entry(1, 1, b"x"),)))
     ready = node.ready()
     assert ready.must_sync
-    assert ([e.index for e in ready.entries], list(ready.messages), [m.type for m in ready.messages_after_persist]) == ([1], [], [T.APP_RESP])
+    assert ([e.index for e in ready.entries], list(ready.messages), [m.type for m in ready.messages_after_persist]) == (
+        [1],
+        [],
+        [T.APP_RESP],
+    )
 
 
 # Followers and candidates
@@ -222,7 +242,9 @@ def test_an_append_is_persisted_before_it_is_acknowledged() -> None:
     ],
 )
 def test_what_a_follower_hears_in_time(heard: Message, reset: bool) -> None:
-    """Figure 2, followers: the timeout starts anew with an AppendEntries of the current leader or a vote granted; not with one refused."""
+    """Figure 2, followers: the timeout starts anew with an AppendEntries of the current leader or a vote granted; not
+    with one refused.
+    """
     node = member(entries=((1, 1),), term=1)
     node.raft.randomized_election_ticks = 10
     for _ in range(9):
@@ -243,7 +265,9 @@ def test_a_candidate_without_a_result_starts_again() -> None:
 
 
 def test_a_follower_that_hears_nothing_becomes_a_candidate() -> None:
-    """Figure 2, followers: if election timeout elapses without AppendEntries or a granted vote: convert to candidate."""
+    """Figure 2, followers: if election timeout elapses without AppendEntries or a granted vote:
+    convert to candidate.
+    """
     node = member()
     for _ in range(2 * node.raft.options.election_ticks):
         node.tick()
@@ -252,7 +276,9 @@ def test_a_follower_that_hears_nothing_becomes_a_candidate() -> None:
 
 
 def test_a_candidate_increments_its_term_votes_for_itself_and_asks_all() -> None:
-    """Figure 2, candidates: on conversion: increment currentTerm, vote for self, reset timer, send RequestVote to all."""
+    """Figure 2, candidates: on conversion: increment currentTerm, vote for self, reset timer,
+    send RequestVote to all.
+    """
     node = member(term=4)
     node.campaign()
     readies = finish(node)
@@ -302,15 +328,21 @@ def test_a_new_leader_speaks_to_everyone_at_once() -> None:
 
 
 def test_what_a_new_leader_supposes() -> None:
-    """Figure 2, volatile state on leaders: nextIndex is initialized to leader last log index + 1, matchIndex to 0, after each election."""
+    """Figure 2, volatile state on leaders: nextIndex is initialized to leader last log index + 1, matchIndex to 0,
+    after each election.
+    """
     node = member(entries=((1, 1), (1, 2)), term=1)
     node.campaign()
     node.step(Message(T.VOTE_RESP, 1, 2, 2))
-    assert [(each, node.raft.tracker.progress[each].match, node.raft.tracker.progress[each].next) for each in (2, 3)] == [(2, 0, 3), (3, 0, 3)]
+    assert [
+        (each, node.raft.tracker.progress[each].match, node.raft.tracker.progress[each].next) for each in (2, 3)
+    ] == [(2, 0, 3), (3, 0, 3)]
 
 
 def test_a_follower_is_sent_what_it_lacks() -> None:
-    """Figure 2, leaders: if last log index >= nextIndex: send AppendEntries with log entries starting at nextIndex; if successful: update both."""
+    """Figure 2, leaders: if last log index >= nextIndex: send AppendEntries with log entries starting at nextIndex; if
+    successful: update both.
+    """
     node = member(entries=((1, 1), (1, 2)), term=1)
     node.campaign()
     node.step(Message(T.VOTE_RESP, 1, 2, 2))
@@ -400,7 +432,9 @@ def test_a_pre_vote_changes_no_term() -> None:
 
 @pytest.mark.parametrize(("context", "heard"), [(b"", False), (CAMPAIGN_TRANSFER, True)])
 def test_who_hears_a_leader_ignores_candidates(context: bytes, heard: bool) -> None:
-    """Diss. §4.2.3: a server does not grant votes within an election timeout of hearing a leader; §3.10 a transfer is exempt."""
+    """Diss. §4.2.3: a server does not grant votes within an election timeout of hearing a leader; §3.10 a transfer is
+    exempt.
+    """
     node = member(term=1, check_quorum=True)
     node.step(Message(T.HEARTBEAT, 1, 2, 1))
     finish(node)
@@ -474,7 +508,9 @@ def test_a_member_too_far_behind_gets_a_snapshot() -> None:
 
 
 def test_a_snapshot_replaces_the_log() -> None:
-    """Figure 13, InstallSnapshot 7: discard the entire log, reset the state machine, load the snapshot's configuration."""
+    """Figure 13, InstallSnapshot 7: discard the entire log, reset the state machine,
+    load the snapshot's configuration.
+    """
     node = member(entries=((1, 1), (1, 2)), term=1)
     node.step(Message(T.SNAP, 1, 2, 2, snapshot=Snapshot(9, 2, ConfState((1, 2, 3, 4)), b"state")))
     (ready,) = finish(node)
@@ -485,9 +521,13 @@ def test_a_snapshot_replaces_the_log() -> None:
 
 
 def test_a_snapshot_waits_for_the_changes_under_way() -> None:
-    """A bug the simulation found (seed 105161): a change that was being applied when the snapshot came changed the snapshot's configuration."""
+    """A bug the simulation found (seed 105161): a change that was being applied when the snapshot came changed the
+    snapshot's configuration.
+    """
     node = member()
-    added, removed = (Entry(1, index, data, EntryType.CONF_CHANGE_V2) for index, data in ((1, b"add 4"), (2, b"remove 4")))
+    added, removed = (
+        Entry(1, index, data, EntryType.CONF_CHANGE_V2) for index, data in ((1, b"add 4"), (2, b"remove 4"))
+    )
     node.step(Message(T.APP, 1, 2, 1, entries=(added,), commit=1))
     ready = node.ready()
     assert ready.committed_entries == (added,)

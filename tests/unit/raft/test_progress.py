@@ -1,4 +1,6 @@
-"""Progress, its window, and changes of configurations against naive twins: written the slow and obvious way, driven by the same steps."""
+"""Progress, its window, and changes of configurations against naive twins: written the slow and obvious way, driven by
+the same steps.
+"""
 
 import copy
 import random
@@ -22,7 +24,9 @@ from kubette.raft.tracker import Config, Tracker
     st.integers(0, 60),
     st.lists(st.tuples(st.booleans(), st.integers(1, 30)), max_size=40),
 )
-def test_a_window_is_the_list_of_what_is_not_acknowledged(max_messages: int, max_bytes: int, steps: list[tuple[bool, int]]) -> None:
+def test_a_window_is_the_list_of_what_is_not_acknowledged(
+    max_messages: int, max_bytes: int, steps: list[tuple[bool, int]]
+) -> None:
     window, naive, last = Inflights(max_messages, max_bytes), list[tuple[int, int]](), 0
     for sends, amount in steps:
         if sends and not window.full():
@@ -43,7 +47,9 @@ def test_a_window_is_the_list_of_what_is_not_acknowledged(max_messages: int, max
 
 @dataclass(frozen=True)
 class Twin:
-    """What progress is after each event, by its definition: a new value every time, the window a plain tuple of last indexes."""
+    """What progress is after each event, by its definition: a new value every time, the window a plain tuple of last
+    indexes.
+    """
 
     match: int = 0
     next: int = 1
@@ -68,7 +74,9 @@ class Twin:
     def acknowledged(self, index: int) -> "Twin":
         if index < self.match or (index == self.match and self.state == "replicate"):
             return self
-        after = self if index == self.match else replace(self, match=index, next=max(self.next, index + 1), paused=False)
+        after = (
+            self if index == self.match else replace(self, match=index, next=max(self.next, index + 1), paused=False)
+        )
         if self.state == "probe":
             return after.replicating()
         return replace(after, window=tuple(each for each in self.window if each > index))
@@ -168,7 +176,13 @@ class Replication:
         """It is what its twin is, and claims no more than there is."""
         progress, twin = self.progress, self.twin
         now = (progress.match, progress.next, progress.state, progress.flow_paused, len(progress.inflights))
-        assert now == (twin.match, twin.next, State.PROBE if twin.state == "probe" else State.REPLICATE, twin.paused, len(twin.window))
+        assert now == (
+            twin.match,
+            twin.next,
+            State.PROBE if twin.state == "probe" else State.REPLICATE,
+            twin.paused,
+            len(twin.window),
+        )
         assert progress.match <= self.follower.same
         assert progress.match < progress.next <= self.leader_last + 1
 
@@ -184,7 +198,9 @@ class Replication:
             answers, follower.answers = follower.answers, []
             for answer in answers:
                 self.take_answer(*answer)
-        assert self.progress.match == self.leader_last, f"stuck at {self.progress.match} of {self.leader_last} in {self.progress.state}"
+        assert self.progress.match == self.leader_last, (
+            f"stuck at {self.progress.match} of {self.leader_last} in {self.progress.state}"
+        )
 
 
 @settings(max_examples=200)
@@ -213,7 +229,11 @@ def naive_roles(roles: dict[int, str], what: tuple[tuple[ConfChangeType, int], .
 
 
 def roles_of(config: Config) -> dict[int, str]:
-    return {**dict.fromkeys(config.voters, "voter"), **dict.fromkeys(config.learners, "learner"), **dict.fromkeys(config.learners_next, "learner")}
+    return {
+        **dict.fromkeys(config.voters, "voter"),
+        **dict.fromkeys(config.learners, "learner"),
+        **dict.fromkeys(config.learners_next, "learner"),
+    }
 
 
 @given(st.lists(changes, min_size=1, max_size=6))
@@ -244,7 +264,9 @@ def test_changes_end_where_single_steps_end(steps: list[tuple[tuple[ConfChangeTy
         config = after
 
 
-@given(changes, st.dictionaries(st.integers(1, 6), st.integers(0, 9)), st.dictionaries(st.integers(1, 6), st.booleans()))
+@given(
+    changes, st.dictionaries(st.integers(1, 6), st.integers(0, 9)), st.dictionaries(st.integers(1, 6), st.booleans())
+)
 def test_what_is_committed_in_a_joint_configuration_has_both_majorities(
     step: tuple[tuple[ConfChangeType, int], ...], match: dict[int, int], votes: dict[int, bool]
 ) -> None:
@@ -265,10 +287,18 @@ def test_what_is_committed_in_a_joint_configuration_has_both_majorities(
 
     committed = tracker.committed()
     assert committed == joint_committed_index(*halves, match)
-    assert all(most(half, {node for node in tracker.progress if tracker.progress[node].match >= committed}) for half in halves)
-    assert not all(most(half, {node for node in tracker.progress if tracker.progress[node].match > committed}) for half in halves)
+    assert all(
+        most(half, {node for node in tracker.progress if tracker.progress[node].match >= committed}) for half in halves
+    )
+    assert not all(
+        most(half, {node for node in tracker.progress if tracker.progress[node].match > committed}) for half in halves
+    )
     yes = {node for node, granted in votes.items() if granted}
     assert (tracker.tally().value == "won") is all(most(half, yes) for half in halves)
     assert tracker.quorum_active() is all(
-        most(half, {node for node in yes if not tracker.progress.get(node, Progress(1, tracker.new_inflights())).is_learner}) for half in halves
+        most(
+            half,
+            {node for node in yes if not tracker.progress.get(node, Progress(1, tracker.new_inflights())).is_learner},
+        )
+        for half in halves
     )

@@ -14,12 +14,18 @@ configs = st.frozensets(ids, max_size=5).map(lambda found: tuple(sorted(found)))
 
 
 def majorities(voters: tuple[int, ...]) -> list[tuple[int, ...]]:
-    return [each for size in range(len(voters) // 2 + 1, len(voters) + 1) for each in itertools.combinations(voters, size)]
+    return [
+        each for size in range(len(voters) // 2 + 1, len(voters) + 1) for each in itertools.combinations(voters, size)
+    ]
 
 
 @given(configs, st.dictionaries(ids, st.integers(0, 20)))
 def test_committed_index_is_what_some_majority_has(voters: tuple[int, ...], match: dict[int, int]) -> None:
-    naive = max((min(match.get(node, 0) for node in each) for each in majorities(voters)), default=NO_LIMIT) if voters else NO_LIMIT
+    naive = (
+        max((min(match.get(node, 0) for node in each) for each in majorities(voters)), default=NO_LIMIT)
+        if voters
+        else NO_LIMIT
+    )
     assert quorum.committed_index(voters, match) == naive
 
 
@@ -35,6 +41,8 @@ def test_vote_result_is_what_no_missing_vote_can_change(voters: tuple[int, ...],
 
 
 @given(configs, configs, st.dictionaries(ids, st.integers(0, 20)))
-def test_a_joint_quorum_needs_both_halves(incoming: tuple[int, ...], outgoing: tuple[int, ...], match: dict[int, int]) -> None:
+def test_a_joint_quorum_needs_both_halves(
+    incoming: tuple[int, ...], outgoing: tuple[int, ...], match: dict[int, int]
+) -> None:
     joint = quorum.joint_committed_index(incoming, outgoing, match)
     assert joint == min(quorum.committed_index(incoming, match), quorum.committed_index(outgoing, match))

@@ -1,4 +1,6 @@
-"""Raft told in stories with golden text (`--rewrite` writes it), in the manner of etcd's interaction tests: see harness.raft_stage for the words."""
+"""Raft told in stories with golden text (`--rewrite` writes it), in the manner of etcd's interaction tests: see
+harness.raft_stage for the words.
+"""
 
 from pathlib import Path
 

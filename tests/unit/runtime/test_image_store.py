@@ -27,7 +27,13 @@ async def test_an_image_is_here_after_its_pull_and_after_a_restart_and_gone_afte
     assert store.find("nginx") is None
     pulled = await _pull(store, "nginx")
     again = _store(tmp_path)
-    for name in ("nginx", "docker.io/library/nginx:latest", pulled.id, pulled.id.removeprefix("sha256:")[:13], pulled.name_by_digest):
+    for name in (
+        "nginx",
+        "docker.io/library/nginx:latest",
+        pulled.id,
+        pulled.id.removeprefix("sha256:")[:13],
+        pulled.name_by_digest,
+    ):
         assert again.find(name).id == pulled.id
     await again.remove(pulled.id)
     assert again.find("nginx") is None
@@ -36,14 +42,19 @@ async def test_an_image_is_here_after_its_pull_and_after_a_restart_and_gone_afte
 async def test_a_kubernetes_program_learns_its_release_from_the_tag(tmp_path: Path) -> None:
     pulled = await _pull(_store(tmp_path), "registry.k8s.io/kube-apiserver:v1.31.2")
     assert pulled.entry.environment(pulled.tag)["KUBETTE_KUBERNETES_VERSION"] == "v1.31.2"
-    assert pulled.name_by_digest != (await _pull(_store(tmp_path), "registry.k8s.io/kube-apiserver:v1.31.3")).name_by_digest
+    assert (
+        pulled.name_by_digest
+        != (await _pull(_store(tmp_path), "registry.k8s.io/kube-apiserver:v1.31.3")).name_by_digest
+    )
     etcd = await _pull(_store(tmp_path), "registry.k8s.io/etcd:3.5.15-0")
     assert etcd.entry.environment(etcd.tag)["KUBETTE_ETCD_VERSION"] == "3.5.15-0"
 
 
 @pytest.mark.parametrize("name", ["nosuch", "registry.k8s.io/kube-apiserver:latest", "nginx@sha256:" + "0" * 64])
 async def test_an_unknown_image_fails_in_containerds_words(tmp_path: Path, name: str) -> None:
-    with pytest.raises(CriError, match=r'failed to pull and unpack image ".*": failed to resolve reference ".*": .*: not found') as raised:
+    with pytest.raises(
+        CriError, match=r'failed to pull and unpack image ".*": failed to resolve reference ".*": .*: not found'
+    ) as raised:
         (await _pull(_store(tmp_path), name))
     assert raised.value.code == "NOT_FOUND"
 

@@ -8,7 +8,9 @@ from kubette.cri import api_pb2
 from kubette.runtime import accounts, capabilities, image_catalogue, launch_spec
 from kubette.runtime.errors import CriError
 
-IMAGE = image_catalogue.Image("x", entrypoint=("/entry",), command=("default",), env=(("PATH", "/bin"), ("A", "image")), user="101")
+IMAGE = image_catalogue.Image(
+    "x", entrypoint=("/entry",), command=("default",), env=(("PATH", "/bin"), ("A", "image")), user="101"
+)
 WORDS = st.lists(st.text(min_size=1, max_size=3), max_size=3)
 
 
@@ -46,7 +48,9 @@ def test_what_is_not_supported_is_refused_not_ignored() -> None:
         seccomp=api_pb2.SecurityProfile(profile_type=api_pb2.SecurityProfile.Localhost, localhost_ref="x")
     )
     with pytest.raises(CriError, match="seccomp"):
-        launch_spec.check_supported(api_pb2.ContainerConfig(linux=api_pb2.LinuxContainerConfig(security_context=context)))
+        launch_spec.check_supported(
+            api_pb2.ContainerConfig(linux=api_pb2.LinuxContainerConfig(security_context=context))
+        )
 
 
 def test_resolv_conf_is_written_as_upstream_writes_it() -> None:
@@ -84,16 +88,24 @@ TABLES = accounts.Tables("broken\napp:x:7:8::/srv:/bin/sh\n", "staff:x:50:other,
         ("app", {}, ("7", [8, 50], "/srv")),
         ("app:wheel", {"run_as_username": "app"}, ("7", [10, 50], "/srv")),
         ("app:wheel", {"run_as_user": {"value": 9}}, ("9", [0], "/")),
-        ("", {"run_as_user": {"value": 7}, "run_as_group": {"value": 3}, "supplemental_groups": [4]}, ("7", [3, 50, 4], "/srv")),
+        (
+            "",
+            {"run_as_user": {"value": 7}, "run_as_group": {"value": 3}, "supplemental_groups": [4]},
+            ("7", [3, 50, 4], "/srv"),
+        ),
         ("app", {"supplemental_groups_policy": api_pb2.Strict}, ("7", [8], "/srv")),
     ],
 )
 def test_user_and_groups_are_looked_up_in_the_image(of_image: str, context: dict[str, object], who: object) -> None:
-    made = launch_spec.process(api_pb2.ContainerConfig(linux={"security_context": context}), image_catalogue.Image("x", user=of_image), TABLES)
+    made = launch_spec.process(
+        api_pb2.ContainerConfig(linux={"security_context": context}), image_catalogue.Image("x", user=of_image), TABLES
+    )
     assert (made["user"], made["groups"], made["home"]) == who
 
 
-@pytest.mark.parametrize(("of_image", "why"), [("nosuch", "unable to find user nosuch"), ("app:nosuch", "unable to find group nosuch")])
+@pytest.mark.parametrize(
+    ("of_image", "why"), [("nosuch", "unable to find user nosuch"), ("app:nosuch", "unable to find group nosuch")]
+)
 def test_a_name_that_the_image_does_not_know_is_refused(of_image: str, why: str) -> None:
     with pytest.raises(CriError, match=why):
         launch_spec.process(api_pb2.ContainerConfig(), image_catalogue.Image("x", user=of_image), TABLES)

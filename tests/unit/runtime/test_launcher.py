@@ -1,4 +1,6 @@
-"""A container's words reach its program as they are, or it does not start: no shell reads them, and none is cut short."""
+"""A container's words reach its program as they are, or it does not start:
+no shell reads them, and none is cut short.
+"""
 
 import json
 import os
@@ -19,7 +21,14 @@ def test_no_shell_reads_command_or_environment(tmp_path: Path) -> None:
     show = "import json, os, sys; print(json.dumps([sys.argv[1:], os.environ['A;B']]))"
     process = {"argv": [sys.executable, "-c", show, *words], "env": {**PATH, "A;B": " ".join(words)}}
     become = "import json, sys; from kubette.runtime import launcher; launcher.run(json.load(sys.stdin), {}, print)"
-    done = subprocess.run([sys.executable, "-c", become], input=json.dumps(process), cwd=tmp_path, capture_output=True, text=True, check=True)
+    done = subprocess.run(
+        [sys.executable, "-c", become],
+        input=json.dumps(process),
+        cwd=tmp_path,
+        capture_output=True,
+        text=True,
+        check=True,
+    )
     assert json.loads(done.stdout) == [words, " ".join(words)]
     assert not list(tmp_path.iterdir())
 
@@ -35,12 +44,16 @@ def test_no_shell_reads_command_or_environment(tmp_path: Path) -> None:
         (["/bin/false"], {"A": "x" * (10 << 20)}, False, "exec /bin/false: argument list too long"),
     ],
 )
-def test_what_no_process_can_be_given_is_a_failure_to_start(argv: list[str], environment: dict[str, str], is_ours: bool, words: str) -> None:
+def test_what_no_process_can_be_given_is_a_failure_to_start(
+    argv: list[str], environment: dict[str, str], is_ours: bool, words: str
+) -> None:
     # In a child: should one of them be executed after all, it is not pytest that it replaces.
     child = os.fork()
     if not child:
         try:
-            launcher.run({"argv": argv, "env": PATH | environment}, {"/bin/false": "no:where"} if is_ours else {}, lambda: None)
+            launcher.run(
+                {"argv": argv, "env": PATH | environment}, {"/bin/false": "no:where"} if is_ours else {}, lambda: None
+            )
         except launcher.LaunchError as error:
             os._exit(0 if words in str(error) else 2)
         finally:

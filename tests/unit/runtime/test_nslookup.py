@@ -9,7 +9,10 @@ import pytest
 
 from kubette.runtime.stand_ins import nslookup
 
-POD = "search ns.svc.cluster.local svc.cluster.local cluster.local\nnameserver 127.0.0.1\noptions ndots:5 timeout:2 attempts:2\n"
+POD = (
+    "search ns.svc.cluster.local svc.cluster.local cluster.local\nnameserver 127.0.0.1\n"
+    "options ndots:5 timeout:2 attempts:2\n"
+)
 ZONE = """
 web.ns.svc.cluster.local. 5 IN A 10.96.0.7
 alias.cluster.local. 5 IN CNAME web.ns.svc.cluster.local.
@@ -43,7 +46,9 @@ class _Zone(dnslib.server.BaseResolver):  # type: ignore[misc]
 
 @pytest.fixture
 def resolver(monkeypatch: pytest.MonkeyPatch) -> Iterator[nslookup.Resolver]:
-    server = dnslib.server.DNSServer(_Zone(), address="127.0.0.1", port=0, logger=dnslib.server.DNSLogger("-request,-reply"))
+    server = dnslib.server.DNSServer(
+        _Zone(), address="127.0.0.1", port=0, logger=dnslib.server.DNSLogger("-request,-reply")
+    )
     thread = threading.Thread(target=server.server.serve_forever, daemon=True)
     thread.start()
     made = nslookup.parse_resolv_conf(POD)
@@ -58,7 +63,12 @@ def resolver(monkeypatch: pytest.MonkeyPatch) -> Iterator[nslookup.Resolver]:
     [
         ("web", ["A", "AAAA"], 0, "Name:\tweb.ns.svc.cluster.local\nAddress: 10.96.0.7\n\n"),
         ("alias", ["A"], 0, "alias.cluster.local\tcanonical name = web.ns.svc.cluster.local.\n\n"),
-        ("_http._tcp.web", ["SRV"], 0, "_http._tcp.web.ns.svc.cluster.local\tservice = 0 100 80 web.ns.svc.cluster.local.\n\n"),
+        (
+            "_http._tcp.web",
+            ["SRV"],
+            0,
+            "_http._tcp.web.ns.svc.cluster.local\tservice = 0 100 80 web.ns.svc.cluster.local.\n\n",
+        ),
         ("7.0.96.10.in-addr.arpa.", ["PTR"], 0, "7.0.96.10.in-addr.arpa\tname = web.ns.svc.cluster.local.\n\n"),
         ("nothing", ["A"], 1, "** server can't find nothing: NXDOMAIN\n\n"),
         ("web.ns.svc.cluster.local.", ["MX"], 1, "*** Can't find web.ns.svc.cluster.local: No answer\n\n"),
@@ -74,4 +84,7 @@ def test_answers_are_printed_as_bind_prints_them(
 def test_a_server_that_is_not_there_is_said(capsys: pytest.CaptureFixture[str]) -> None:
     nobody = nslookup.Resolver(port=9, tries=2, timeout_s=0.5)
     assert nslookup.look_up("web", ["A"], "127.0.0.1", nobody) == 1
-    assert capsys.readouterr().out == ";; communications error to 127.0.0.1#9: connection refused\n" * 2 + ";; no servers could be reached\n\n"
+    assert (
+        capsys.readouterr().out
+        == ";; communications error to 127.0.0.1#9: connection refused\n" * 2 + ";; no servers could be reached\n\n"
+    )

@@ -44,13 +44,23 @@ def test_verdicts_depend_on_call_arguments_and_capabilities(machine: str, abi: i
     usual = seccomp.compile_default(machine, frozenset(capabilities.effective([], [], False)), False)
     for call in ((read,), (clone, 0x11), (socket, 2)):
         assert verdict(usual, abi, *call) == ALLOWED
-    for call in ((mount,), (IO_URING_SETUP,), (unshare, syscalls.CLONE_NEWUSER), (clone, syscalls.CLONE_NEWNET), (socket, 40)):
+    for call in (
+        (mount,),
+        (IO_URING_SETUP,),
+        (unshare, syscalls.CLONE_NEWUSER),
+        (clone, syscalls.CLONE_NEWNET),
+        (socket, 40),
+    ):
         assert verdict(usual, abi, *call) == errno.EPERM
     for number in (CLONE3, 1000, 0x40000000 | mount):  # The last is of the ABI x32.
         assert verdict(usual, abi, number) == errno.ENOSYS
 
     admin = seccomp.compile_default(machine, frozenset({"SYS_ADMIN"}), False)
-    assert [verdict(admin, abi, number) for number in (mount, CLONE3, IO_URING_SETUP)] == [ALLOWED, ALLOWED, errno.EPERM]
+    assert [verdict(admin, abi, number) for number in (mount, CLONE3, IO_URING_SETUP)] == [
+        ALLOWED,
+        ALLOWED,
+        errno.EPERM,
+    ]
 
     one_id = seccomp.compile_default(machine, frozenset(), True)
     assert verdict(one_id, abi, unshare, syscalls.CLONE_NEWUSER) == ALLOWED

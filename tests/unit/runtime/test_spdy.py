@@ -13,14 +13,23 @@ class Client:
         self._deflate = zlib.compressobj(zdict=spdy.DICTIONARY)
 
     def open(self, stream: int, headers: dict[str, str], finished: bool = False) -> bytes:
-        raw = struct.pack("!I", len(headers)) + b"".join(struct.pack("!I", len(w)) + w.encode() for pair in headers.items() for w in pair)
-        payload = struct.pack("!IIH", stream, 0, 0) + self._deflate.compress(raw) + self._deflate.flush(zlib.Z_SYNC_FLUSH)
+        raw = struct.pack("!I", len(headers)) + b"".join(
+            struct.pack("!I", len(w)) + w.encode() for pair in headers.items() for w in pair
+        )
+        payload = (
+            struct.pack("!IIH", stream, 0, 0) + self._deflate.compress(raw) + self._deflate.flush(zlib.Z_SYNC_FLUSH)
+        )
         return struct.pack("!HHI", 0x8003, 1, finished << 24 | len(payload)) + payload
 
 
 def test_streams_and_data_survive_any_segmentation() -> None:
     client = Client()
-    wire = client.open(1, {"streamtype": "error"}) + client.open(3, {"streamtype": "data", "port": "80"}) + struct.pack("!II", 3, 1 << 24 | 2) + b"hi"
+    wire = (
+        client.open(1, {"streamtype": "error"})
+        + client.open(3, {"streamtype": "data", "port": "80"})
+        + struct.pack("!II", 3, 1 << 24 | 2)
+        + b"hi"
+    )
     for size in (1, 3, len(wire)):
         server = spdy.Connection()
         seen = [e for at in range(0, len(wire), size) for e in server.feed(wire[at : at + size])]

@@ -28,7 +28,11 @@ def data(stream: int, payload: bytes, finished: bool = False) -> bytes:
 
 async def test_an_upload_that_ends_before_it_is_read_arrives_whole() -> None:
     frames = [bytes([n % 256]) * 100 for n in range(3 * wire.SpdyStream.FRAMES_MAX)]
-    sent = Client().open(1, {"streamtype": "stdin"}) + b"".join(data(1, frame) for frame in frames) + data(1, b"", finished=True)
+    sent = (
+        Client().open(1, {"streamtype": "stdin"})
+        + b"".join(data(1, frame) for frame in frames)
+        + data(1, b"", finished=True)
+    )
     server = aiter(wire.SpdyServer(Wire(sent)))
     stream = await anext(server)
     reading = asyncio.ensure_future(anext(server, None))
@@ -39,7 +43,11 @@ async def test_an_upload_that_ends_before_it_is_read_arrives_whole() -> None:
 
 async def test_a_stream_that_nobody_reads_holds_up_no_other() -> None:
     client = Client()
-    sent = client.open(1, {"port": "80"}) + data(1, b"x") * (2 * wire.SpdyStream.FRAMES_MAX) + client.open(3, {"port": "81"})
+    sent = (
+        client.open(1, {"port": "80"})
+        + data(1, b"x") * (2 * wire.SpdyStream.FRAMES_MAX)
+        + client.open(3, {"port": "81"})
+    )
     connection = wire.SpdyServer(Wire(sent))
     server = aiter(connection)
     first = await anext(server)

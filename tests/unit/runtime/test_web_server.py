@@ -8,7 +8,10 @@ from kubette.runtime.stand_ins import web_server
 
 
 def test_a_site_is_read_from_nginx_configuration() -> None:
-    text = "http { server { listen 8080; listen [::]:8080; root /srv; # a comment\n location = /healthz { return 200 'ok\\n'; } } }"
+    text = (
+        "http { server { listen 8080; listen [::]:8080; root /srv; # a comment\n"
+        " location = /healthz { return 200 'ok\\n'; } } }"
+    )
     (site,) = web_server.parse_nginx(text, "x")
     assert (site.ports, site.root) == ([8080, 8080], "/srv")
     assert web_server.answer(site, "GET", "/healthz").body == b"ok\n"

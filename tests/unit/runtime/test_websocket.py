@@ -69,7 +69,9 @@ def test_a_ping_between_the_parts_of_a_message_is_answered() -> None:
         (_frame(8, b"\x03\xe8"), 1000),
     ],
 )
-def test_the_end_of_a_connection_is_told_with_its_cause(sent: bytes, code: int, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_end_of_a_connection_is_told_with_its_cause(
+    sent: bytes, code: int, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setattr(wire, "MESSAGE_BYTES_MAX", 10)
     messages, got = exchange(sent, _frame(2, b"late"))
     assert (messages, got[0], int.from_bytes(got[2:4])) == ([], 0x88, code)

@@ -37,7 +37,9 @@ def url() -> Iterator[str]:
         thread.join()
 
 
-def test_a_page_goes_to_the_standard_output_or_a_file(url: str, tmp_path: Path, capfdbinary: pytest.CaptureFixture[bytes]) -> None:
+def test_a_page_goes_to_the_standard_output_or_a_file(
+    url: str, tmp_path: Path, capfdbinary: pytest.CaptureFixture[bytes]
+) -> None:
     assert wget.main(["-qO-", "--header", "X-A: 1", f"http://{url}/old"]) == 0
     assert capfdbinary.readouterr() == (b"GET /new 1", b"")
     assert wget.main(["-P", str(tmp_path), f"{url}/page", "--post-data=x"]) == 0

@@ -1,4 +1,6 @@
-"""The cluster's clock inside one process: its files, its bell, the waits that follow it and those that do not, and TLS."""
+"""The cluster's clock inside one process: its files, its bell,
+the waits that follow it and those that do not, and TLS.
+"""
 
 import asyncio
 import contextlib
@@ -64,7 +66,11 @@ async def test_a_step_ends_the_waits_that_it_covers_and_no_others(dial: ClusterC
         return "went on"
 
     async with following() as scope:
-        hour, two_hours, limit = scope.start(cluster_time.sleep(HOUR_S)), scope.start(cluster_time.sleep(2 * HOUR_S)), scope.start(time_out())
+        hour, two_hours, limit = (
+            scope.start(cluster_time.sleep(HOUR_S)),
+            scope.start(cluster_time.sleep(2 * HOUR_S)),
+            scope.start(time_out()),
+        )
         real = scope.start(asyncio.sleep(HOUR_S))
         await step(dial, HOUR_S)
         await hour
@@ -124,11 +130,21 @@ def test_a_skew_moves_the_time_of_day_and_no_duration(dial: ClusterClock) -> Non
     assert cluster_time.lead_s() == HOUR_S
 
 
-@given(st.floats(0, 1e9), st.floats(1, 1000), st.floats(-1e9, 1e9), st.floats(-1, 1000), st.lists(st.floats(0, 1e6), min_size=2, max_size=2))
-def test_a_setting_told_from_a_later_moment_is_the_same_clock(lead_s: float, speed: float, skew_s: float, drift: float, waits: list[float]) -> None:
+@given(
+    st.floats(0, 1e9),
+    st.floats(1, 1000),
+    st.floats(-1e9, 1e9),
+    st.floats(-1, 1000),
+    st.lists(st.floats(0, 1e6), min_size=2, max_size=2),
+)
+def test_a_setting_told_from_a_later_moment_is_the_same_clock(
+    lead_s: float, speed: float, skew_s: float, drift: float, waits: list[float]
+) -> None:
     setting = Setting(1.8e9, lead_s, speed, skew_s, drift)
     soon, later = (setting.since + wait for wait in sorted(waits))
-    assert clock_setting.parse(setting.at(soon).text()).wall_at(later) == pytest.approx(setting.wall_at(later), abs=0.01)
+    assert clock_setting.parse(setting.at(soon).text()).wall_at(later) == pytest.approx(
+        setting.wall_at(later), abs=0.01
+    )
     assert setting.lead_at(soon) <= setting.lead_at(later)
 
 
@@ -156,18 +172,24 @@ def test_both_sides_of_tls_judge_dates_by_the_machines_clock(dial: ClusterClock,
         (key,) = pki.new_keys(1, "ECDSA-P256")
         leaf = pki.Leaf("leaf", "ca", "leaf", client=True, server=True, sans=("localhost",))
         path = tmp_path / str(years)
-        path.write_bytes(pki.pem(pki.sign(leaf, key, authority, now, datetime.timedelta(days=365 * years))) + pki.key_pem(key))
+        path.write_bytes(
+            pki.pem(pki.sign(leaf, key, authority, now, datetime.timedelta(days=365 * years))) + pki.key_pem(key)
+        )
         return str(path), str(path)
 
     def failure(server_years: int, client_years: int) -> str:
         SYSTEM_CLOCK.forget_setting()
-        return handshake(tls.server_context(*pair(server_years), str(ca), True), tls.client_context(str(ca), *pair(client_years)))
+        return handshake(
+            tls.server_context(*pair(server_years), str(ca), True), tls.client_context(str(ca), *pair(client_years))
+        )
 
     dial.step(YEAR_S - HOUR_S)
     assert failure(1, 1) == ""
     dial.step(2 * HOUR_S)
     for refusal in (failure(1, 2), failure(2, 1)):
-        assert refusal.startswith("tls: failed to verify certificate: x509: certificate has expired or is not yet valid: current time ")
+        assert refusal.startswith(
+            "tls: failed to verify certificate: x509: certificate has expired or is not yet valid: current time "
+        )
         assert refusal.endswith(f" is after {now + pki.LEAF_VALIDITY:%Y-%m-%dT%H:%M:%SZ}")
     assert failure(2, 2) == ""
     dial.skew("node01", -2 * YEAR_S)

@@ -1,4 +1,7 @@
-"""Version 2 of cgroups, on files as the kernel's documentation shows them. The host's own version is judged by tests/e2e/test_limits.py."""
+"""Version 2 of cgroups, on files as the kernel's documentation shows them.
+
+The host's own version is judged by tests/e2e/test_limits.py.
+"""
 
 from pathlib import Path
 
@@ -21,7 +24,10 @@ def test_controllers_are_handed_down_to_a_group_and_not_beyond(tmp_path: Path) -
     groups.make("/pod/one", Limits(cpu_quota_us=5000, tasks=7))
     assert groups.controllers == {"cpu", "memory"}
     assert (tmp_path / "pod/cgroup.subtree_control").read_text() == "+cpuset +cpu +memory"
-    assert {path.name: path.read_text() for path in (tmp_path / "pod/one").iterdir()} == {"cpu.max": "5000 100000", "memory.max": "max"}
+    assert {path.name: path.read_text() for path in (tmp_path / "pod/one").iterdir()} == {
+        "cpu.max": "5000 100000",
+        "memory.max": "max",
+    }
     assert groups.folders("../../elsewhere") == [tmp_path / "elsewhere"]
 
 

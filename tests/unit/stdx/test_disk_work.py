@@ -1,4 +1,6 @@
-"""The kernel's counters of disk operations, in both versions of cgroups: not every host of the end-to-end tests keeps them."""
+"""The kernel's counters of disk operations, in both versions of cgroups: not every host of the end-to-end tests keeps
+them.
+"""
 
 import pytest
 

@@ -40,10 +40,11 @@ def test_a_mistake_is_named_as_kubectl_names_it(tmp_path: Path, text: str) -> No
 
 # What YAML 1.1 makes of a scalar, as far as go-yaml follows it.
 SCALARS: dict[str, Any] = {
-    "y": True, "on": True, "NO": False, "oFF": "oFF", "~": None, "": None, "'5'": "5", "!!str 5": "5", "!!binary aGk=": "hi", "!other 5": "5",
-    "0o17": 15, "017": 15, "08": 8, "0x1F": 31, "-0b11": -3, "1_000": 1000, "+5": 5, "0x": "0x", "-": [None],
-    "1e3": 1000, "1.0": 1, ".5": 0.5, "1.": 1, "09.5": 9.5, "1e400": "1e400", "1e": "1e",
-    "=": "=", "12:30:45": "12:30:45", "2001-01-01": "2001-01-01", "2001-01-01T00:00:00Z": "2001-01-01T00:00:00Z", "1,000": "1,000",
+    "y": True, "on": True, "NO": False, "oFF": "oFF", "~": None, "": None, "'5'": "5", "!!str 5": "5",
+    "!!binary aGk=": "hi", "!other 5": "5", "0o17": 15, "017": 15, "08": 8, "0x1F": 31, "-0b11": -3, "1_000": 1000,
+    "+5": 5, "0x": "0x", "-": [None], "1e3": 1000, "1.0": 1, ".5": 0.5, "1.": 1, "09.5": 9.5, "1e400": "1e400",
+    "1e": "1e", "=": "=", "12:30:45": "12:30:45", "2001-01-01": "2001-01-01",
+    "2001-01-01T00:00:00Z": "2001-01-01T00:00:00Z", "1,000": "1,000",
 }  # fmt: skip
 
 
@@ -73,12 +74,16 @@ def test_a_mapping_has_the_keys_that_go_gives_it(text: str, value: Any) -> None:
 def test_kubectl_reads_the_same(tmp_path: Path) -> None:
     own = "apiVersion: v1\nkind: Other\nmetadata: {name: x}\n"
     text = own + "".join(f"k{index}:\n  {written}\n" for index, written in enumerate(SCALARS))
-    text += "".join(f"m{index}:\n" + "".join(f"  {line}\n" for line in each.splitlines()) for index, each in enumerate(MAPPINGS))
+    text += "".join(
+        f"m{index}:\n" + "".join(f"  {line}\n" for line in each.splitlines()) for index, each in enumerate(MAPPINGS)
+    )
     file = tmp_path / "x.yaml"
     file.write_text(text)
     command = [judges.find("kubectl") or "", "annotate", "--local", "-f", str(file), "kept=yes", "-o", "json"]
     said = subprocess.run(command, capture_output=True, text=True, check=False)
-    assert json.loads(said.stdout) == go_yaml.load(text) | {"metadata": {"name": "x", "annotations": {"kept": "yes"}}}, said.stderr
+    assert json.loads(said.stdout) == go_yaml.load(text) | {
+        "metadata": {"name": "x", "annotations": {"kept": "yes"}}
+    }, said.stderr
 
 
 @pytest.mark.parametrize("how", spellings.of_yaml("a: 1\n"))
@@ -108,7 +113,9 @@ def test_a_document_tells_where_it_is_and_what_is_odd() -> None:
         "a: 1\nb: \x01\n": "yaml: line 2: control characters are not allowed",
         "a: &x [*x]\n": "yaml: exceeded max depth",
         "a: &a [x, x, x, x, x, x, x, x, x, x]\n"
-        + "".join(f"{b}: &{b} [{', '.join([f'*{a}'] * 10)}]\n" for a, b in pairwise("abcdefg")): "yaml: document contains excessive aliasing",
+        + "".join(
+            f"{b}: &{b} [{', '.join([f'*{a}'] * 10)}]\n" for a, b in pairwise("abcdefg")
+        ): "yaml: document contains excessive aliasing",
     }.items(),
 )
 def test_what_json_cannot_say_is_refused(text: str, words: str) -> None:

@@ -9,7 +9,14 @@ TEXT = "name: Grüße\n\nsize: 3 µm\n"
 
 
 @pytest.mark.parametrize(
-    "how", ["byte order mark", "UTF-16, little end first", "UTF-16, big end first", "UTF-16 without a mark", "Windows line ends"]
+    "how",
+    [
+        "byte order mark",
+        "UTF-16, little end first",
+        "UTF-16, big end first",
+        "UTF-16 without a mark",
+        "Windows line ends",
+    ],
 )
 def test_the_text_is_the_same_however_it_was_saved(how: str) -> None:
     assert saved_text.decode(spellings.of_text(TEXT)[how]) == TEXT

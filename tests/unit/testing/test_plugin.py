@@ -1,4 +1,6 @@
-"""The plugin's parts that need no cluster: what it costs others, keywords, who owns which cluster, the watch, locks and states."""
+"""The plugin's parts that need no cluster: what it costs others, keywords, who owns which cluster, the watch, locks and
+states.
+"""
 
 import json
 import os
@@ -95,7 +97,9 @@ def run_pytest(folder: Path, files: Mapping[str, str], *before: str) -> str:
         (folder / name).write_text(text)
     environment = {**os.environ, "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1", "KUBETTE_HOME": str(folder / "home")}
     command = [*before, sys.executable, "-m", "pytest", "-q", "-p", "kubette"]
-    return subprocess.run(command, cwd=folder, env=environment, capture_output=True, text=True, timeout=120, check=False).stdout
+    return subprocess.run(
+        command, cwd=folder, env=environment, capture_output=True, text=True, timeout=120, check=False
+    ).stdout
 
 
 @pytest.mark.slow
@@ -108,7 +112,8 @@ def kubectl(): return "mine"
 
 def test_it(kubectl):
     assert kubectl == "mine"
-    assert sorted(name for name in sys.modules if name.startswith("kubette")) == ["kubette", "kubette.testing", "kubette.testing.plugin"]
+    assert sorted(name for name in sys.modules if name.startswith("kubette")) == ["kubette", "kubette.testing", \
+"kubette.testing.plugin"]
 """
     assert "1 passed" in run_pytest(tmp_path, {"test_it.py": test})
     assert not (tmp_path / "home").exists()
@@ -117,9 +122,14 @@ def test_it(kubectl):
 @pytest.mark.slow
 def test_a_cluster_lives_as_long_as_who_asked(tmp_path: Path) -> None:
     settings = "[pytest]\nkubette_boot_ahead = false"
-    printed = run_pytest(tmp_path, {"pytest.ini": settings, "conftest.py": STAGE, "test_a.py": OWNERS, "test_b.py": AGAIN})
+    printed = run_pytest(
+        tmp_path, {"pytest.ini": settings, "conftest.py": STAGE, "test_a.py": OWNERS, "test_b.py": AGAIN}
+    )
     assert "6 passed" in printed
-    assert "done: module +1 kubectl:1 alone +2 kubectl:2 -2 own +3 kubectl:3 -3 shared +4 +5 unused -5 -1 again kubectl:4 -4\n" in printed
+    assert (
+        "done: module +1 kubectl:1 alone +2 kubectl:2 -2 own +3 kubectl:3 -3 shared +4 +5 unused -5 -1 "
+        "again kubectl:4 -4\n"
+    ) in printed
 
 
 @pytest.mark.slow
@@ -137,14 +147,19 @@ def test_where_the_kernel_forbids_machines_one_line_says_why(tmp_path: Path) -> 
     test = "def test_it(kubette_cluster): kubette_cluster()"
     lines = run_pytest(tmp_path, {"test_it.py": test}, "setpriv", "--bounding-set=-sys_admin").splitlines()
     heading = next(number for number, line in enumerate(lines) if "_ test_it _" in line)
-    assert lines[heading + 1].startswith("kubette: this host does not let kubette make machines (unshare: Operation not permitted): root here lacks")
+    assert lines[heading + 1].startswith(
+        "kubette: this host does not let kubette make machines (unshare: Operation not permitted): root here lacks"
+    )
     assert lines[heading + 2].startswith("===")
     assert list((tmp_path / "home/.pytest/runs").iterdir()) == []
 
 
 @pytest.mark.slow
 def test_a_started_program_and_its_children_end_with_a_process_that_is_killed(tmp_path: Path) -> None:
-    script = "import sys, pathlib; from kubette.library.programs import Started as S; s = S(['sh', '-c', 'sleep 600 & echo $! > $0; wait', sys.argv[1]], {}, pathlib.Path('/dev/null')); input()"
+    script = (
+        "import sys, pathlib; from kubette.library.programs import Started as S; s = S(['sh', '-c', 'sleep 600 & echo "
+        "$! > $0; wait', sys.argv[1]], {}, pathlib.Path('/dev/null')); input()"
+    )
     os.mkfifo(tmp_path / "pid")
     with subprocess.Popen([sys.executable, "-c", script, tmp_path / "pid"], stdin=subprocess.PIPE) as owner:
         ended = descriptors.pidfd_open(int((tmp_path / "pid").read_text()))
@@ -156,7 +171,9 @@ def test_a_started_program_and_its_children_end_with_a_process_that_is_killed(tm
 def test_keywords_are_a_configuration_and_may_be_the_text_of_their_flags() -> None:
     expected = ClusterConfig(workers=0, control_planes=3, offline=False, egress="relay", host_ports=(1, 2))
     assert shape.config({"control_planes": 3, "offline": False, "egress": "relay", "host_ports": [2, 1]}) == expected
-    assert shape.config({"control_planes": "3", "offline": "false", "way_out": "relay", "host_ports": "1,2"}) == expected
+    assert (
+        shape.config({"control_planes": "3", "offline": "false", "way_out": "relay", "host_ports": "1,2"}) == expected
+    )
     assert shape.config({"host_ports": 80}, ClusterConfig(workers=2)) == ClusterConfig(workers=2, host_ports=[80])
     with pytest.raises(ClusterError, match='unknown setting "wokers"'):
         shape.config({"wokers": 1})
@@ -170,7 +187,10 @@ def test_keywords_are_flags() -> None:
         shape.flags({"name": "mine"})
 
 
-@pytest.mark.parametrize(("name", "fits"), [("widgets", True), ("Widget", True), ("wd.shop.example", True), ("widgets.other", False), ("w", False)])
+@pytest.mark.parametrize(
+    ("name", "fits"),
+    [("widgets", True), ("Widget", True), ("wd.shop.example", True), ("widgets.other", False), ("w", False)],
+)
 def test_a_resource_is_called_as_kubectl_calls_it(name: str, fits: bool) -> None:
     assert api.is_called(name, "shop.example", {"name": "widgets", "kind": "Widget", "shortNames": ["wd"]}) is fits
 
@@ -203,12 +223,20 @@ class Scripted:
 
 def test_a_watch_goes_on_where_it_was_cut_and_makes_up_for_what_is_gone(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("kubette.library.events.PAUSE_S", 0)
-    lines = [("ADDED", thing("b", 2)), ("BOOKMARK", thing("", 3)), b'{"type": "MOD', ("ERROR", {"kind": "Status", "code": 410})]
+    lines = [
+        ("ADDED", thing("b", 2)),
+        ("BOOKMARK", thing("", 3)),
+        b'{"type": "MOD',
+        ("ERROR", {"kind": "Status", "code": 410}),
+    ]
     server: Any = Scripted([(1, [thing("a", 1)]), (9, [thing("b", 5), thing("c", 6)])], lines)
     with Events(server, "/things", {}) as events:
         assert events.until(lambda event: event.name == "c").object["kind"] == "Thing"
         assert (server.watched_from, events.relists) == (["1", "3"], 1)
-        with pytest.raises(TimeoutError, match=r"\[<ADDED a at 1>, <ADDED b at 2>, <DELETED a at 1>, <MODIFIED b at 5>, <ADDED c at 6>\]"):
+        with pytest.raises(
+            TimeoutError,
+            match=r"\[<ADDED a at 1>, <ADDED b at 2>, <DELETED a at 1>, <MODIFIED b at 5>, <ADDED c at 6>\]",
+        ):
             events.until(lambda _: True, timeout=0)
 
 

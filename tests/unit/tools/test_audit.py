@@ -1,4 +1,6 @@
-"""The checks of `kubette audit cis`, on the flags that kubeadm writes and the policy that the API server makes: as they are, and made wrong."""
+"""The checks of `kubette audit cis`, on the flags that kubeadm writes and the policy that the API server makes: as they
+are, and made wrong.
+"""
 
 import copy
 from dataclasses import replace
@@ -14,7 +16,19 @@ from kubette.kubeadm import kubelet_config, manifests
 from kubette.kubeadm.config import Cluster, Local
 from kubette.tools.audit import benchmark, check, report, settings
 from kubette.tools.audit.check import Result, Status
-from kubette.tools.audit.facts import API_SERVER, CONTROLLER_MANAGER, ETCD, KUBELET, MANIFESTS, PROXY, SCHEDULER, Facts, File, Machine, Process
+from kubette.tools.audit.facts import (
+    API_SERVER,
+    CONTROLLER_MANAGER,
+    ETCD,
+    KUBELET,
+    MANIFESTS,
+    PROXY,
+    SCHEDULER,
+    Facts,
+    File,
+    Machine,
+    Process,
+)
 
 CLUSTER, LOCAL = Cluster("v1.37.0"), Local("cp", "192.168.56.11")
 DEFAULTS = tuple(default_roles.load())
@@ -26,7 +40,10 @@ STATIC_PODS = {
     SCHEDULER: manifests.scheduler_flags(),
 }
 PROCESSES = {
-    **{name: Process(name, flags, frozenset(flags), started_by=(f"{MANIFESTS}/{name}.yaml",)) for name, flags in STATIC_PODS.items()},
+    **{
+        name: Process(name, flags, frozenset(flags), started_by=(f"{MANIFESTS}/{name}.yaml",))
+        for name, flags in STATIC_PODS.items()
+    },
     KUBELET: Process(
         KUBELET,
         settings.effective(KUBELET, {}, {}, kubelet_config.kubelet_configuration(CLUSTER)),
@@ -110,9 +127,16 @@ def test_a_remedy_names_the_place_where_the_setting_stands() -> None:
     def remedy(number: str, *wrong: str) -> str:
         return told(*wrong)[number].shortfalls[0].remedy
 
-    assert remedy("1.2.7", API_SERVER, "authorization-mode", "RBAC") == f"set --authorization-mode=RBAC,Node in {MANIFESTS}/kube-apiserver.yaml"
-    assert remedy("4.2.1", KUBELET, "anonymous-auth", "true").startswith(f"set authentication.anonymous.enabled to false in {KUBELET_FILE}; ")
-    assert "metricsBindAddress to 127.0.0.1:10249 in the ConfigMap" in remedy("4.3.1", PROXY, "metrics-bind-address", "0.0.0.0")
+    assert (
+        remedy("1.2.7", API_SERVER, "authorization-mode", "RBAC")
+        == f"set --authorization-mode=RBAC,Node in {MANIFESTS}/kube-apiserver.yaml"
+    )
+    assert remedy("4.2.1", KUBELET, "anonymous-auth", "true").startswith(
+        f"set authentication.anonymous.enabled to false in {KUBELET_FILE}; "
+    )
+    assert "metricsBindAddress to 127.0.0.1:10249 in the ConfigMap" in remedy(
+        "4.3.1", PROXY, "metrics-bind-address", "0.0.0.0"
+    )
 
 
 @pytest.mark.parametrize(
@@ -129,14 +153,18 @@ def test_a_remedy_names_the_place_where_the_setting_stands() -> None:
         ("kubelet config", File("/config.yaml", 0o666), "4.1.9", Status.FAIL, "chmod 600 /config.yaml"),
     ],
 )
-def test_files_are_judged_by_mode_and_owner(purpose: str, file: File, number: str, status: Status, remedy: str | None) -> None:
+def test_files_are_judged_by_mode_and_owner(
+    purpose: str, file: File, number: str, status: Status, remedy: str | None
+) -> None:
     result = results(files={purpose: (file,)})[number]
     assert (result.status, next((one.remedy for one in result.shortfalls), None)) == (status, remedy)
 
 
 def test_an_etcd_of_its_own_user_may_own_its_data_and_its_keys() -> None:
     files = {"etcd data": (File("/data", 0o700, "etcd", "etcd"),), "pki": (File("/server.key", 0o600, "etcd", "etcd"),)}
-    assert {"1.1.12", "1.1.19"} <= having(Status.PASS, results(processes={ETCD: replace(PROCESSES[ETCD], user="etcd")}, files=files))
+    assert {"1.1.12", "1.1.19"} <= having(
+        Status.PASS, results(processes={ETCD: replace(PROCESSES[ETCD], user="etcd")}, files=files)
+    )
 
 
 def test_an_authority_that_etcd_shares_with_the_api_fails() -> None:
@@ -145,7 +173,12 @@ def test_an_authority_that_etcd_shares_with_the_api_fails() -> None:
 
 def granted(subject: Object, **rule: list[str]) -> dict[str, Result]:
     role = {"kind": "Role", "metadata": {"name": "r", "namespace": "web"}, "rules": [{"apiGroups": [""], **rule}]}
-    binding = {"kind": "RoleBinding", "metadata": {"name": "b", "namespace": "web"}, "roleRef": {"kind": "Role", "name": "r"}, "subjects": [subject]}
+    binding = {
+        "kind": "RoleBinding",
+        "metadata": {"name": "b", "namespace": "web"},
+        "roleRef": {"kind": "Role", "name": "r"},
+        "subjects": [subject],
+    }
     return results((*DEFAULTS, role, binding))
 
 
@@ -155,19 +188,29 @@ def granted(subject: Object, **rule: list[str]) -> dict[str, Result]:
         ({"verbs": ["get"], "resources": ["secrets"], "resourceNames": ["one"]}, {"5.1.2"}),
         ({"verbs": ["*"], "resources": ["pods"]}, {"5.1.3", "5.1.4"}),
         ({"verbs": ["impersonate"], "resources": ["groups"]}, {"5.1.8"}),
-        ({"verbs": ["create"], "resources": ["persistentvolumes", "*/proxy", "serviceaccounts/token"]}, {"5.1.9", "5.1.10", "5.1.13"}),
+        (
+            {"verbs": ["create"], "resources": ["persistentvolumes", "*/proxy", "serviceaccounts/token"]},
+            {"5.1.9", "5.1.10", "5.1.13"},
+        ),
         ({"verbs": ["get"], "resources": ["pods"]}, set()),
     ],
 )
-def test_a_dangerous_right_is_a_warning_for_somebody_and_a_failure_for_everybody(rule: dict[str, list[str]], numbers: set[str]) -> None:
-    assert having(Status.WARN, granted({"kind": "User", "name": "ann"}, **rule)) - having(Status.WARN, results()) == numbers
+def test_a_dangerous_right_is_a_warning_for_somebody_and_a_failure_for_everybody(
+    rule: dict[str, list[str]], numbers: set[str]
+) -> None:
+    assert (
+        having(Status.WARN, granted({"kind": "User", "name": "ann"}, **rule)) - having(Status.WARN, results())
+        == numbers
+    )
     for everybody in ({"kind": "Group", "name": "system:authenticated"}, {"kind": "ServiceAccount", "name": "default"}):
         assert having(Status.FAIL, granted(everybody, **rule)) == numbers
 
 
 def test_a_default_role_that_was_widened_fails() -> None:
     objects = copy.deepcopy(DEFAULTS)
-    role = next(one for one in objects if (one["kind"], one["metadata"]["name"]) == ("ClusterRole", "system:basic-user"))
+    role = next(
+        one for one in objects if (one["kind"], one["metadata"]["name"]) == ("ClusterRole", "system:basic-user")
+    )
     role["rules"].append({"verbs": ["*"], "apiGroups": [""], "resources": ["secrets"]})
     found = results(objects)
     assert having(Status.FAIL, found) == {"5.1.2", "5.1.3"}
@@ -185,14 +228,24 @@ def test_settings_come_from_where_each_program_takes_them() -> None:
     flags = settings.flags_of(["etcd", "--name", "a", "--client-cert-auth", "-data-dir=/a", "--data-dir=/b"])
     assert flags == {"name": "a", "client-cert-auth": "true", "data-dir": "/b"}
     assert settings.effective(ETCD, flags, {"ETCD_AUTO_TLS": "true"}, None)["auto-tls"] == "true"
-    assert settings.effective(ETCD, flags, {}, {"peer-transport-security": {"auto-tls": True}}) == {"name": "a", "peer-auto-tls": "true"}
+    assert settings.effective(ETCD, flags, {}, {"peer-transport-security": {"auto-tls": True}}) == {
+        "name": "a",
+        "peer-auto-tls": "true",
+    }
     assert settings.effective(KUBELET, {"read-only-port": "1"}, {}, {"readOnlyPort": 0}) == {"read-only-port": "1"}
     assert settings.effective(KUBELET, {}, {}, None)["authorization-mode"] == "AlwaysAllow"
-    assert settings.flags_of(["x", "--authorization-mode=AlwaysAllow", "--authorization-mode=RBAC"]) == {"authorization-mode": "AlwaysAllow,RBAC"}
+    assert settings.flags_of(["x", "--authorization-mode=AlwaysAllow", "--authorization-mode=RBAC"]) == {
+        "authorization-mode": "AlwaysAllow,RBAC"
+    }
 
 
 @pytest.mark.parametrize(
-    ("words", "error"), [([], "expected 'kubette audit cis"), (["nsa"], 'unknown benchmark "nsa"'), (["cis", "1.9"], 'has the number "1.9"')]
+    ("words", "error"),
+    [
+        ([], "expected 'kubette audit cis"),
+        (["nsa"], 'unknown benchmark "nsa"'),
+        (["cis", "1.9"], 'has the number "1.9"'),
+    ],
 )
 def test_what_cannot_be_audited_is_named(words: list[str], error: str, capsys: pytest.CaptureFixture[str]) -> None:
     assert main(["audit", *words]) == 1

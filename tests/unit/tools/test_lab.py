@@ -1,4 +1,6 @@
-"""`kubette lab`: the exercises that come with it are whole, a file that is none is refused, and a grade says what is missing."""
+"""`kubette lab`: the exercises that come with it are whole, a file that is none is refused, and a grade says what is
+missing.
+"""
 
 import re
 import subprocess
@@ -22,7 +24,10 @@ DOCUMENT: dict[str, Any] = {
     "setup": "true",
     "solve": "touch /done",
     "reset": "rm -f /done",
-    "check": [{"run": "test -e /done", "missing": "it is not done"}, {"run": "true", "missing": "never", "at": "node01"}],
+    "check": [
+        {"run": "test -e /done", "missing": "it is not done"},
+        {"run": "true", "missing": "never", "at": "node01"},
+    ],
 }
 
 
@@ -37,7 +42,9 @@ def test_there_are_enough_exercises_about_rows_of_the_course_and_every_mark_of_t
 
 def test_every_condition_an_exercise_names_is_one_of_the_doctors() -> None:
     folder = Path(exercise.__file__).parents[1] / "doctor" / "conditions"
-    conditions = set(re.findall(r'"([a-z0-9]+(?:-[a-z0-9]+)+)"', "".join(path.read_text() for path in folder.glob("*.py"))))
+    conditions = set(
+        re.findall(r'"([a-z0-9]+(?:-[a-z0-9]+)+)"', "".join(path.read_text() for path in folder.glob("*.py")))
+    )
     for one in library.load().values():
         assert not one.doctor or one.doctor in conditions, f"{one.name}: {one.doctor}"
 
@@ -83,7 +90,13 @@ def test_a_check_that_asks_a_cluster_which_does_not_answer_is_not_done(tmp_path:
         (tmp_path / program).symlink_to("/bin/false")
     checks = [check for one in library.load().values() for check in one.checks if "kubectl" in check.run]
     script = "\n".join(exercise.checking(checks).values())
-    done = subprocess.run(["/bin/bash", "-c", script], env={"PATH": f"{tmp_path}:/usr/bin:/bin"}, capture_output=True, text=True, check=True)
+    done = subprocess.run(
+        ["/bin/bash", "-c", script],
+        env={"PATH": f"{tmp_path}:/usr/bin:/bin"},
+        capture_output=True,
+        text=True,
+        check=True,
+    )
     assert exercise.missing(checks, done.stdout) == [check.missing for check in checks]
 
 
@@ -93,19 +106,26 @@ def test_an_exercise_says_what_kind_of_cluster_it_needs() -> None:
     assert "style kubeadm" in one.refusal("systemd", ["controlplane", "node01", "node02"], 1)
     assert "it needs node02" in one.refusal("kubeadm", ["controlplane", "node01"], 1)
     assert "one control plane" in one.refusal("kubeadm", ["a", "b", "c", "node02"], 3)
-    assert "on etcd-server" in exercise.parse("x", {**DOCUMENT, "stacked": True}).refusal("kubeadm", ["controlplane", "etcd-server"], 1)
+    assert "on etcd-server" in exercise.parse("x", {**DOCUMENT, "stacked": True}).refusal(
+        "kubeadm", ["controlplane", "etcd-server"], 1
+    )
 
 
 def test_exercises_about_a_control_plane_are_for_clusters_where_it_is_alone() -> None:
     """With others beside it nothing would be broken, and with etcd elsewhere there is none to work on."""
     for one in library.load().values():
         typed = "\n".join([step.shell for steps in one.scripts.values() for step in steps])
-        assert one.alone or not re.search(r"kube-(apiserver|controller-manager|scheduler)\b(?!-client)", typed), one.name
+        assert one.alone or not re.search(r"kube-(apiserver|controller-manager|scheduler)\b(?!-client)", typed), (
+            one.name
+        )
         assert one.stacked == ("etcd" in typed), one.name
 
 
 def test_an_unknown_name_is_answered_with_near_ones() -> None:
-    assert exercise.unknown("drain-nod", ["drain-node", "taint"]) == 'exercise "drain-nod" not found; did you mean drain-node?'
+    assert (
+        exercise.unknown("drain-nod", ["drain-node", "taint"])
+        == 'exercise "drain-nod" not found; did you mean drain-node?'
+    )
     assert exercise.unknown("zzz", ["drain-node"]).endswith("kubette lab list shows them all")
 
 

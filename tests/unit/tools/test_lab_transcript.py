@@ -7,7 +7,11 @@ from kubette.tools.lab import transcript
 
 def typed(lines: str, helpers: str = "", is_strict: bool = True) -> list[tuple[str, str, int]]:
     done = subprocess.run(
-        ["/bin/bash", "-c", transcript.script(lines, helpers, is_strict)], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False
+        ["/bin/bash", "-c", transcript.script(lines, helpers, is_strict)],
+        stdout=subprocess.PIPE,
+        stderr=subprocess.STDOUT,
+        text=True,
+        check=False,
     )
     return [(each.text, each.output, each.code) for each in transcript.read(lines, done.stdout, done.returncode)]
 

@@ -1,4 +1,6 @@
-"""Backup and restore: what a machine's files say of its member, what would be lost, what is typed, and what the answers mean."""
+"""Backup and restore: what a machine's files say of its member, what would be lost, what is typed, and what the answers
+mean.
+"""
 
 import base64
 import json
@@ -31,19 +33,41 @@ DROP_IN = "[Service]\nEnvironment=NODE_NAME=cp02\nEnvironment=INTERNAL_IP=192.16
 
 
 def manifest(host_path: str, *more: str) -> str:
-    command = ["etcd", "--name=cp", "--data-dir=/var/lib/etcd", "--initial-advertise-peer-urls=https://192.168.56.11:2380", *more]
-    container = {"name": "etcd", "command": command, "volumeMounts": [{"mountPath": "/var/lib/etcd", "name": "etcd-data"}]}
+    command = [
+        "etcd",
+        "--name=cp",
+        "--data-dir=/var/lib/etcd",
+        "--initial-advertise-peer-urls=https://192.168.56.11:2380",
+        *more,
+    ]
+    container = {
+        "name": "etcd",
+        "command": command,
+        "volumeMounts": [{"mountPath": "/var/lib/etcd", "name": "etcd-data"}],
+    }
     volumes = [{"name": "etcd-data", "hostPath": {"path": host_path}}]
-    pod = {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "etcd"}, "spec": {"containers": [container], "volumes": volumes}}
+    pod = {
+        "apiVersion": "v1",
+        "kind": "Pod",
+        "metadata": {"name": "etcd"},
+        "spec": {"containers": [container], "volumes": volumes},
+    }
     return yaml.safe_dump(pod)
 
 
 def test_a_member_is_read_from_its_unit() -> None:
-    files = {"/etc/systemd/system/etcd.service": File(UNIT), "/etc/systemd/system/etcd.service.d/10-machine.conf": File(DROP_IN)}
+    files = {
+        "/etc/systemd/system/etcd.service": File(UNIT),
+        "/etc/systemd/system/etcd.service.d/10-machine.conf": File(DROP_IN),
+    }
     found = reading.read("cp02", files)
     assert (found.name, found.is_unit, found.data_dir) == ("cp02", True, "/var/lib/etcd-from-backup")
     assert (found.peer_url, found.client_url) == ("https://192.168.56.12:2380", "https://127.0.0.1:2379")
-    assert found.certificates == ["--cacert=/etc/etcd/ca.crt", "--cert=/etc/etcd/server.crt", "--key=/etc/etcd/server.key"]
+    assert found.certificates == [
+        "--cacert=/etc/etcd/ca.crt",
+        "--cert=/etc/etcd/server.crt",
+        "--key=/etc/etcd/server.key",
+    ]
 
 
 def test_the_data_of_a_static_pod_are_where_its_volume_is() -> None:
@@ -77,8 +101,20 @@ def test_keys_are_objects() -> None:
 
 def test_what_is_newer_than_the_snapshot_is_named() -> None:
     pods, lease = "/registry/pods/default/", "/registry/leases/kube-node-lease/node01"
-    then = {f"{pods}kept": (5, 5), f"{pods}changed": (6, 6), f"{pods}deleted": (7, 7), f"{pods}made-again": (8, 8), lease: (1, 9)}
-    now = {f"{pods}kept": (5, 5), f"{pods}changed": (6, 20), f"{pods}new": (21, 21), f"{pods}made-again": (22, 22), lease: (1, 23)}
+    then = {
+        f"{pods}kept": (5, 5),
+        f"{pods}changed": (6, 6),
+        f"{pods}deleted": (7, 7),
+        f"{pods}made-again": (8, 8),
+        lease: (1, 9),
+    }
+    now = {
+        f"{pods}kept": (5, 5),
+        f"{pods}changed": (6, 20),
+        f"{pods}new": (21, 21),
+        f"{pods}made-again": (22, 22),
+        lease: (1, 23),
+    }
     found = loss.compare(now, then)
     assert found.created == ["pods default/new"]
     assert found.changed == ["pods default/changed", "pods default/made-again"]
@@ -107,26 +143,52 @@ def test_a_snapshot_that_is_not_what_etcd_has_is_told() -> None:
 
 
 def test_a_members_answers_are_read() -> None:
-    hashed = '[{"Endpoint":"127.0.0.1:2379","HashKV":{"header":{"revision":3,"raft_term":2},"hash":2587454935,"compact_revision":-1}}]'
-    counted = '{"header":{"revision":3,"raft_term":2},"kvs":[{"key":"YQ==","create_revision":2,"mod_revision":2,"version":1}],"more":true,"count":2}'
+    hashed = (
+        '[{"Endpoint":"127.0.0.1:2379","HashKV":{"header":{"revision":3,"raft_term":2},"hash":2587454935,'
+        '"compact_revision":-1}}]'
+    )
+    counted = (
+        '{"header":{"revision":3,"raft_term":2},"kvs":[{"key":"YQ==","create_revision":2,"mod_revision":2,'
+        '"version":1}],"more":true,"count":2}'
+    )
     assert plan.sum_of(hashed, counted) == plan.Sum(3, 2587454935, -1, 2)
     assert plan.status_of('{"hash":171,"revision":3,"totalKey":9,"totalSize":20480}') == plan.Status(171, 3, 9, 20480)
 
 
 THREE = [
-    Member(f"cp{n}", f"cp{n}", False, "/var/lib/etcd", f"https://192.168.56.1{n}:2380", "https://127.0.0.1:2379", "/ca", "/crt", "/key")
+    Member(
+        f"cp{n}",
+        f"cp{n}",
+        False,
+        "/var/lib/etcd",
+        f"https://192.168.56.1{n}:2380",
+        "https://127.0.0.1:2379",
+        "/ca",
+        "/crt",
+        "/key",
+    )
     for n in (1, 2, 3)
 ]
 
 
 def test_no_member_starts_before_all_are_stopped_and_no_server_meanwhile() -> None:
     steps = plan.restore(THREE, ["cp1", "cp2", "cp3"], False, "7", 30)
-    assert [step.name for step in steps] == ["restore", "stop-apiserver", "stop-etcd", "switch", "start-etcd", "check", "start-apiserver"]
+    assert [step.name for step in steps] == [
+        "restore",
+        "stop-apiserver",
+        "stop-etcd",
+        "switch",
+        "start-etcd",
+        "check",
+        "start-apiserver",
+    ]
     assert all(step.scripts.keys() == {"cp1", "cp2", "cp3"} for step in steps)
     every = ",".join(f"cp{n}=https://192.168.56.1{n}:2380" for n in (1, 2, 3))
     for machine, script in steps[0].scripts.items():
         (call,) = (line for line in script if isinstance(line, Call))
-        assert {f"--name={machine}", f"--initial-cluster={every}", "--initial-cluster-token=restored-7"} <= set(call.words)
+        assert {f"--name={machine}", f"--initial-cluster={every}", "--initial-cluster-token=restored-7"} <= set(
+            call.words
+        )
         assert {"--bump-revision=1000000000", "--mark-compacted"} <= set(call.words)
 
 
@@ -178,4 +240,7 @@ def test_a_script_ends_at_the_line_that_fails_and_what_runs_beside_ends_with_it(
     assert carried_out([server, wait, Call(["count"]), Call(["count", "x"]), "echo never"]) == (1, "")
     assert not Path("/proc", pid.read_text().strip()).exists()
     # Who waits for a server that has ended is told its last words.
-    assert carried_out([Beside(["bash", "-c", "echo no such disk; exit 3"], log), Until(Call(["count", "x"]))]) == (1, "no such disk\n")
+    assert carried_out([Beside(["bash", "-c", "echo no such disk; exit 3"], log), Until(Call(["count", "x"]))]) == (
+        1,
+        "no such disk\n",
+    )

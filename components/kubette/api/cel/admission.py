@@ -48,7 +48,9 @@ _NAMESPACE = _declared(
     ),
     spec=_declared("NamespaceSpec", finalizers=_STRINGS),
     status=_declared(
-        "NamespaceStatus", "phase", conditions=list_of(_declared("NamespaceCondition", "status type message reason", lastTransitionTime=TIMESTAMP))
+        "NamespaceStatus",
+        "phase",
+        conditions=list_of(_declared("NamespaceCondition", "status type message reason", lastTransitionTime=TIMESTAMP)),
     ),
 )
 _AUTHORIZER = {"authorizer": Type(Asking.cel_type), "authorizer.requestResource": Type(ResourceCheck.cel_type)}
@@ -91,7 +93,9 @@ class Compiler:
         if has_authorizer:
             names |= _AUTHORIZER
         if self.has_variables:
-            known = {name: _of_variable(one.program.type) if one.program else DYN for name, one in self.variables.items()}
+            known = {
+                name: _of_variable(one.program.type) if one.program else DYN for name, one in self.variables.items()
+            }
             names["variables"] = object_of(VARIABLES_TYPE, known)
         minor = NEWEST_MINOR if self.minor is None else usable_minor(self.minor, text in self.stored)
         try:
@@ -100,7 +104,11 @@ class Compiler:
             return Expression(text, None, str(error))
         if results and program.type not in results:
             wanted = " ".join(one.full_name for one in results)
-            return Expression(text, None, f"must evaluate to {f'one of [{wanted}]' if results[1:] else wanted} but got {program.type.full_name}")
+            return Expression(
+                text,
+                None,
+                f"must evaluate to {f'one of [{wanted}]' if results[1:] else wanted} but got {program.type.full_name}",
+            )
         return Expression(text, program)
 
     def condition(self, text: str) -> Expression:
@@ -113,7 +121,9 @@ class Compiler:
         return self.compile(text, STRING, NULL)
 
     def patch(self, patch_type: str, text: str) -> Expression:
-        return self.compile(text, list_of(JSON_PATCH) if patch_type == "JSONPatch" else Type("Object"), has_patches=True)
+        return self.compile(
+            text, list_of(JSON_PATCH) if patch_type == "JSONPatch" else Type("Object"), has_patches=True
+        )
 
     def define(self, name: str, text: str) -> Expression:
         """A variable, for all that is compiled after it."""

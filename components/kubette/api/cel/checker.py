@@ -1,4 +1,6 @@
-"""Pure: the type of each part of an expression, the overloads that a call may mean, and what cannot be right, in cel-go's words."""
+"""Pure: the type of each part of an expression, the overloads that a call may mean, and what cannot be right, in
+cel-go's words.
+"""
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field
@@ -18,7 +20,8 @@ JSON_PATCH = types.object_of("JSONPatch", {"op": STRING, "path": STRING, "from":
 _NAMED_TYPES = {
     Type(one.name).full_name: one
     for one in types.read(
-        "bool, bytes, double, int, uint, string, null, type, timestamp, duration, list(dyn), map(dyn, dyn), optional_type, net.IP, net.CIDR"
+        "bool, bytes, double, int, uint, string, null, type, timestamp, duration, list(dyn), map(dyn, dyn), "
+        "optional_type, net.IP, net.CIDR"
     )
 }
 
@@ -48,7 +51,8 @@ class Checked:
     variables: dict[Node, str] = field(default_factory=dict)  # names, also those with dots
     type_names: dict[Node, Type] = field(default_factory=dict)  # `int` in `type(x) == int`
     keys: dict[Node, str] = field(default_factory=dict)  # of fields, whose names may be escaped
-    calls: dict[Node, tuple[list[Overload], list[Node]]] = field(default_factory=dict)  # with the arguments, of which a namespace is none
+    # with the arguments, of which a namespace is none
+    calls: dict[Node, tuple[list[Overload], list[Node]]] = field(default_factory=dict)
 
     @property
     def type(self) -> Type:
@@ -106,10 +110,16 @@ class _Checker:
     def _no_overload(self, node: Node, function: str, given: list[Type], is_member: bool = False) -> Type:
         names = [str(self.bindings.resolved(one, DYN)) for one in given]
         receiver = f"{names.pop(0)}." if is_member else ""
-        return self._refuse(node, f"found no matching overload for '{function}' applied to '{receiver}({', '.join(names)})'")
+        return self._refuse(
+            node, f"found no matching overload for '{function}' applied to '{receiver}({', '.join(names)})'"
+        )
 
     def _truth(self, node: Node, found: Type) -> Type:
-        return BOOL if self.bindings.maybe_unify((found, BOOL)) else self._refuse(node, f"expected type 'bool' but found '{found}'")
+        return (
+            BOOL
+            if self.bindings.maybe_unify((found, BOOL))
+            else self._refuse(node, f"expected type 'bool' but found '{found}'")
+        )
 
     def _type_named(self, name: str) -> Type | None:
         if self._has_patches and name.partition(".")[0] == "Object":
@@ -133,7 +143,10 @@ class _Checker:
         if holder.name == "map":
             found = holder.params[1]
         elif holder.find_field:
-            self._found.keys[node], found = holder.find_field(node.field) or ("", self._refuse(node, f"undefined field '{node.field}'"))
+            self._found.keys[node], found = holder.find_field(node.field) or (
+                "",
+                self._refuse(node, f"undefined field '{node.field}'"),
+            )
         elif holder == DYN and self._escapes_fields:
             self._found.keys[node] = schemas.unescaped(node.field)
         elif holder.is_variable:
@@ -165,7 +178,9 @@ class _Checker:
             names: dict[str, Type] = {}
             if one.is_member != is_member or len(one.params) != len(given):
                 continue
-            if self.bindings.maybe_unify(*zip(given, [self.bindings.renamed(param, names) for param in one.params], strict=True)):
+            if self.bindings.maybe_unify(
+                *zip(given, [self.bindings.renamed(param, names) for param in one.params], strict=True)
+            ):
                 fitting.append(one)
                 results.append(self.bindings.resolved(self.bindings.renamed(one.result, names)))
         if not fitting:
@@ -191,7 +206,9 @@ class _Checker:
         given = [self._entry(entry, scope) for entry in node.entries]
         if node.type_name == "list":
             return types.list_of(self._common(given))
-        return types.map_of(self._common([self.node(entry.key, scope) for entry in node.entries if entry.key]), self._common(given))
+        return types.map_of(
+            self._common([self.node(entry.key, scope) for entry in node.entries if entry.key]), self._common(given)
+        )
 
     def _object(self, node: Aggregate, scope: Scope) -> Type:
         named = self._type_named(node.type_name)
@@ -217,7 +234,9 @@ class _Checker:
         if over in (DYN, ERROR) or over.is_variable:
             self.bindings.maybe_unify((DYN, over))
             return DYN, DYN
-        return self._refuse(node.over, f"expression of type '{over}' cannot be range of a comprehension (must be list, map, or dynamic)"), ERROR
+        return self._refuse(
+            node.over, f"expression of type '{over}' cannot be range of a comprehension (must be list, map, or dynamic)"
+        ), ERROR
 
     def _loop(self, node: Loop, scope: Scope) -> Type:
         """Upstream checks what a macro stands for, and its errors name operators that nobody has written."""

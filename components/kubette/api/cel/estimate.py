@@ -1,7 +1,7 @@
 """Pure: the most that an expression can cost, given the largest values that its variable's type allows.
 
-The figure decides whether a definition is accepted and is part of the refusal, so it is upstream's to the unit, also where that is too low
-(the keys of a map count as empty) or too high (what `string(1)` gives has no bound).
+The figure decides whether a definition is accepted and is part of the refusal, so it is upstream's to the unit, also
+where that is too low (the keys of a map count as empty) or too high (what `string(1)` gives has no bound).
 """
 
 from collections.abc import Mapping
@@ -40,12 +40,18 @@ _Scope = Mapping[str, _Worst]
 
 
 def worst_cost(checked: Checked, root: Type, root_name: str = "") -> int:
-    """Without a name every path is taken to begin at `root`, whatever it begins with: so it is in the rules of a schema."""
+    """Without a name every path is taken to begin at `root`, whatever it begins with: so it is in the rules of a
+    schema.
+    """
     return _Estimate(checked, root, root_name).node(checked.tree, {}).cost
 
 
 def _wider(one: _Worst, other: _Worst) -> tuple[int, int] | None:
-    return (max(one.entries[0], other.entries[0]), max(one.entries[1], other.entries[1])) if one.entries and other.entries else None
+    return (
+        (max(one.entries[0], other.entries[0]), max(one.entries[1], other.entries[1]))
+        if one.entries and other.entries
+        else None
+    )
 
 
 class _Estimate(NamedTuple):
@@ -88,7 +94,9 @@ class _Estimate(NamedTuple):
                 holder = self.checked.types[node.operand]
                 if node.is_test or node.is_optional:
                     return _Worst(operand.cost + node.is_optional)
-                return _Worst(operand.cost + bool(holder.name == "map" or holder.find_field), path=(*operand.path, node.field))
+                return _Worst(
+                    operand.cost + bool(holder.name == "map" or holder.find_field), path=(*operand.path, node.field)
+                )
             case Call():
                 return self._call(node, scope)
             case Aggregate():
@@ -112,11 +120,15 @@ class _Estimate(NamedTuple):
             case "_&&_" | "_||_", _:
                 return _Worst(cost)
             case "_?_:_", [condition, one, other]:
-                return _Worst(condition.cost + max(one.cost, other.cost), max(one.bound, other.bound), entries=_wider(one, other))
+                return _Worst(
+                    condition.cost + max(one.cost, other.cost), max(one.bound, other.bound), entries=_wider(one, other)
+                )
             case "dyn", [value]:
                 return _Worst(cost + 1, value.size, entries=value.entries)
             case "_[_]", [container, _] if overloads[0].params[0].name != OPTIONAL:
-                return _Worst(cost + 1, container.entries[1] if container.entries else None, (*container.path, "@values"))
+                return _Worst(
+                    cost + 1, container.entries[1] if container.entries else None, (*container.path, "@values")
+                )
         operands = list(map(self._operand, nodes, args))
         cost += max(one.price.worst(*operands) if one.price else 1 for one in overloads)
         sizes = [one.price.result_size(*operands) for one in overloads if one.price and one.price.result_size]
@@ -125,7 +137,12 @@ class _Estimate(NamedTuple):
     def _operand(self, node: Node, worst: _Worst) -> Operand:
         found = self.checked.types[node]
         item_size = self._declared_size((*worst.path, "@values")) if worst.path and found.params else None
-        return Operand(found, worst.bound, UNKNOWN if item_size is None else item_size, node.value if isinstance(node, Literal) else None)
+        return Operand(
+            found,
+            worst.bound,
+            UNKNOWN if item_size is None else item_size,
+            node.value if isinstance(node, Literal) else None,
+        )
 
     def _aggregate(self, node: Aggregate, scope: _Scope) -> _Worst:
         values = [self.node(entry.value, scope) for entry in node.entries]
@@ -133,7 +150,11 @@ class _Estimate(NamedTuple):
             return _Worst(OBJECT_COST + sum(one.cost for one in values))
         keys = [self.node(entry.key, scope) for entry in node.entries if entry.key]
         cost = (LIST_COST if node.type_name == "list" else MAP_COST) + sum(one.cost for one in keys + values)
-        return _Worst(cost, len(values), entries=(max((one.bound for one in keys), default=1), max((one.bound for one in values), default=0)))
+        return _Worst(
+            cost,
+            len(values),
+            entries=(max((one.bound for one in keys), default=1), max((one.bound for one in values), default=0)),
+        )
 
     def _loop(self, node: Loop, scope: _Scope) -> _Worst:
         over = self.node(node.over, scope)
@@ -141,10 +162,19 @@ class _Estimate(NamedTuple):
         key_size, value_size = over.entries or (None, None)
         key = _Worst(1, key_size, (*over.path, "@keys"))
         value = _Worst(1, value_size, (*over.path, "@values"))
-        scope = {**scope, **dict(zip(node.variables, [value] if is_list and len(node.variables) == 1 else [key, value], strict=False))}
+        scope = {
+            **scope,
+            **dict(
+                zip(node.variables, [value] if is_list and len(node.variables) == 1 else [key, value], strict=False)
+            ),
+        }
         body = self.node(node.body, scope)
         once, each = _LOOP_COSTS[node.macro]
-        cost = over.cost + once + over.bound * (each + body.cost + (self.node(node.condition, scope).cost if node.condition else 0))
+        cost = (
+            over.cost
+            + once
+            + over.bound * (each + body.cost + (self.node(node.condition, scope).cost if node.condition else 0))
+        )
         if self.checked.types[node].name == "bool":
             return _Worst(cost)
         return _Worst(cost, over.bound, entries=(1, body.bound) if node.macro == "map" else None)

@@ -1,7 +1,8 @@
 """Pure: a checked tree becomes nested functions that compute its value and count its cost.
 
-Most of the cost is known beforehand: a name, a field, a comparison of numbers are one unit each. It is summed while the functions are built, and
-charged at once where a branch or a round begins. The limit is looked at where cost can pile up: in loops, and before calls that have a price.
+Most of the cost is known beforehand: a name, a field, a comparison of numbers are one unit each. It is summed while the
+functions are built, and charged at once where a branch or a round begins. The limit is looked at where cost can pile
+up: in loops, and before calls that have a price.
 """
 
 from collections.abc import Callable, Iterable, Iterator, Mapping
@@ -32,7 +33,9 @@ _CONVERSIONS = frozenset({"bool", "bytes", "double", "duration", "dyn", "int", "
 
 
 class Frame:
-    """One run. Each variable of a loop has a key of its own among the variables, so that nothing has to be restored after it."""
+    """One run. Each variable of a loop has a key of its own among the variables, so that nothing has to be restored
+    after it.
+    """
 
     __slots__ = ("cost", "variables")
 
@@ -82,13 +85,21 @@ class _Builder(NamedTuple):
                 overloads, args = self.checked.calls.get(node, ([], node.args))
                 return _call(node.function, overloads, [self.node(one, scope) for one in args])
             case Aggregate():
-                keys = [self.node(entry.key, scope) if entry.key else _constant(at) for at, entry in enumerate(node.entries)]
+                keys = [
+                    self.node(entry.key, scope) if entry.key else _constant(at) for at, entry in enumerate(node.entries)
+                ]
                 return _aggregate(node, keys, [self.node(entry.value, scope) for entry in node.entries])
             case Loop():
                 slots = {name: object() for name in node.variables}
                 inner = {**scope, **slots}
                 condition = self.node(node.condition, inner) if node.condition else _constant(True)
-                return _loop(node.macro, self.node(node.over, scope), list(slots.values()), condition, self.node(node.body, inner))
+                return _loop(
+                    node.macro,
+                    self.node(node.over, scope),
+                    list(slots.values()),
+                    condition,
+                    self.node(node.body, inner),
+                )
             case Bind():
                 return _bind(node, self.node(node.value, scope), self.node(node.body, {**scope, node.name: node}))
         assert isinstance(node, Literal)
@@ -156,10 +167,20 @@ def _call(function: str, overloads: list[Overload], args: list[Step]) -> Step:
             return Step(_equality(function == "_==_", left.run, right.run), left.cost + right.cost)
         case "_[_]" | "_[?_]", [container, key]:
             cost = container.cost + (not container.is_path) + key.cost + (not key.is_path)
-            return Step(lambda frame: _refunded(frame, overloads[0].run(container.run(frame), key.run(frame))), cost, is_path=True)
-        case "@in", [item, items] if items.is_constant and isinstance(known := items.run(Frame({})), list) and all(map(is_key, known)):
-            return Step(lambda frame: overloads[0].run(item.run(frame), known), item.cost) if known else _constant(False)
-        case "matches" | "find" | "findAll", [_, pattern, *_] if pattern.is_constant and isinstance(text := pattern.run(Frame({})), str):
+            return Step(
+                lambda frame: _refunded(frame, overloads[0].run(container.run(frame), key.run(frame))),
+                cost,
+                is_path=True,
+            )
+        case "@in", [item, items] if (
+            items.is_constant and isinstance(known := items.run(Frame({})), list) and all(map(is_key, known))
+        ):
+            return (
+                Step(lambda frame: overloads[0].run(item.run(frame), known), item.cost) if known else _constant(False)
+            )
+        case "matches" | "find" | "findAll", [_, pattern, *_] if pattern.is_constant and isinstance(
+            text := pattern.run(Frame({})), str
+        ):
             try:
                 compile_pattern(text)
             except ValueError as error:
@@ -249,11 +270,15 @@ def _dispatch(overloads: list[Overload], args: list[Run]) -> Run:
 def _choose(overloads: list[Overload], given: list[Any]) -> Overload:
     found = [type_of(one) for one in given]
     for overload in overloads:
-        if all(wanted.is_variable or wanted.name == one.name for wanted, one in zip(overload.params, found, strict=True)):
+        if all(
+            wanted.is_variable or wanted.name == one.name for wanted, one in zip(overload.params, found, strict=True)
+        ):
             return overload
     function = overloads[0].function
     if function in _RECEIVERS:
-        raise EvaluationError(NO_SUCH_OVERLOAD if found[0].name in _RECEIVERS[function].split() else f"{NO_SUCH_OVERLOAD}: {function}")
+        raise EvaluationError(
+            NO_SUCH_OVERLOAD if found[0].name in _RECEIVERS[function].split() else f"{NO_SUCH_OVERLOAD}: {function}"
+        )
     if function in ("!_", "@in", "matches", "contains", "startsWith", "endsWith"):
         raise EvaluationError(NO_SUCH_OVERLOAD)
     raise EvaluationError(f"{NO_SUCH_OVERLOAD}: {function}({', '.join(one.full_name for one in found)})")
@@ -287,7 +312,9 @@ def _aggregate(node: Aggregate, keys: list[Step], values: list[Step]) -> Step:
                 made[key] = value
             elif not isinstance(value, Optional):
                 what = f"entry '{key}'" if entry.key else "list element"
-                raise EvaluationError(f"cannot initialize optional {what} from non-optional value {go_values.text(value)}")
+                raise EvaluationError(
+                    f"cannot initialize optional {what} from non-optional value {go_values.text(value)}"
+                )
             elif value.has_value:
                 made[key] = value.value
         if node.is_object:
@@ -296,7 +323,10 @@ def _aggregate(node: Aggregate, keys: list[Step], values: list[Step]) -> Step:
 
     if not node.is_object and all(one.is_constant for one in keys + values):
         return _constant(run(Frame({})))
-    return Step(run, {"list": LIST_COST, "map": MAP_COST}.get(node.type_name, OBJECT_COST) + sum(one.cost for one in keys + values))
+    return Step(
+        run,
+        {"list": LIST_COST, "map": MAP_COST}.get(node.type_name, OBJECT_COST) + sum(one.cost for one in keys + values),
+    )
 
 
 def _rounds(frame: Frame, collection: Any, slots: list[object], cost: int) -> Iterator[Any]:
@@ -306,7 +336,9 @@ def _rounds(frame: Frame, collection: Any, slots: list[object], cost: int) -> It
         raise EvaluationError(f"got 'types.{type_of(collection).name.capitalize()}', expected iterable type")
     first = slots[0]
     last = slots[-1]
-    pairs: Iterable[tuple[Any, Any]] = collection.items() if isinstance(collection, dict) and first is not last else enumerate(collection)
+    pairs: Iterable[tuple[Any, Any]] = (
+        collection.items() if isinstance(collection, dict) and first is not last else enumerate(collection)
+    )
     for key, value in pairs:
         variables[first] = key
         variables[last] = value

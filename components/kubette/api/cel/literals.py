@@ -1,4 +1,6 @@
-"""Pure: what is refused in an expression whose types are right: lists of mixed types, and patterns, times and templates that cannot be read."""
+"""Pure: what is refused in an expression whose types are right: lists of mixed types, and patterns, times and templates
+that cannot be read.
+"""
 
 from collections.abc import Iterator
 
@@ -39,7 +41,11 @@ def _mixed(checked: Checked, node: Aggregate) -> Issues:
         found = checked.types[entry.value]
         values.append((entry.value, found.params[0] if entry.is_optional and found.params else found))
     for column in (keys, values):
-        odd = [(part.at, f"expected type '{column[0][1]}' but found '{found}'") for part, found in column if found != column[0][1]]
+        odd = [
+            (part.at, f"expected type '{column[0][1]}' but found '{found}'")
+            for part, found in column
+            if found != column[0][1]
+        ]
         yield from odd if keys else odd[:1]
 
 
@@ -47,7 +53,9 @@ def _unreadable(checked: Checked, call: Call) -> Issues:
     match call.function, call.args:
         case "format", [Literal(value=template), Aggregate(entries=entries)]:
             yield from _template(checked, call, template, [entry.value for entry in entries])
-        case "duration" | "timestamp" | "matches" as function, args if isinstance(text := args[call.is_member], Literal):
+        case "duration" | "timestamp" | "matches" as function, args if isinstance(
+            text := args[call.is_member], Literal
+        ):
             read = compile_pattern if function == "matches" else checked.calls[call][0][0].run
             try:
                 if text.value is not None:

@@ -15,7 +15,10 @@ _SYNONYMS = {"existsOne": "exists_one", "transformList": "map", "filter": "map"}
 
 
 def expand(text: str, tree: Node, minor: int, has_bind: bool) -> Node:
-    """A new tree, whose loops are all, exists, exists_one, map, transformMap and transformMapEntry. Raises CompileError."""
+    """A new tree, whose loops are all, exists, exists_one, map, transformMap and transformMapEntry.
+
+    Raises CompileError.
+    """
     expansion = _Expansion(minor, has_bind)
     expanded = expansion.node(tree)
     if expansion.issues:
@@ -36,7 +39,13 @@ class _Expansion:
             case Call():
                 return self._call(Call(node.at, node.function, [self.node(one) for one in node.args], node.is_member))
             case Aggregate():
-                return replace(node, entries=[Entry(one.key and self.node(one.key), self.node(one.value), one.is_optional) for one in node.entries])
+                return replace(
+                    node,
+                    entries=[
+                        Entry(one.key and self.node(one.key), self.node(one.value), one.is_optional)
+                        for one in node.entries
+                    ],
+                )
             case Bind():
                 return Bind(node.at, node.name, self.node(node.value), self.node(node.body))
         return node
@@ -67,7 +76,10 @@ class _Expansion:
         for variable in call.args[1 : 1 + count]:
             if not isinstance(variable, Name):
                 return self._refuse(
-                    variable, "argument is not an identifier" if macro in ("map", "filter", "sortBy") else "argument must be a simple name"
+                    variable,
+                    "argument is not an identifier"
+                    if macro in ("map", "filter", "sortBy")
+                    else "argument must be a simple name",
                 )
             if variable.name in names:
                 return self._refuse(variable, f"duplicate variable name: {variable.name}")
@@ -76,7 +88,9 @@ class _Expansion:
             names.append(variable.name)
         if macro == "sortBy":
             keys = Loop(at, "map", Name(at, "@unsorted"), names, None, rest[0])
-            return Bind(at, "@unsorted", over, Call(at, "@sortByAssociatedKeys", [Name(at, "@unsorted"), keys], is_member=True))
+            return Bind(
+                at, "@unsorted", over, Call(at, "@sortByAssociatedKeys", [Name(at, "@unsorted"), keys], is_member=True)
+            )
         if macro == "filter":
             rest.append(call.args[1])
         return Loop(at, _SYNONYMS.get(macro, macro), over, names, rest[0] if len(rest) == 2 else None, rest[-1])

@@ -120,6 +120,11 @@ def qualified_name(node: Node) -> str:
     """`a.b.c`, or nothing if it is more than names and dots."""
     if isinstance(node, Name):
         return node.name
-    if isinstance(node, Select) and not node.is_test and not node.is_optional and (prefix := qualified_name(node.operand)):
+    if (
+        isinstance(node, Select)
+        and not node.is_test
+        and not node.is_optional
+        and (prefix := qualified_name(node.operand))
+    ):
         return f"{prefix}.{node.field}"
     return ""

@@ -53,7 +53,11 @@ class Program:
 
 def field_error(path: str, text: str, problem: str) -> FieldError:
     """For what `Unusable` has said. A constant that cannot be computed is, to upstream, its own fault."""
-    return FieldError("Internal error", path, None, problem) if problem.startswith("program instantiation") else invalid(path, text, problem)
+    return (
+        FieldError("Internal error", path, None, problem)
+        if problem.startswith("program instantiation")
+        else invalid(path, text, problem)
+    )
 
 
 def as_message(value: Any) -> str:

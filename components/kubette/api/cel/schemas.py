@@ -1,4 +1,6 @@
-"""Pure: what an OpenAPI schema means to an expression: the type of a value, how large it can be, and the value as the expression sees it."""
+"""Pure: what an OpenAPI schema means to an expression: the type of a value, how large it can be, and the value as the
+expression sees it.
+"""
 
 import base64
 import re
@@ -44,9 +46,17 @@ def properties(schema: Schema, is_resource: bool = False) -> Mapping[str, Schema
     declared: Mapping[str, Schema] = schema.get("properties") or {}
     if not is_resource and not schema.get("x-kubernetes-embedded-resource"):
         return declared
-    if declared.keys() >= {"apiVersion", "kind", "metadata"} and properties(declared["metadata"]).keys() >= {"name", "generateName"}:
+    if declared.keys() >= {"apiVersion", "kind", "metadata"} and properties(declared["metadata"]).keys() >= {
+        "name",
+        "generateName",
+    }:
         return declared
-    return {**declared, "apiVersion": _TEXT, "kind": _TEXT, "metadata": {"type": "object", "properties": {"name": _TEXT, "generateName": _TEXT}}}
+    return {
+        **declared,
+        "apiVersion": _TEXT,
+        "kind": _TEXT,
+        "metadata": {"type": "object", "properties": {"name": _TEXT, "generateName": _TEXT}},
+    }
 
 
 def unescaped(name: str) -> str:
@@ -64,7 +74,11 @@ def bytes_min(schema: Schema) -> int:
             return _TIMES[schema["format"]][1] if schema.get("format") in _TIMES else 2
         case "array" | "object":
             required = schema.get("required") or ()
-            needed = [(name, one) for name, one in properties(schema).items() if name in required and one.get("default") is None]
+            needed = [
+                (name, one)
+                for name, one in properties(schema).items()
+                if name in required and one.get("default") is None
+            ]
             return 2 + sum(len(name) + 4 + bytes_min(one) for name, one in needed if type_of(one, "object"))
     return 1
 
@@ -74,7 +88,10 @@ def _limit(schema: Schema, keyword: str, otherwise: int, factor: int = 1) -> int
 
 
 def type_of(schema: Schema, name: str, is_resource: bool = False) -> Type | None:
-    """None for a value that may be anything: expressions do not see it. The fields of an object are looked at when they are named."""
+    """None for a value that may be anything: expressions do not see it.
+
+    The fields of an object are looked at when they are named.
+    """
     if schema.get("x-kubernetes-int-or-string"):
         return Type("dyn", size_max=_limit(schema, "maxLength", _CONTENT_BYTES_MAX, 4))
     match schema.get("type"):
@@ -83,10 +100,14 @@ def type_of(schema: Schema, name: str, is_resource: bool = False) -> Type | None
         case "array":
             items = items_schema(schema) or {}
             item = type_of(items, f"{name}.@idx")
-            return item and types.list_of(item, _limit(schema, "maxItems", _CONTENT_BYTES_MAX // (bytes_min(items) + 1)))
+            return item and types.list_of(
+                item, _limit(schema, "maxItems", _CONTENT_BYTES_MAX // (bytes_min(items) + 1))
+            )
         case "object" if (values := values_schema(schema)) is not None:
             value = type_of(values, f"{name}.@elem")
-            return value and types.map_of(types.STRING, value, _limit(schema, "maxProperties", _CONTENT_BYTES_MAX // (bytes_min(values) + 6)))
+            return value and types.map_of(
+                types.STRING, value, _limit(schema, "maxProperties", _CONTENT_BYTES_MAX // (bytes_min(values) + 6))
+            )
         case "object":
 
             @cache
@@ -105,7 +126,10 @@ def _text_type(schema: Schema) -> Type:
     if schema.get("format") in _TIMES:
         name, _, size_max = _TIMES[schema["format"]]
         return Type(name, size_max=size_max)
-    longest = max((len(one.encode()) if isinstance(one, str) else 0 for one in schema.get("enum") or ()), default=_CONTENT_BYTES_MAX)
+    longest = max(
+        (len(one.encode()) if isinstance(one, str) else 0 for one in schema.get("enum") or ()),
+        default=_CONTENT_BYTES_MAX,
+    )
     return Type("string", size_max=_limit(schema, "maxLength", longest, 4))  # a letter has up to four bytes
 
 
@@ -120,7 +144,10 @@ def _duration(text: str) -> Duration:
         return times.parse_duration(text)
     except EvaluationError:
         terms = re.findall(r"([0-9]{1,19})\s*([a-zµ]+)", text.lower())
-        shortened = [(count, next((short for long, short in _LONG_UNITS.items() if unit.startswith(long)), unit)) for count, unit in terms]
+        shortened = [
+            (count, next((short for long, short in _LONG_UNITS.items() if unit.startswith(long)), unit))
+            for count, unit in terms
+        ]
         if not (nanos := [int(count) * _SHORT_UNITS[unit] for count, unit in shortened if unit in _SHORT_UNITS]):
             raise
         return Duration(sum(nanos))
@@ -135,7 +162,9 @@ _FORMATS: dict[str, Reader] = {
 
 
 def _only(kind: type, read: Reader) -> Reader:
-    """What does not keep to the schema, as an old object may not, stays as it is: it fails the rule that computes with it, and no other."""
+    """What does not keep to the schema, as an old object may not, stays as it is: it fails the rule that computes with
+    it, and no other.
+    """
 
     def run(value: Any) -> Any:
         try:
@@ -175,5 +204,10 @@ def _object_reader(schema: Schema) -> Reader | None:
     if not readers and not any(one.get("nullable") for one in properties(schema).values()):
         return None
     return _only(
-        dict, lambda fields: {name: readers[name](value) if name in readers else value for name, value in fields.items() if value is not None}
+        dict,
+        lambda fields: {
+            name: readers[name](value) if name in readers else value
+            for name, value in fields.items()
+            if value is not None
+        },
     )

@@ -5,7 +5,12 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 from functools import cache
 
-_FULL_NAMES = {"timestamp": "google.protobuf.Timestamp", "duration": "google.protobuf.Duration", "null": "null_type", "any": "google.protobuf.Any"}
+_FULL_NAMES = {
+    "timestamp": "google.protobuf.Timestamp",
+    "duration": "google.protobuf.Duration",
+    "null": "null_type",
+    "any": "google.protobuf.Any",
+}
 _NEVER_NULL = frozenset({"bool", "bytes", "double", "int", "uint", "string", "list", "map", "type"})
 
 
@@ -109,7 +114,9 @@ class Bindings:
         """With variables that nothing else has; `names` remembers them for the other types of the same signature."""
         if generic.is_variable:
             return names.get(generic.name) or names.setdefault(generic.name, self.fresh())
-        return Type(generic.name, tuple(self.renamed(one, names) for one in generic.params)) if generic.params else generic
+        return (
+            Type(generic.name, tuple(self.renamed(one, names) for one in generic.params)) if generic.params else generic
+        )
 
     def resolved(self, found: Type, unbound: Type | None = None) -> Type:
         if found.is_variable:

@@ -1,4 +1,7 @@
-"""Pure: the values of a running expression. JSON's are Python's own, so that an object is read as it is; here are the others."""
+"""Pure: the values of a running expression.
+
+JSON's are Python's own, so that an object is read as it is; here are the others.
+"""
 
 import json
 import math
@@ -50,7 +53,9 @@ NONE = Optional(None, has_value=False)
 
 
 class UnorderedList(list[Any]):
-    """Of x-kubernetes-list-type `map`, or without keys `set`: order does not count when it is compared, and `+` merges."""
+    """Of x-kubernetes-list-type `map`, or without keys `set`:
+    order does not count when it is compared, and `+` merges.
+    """
 
     cel_type = "list"
 
@@ -66,7 +71,11 @@ def identity(item: Any, keys: list[str]) -> str:
     """What tells an item from the others of its list."""
     if keys and isinstance(item, dict):
         return repr([item.get(key) for key in keys])
-    return json.dumps(item, sort_keys=True, default=repr) if isinstance(item, dict) and all(type(key) is str for key in item) else repr(item)
+    return (
+        json.dumps(item, sort_keys=True, default=repr)
+        if isinstance(item, dict) and all(type(key) is str for key in item)
+        else repr(item)
+    )
 
 
 class Constructed(dict[str, Any]):
@@ -77,21 +86,43 @@ class Constructed(dict[str, Any]):
         self.cel_type = cel_type
 
 
-_TYPE_NAMES = {bool: "bool", int: "int", float: "double", str: "string", bytes: "bytes", list: "list", dict: "map", type(None): "null", Type: "type"}
+_TYPE_NAMES = {
+    bool: "bool",
+    int: "int",
+    float: "double",
+    str: "string",
+    bytes: "bytes",
+    list: "list",
+    dict: "map",
+    type(None): "null",
+    Type: "type",
+}
 
 
 def type_of(value: Any) -> Type:
-    return Type(_TYPE_NAMES.get(type(value)) or getattr(value, "cel_type", "") or next(n for c, n in _TYPE_NAMES.items() if isinstance(value, c)))
+    return Type(
+        _TYPE_NAMES.get(type(value))
+        or getattr(value, "cel_type", "")
+        or next(n for c, n in _TYPE_NAMES.items() if isinstance(value, c))
+    )
 
 
 def equal(one: Any, other: Any) -> bool:
     """Python's `==`, but that no number is a truth value, and for lists without order."""
     if isinstance(one, dict):
-        return isinstance(other, dict) and len(one) == len(other) and all(key in other and equal(value, other[key]) for key, value in one.items())
+        return (
+            isinstance(other, dict)
+            and len(one) == len(other)
+            and all(key in other and equal(value, other[key]) for key, value in one.items())
+        )
     if isinstance(one, list):
         if not isinstance(other, list) or len(one) != len(other):
             return False
-        return equal(one.by_identity(one), one.by_identity(other)) if isinstance(one, UnorderedList) else all(map(equal, one, other))
+        return (
+            equal(one.by_identity(one), one.by_identity(other))
+            if isinstance(one, UnorderedList)
+            else all(map(equal, one, other))
+        )
     if isinstance(one, Optional):
         return isinstance(other, Optional) and one.has_value == other.has_value and equal(one.value, other.value)
     return bool(one == other) and (type(one) is bool) == (type(other) is bool)
@@ -132,7 +163,15 @@ def quoted(text: str) -> str:
 
 def _printable(letter: str) -> str:
     code = ord(letter)
-    return letter if letter.isprintable() else f"\\x{code:02x}" if code < 0x80 else f"\\u{code:04x}" if code < 0x10000 else f"\\U{code:08x}"
+    return (
+        letter
+        if letter.isprintable()
+        else f"\\x{code:02x}"
+        if code < 0x80
+        else f"\\u{code:04x}"
+        if code < 0x10000
+        else f"\\U{code:08x}"
+    )
 
 
 def double_text(value: float) -> str:

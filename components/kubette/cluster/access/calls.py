@@ -1,4 +1,6 @@
-"""Our own programs, called in this process instead of executed, for whoever asks several on a machine: to start a cold etcdctl takes ten times as long as its answer."""
+"""Our own programs, called in this process instead of executed, for whoever asks several on a machine: to start a cold
+etcdctl takes ten times as long as its answer.
+"""
 
 import contextlib
 import functools
@@ -18,7 +20,9 @@ class Programs:
         self._entry_points = programs.PROGRAMS if entry_points is None else entry_points
 
     def command(self, words: Sequence[str]) -> enter.Command:
-        """The words themselves, or, for a program of ours, to be that: the imports of this process are its own already."""
+        """The words themselves, or, for a program of ours, to be that:
+        the imports of this process are its own already.
+        """
         return functools.partial(self._be, words) if os.path.basename(words[0]) in self._entry_points else words
 
     def _be(self, words: Sequence[str]) -> int:

@@ -29,7 +29,9 @@ def _add(file: IO[bytes], name: str, size: int, pieces: Iterable[bytes]) -> None
 def _save(file: IO[bytes], packed: archive.Packed, names: list[reference.Reference]) -> None:
     """As `docker save` does."""
     layers = {f"{number}.tar": source for number, source in enumerate(packed.sources)}
-    listing = json.dumps([{"Config": "config.json", "RepoTags": [str(name) for name in names], "Layers": list(layers)}]).encode()
+    listing = json.dumps(
+        [{"Config": "config.json", "RepoTags": [str(name) for name in names], "Layers": list(layers)}]
+    ).encode()
     for name, document in (("manifest.json", listing), ("config.json", packed.document)):
         _add(file, name, len(document), [document])
     for name, source in layers.items():
@@ -44,11 +46,20 @@ def load(cluster_dir: layout.Layout, packed: archive.Packed, names: list[referen
         machines = [machine for machine in control.status()["machines"] if machine["role"] != "etcd"]
     for machine in machines:
         if machine["state"] != "running":
-            raise errors.ImageError(f'machine "{machine["name"]}" is {machine["state"]}, and containerd takes images only while it runs')
+            raise errors.ImageError(
+                f'machine "{machine["name"]}" is {machine["state"]}, and containerd takes images only while it runs'
+            )
     with tempfile.NamedTemporaryFile(dir=cluster_dir.image_store) as file:  # every machine sees this directory
         _save(file, packed, names)
         seen = f"/{root_tree.IMAGE_STORE}/{Path(file.name).name}"
-        command = ["ctr", "--namespace=k8s.io", "images", "import", f"--snapshotter={real_node.snapshotter(cluster_dir.root)}", seen]
+        command = [
+            "ctr",
+            "--namespace=k8s.io",
+            "images",
+            "import",
+            f"--snapshotter={real_node.snapshotter(cluster_dir.root)}",
+            seen,
+        ]
         started = {machine["name"]: on_machines.start(machine["pid"], command) for machine in machines}
         ended = {name: on_machines.finish(one, IMPORT_TIMEOUT_S) for name, one in started.items()}
     for name, done in ended.items():

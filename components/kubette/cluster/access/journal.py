@@ -1,4 +1,6 @@
-"""A machine's journal, read from the host: it is the machine's own files that `journalctl -D` shows, whether the machine has power or not."""
+"""A machine's journal, read from the host: it is the machine's own files that `journalctl -D` shows, whether the
+machine has power or not.
+"""
 
 import subprocess
 import sys
@@ -19,7 +21,9 @@ def command(root: Path, unit: str = "", lines: int = 0, follow: bool = False) ->
 def tail(root: Path, unit: str, lines: int = 20) -> list[str]:
     """The last lines of a unit, as far as they can be read."""
     try:
-        done = subprocess.run(command(root, unit, lines), capture_output=True, text=True, timeout=READ_TIMEOUT_S, check=False)
+        done = subprocess.run(
+            command(root, unit, lines), capture_output=True, text=True, timeout=READ_TIMEOUT_S, check=False
+        )
     except (OSError, subprocess.TimeoutExpired):
         return []
     return done.stdout.splitlines()[-lines:]

@@ -1,4 +1,6 @@
-"""The user's kubeconfig: our context goes in and out without touching anybody else's entries (clientcmd's ModifyConfig, for one context)."""
+"""The user's kubeconfig: our context goes in and out without touching anybody else's entries (clientcmd's ModifyConfig,
+for one context).
+"""
 
 import base64
 import contextlib
@@ -29,9 +31,13 @@ def default_path(environ: dict[str, str]) -> Path:
 
 def current_context(environ: dict[str, str]) -> str:
     """Where kubectl leads now: the first file that names a context decides. Empty when that context does not exist."""
-    configs = [read(Path(p)) for p in environ.get("KUBECONFIG", "").split(os.pathsep) if p] or [read(default_path(environ))]
+    configs = [read(Path(p)) for p in environ.get("KUBECONFIG", "").split(os.pathsep) if p] or [
+        read(default_path(environ))
+    ]
     found = next((str(config["current-context"]) for config in configs if config.get("current-context")), "")
-    return found if any(entry.get("name") == found for config in configs for entry in config.get("contexts") or []) else ""
+    return (
+        found if any(entry.get("name") == found for config in configs for entry in config.get("contexts") or []) else ""
+    )
 
 
 def for_host(admin: dict[str, Any], context: str, api_port: int) -> dict[str, Any]:
@@ -68,7 +74,10 @@ def merged(current: dict[str, Any], addition: dict[str, Any]) -> dict[str, Any]:
 
 
 def without(current: dict[str, Any], context: str) -> dict[str, Any]:
-    """`current` without our context, its cluster and its user. Was it the current one, then the only other cluster of ours becomes that; somebody else's never does."""
+    """`current` without our context, its cluster and its user.
+
+    Was it the current one, then the only other cluster of ours becomes that; somebody else's never does.
+    """
     result = dict(current)
     for section in SECTIONS:
         result[section] = [e for e in current.get(section) or [] if e.get("name") != context]
@@ -119,7 +128,9 @@ def locked(path: Path) -> Iterator[None]:
             break
         except FileExistsError:
             if attempt == LOCK_ATTEMPTS - 1:
-                raise CommandError(f"cannot write kubeconfig {path}: {lock} exists; remove it if no kubectl is running") from None
+                raise CommandError(
+                    f"cannot write kubeconfig {path}: {lock} exists; remove it if no kubectl is running"
+                ) from None
             time.sleep(LOCK_PAUSE_S)
         except OSError as error:
             raise CommandError(f"cannot write kubeconfig {path}: {error.strerror}") from error

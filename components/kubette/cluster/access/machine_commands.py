@@ -80,7 +80,12 @@ class Batch:
         self._running.remove(one)
         if code != 0:
             killed = code in (-signal.SIGKILL, 128 + signal.SIGKILL, enter.NOT_ENTERED)
-            raise PhaseError(f"{one.title} on {one.machine}", f"{one.title} on {one.machine} failed with exit code {code}", tail(one.log), killed)
+            raise PhaseError(
+                f"{one.title} on {one.machine}",
+                f"{one.title} on {one.machine} failed with exit code {code}",
+                tail(one.log),
+                killed,
+            )
         return one
 
     def wait_all(self) -> None:

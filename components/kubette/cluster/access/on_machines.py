@@ -1,4 +1,6 @@
-"""Commands on machines whose output is wanted: several at once, each with a time limit, in the same way as `kubette ssh`."""
+"""Commands on machines whose output is wanted: several at once, each with a time limit, in the same way as
+`kubette ssh`.
+"""
 
 import contextlib
 import os
@@ -67,7 +69,9 @@ def init_pid(cluster: str, machine: str) -> int:
     with client.Control(layout.of(cluster)) as control:
         status = control.machine(machine)
     if status["state"] not in ("running", "stopping"):
-        remedy = {"off": f"kubette machine start {machine}", "paused": f"kubette machine resume {machine}"}.get(status["state"], "wait a moment")
+        remedy = {"off": f"kubette machine start {machine}", "paused": f"kubette machine resume {machine}"}.get(
+            status["state"], "wait a moment"
+        )
         reason = f" ({status['reason']})" if status["reason"] else ""
         raise CommandError(f'machine "{machine}" is {status["state"]}{reason}; {remedy}')
     pid: int = status["pid"]

@@ -1,4 +1,6 @@
-"""How a command gets at the image store: as root of a user namespace like a cluster's, because the files in it are of many owners."""
+"""How a command gets at the image store: as root of a user namespace like a cluster's, because the files in it are of
+many owners.
+"""
 
 import contextlib
 import os

@@ -50,7 +50,9 @@ class Clock:
         if not seconds > 0:
             raise CommandError("cannot step the clock: a cluster's time only goes forward")
         if self.offset() + seconds > LEAD_S_MAX:
-            raise CommandError(f"cannot step the clock: it may be at most {LEAD_S_MAX / YEAR_S:.0f} years ahead of the host's")
+            raise CommandError(
+                f"cannot step the clock: it may be at most {LEAD_S_MAX / YEAR_S:.0f} years ahead of the host's"
+            )
 
     def step(self, seconds: float) -> list[str]:
         """Advance the clock by this many seconds at once.
@@ -82,9 +84,13 @@ class Clock:
         """
         self._check(machine)
         if not abs(seconds) <= SKEW_S_MAX:
-            raise CommandError(f"cannot skew the clock of {machine}: it may be wrong by at most {SKEW_S_MAX / YEAR_S:.0f} years")
+            raise CommandError(
+                f"cannot skew the clock of {machine}: it may be wrong by at most {SKEW_S_MAX / YEAR_S:.0f} years"
+            )
         if not (math.isfinite(drift) and -1 <= drift <= SPEED_MAX):
-            raise CommandError(f"cannot skew the clock of {machine}: the drift must be from -1 to {SPEED_MAX:.0f} seconds a second")
+            raise CommandError(
+                f"cannot skew the clock of {machine}: the drift must be from -1 to {SPEED_MAX:.0f} seconds a second"
+            )
         with self._changing():
             clocks.set_skew(self._cluster_dir, machine, seconds, drift)
 

@@ -1,7 +1,8 @@
 """The certificates on a cluster's machines that have ended by its clock, and their renewal from outside.
 
-On a running cluster renewal is the administrator's job. One that is down could not be started for it, and its time cannot be turned back: so `kubette up` renews.
-A certificate stands in a file as PEM, or in a kubeconfig as PEM in base64; each is replaced where it stands, and keeps its key.
+On a running cluster renewal is the administrator's job. One that is down could not be started for it, and its time
+cannot be turned back: so `kubette up` renews. A certificate stands in a file as PEM, or in a kubeconfig as PEM in
+base64; each is replaced where it stands, and keeps its key.
 """
 
 import base64
@@ -25,10 +26,18 @@ from kubette.kubeadm import pki
 from kubette.machines import clocks, layout, spec
 from kubette.stdx import files
 
-PLACES = ("etc/kubernetes/*.conf", "etc/kubernetes/pki/**/*", "etc/etcd/*", "var/lib/kubernetes/*", "var/lib/kubelet/*", "var/lib/kube-proxy/*")
+PLACES = (
+    "etc/kubernetes/*.conf",
+    "etc/kubernetes/pki/**/*",
+    "etc/etcd/*",
+    "var/lib/kubernetes/*",
+    "var/lib/kubelet/*",
+    "var/lib/kube-proxy/*",
+)
 KUBELETS = "var/lib/kubelet/pki/kubelet-client-current.pem"
 _PEM = re.compile(rb"-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----\n?")
-_ENCODED = re.compile(rb"(?<=-data: )LS0tLS1CRUdJTiBDRVJUSUZJQ0FURS0tLS0t[\w+/=]+")  # what "-----BEGIN CERTIFICATE-----" is in base64
+# what "-----BEGIN CERTIFICATE-----" is in base64
+_ENCODED = re.compile(rb"(?<=-data: )LS0tLS1CRUdJTiBDRVJUSUZJQ0FURS0tLS0t[\w+/=]+")
 
 Certificate = x509.Certificate
 
@@ -44,7 +53,10 @@ def has_ended(cluster_dir: layout.Layout, path: Path) -> bool:
 
 
 def renew(cluster_dir: layout.Layout, cluster: spec.Cluster) -> int:
-    """Of a cluster that is down; returns how many. Those of a CA whose key is elsewhere stay as they are. Raises CommandError."""
+    """Of a cluster that is down; returns how many.
+
+    Those of a CA whose key is elsewhere stay as they are. Raises CommandError.
+    """
     contents = _files(cluster_dir, cluster)
     now = _now(cluster_dir)
     found = _certificates(contents)
@@ -54,11 +66,15 @@ def renew(cluster_dir: layout.Layout, cluster: spec.Cluster) -> int:
         due = [each for each in family if each.not_valid_after_utc < now]
         key = _key_of(authority, contents) if due else None
         if due and key is None and cluster.style == "systemd" and _is_of_hard_way(authority):
-            # Its key was thrown away when it had signed: it gets another, and so all of its certificates have to be signed again.
+            # Its key was thrown away when it had signed: it gets another, and so all of its certificates have to be
+            # signed again.
             key = pki.new_keys(1)[0]
             due = family
         if key is not None:
-            anew |= {each: _signed(each, key.public_key() if each == authority else each.public_key(), authority, key, now) for each in due}
+            anew |= {
+                each: _signed(each, key.public_key() if each == authority else each.public_key(), authority, key, now)
+                for each in due
+            }
     for path, content in contents.items():
         if (changed := _replaced(content, anew)) != content:
             _write(path, changed)
@@ -115,12 +131,17 @@ def _key_of(authority: Certificate, contents: Mapping[Path, bytes]) -> pki.Key |
     for content in (content for path, content in contents.items() if path.suffix == ".key"):
         with contextlib.suppress(ValueError):
             key = private_keys.load(content)
-            if isinstance(key, (rsa.RSAPrivateKey, ec.EllipticCurvePrivateKey)) and key.public_key() == authority.public_key():
+            if (
+                isinstance(key, (rsa.RSAPrivateKey, ec.EllipticCurvePrivateKey))
+                and key.public_key() == authority.public_key()
+            ):
                 return key
     return None
 
 
-def _signed(old: Certificate, public: CertificatePublicKeyTypes, authority: Certificate, key: pki.Key, now: datetime.datetime) -> Certificate:
+def _signed(
+    old: Certificate, public: CertificatePublicKeyTypes, authority: Certificate, key: pki.Key, now: datetime.datetime
+) -> Certificate:
     """It begins when the CA did, so that programs on the host, whose clock is behind, take it."""
     end = now + (pki.CA_VALIDITY if old == authority else pki.LEAF_VALIDITY)
     builder = x509.CertificateBuilder(authority.subject, old.subject, public, x509.random_serial_number())

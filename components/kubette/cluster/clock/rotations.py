@@ -1,4 +1,6 @@
-"""Where a long step has to halt: a kubelet renews its certificate with the old one, so it must see the last part of that one's life."""
+"""Where a long step has to halt: a kubelet renews its certificate with the old one, so it must see the last part of
+that one's life.
+"""
 
 import time
 from collections.abc import Collection, Sequence
@@ -26,8 +28,14 @@ class Rotation:
 
 
 def next_due(cluster_dir: layout.Layout, until: float, now: float, but: Collection[str]) -> list[Rotation]:
-    """Of the certificates that would end by `until`, on machines that run: all that are to be renewed before the first of them ends."""
-    planned = (_planned(m.name, cluster_dir.machine_root(m.name) / CERTIFICATES) for m in cluster_dir.load().machines if m.name not in but)
+    """Of the certificates that would end by `until`, on machines that run: all that are to be renewed before the first
+    of them ends.
+    """
+    planned = (
+        _planned(m.name, cluster_dir.machine_root(m.name) / CERTIFICATES)
+        for m in cluster_dir.load().machines
+        if m.name not in but
+    )
     ending = [each for each in planned if each is not None and now < each.end <= until]
     running = _running(cluster_dir) if ending else set()
     ending = [each for each in ending if each.machine in running]
@@ -37,7 +45,9 @@ def next_due(cluster_dir: layout.Layout, until: float, now: float, but: Collecti
 def wait_done(rotations: Sequence[Rotation]) -> list[str]:
     """Returns the machines whose certificate does not last longer than before."""
     deadline = SYSTEM_CLOCK.monotonic() + PATIENCE_S
-    while (waiting := [each.machine for each in rotations if not _is_done(each)]) and SYSTEM_CLOCK.monotonic() < deadline:
+    while (
+        waiting := [each.machine for each in rotations if not _is_done(each)]
+    ) and SYSTEM_CLOCK.monotonic() < deadline:
         time.sleep(LOOK_S)
     return waiting
 

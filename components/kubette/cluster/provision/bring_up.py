@@ -1,4 +1,6 @@
-"""The phases of `kubette up`: machines, then `kubeadm init` and `kubeadm join` on them, in the same way as `kubette ssh`."""
+"""The phases of `kubette up`: machines, then `kubeadm init` and `kubeadm join` on them, in the same way as
+`kubette ssh`.
+"""
 
 import dataclasses
 import datetime
@@ -14,7 +16,14 @@ from kubette.cluster.access import journal, kubeconfig_file
 from kubette.cluster.access.machine_commands import Batch
 from kubette.cluster.errors import PhaseError
 from kubette.cluster.progress import Progress
-from kubette.cluster.provision import default_storage, external_etcd, kubeadm_config, leader_leases, readiness, tree_writer
+from kubette.cluster.provision import (
+    default_storage,
+    external_etcd,
+    kubeadm_config,
+    leader_leases,
+    readiness,
+    tree_writer,
+)
 from kubette.cluster.provision.hard_way_files import Tree
 from kubette.machines import client, clocks, launch, layout, processes, spec
 from kubette.stdx import go_yaml
@@ -22,13 +31,16 @@ from kubette.stdx import go_yaml
 READY_TIMEOUT_S = 240.0
 API_TIMEOUT_S = 120.0
 ROOT_KUBECONFIG = "kubeconfig of root"
-KUBECTL_FOR_ROOT = "mkdir -p /root/.kube && cp /etc/kubernetes/admin.conf /root/.kube/config"  # what kubeadm tells its user to do
+# what kubeadm tells its user to do
+KUBECTL_FOR_ROOT = "mkdir -p /root/.kube && cp /etc/kubernetes/admin.conf /root/.kube/config"
 
 
 def new_token() -> str:
     """A bootstrap token: six characters and sixteen."""
     letters = string.ascii_lowercase + string.digits
-    return "".join(secrets.choice(letters) for _ in range(6)) + "." + "".join(secrets.choice(letters) for _ in range(16))
+    return (
+        "".join(secrets.choice(letters) for _ in range(6)) + "." + "".join(secrets.choice(letters) for _ in range(16))
+    )
 
 
 def ca_hash(ca_pem: bytes) -> str:
@@ -42,16 +54,32 @@ def ca_hash(ca_pem: bytes) -> str:
 
 def init_command(cluster: spec.Cluster) -> list[str]:
     """`kubeadm init` for the first control plane."""
-    return ["kubeadm", "init", f"--config=/{kubeadm_config.CONFIG}", *(["--upload-certs"] if len(cluster.control_planes) > 1 else [])]
+    return [
+        "kubeadm",
+        "init",
+        f"--config=/{kubeadm_config.CONFIG}",
+        *(["--upload-certs"] if len(cluster.control_planes) > 1 else []),
+    ]
 
 
 def join_command(cluster: spec.Cluster, machine: spec.Machine, token: str, pin: str, certificate_key: str) -> list[str]:
     """`kubeadm join` for any other machine."""
     if not cluster.workers:
         return ["kubeadm", "join", f"--config=/{kubeadm_config.CONFIG}"]
-    command = ["kubeadm", "join", cluster.endpoint, f"--token={token}", f"--discovery-token-ca-cert-hash={pin}", f"--node-name={machine.name}"]
+    command = [
+        "kubeadm",
+        "join",
+        cluster.endpoint,
+        f"--token={token}",
+        f"--discovery-token-ca-cert-hash={pin}",
+        f"--node-name={machine.name}",
+    ]
     if machine.role == "control-plane":
-        command += ["--control-plane", f"--certificate-key={certificate_key}", f"--apiserver-advertise-address={machine.address}"]
+        command += [
+            "--control-plane",
+            f"--certificate-key={certificate_key}",
+            f"--apiserver-advertise-address={machine.address}",
+        ]
     return command
 
 
@@ -74,7 +102,9 @@ class BringUp:
         if not (self.cluster.initialized or self.cluster.by_hand):
             self._write_configuration()
         if self.cluster.external_etcd and not self.cluster.initialized:
-            with self._progress.phase(f"Writing certificates and the unit of etcd for {self.cluster.external_etcd.name}"):
+            with self._progress.phase(
+                f"Writing certificates and the unit of etcd for {self.cluster.external_etcd.name}"
+            ):
                 self._write_external_etcd(self.cluster.external_etcd)
         with self._progress.phase(f"Starting machines: {names}"):
             launch.start(self._cluster_dir, self.cluster, api_socket)
@@ -92,7 +122,9 @@ class BringUp:
         self._wait_ready()
 
     def _write_configuration(self) -> None:
-        """What kubeadm and the API servers read; the policy is on every machine, since any may become a control plane."""
+        """What kubeadm and the API servers read; the policy is on every machine,
+        since any may become a control plane.
+        """
         for machine in self.cluster.machines:
             made = Tree()
             made.add(kubeadm_config.AUDIT_POLICY, kubeadm_config.audit_policy())
@@ -103,7 +135,11 @@ class BringUp:
 
     def _write_join_configuration(self, machine: spec.Machine, pin: str) -> None:
         made = Tree()
-        made.add_yaml(kubeadm_config.CONFIG, kubeadm_config.join_configuration(self.cluster, machine, self._token, pin, self._certificate_key), 0o600)
+        made.add_yaml(
+            kubeadm_config.CONFIG,
+            kubeadm_config.join_configuration(self.cluster, machine, self._token, pin, self._certificate_key),
+            0o600,
+        )
         tree_writer.write(self._cluster_dir.machine_root(machine.name), made)
 
     def _write_external_etcd(self, machine: spec.Machine) -> None:
@@ -124,7 +160,10 @@ class BringUp:
                 except client.ControlError as error:
                     raise PhaseError("machine", str(error), []) from error
                 self._pids[status["name"]] = status["pid"]
-                self._started[status["name"]] = clocks.read(self._cluster_dir, status["name"]).wall_at(status["startedAt"])  # as its leases tell it
+                # as its leases tell it
+                self._started[status["name"]] = clocks.read(self._cluster_dir, status["name"]).wall_at(
+                    status["startedAt"]
+                )
 
     def _processes(self) -> Iterator[int]:
         for init_pid in self._pids.values():
@@ -142,7 +181,13 @@ class BringUp:
         with Batch() as batch:
             for machine in self.cluster.nodes:
                 command = ["systemctl", "start", "containerd.service"]
-                batch.start(machine.name, self._pids[machine.name], "containerd", command, self._cluster_dir.root / "logs" / "up.log")
+                batch.start(
+                    machine.name,
+                    self._pids[machine.name],
+                    "containerd",
+                    command,
+                    self._cluster_dir.root / "logs" / "up.log",
+                )
             batch.wait_all()
 
     def _batch_start(self, batch: Batch, machine: spec.Machine, command: list[str]) -> None:
@@ -165,12 +210,20 @@ class BringUp:
 
     def _prepare_root(self, batch: Batch, machine: spec.Machine) -> None:
         """kubectl works for root on a control plane."""
-        batch.start(machine.name, self._pids[machine.name], ROOT_KUBECONFIG, [KUBECTL_FOR_ROOT], self._cluster_dir.root / "logs" / "up.log")
+        batch.start(
+            machine.name,
+            self._pids[machine.name],
+            ROOT_KUBECONFIG,
+            [KUBECTL_FOR_ROOT],
+            self._cluster_dir.root / "logs" / "up.log",
+        )
 
     def _join(self, meanwhile: Callable[[], None]) -> None:
-        """All at once, and `meanwhile` here. The control planes agree among themselves on who joins etcd next: it takes one learner at a time.
+        """All at once, and `meanwhile` here. The control planes agree among themselves on who joins etcd next: it takes
+        one learner at a time.
 
-        No thread does it: a program that is forked while a thread is in the middle of a TLS handshake may wait for its locks for ever.
+        No thread does it: a program that is forked while a thread is in the middle of a TLS handshake may wait for its
+        locks for ever.
         """
         missing = [m for m in self.cluster.nodes if m.name not in self.cluster.joined]
         if not missing:
@@ -182,7 +235,9 @@ class BringUp:
             for machine in missing:
                 if not self.cluster.workers:
                     self._write_join_configuration(machine, pin)
-                self._batch_start(batch, machine, join_command(self.cluster, machine, self._token, pin, self._certificate_key))
+                self._batch_start(
+                    batch, machine, join_command(self.cluster, machine, self._token, pin, self._certificate_key)
+                )
             meanwhile()
             while one := batch.wait_any():
                 if one.title == ROOT_KUBECONFIG:
@@ -201,7 +256,9 @@ class BringUp:
 
     def _has_joined(self, machine: spec.Machine) -> None:
         joined = {*self.cluster.joined, machine.name}
-        self.cluster = dataclasses.replace(self.cluster, joined=tuple(m.name for m in self.cluster.machines if m.name in joined))
+        self.cluster = dataclasses.replace(
+            self.cluster, joined=tuple(m.name for m in self.cluster.machines if m.name in joined)
+        )
         self._cluster_dir.save(self.cluster)
 
     def _make_token_known(self, batch: Batch) -> None:
@@ -210,7 +267,13 @@ class BringUp:
             return
         first = self.cluster.control_planes[0]
         command = ["kubeadm", "token", "create", self._token]
-        batch.start(first.name, self._pids[first.name], "kubeadm token create", command, self._cluster_dir.root / "logs" / "up.log")
+        batch.start(
+            first.name,
+            self._pids[first.name],
+            "kubeadm token create",
+            command,
+            self._cluster_dir.root / "logs" / "up.log",
+        )
         batch.wait_all()
 
     def _wait_ready(self) -> None:

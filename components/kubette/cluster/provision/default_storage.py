@@ -1,7 +1,8 @@
-"""The default StorageClass, which a cluster is given once: a new one while its machines join, one of an earlier release when it starts again.
+"""The default StorageClass, which a cluster is given once: a new one while its machines join, one of an earlier release
+when it starts again.
 
-What a person has made of it since is his: no class is written where there is any, and never a second time. With it comes what else an earlier release did not have:
-the resource metrics among it.
+What a person has made of it since is his: no class is written where there is any, and never a second time. With it
+comes what else an earlier release did not have: the resource metrics among it.
 """
 
 import asyncio
@@ -20,7 +21,9 @@ def offer(kubeconfig: Path) -> None:
         asyncio.run(_offer(kubeconfig))
     except rest.FAILURES as error:
         raise PhaseError(
-            "kube-apiserver", f"cannot write the default StorageClass and the metrics API: {error or type(error).__name__}", []
+            "kube-apiserver",
+            f"cannot write the default StorageClass and the metrics API: {error or type(error).__name__}",
+            [],
         ) from error
 
 

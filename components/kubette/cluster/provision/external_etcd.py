@@ -1,7 +1,9 @@
-"""`kubette up --etcd external`: etcd on a machine of its own, as a unit of the user `etcd`, and what kubeadm has to know of it.
+"""`kubette up --etcd external`: etcd on a machine of its own, as a unit of the user `etcd`, and what kubeadm has to
+know of it.
 
-The certificates are where upstream's guide to an external etcd puts them: on the machine of etcd below /etc/kubernetes/pki/etcd, on control planes its CA and
-the API server's certificate for it. The CA's key stays with etcd.
+The certificates are where upstream's guide to an external etcd puts them: on the machine of etcd below
+/etc/kubernetes/pki/etcd, on control planes its CA and the API server's certificate for it. The CA's key stays with
+etcd.
 """
 
 import datetime
@@ -32,7 +34,10 @@ def issue(machine: spec.Machine, now: datetime.datetime) -> hard_way_files.Pairs
     wanted = leaves(machine)
     keys = pki.new_keys(len(wanted) + 1)
     authority = pki.new_authority("etcd-ca", keys.pop(), now)
-    signed = {leaf.stem: (pki.pem(pki.sign(leaf, key, authority, now)), pki.key_pem(key)) for leaf, key in zip(wanted, keys, strict=True)}
+    signed = {
+        leaf.stem: (pki.pem(pki.sign(leaf, key, authority, now)), pki.key_pem(key))
+        for leaf, key in zip(wanted, keys, strict=True)
+    }
     return {"etcd/ca": (pki.pem(authority.certificate), pki.key_pem(authority.key)), **signed}
 
 
@@ -42,9 +47,15 @@ def etcd_tree(machine: spec.Machine, pairs: hard_way_files.Pairs, unit: str) -> 
     for stem, pair in pairs.items():
         made.add_pair(f"{PKI}/{stem}", pair)
     made.add(f"{hard_way_files.UNITS_DIRECTORY}/{UNIT}", unit, 0o600)
-    made.links[f"{hard_way_files.UNITS_DIRECTORY}/multi-user.target.wants/{UNIT}"] = f"/{hard_way_files.UNITS_DIRECTORY}/{UNIT}"
+    made.links[f"{hard_way_files.UNITS_DIRECTORY}/multi-user.target.wants/{UNIT}"] = (
+        f"/{hard_way_files.UNITS_DIRECTORY}/{UNIT}"
+    )
     values = f"Environment=NODE_NAME={machine.name}\nEnvironment=INTERNAL_IP={machine.address}\n"
-    made.add(f"{hard_way_files.UNITS_DIRECTORY}/{UNIT}.d/10-machine.conf", f"# What differs from machine to machine.\n[Service]\n{values}", 0o600)
+    made.add(
+        f"{hard_way_files.UNITS_DIRECTORY}/{UNIT}.d/10-machine.conf",
+        f"# What differs from machine to machine.\n[Service]\n{values}",
+        0o600,
+    )
     return made
 
 

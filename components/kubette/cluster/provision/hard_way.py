@@ -1,7 +1,9 @@
-"""The phases of `kubette up --style systemd`: the cluster that kubeadm would make, set up "the hard way", where every process is a unit.
+"""The phases of `kubette up --style systemd`: the cluster that kubeadm would make, set up "the hard way", where every
+process is a unit.
 
-What a reader of "Kubernetes The Hard Way" types is written on the machines before they have power (`hard_way_files`); then a first boot is a boot like any
-other: PID 1 starts the enabled units. Only the objects that live in the API are made when it answers.
+What a reader of "Kubernetes The Hard Way" types is written on the machines before they have power (`hard_way_files`);
+then a first boot is a boot like any other: PID 1 starts the enabled units. Only the objects that live in the API are
+made when it answers.
 """
 
 import asyncio
@@ -23,7 +25,9 @@ from kubette.kubeadm import cluster_api, images
 from kubette.machines import client, launch, spec
 from kubette.stdx import go_yaml
 
-LABELS = dict.fromkeys(("node-role.kubernetes.io/control-plane", "node.kubernetes.io/exclude-from-external-load-balancers"), "")
+LABELS = dict.fromkeys(
+    ("node-role.kubernetes.io/control-plane", "node.kubernetes.io/exclude-from-external-load-balancers"), ""
+)
 
 
 def unit_texts() -> dict[str, str]:
@@ -67,12 +71,17 @@ class HardWay(BringUp):
         units = unit_texts()
         encryption_key = secrets.token_bytes(32)
         for machine in self.cluster.machines:
-            tree = hard_way_files.tree(self.cluster, machine, pairs, units, kubeadm_config.audit_policy(), encryption_key)
+            tree = hard_way_files.tree(
+                self.cluster, machine, pairs, units, kubeadm_config.audit_policy(), encryption_key
+            )
             tree_writer.write(self._cluster_dir.machine_root(machine.name), tree)
         self._remember(initialized=True)
 
     def _put_programs(self) -> None:
-        """The programs where the units look for them; anew at each start, since our own may have moved. What a user has put there stays."""
+        """The programs where the units look for them; anew at each start, since our own may have moved.
+
+        What a user has put there stays.
+        """
         for machine in self.cluster.machines:
             root = self._cluster_dir.machine_root(machine.name)
             made = hard_way_files.Tree()
@@ -88,11 +97,17 @@ class HardWay(BringUp):
         try:
             asyncio.run(self._apply_objects())
         except rest.FAILURES as error:
-            raise PhaseError("kube-apiserver", f"cannot write the cluster's first objects: {error or type(error).__name__}", []) from error
+            raise PhaseError(
+                "kube-apiserver", f"cannot write the cluster's first objects: {error or type(error).__name__}", []
+            ) from error
         self._remember(joined=tuple(m.name for m in self.cluster.machines))
 
     async def _apply_objects(self) -> None:
-        coredns = {"image": images.coredns(self.cluster.kubernetes_version), "dns_domain": spec.DNS_DOMAIN, "dns_ip": spec.DNS_ADDRESS}
+        coredns = {
+            "image": images.coredns(self.cluster.kubernetes_version),
+            "dns_domain": spec.DNS_DOMAIN,
+            "dns_ip": spec.DNS_ADDRESS,
+        }
         addons = [addon(name, {}) for name in ("kube-apiserver-to-kubelet", "network-policies", "storage-class")]
         objects = [*addon("coredns", coredns), *(each for found in addons for each in found)]
         async with cluster_api.connect(self._cluster_dir.kubeconfig) as api:

@@ -1,8 +1,9 @@
 """Certificates of a cluster set up "the hard way": which there are, and their making.
 
-Subjects and uses are those of "Kubernetes The Hard Way": one certificate for all API servers, which is also what they show to kubelets (as the
-user `kubernetes`), one for all kube-proxies, one for each kubelet. Unlike there etcd has a CA of its own: with the cluster's, every kubelet's
-certificate would open etcd. And there is a front proxy, for aggregated APIs.
+Subjects and uses are those of "Kubernetes The Hard Way": one certificate for all API servers, which is also what they
+show to kubelets (as the user `kubernetes`), one for all kube-proxies, one for each kubelet. Unlike there etcd has a CA
+of its own: with the cluster's, every kubelet's certificate would open etcd. And there is a front proxy, for aggregated
+APIs.
 """
 
 import datetime
@@ -33,17 +34,27 @@ def leaves(cluster: spec.Cluster) -> list[pki.Leaf]:
         pki.Leaf("front-proxy-client", "front-proxy-ca", "front-proxy-client", client=True),
         pki.Leaf("service-accounts", "ca", "service-accounts", client=True),
         pki.Leaf("admin", "ca", "admin", ("system:masters",), client=True),
-        pki.Leaf("kube-controller-manager", "ca", "system:kube-controller-manager", ("system:kube-controller-manager",), client=True),
+        pki.Leaf(
+            "kube-controller-manager",
+            "ca",
+            "system:kube-controller-manager",
+            ("system:kube-controller-manager",),
+            client=True,
+        ),
         pki.Leaf("kube-scheduler", "ca", "system:kube-scheduler", ("system:kube-scheduler",), client=True),
         pki.Leaf("kube-proxy", "ca", "system:kube-proxy", ("system:node-proxier",), client=True),
     ]
     for machine in cluster.control_planes:
         sans = (machine.name, machine.address, *_EVERYWHERE)
-        found.append(pki.Leaf(f"etcd-server/{machine.name}", "etcd-ca", machine.name, client=True, server=True, sans=sans))
+        found.append(
+            pki.Leaf(f"etcd-server/{machine.name}", "etcd-ca", machine.name, client=True, server=True, sans=sans)
+        )
     for machine in cluster.machines:
         sans = (machine.name, machine.address, *_EVERYWHERE)
         user = f"system:node:{machine.name}"
-        found.append(pki.Leaf(f"kubelet/{machine.name}", "ca", user, ("system:nodes",), client=True, server=True, sans=sans))
+        found.append(
+            pki.Leaf(f"kubelet/{machine.name}", "ca", user, ("system:nodes",), client=True, server=True, sans=sans)
+        )
     return found
 
 
@@ -52,7 +63,9 @@ def issue(cluster: spec.Cluster, now: datetime.datetime) -> dict[str, tuple[byte
     wanted = leaves(cluster)
     keys = pki.new_keys(len(AUTHORITIES) + len(wanted))
     authorities = {stem: pki.new_authority(name, keys.pop(), now) for stem, name in AUTHORITIES.items()}
-    pairs = {stem: (pki.pem(authority.certificate), pki.key_pem(authority.key)) for stem, authority in authorities.items()}
+    pairs = {
+        stem: (pki.pem(authority.certificate), pki.key_pem(authority.key)) for stem, authority in authorities.items()
+    }
     for leaf, key in zip(wanted, keys, strict=True):
         pairs[leaf.stem] = (pki.pem(pki.sign(leaf, key, authorities[leaf.authority], now)), pki.key_pem(key))
     return pairs

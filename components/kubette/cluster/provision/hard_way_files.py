@@ -1,7 +1,8 @@
-"""Pure: what stands on the machines of a cluster set up "the hard way": units, certificates, kubeconfigs and configurations, by path.
+"""Pure: what stands on the machines of a cluster set up "the hard way": units, certificates, kubeconfigs and
+configurations, by path.
 
-The unit files (`systemd/hard-way/`) are the same on every machine. What differs stands beside each in a drop-in `10-machine.conf`, so that
-`systemctl cat` shows both.
+The unit files (`systemd/hard-way/`) are the same on every machine. What differs stands beside each in a drop-in
+`10-machine.conf`, so that `systemctl cat` shows both.
 """
 
 import base64
@@ -13,7 +14,12 @@ import yaml
 from kubette.kubeadm import kubeconfigs
 from kubette.machines import spec
 
-CONTROL_PLANE_UNITS = ("etcd.service", "kube-apiserver.service", "kube-controller-manager.service", "kube-scheduler.service")
+CONTROL_PLANE_UNITS = (
+    "etcd.service",
+    "kube-apiserver.service",
+    "kube-controller-manager.service",
+    "kube-scheduler.service",
+)
 NODE_UNITS = ("kubelet.service", "kube-proxy.service")
 UNITS_DIRECTORY = "etc/systemd/system"
 KUBERNETES = "var/lib/kubernetes"
@@ -50,8 +56,18 @@ def programs_of(machine: spec.Machine) -> list[str]:
     return [unit.removesuffix(".service") for unit in units_of(machine)]
 
 
-def tree(cluster: spec.Cluster, machine: spec.Machine, pairs: Pairs, units: dict[str, str], audit_policy: str, encryption_key: bytes) -> Tree:
-    """All that `machine` needs. `units` is unit name → text, `pairs` what `hard_way_certificates.issue` made; the key is that of the whole cluster."""
+def tree(
+    cluster: spec.Cluster,
+    machine: spec.Machine,
+    pairs: Pairs,
+    units: dict[str, str],
+    audit_policy: str,
+    encryption_key: bytes,
+) -> Tree:
+    """All that `machine` needs.
+
+    `units` is unit name → text, `pairs` what `hard_way_certificates.issue` made; the key is that of the whole cluster.
+    """
     made = Tree()
     for unit in units_of(machine):
         made.add(f"{UNITS_DIRECTORY}/{unit}", units[unit].replace(spec.POD_NETWORK, cluster.pod_network), 0o600)
@@ -68,7 +84,11 @@ def tree(cluster: spec.Cluster, machine: spec.Machine, pairs: Pairs, units: dict
 
 def _environment(made: Tree, unit: str, values: dict[str, str]) -> None:
     lines = "".join(f"Environment={name}={value}\n" for name, value in values.items())
-    made.add(f"{UNITS_DIRECTORY}/{unit}.d/10-machine.conf", f"# What differs from machine to machine.\n[Service]\n{lines}", 0o600)
+    made.add(
+        f"{UNITS_DIRECTORY}/{unit}.d/10-machine.conf",
+        f"# What differs from machine to machine.\n[Service]\n{lines}",
+        0o600,
+    )
 
 
 def _kubeconfig(server: str, user: str, pairs: Pairs, stem: str) -> dict[str, Any]:
@@ -81,8 +101,14 @@ def _control_plane(made: Tree, cluster: spec.Cluster, machine: spec.Machine, pai
     others = [m.address for m in cluster.control_planes if m != machine]
     etcd_servers = ",".join(f"https://{address}:2379" for address in ("127.0.0.1", *others))
     # Not ETCD_…: those names are etcd's own flags.
-    _environment(made, "etcd.service", {"NODE_NAME": machine.name, "INTERNAL_IP": machine.address, "INITIAL_CLUSTER": members})
-    _environment(made, "kube-apiserver.service", {"INTERNAL_IP": machine.address, "ETCD_SERVERS": etcd_servers, "API_SERVERS": str(len(others) + 1)})
+    _environment(
+        made, "etcd.service", {"NODE_NAME": machine.name, "INTERNAL_IP": machine.address, "INITIAL_CLUSTER": members}
+    )
+    _environment(
+        made,
+        "kube-apiserver.service",
+        {"INTERNAL_IP": machine.address, "ETCD_SERVERS": etcd_servers, "API_SERVERS": str(len(others) + 1)},
+    )
     made.add_pair("etc/etcd/ca", pairs["etcd-ca"])
     made.add_pair("etc/etcd/etcd-server", pairs[f"etcd-server/{machine.name}"])
     made.add(f"{KUBERNETES}/etcd-ca.crt", pairs["etcd-ca"][0])
@@ -90,7 +116,11 @@ def _control_plane(made: Tree, cluster: spec.Cluster, machine: spec.Machine, pai
     for stem in ("ca", "kube-api-server", "service-accounts", "etcd-client", "front-proxy-client"):
         made.add_pair(f"{KUBERNETES}/{stem}", pairs[stem])
     for component in ("kube-controller-manager", "kube-scheduler"):
-        made.add_yaml(f"{KUBERNETES}/{component}.kubeconfig", _kubeconfig(LOCAL_API, f"system:{component}", pairs, component), 0o600)
+        made.add_yaml(
+            f"{KUBERNETES}/{component}.kubeconfig",
+            _kubeconfig(LOCAL_API, f"system:{component}", pairs, component),
+            0o600,
+        )
     made.add_yaml(cluster.admin_kubeconfig, _kubeconfig(cluster.endpoint, "admin", pairs, "admin"), 0o600)
     made.links["root/.kube/config"] = f"/{cluster.admin_kubeconfig}"
     made.add_yaml("etc/kubernetes/config/kube-scheduler.yaml", scheduler_configuration())
@@ -100,9 +130,13 @@ def _node(made: Tree, cluster: spec.Cluster, machine: spec.Machine, pairs: Pairs
     made.add("var/lib/kubelet/ca.crt", pairs["ca"][0])
     own = f"kubelet/{machine.name}"
     made.add_pair("var/lib/kubelet/kubelet", pairs[own])
-    made.add_yaml("var/lib/kubelet/kubeconfig", _kubeconfig(cluster.endpoint, f"system:node:{machine.name}", pairs, own), 0o600)
+    made.add_yaml(
+        "var/lib/kubelet/kubeconfig", _kubeconfig(cluster.endpoint, f"system:node:{machine.name}", pairs, own), 0o600
+    )
     made.add_yaml("var/lib/kubelet/kubelet-config.yaml", kubelet_configuration(cluster, machine), 0o600)
-    made.add_yaml("var/lib/kube-proxy/kubeconfig", _kubeconfig(cluster.endpoint, "system:kube-proxy", pairs, "kube-proxy"), 0o600)
+    made.add_yaml(
+        "var/lib/kube-proxy/kubeconfig", _kubeconfig(cluster.endpoint, "system:kube-proxy", pairs, "kube-proxy"), 0o600
+    )
     made.add_yaml("var/lib/kube-proxy/kube-proxy-config.yaml", proxy_configuration(cluster))
 
 
@@ -128,7 +162,9 @@ def scheduler_configuration() -> dict[str, Any]:
 
 
 def kubelet_configuration(cluster: spec.Cluster, machine: spec.Machine) -> dict[str, Any]:
-    """Control planes take no pods but those that tolerate them, as on a kubeadm cluster; unless there are no workers."""
+    """Control planes take no pods but those that tolerate them, as on a kubeadm cluster;
+    unless there are no workers.
+    """
     taints = {"registerWithTaints": [TAINT]} if machine.role == "control-plane" and cluster.workers else {}
     return {
         "kind": "KubeletConfiguration",

@@ -1,4 +1,6 @@
-"""The last phase of `kubette up --hollow-nodes`: a unit on the first control plane plays the nodes, under an identity of its own."""
+"""The last phase of `kubette up --hollow-nodes`: a unit on the first control plane plays the nodes, under an identity
+of its own.
+"""
 
 import asyncio
 import contextlib
@@ -50,7 +52,9 @@ def read(cluster_dir: layout.Layout, cluster: spec.Cluster, path: str) -> Wanted
     path = path or (str(kept) if cluster.hollow_nodes and kept.exists() else "")
     try:
         file = config_file.read_bytes(path) if path else b""
-        return Wanted(file, hollow_nodes.plan(config_file.parse_document(file, path, strict=True), cluster.hollow_nodes))
+        return Wanted(
+            file, hollow_nodes.plan(config_file.parse_document(file, path, strict=True), cluster.hollow_nodes)
+        )
     except config_file.ConfigFileError as error:
         raise CommandError(str(error)) from None
     except ShapeError as error:
@@ -78,7 +82,10 @@ def bring_up(cluster_dir: layout.Layout, cluster: spec.Cluster, wanted: Wanted, 
         if missing:
             raise PhaseError(
                 NAME,
-                f"{len(missing)} hollow nodes are not Ready, and no more became so in {STALL_S:.0f} s: {min(missing)}, …",
+                (
+                    f"{len(missing)} hollow nodes are not Ready, and no more became so in {STALL_S:.0f} s: "
+                    f"{min(missing)}, …"
+                ),
                 journal.tail(root, NAME),
             )
         if not count:
@@ -89,7 +96,9 @@ def _files(cluster_dir: layout.Layout, cluster: spec.Cluster, config: bytes) -> 
     machine = cluster.control_planes[0]
     made = hard_way_files.Tree()
     authority = pki.load_authority(
-        cluster_dir.machine_root(machine.name) / ("etc/kubernetes/pki" if cluster.style == "kubeadm" else hard_way_files.KUBERNETES), "ca"
+        cluster_dir.machine_root(machine.name)
+        / ("etc/kubernetes/pki" if cluster.style == "kubeadm" else hard_way_files.KUBERNETES),
+        "ca",
     )
     # By the group, priority and fairness treats their heartbeats as it does those of other nodes.
     leaf = pki.Leaf(NAME, "ca", USER, ("system:nodes",), client=True, server=True, sans=(machine.name, machine.address))
@@ -100,9 +109,16 @@ def _files(cluster_dir: layout.Layout, cluster: spec.Cluster, config: bytes) -> 
     made.add(f"{_FOLDER}/config.yaml", config)
     made.add(f"{_FOLDER}/ca.crt", ca)
     made.add_pair(f"{_FOLDER}/tls", pair)
-    made.add_yaml(f"{_FOLDER}/kubeconfig", kubeconfigs.with_certificate(f"https://{cluster.endpoint}", "kubernetes", USER, ca, *pair), 0o600)
+    made.add_yaml(
+        f"{_FOLDER}/kubeconfig",
+        kubeconfigs.with_certificate(f"https://{cluster.endpoint}", "kubernetes", USER, ca, *pair),
+        0o600,
+    )
     made.add(
-        _UNIT, Template((shipped_files.UNITS / NAME / f"{NAME}.service").read_text()).substitute(NODES=cluster.hollow_nodes, ADDRESS=machine.address)
+        _UNIT,
+        Template((shipped_files.UNITS / NAME / f"{NAME}.service").read_text()).substitute(
+            NODES=cluster.hollow_nodes, ADDRESS=machine.address
+        ),
     )
     return made
 
@@ -112,12 +128,20 @@ def _systemctl(cluster_dir: layout.Layout, machine: spec.Machine, *commands: lis
         pid = next(one["pid"] for one in control.status()["machines"] if one["name"] == machine.name)
     with Batch() as batch:
         for words in commands:
-            batch.start(machine.name, pid, f"systemctl {words[0]}", ["systemctl", *words], cluster_dir.root / "logs" / "up.log")
+            batch.start(
+                machine.name, pid, f"systemctl {words[0]}", ["systemctl", *words], cluster_dir.root / "logs" / "up.log"
+            )
             batch.wait_all()
 
 
 async def _prepare(cluster_dir: layout.Layout) -> None:
-    patch = {"spec": {"template": {"spec": {"affinity": {"nodeAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": _ON_MACHINES}}}}}}
+    patch = {
+        "spec": {
+            "template": {
+                "spec": {"affinity": {"nodeAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": _ON_MACHINES}}}
+            }
+        }
+    }
     async with cluster_api.connect(cluster_dir.kubeconfig) as api:
         for body in hard_way.addon(NAME, {"user": USER}):
             await cluster_api.ensure(api, body)

@@ -1,4 +1,6 @@
-"""What `kubette up` tells kubeadm in a file, because flags cannot say it: audit logs of the API servers, kubelets on a shared disk, etcd elsewhere."""
+"""What `kubette up` tells kubeadm in a file, because flags cannot say it: audit logs of the API servers, kubelets on a
+shared disk, etcd elsewhere.
+"""
 
 from typing import Any
 
@@ -37,8 +39,12 @@ def _registration(cluster: spec.Cluster, machine: spec.Machine) -> dict[str, Any
     return {"name": machine.name, **({} if cluster.workers else {"taints": []})}
 
 
-def join_configuration(cluster: spec.Cluster, machine: spec.Machine, token: str, pin: str, certificate_key: str) -> dict[str, Any]:
-    """JoinConfiguration for a further control plane of a cluster without workers: no flag of `kubeadm join` speaks of taints."""
+def join_configuration(
+    cluster: spec.Cluster, machine: spec.Machine, token: str, pin: str, certificate_key: str
+) -> dict[str, Any]:
+    """JoinConfiguration for a further control plane of a cluster without workers: no flag of `kubeadm join` speaks of
+    taints.
+    """
     return {
         "apiVersion": _version(cluster),
         "kind": "JoinConfiguration",
@@ -67,10 +73,23 @@ def configuration(cluster: spec.Cluster, token: str, certificate_key: str) -> li
         "networking": {"podSubnet": cluster.pod_network},
         "apiServer": {
             "certSANs": ["127.0.0.1", "localhost", spec.LOAD_BALANCER_ADDRESS],
-            "extraArgs": AUDIT_FLAGS if is_old else [{"name": name, "value": value} for name, value in AUDIT_FLAGS.items()],
+            "extraArgs": AUDIT_FLAGS
+            if is_old
+            else [{"name": name, "value": value} for name, value in AUDIT_FLAGS.items()],
             "extraVolumes": [
-                {"name": "audit-policy", "hostPath": f"/{AUDIT_POLICY}", "mountPath": f"/{AUDIT_POLICY}", "readOnly": True, "pathType": "File"},
-                {"name": "audit-logs", "hostPath": f"/{AUDIT_LOGS}", "mountPath": f"/{AUDIT_LOGS}", "pathType": "DirectoryOrCreate"},
+                {
+                    "name": "audit-policy",
+                    "hostPath": f"/{AUDIT_POLICY}",
+                    "mountPath": f"/{AUDIT_POLICY}",
+                    "readOnly": True,
+                    "pathType": "File",
+                },
+                {
+                    "name": "audit-logs",
+                    "hostPath": f"/{AUDIT_LOGS}",
+                    "mountPath": f"/{AUDIT_LOGS}",
+                    "pathType": "DirectoryOrCreate",
+                },
             ],
         },
     }
@@ -80,6 +99,11 @@ def configuration(cluster: spec.Cluster, token: str, certificate_key: str) -> li
         init["certificateKey"] = certificate_key
         document["controlPlaneEndpoint"] = cluster.endpoint
     kubelet = {"apiVersion": "kubelet.config.k8s.io/v1beta1", "kind": "KubeletConfiguration", **spec.DISK_IS_SHARED}
-    # Upstream's kube-proxy would size the kernel's table of connections, which is the host's; in a pod it sees past the machine's files for that.
-    proxy = {"apiVersion": "kubeproxy.config.k8s.io/v1alpha1", "kind": "KubeProxyConfiguration", "conntrack": {"maxPerCore": 0}}
+    # Upstream's kube-proxy would size the kernel's table of connections, which is the host's; in a pod it sees past the
+    # machine's files for that.
+    proxy = {
+        "apiVersion": "kubeproxy.config.k8s.io/v1alpha1",
+        "kind": "KubeProxyConfiguration",
+        "conntrack": {"maxPerCore": 0},
+    }
     return [init, document, kubelet, *([proxy] if cluster.has_containerd else [])]

@@ -1,4 +1,7 @@
-"""The leases of leaders that went down with their machines. A candidate has to wait until such a one has run out; whoever gave the machines power knows at once."""
+"""The leases of leaders that went down with their machines.
+
+A candidate has to wait until such a one has run out; whoever gave the machines power knows at once.
+"""
 
 import asyncio
 import contextlib
@@ -18,7 +21,11 @@ def is_orphaned(lease: dict[str, Any], started: Mapping[str, float]) -> bool:
     """Its holder (`machine_uuid`) last renewed it before that machine started."""
     spec = lease.get("spec") or {}
     since = started.get(str(spec.get("holderIdentity") or "").partition("_")[0])
-    return since is not None and "renewTime" in spec and datetime.datetime.fromisoformat(spec["renewTime"]).timestamp() < since
+    return (
+        since is not None
+        and "renewTime" in spec
+        and datetime.datetime.fromisoformat(spec["renewTime"]).timestamp() < since
+    )
 
 
 def release(kubeconfig: Path, started: Mapping[str, float]) -> None:

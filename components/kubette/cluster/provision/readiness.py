@@ -1,4 +1,5 @@
-"""Waiting for a cluster: until its API answers, and until every node is Ready *now* (a node that lost power still says Ready for a while).
+"""Waiting for a cluster: until its API answers, and until every node is Ready *now* (a node that lost power still says
+Ready for a while).
 
 The limits stretch while one of the given processes is working: see `stdx.patience`.
 """
@@ -44,7 +45,9 @@ def is_ready(node: dict[str, Any] | None, lease: dict[str, Any] | None, since: f
     return bool(renewed) and datetime.datetime.fromisoformat(str(renewed)).timestamp() >= since
 
 
-async def _wait_nodes(kubeconfig: Path, since: dict[str, float], timeout_s: float, processes: patience.Processes) -> list[str]:
+async def _wait_nodes(
+    kubeconfig: Path, since: dict[str, float], timeout_s: float, processes: patience.Processes
+) -> list[str]:
     changed = asyncio.Event()
     nodes = _Mirror(changed.set)
     leases = _Mirror(changed.set)
@@ -65,15 +68,22 @@ async def _wait_nodes(kubeconfig: Path, since: dict[str, float], timeout_s: floa
         return waiting()
 
 
-def wait_nodes(kubeconfig: Path, since: dict[str, float], timeout_s: float, processes: patience.Processes = tuple) -> list[str]:
-    """Wait until every node named in `since` is Ready and has been alive since then; returns those that are not in time."""
+def wait_nodes(
+    kubeconfig: Path, since: dict[str, float], timeout_s: float, processes: patience.Processes = tuple
+) -> list[str]:
+    """Wait until every node named in `since` is Ready and has been alive since then; returns those that are not in
+    time.
+    """
     return asyncio.run(_wait_nodes(kubeconfig, since, timeout_s, processes))
 
 
 async def _wait_api(kubeconfig: Path, timeout_s: float, processes: patience.Processes) -> str:
     last = "no answer"
     try:
-        async with patience.timeout(timeout_s, processes), rest.Client(from_file(str(kubeconfig)), user_agent="kubette", timeout_s=5.0) as api:
+        async with (
+            patience.timeout(timeout_s, processes),
+            rest.Client(from_file(str(kubeconfig)), user_agent="kubette", timeout_s=5.0) as api,
+        ):
             while True:
                 try:
                     await api.list(resources.NODES, limit=1)

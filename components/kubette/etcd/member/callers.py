@@ -1,4 +1,6 @@
-"""Who makes the call under way, and whether they may: tokens and certificates against the replicated users and roles."""
+"""Who makes the call under way, and whether they may:
+tokens and certificates against the replicated users and roles.
+"""
 
 import asyncio
 from collections.abc import Callable
@@ -34,26 +36,39 @@ class Callers:
     def identify(self, credentials: Credentials) -> "asyncio.Future[None] | None":
         """What the task of this call, and the tasks it starts, come with; `Credentials()` is nobody's.
 
-        Returns what the call has to wait for where the token may be so new that this member has yet to apply, or to hear of, the entry which made it.
+        Returns what the call has to wait for where the token may be so new that this member has yet to apply, or to
+        hear of, the entry which made it.
         """
         self._credentials.set(credentials)
         token = credentials.token.removeprefix("Bearer ")
-        if not token or not self._state.auth.enabled or self.jwt is not None or token == self._false_token or not self._may_be_new(token):
+        if (
+            not token
+            or not self._state.auth.enabled
+            or self.jwt is not None
+            or token == self._false_token
+            or not self._may_be_new(token)
+        ):
             return None
         caught_up = self._linearizable()
         caught_up.add_done_callback(lambda done: self._judge(token, done))
         return caught_up
 
     def _may_be_new(self, token: str) -> bool:
-        return self._state.auth.made_at(token) >= self._state.applied_index  # members of 3.5.4 and later name the entry before
+        # members of 3.5.4 and later name the entry before
+        return self._state.auth.made_at(token) >= self._state.applied_index
 
     def _judge(self, token: str, caught_up: "asyncio.Future[None]") -> None:
-        """What is still not known was made by nobody, or by a cluster before this one: the call, which is about to come back, does not wait again."""
+        """What is still not known was made by nobody, or by a cluster before this one: the call, which is about to come
+        back, does not wait again.
+        """
         if not caught_up.cancelled() and caught_up.exception() is None and self._may_be_new(token):
             self._false_token = token
 
     def current(self) -> Caller | None:
-        """Who makes the call under way; None when nobody said. Raises RpcError for a token that is not valid (any more)."""
+        """Who makes the call under way; None when nobody said.
+
+        Raises RpcError for a token that is not valid (any more).
+        """
         credentials = self._credentials.get()
         auth = self._state.auth
         if credentials is None or not auth.enabled:

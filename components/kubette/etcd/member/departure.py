@@ -36,12 +36,17 @@ class Departure:
     async def wait(self) -> None:
         """Returns when this member has been removed, and may go.
 
-        The last of two needs the vote of the other until it knows that the change is decided. Upstream's members go after a second, whether it does or not.
+        The last of two needs the vote of the other until it knows that the change is decided. Upstream's members go
+        after a second, whether it does or not.
         """
         await self.removed.wait()
         await asyncio.sleep(REMOVED_DELAY_S)
         others = [voter for voter in self._state.membership.voters() if voter.id != self._member_id]
         if len(others) == 1 and not self.dismissed.is_set():
             urls = ",".join(others[0].peer_urls)
-            log.warning("removed from the cluster; waiting until its last voter knows", last_voter=f"{others[0].id:x}", peer_urls=urls)
+            log.warning(
+                "removed from the cluster; waiting until its last voter knows",
+                last_voter=f"{others[0].id:x}",
+                peer_urls=urls,
+            )
             await self.dismissed.wait()

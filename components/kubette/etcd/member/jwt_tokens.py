@@ -1,6 +1,8 @@
-"""`--auth-token=jwt,…`: tokens that carry their user and auth revision, signed; any member that has the public key believes them.
+"""`--auth-token=jwt,…`: tokens that carry their user and auth revision, signed; any member that has the public key
+believes them.
 
-Options, as upstream's: `sign-method` (needed), `pub-key` (a file; the secret for HMAC is `priv-key`), `priv-key`, `ttl`.
+Options, as upstream's: `sign-method` (needed), `pub-key` (a file; the secret for HMAC is `priv-key`), `priv-key`,
+`ttl`.
 """
 
 from pathlib import Path
@@ -10,7 +12,21 @@ from kubette.etcd.state.auth import Caller
 from kubette.etcd_api import errors
 from kubette.stdx.clock import Clock
 
-_METHODS = ("RS256", "RS384", "RS512", "PS256", "PS384", "PS512", "ES256", "ES384", "ES512", "HS256", "HS384", "HS512", "EdDSA")
+_METHODS = (
+    "RS256",
+    "RS384",
+    "RS512",
+    "PS256",
+    "PS384",
+    "PS512",
+    "ES256",
+    "ES384",
+    "ES512",
+    "HS256",
+    "HS384",
+    "HS512",
+    "EdDSA",
+)
 _OPTIONS = {"sign-method", "pub-key", "priv-key", "ttl"}
 _TTL_S = 300.0
 
@@ -40,7 +56,9 @@ class JwtTokens:
 
         try:
             # The library would judge the expiry by the kernel's clock.
-            claims = jwt.decode(token, self._public_key, algorithms=[self._method], options={"require": ["exp"], "verify_exp": False})
+            claims = jwt.decode(
+                token, self._public_key, algorithms=[self._method], options={"require": ["exp"], "verify_exp": False}
+            )
             if int(claims["exp"]) <= self._clock.wall():
                 raise jwt.ExpiredSignatureError
             return Caller(str(claims["username"]), int(claims["revision"]))

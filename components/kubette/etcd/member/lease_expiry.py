@@ -1,4 +1,6 @@
-"""What the leader alone does about time: it proposes the end of leases, and of keys of the v2 store, whose time is over."""
+"""What the leader alone does about time: it proposes the end of leases, and of keys of the v2 store, whose time is
+over.
+"""
 
 import asyncio
 
@@ -41,7 +43,10 @@ class LeaseExpirer:
         self._state.lessor.demote()
 
     def follow_cluster_clock(self) -> None:
-        """Take off the leases what that clock has gained. Called now and then, and before a lease's time begins or is told."""
+        """Take off the leases what that clock has gained.
+
+        Called now and then, and before a lease's time begins or is told.
+        """
         lead_s = cluster_time.lead_s()
         if lead_s - self._lead_s >= SKIP_S_MIN:
             self._state.lessor.skip(lead_s - self._lead_s, cluster_time.SILENCE_S_MIN)
@@ -57,7 +62,9 @@ class LeaseExpirer:
                 for lease_id in self._state.lessor.expired(now, LEASE_REVOKE_BATCH):
                     try:
                         # Never by way of another leader, which has extended the lease: none ends before its time.
-                        future = self._proposals.propose(9, int_field(1, lease_id), as_root=True, as_leader_of=self._term_led)
+                        future = self._proposals.propose(
+                            9, int_field(1, lease_id), as_root=True, as_leader_of=self._term_led
+                        )
                     except RpcError:
                         break
                     self.expired += 1
@@ -75,7 +82,9 @@ class LeaseExpirer:
         now = int(self._clock.wall() * 1e9)
         if self._is_leader and due and due <= now:
             try:
-                self._proposals.propose(2, V2Request(Method="SYNC", Time=now).SerializeToString()).add_done_callback(unawaited)
+                self._proposals.propose(2, V2Request(Method="SYNC", Time=now).SerializeToString()).add_done_callback(
+                    unawaited
+                )
             except RpcError as error:
                 log.v(1, "Could not expire keys of the v2 store yet", err=error)
 

@@ -1,4 +1,6 @@
-"""Reads that see everything acknowledged before they came: one round of heartbeats serves all that came before it began (diss. §6.4, ReadIndex)."""
+"""Reads that see everything acknowledged before they came: one round of heartbeats serves all that came before it began
+(diss. §6.4, ReadIndex).
+"""
 
 import asyncio
 import heapq
@@ -16,10 +18,19 @@ _Read = tuple[float, "asyncio.Future[None]"]  # when it came, and who waits for 
 
 
 class LinearizableReads:
-    """Those of one member. `ask` takes a context to Raft, whose response comes to `indexed`; `timeout_s` is what a read waits at most."""
+    """Those of one member.
+
+    `ask` takes a context to Raft, whose response comes to `indexed`; `timeout_s` is what a read waits at most.
+    """
 
     def __init__(
-        self, state: State, clock: Clock, measures: Measures, timeout_s: float, new_id: Callable[[], int], ask: Callable[[bytes], None]
+        self,
+        state: State,
+        clock: Clock,
+        measures: Measures,
+        timeout_s: float,
+        new_id: Callable[[], int],
+        ask: Callable[[bytes], None],
     ) -> None:
         self._state = state
         self._clock = clock

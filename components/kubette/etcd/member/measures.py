@@ -1,4 +1,6 @@
-"""What is measured where it happens: the histograms and counters that `/metrics` shows and that no state can tell afterwards."""
+"""What is measured where it happens: the histograms and counters that `/metrics` shows and that no state can tell
+afterwards.
+"""
 
 from collections import Counter as Tally
 from collections.abc import Callable, Iterator
@@ -16,16 +18,36 @@ _SHORT = _doubling(0.001, 14)
 _HISTOGRAMS = (
     ("wal_fsync", "etcd_disk_wal_fsync_duration_seconds", "The latency distributions of fsync called by WAL.", _SHORT),
     ("wal_write", "etcd_disk_wal_write_duration_seconds", "The latency distributions of write called by WAL.", _SHORT),
-    ("commit", "etcd_disk_backend_commit_duration_seconds", "The latency distributions of commit called by backend.", _SHORT),
+    (
+        "commit",
+        "etcd_disk_backend_commit_duration_seconds",
+        "The latency distributions of commit called by backend.",
+        _SHORT,
+    ),
     (
         "commit_write",
         "etcd_debugging_disk_backend_commit_write_duration_seconds",
         "The latency distributions of commit.write called by bboltdb backend.",
         _SHORT,
     ),
-    ("defragment", "etcd_disk_backend_defrag_duration_seconds", "The latency distribution of backend defragmentation.", _doubling(0.1, 13)),
-    ("backup", "etcd_disk_backend_snapshot_duration_seconds", "The latency distribution of backend snapshots.", _doubling(0.01, 17)),
-    ("snap_save", "etcd_debugging_snap_save_total_duration_seconds", "The total latency distributions of save called by snapshot.", _SHORT),
+    (
+        "defragment",
+        "etcd_disk_backend_defrag_duration_seconds",
+        "The latency distribution of backend defragmentation.",
+        _doubling(0.1, 13),
+    ),
+    (
+        "backup",
+        "etcd_disk_backend_snapshot_duration_seconds",
+        "The latency distribution of backend snapshots.",
+        _doubling(0.01, 17),
+    ),
+    (
+        "snap_save",
+        "etcd_debugging_snap_save_total_duration_seconds",
+        "The total latency distributions of save called by snapshot.",
+        _SHORT,
+    ),
     (
         "snap_marshal",
         "etcd_debugging_snap_save_marshalling_duration_seconds",
@@ -33,10 +55,30 @@ _HISTOGRAMS = (
         _SHORT,
     ),
     ("snap_fsync", "etcd_snap_fsync_duration_seconds", "The latency distributions of fsync called by snap.", _SHORT),
-    ("received_fsync", "etcd_snap_db_fsync_duration_seconds", "The latency distributions of fsyncing .snap.db file", _SHORT),
-    ("received_save", "etcd_snap_db_save_total_duration_seconds", "The total latency distributions of v3 snapshot save", _doubling(0.1, 10)),
-    ("hash", "etcd_mvcc_hash_duration_seconds", "The latency distribution of storage hash operation.", _doubling(0.01, 15)),
-    ("hash_revision", "etcd_mvcc_hash_rev_duration_seconds", "The latency distribution of storage hash by revision operation.", _doubling(0.01, 15)),
+    (
+        "received_fsync",
+        "etcd_snap_db_fsync_duration_seconds",
+        "The latency distributions of fsyncing .snap.db file",
+        _SHORT,
+    ),
+    (
+        "received_save",
+        "etcd_snap_db_save_total_duration_seconds",
+        "The total latency distributions of v3 snapshot save",
+        _doubling(0.1, 10),
+    ),
+    (
+        "hash",
+        "etcd_mvcc_hash_duration_seconds",
+        "The latency distribution of storage hash operation.",
+        _doubling(0.01, 15),
+    ),
+    (
+        "hash_revision",
+        "etcd_mvcc_hash_rev_duration_seconds",
+        "The latency distribution of storage hash by revision operation.",
+        _doubling(0.01, 15),
+    ),
     ("lease_ttl", "etcd_debugging_lease_ttl_total", "Bucketed histogram of lease TTLs.", _doubling(1.0, 24)),
 )
 _MILLISECONDS = (
@@ -66,11 +108,16 @@ class Measures:
 
     def __init__(self, monotonic: Callable[[], float]) -> None:
         self._monotonic = monotonic
-        self.histograms = {short: Histogram(name, help_text, buckets=buckets) for short, name, help_text, buckets in (*_HISTOGRAMS, *_MILLISECONDS)}
+        self.histograms = {
+            short: Histogram(name, help_text, buckets=buckets)
+            for short, name, help_text, buckets in (*_HISTOGRAMS, *_MILLISECONDS)
+        }
         buckets = _doubling(0.0001, 20)
         help_text = "The latency distributions of v2 apply called by backend."  # of v3's too
         self.applies = Histogram("etcd_server_apply_duration_seconds", help_text, ("version", "op", "success"), buckets)
-        self.ranges = Histogram("etcd_server_range_duration_seconds", "The latency distributions of txn.Range", ("success",), buckets)
+        self.ranges = Histogram(
+            "etcd_server_range_duration_seconds", "The latency distributions of txn.Range", ("success",), buckets
+        )
         self.failed_promotions: Tally[str] = Tally()  # by their reasons
         self.counts: Tally[str] = Tally()
 

@@ -19,7 +19,8 @@ from kubette.etcd_api.rpc_pb2 import AlarmRequest
 from kubette.raft.messages import EntryType, ProposalDropped
 from kubette.stdx.clock import Clock
 
-MAX_GAP = 5000  # entries waiting to be applied, beyond which requests are refused (upstream's maxGapBetweenApplyAndCommitIndex)
+# entries waiting to be applied, beyond which requests are refused (upstream's maxGapBetweenApplyAndCommitIndex)
+MAX_GAP = 5000
 MAX_QUEUED_BYTES = 64 << 20  # of requests that wait to be proposed: there is no leader, or the disk is slow
 _HEADER_TAG = varint(100 << 3 | 2)
 
@@ -30,7 +31,14 @@ class Proposals:
     raft: RaftLoop
 
     def __init__(
-        self, member_id: int, state: State, limits: Limits, clock: Clock, callers: Callers, has_leader: Callable[[], bool], rng: random.Random | None
+        self,
+        member_id: int,
+        state: State,
+        limits: Limits,
+        clock: Clock,
+        callers: Callers,
+        has_leader: Callable[[], bool],
+        rng: random.Random | None,
     ) -> None:
         self._member_id = member_id
         self._state = state
@@ -49,14 +57,21 @@ class Proposals:
         """Requests that wait for their response from the log."""
         return len(self._waiting)
 
-    def propose(self, number: int, body: bytes, as_root: bool = False, as_leader_of: int = 0) -> "asyncio.Future[bytes]":
-        """Put a request (field `number` of InternalRaftRequest, encoded) into the log; the future is its response, applied. Raises RpcError.
+    def propose(
+        self, number: int, body: bytes, as_root: bool = False, as_leader_of: int = 0
+    ) -> "asyncio.Future[bytes]":
+        """Put a request (field `number` of InternalRaftRequest, encoded) into the log; the future is its response,
+        applied. Raises RpcError.
 
         With `as_leader_of` a term it is void once this member leads no more in that term.
         """
         if len(body) > self._limits.max_request_bytes:
             raise errors.error(errors.REQUEST_TOO_LARGE)
-        if self.raft.node.committed > self._state.applied_index + MAX_GAP or self.raft.queued > MAX_GAP or self.raft.queued_bytes > MAX_QUEUED_BYTES:
+        if (
+            self.raft.node.committed > self._state.applied_index + MAX_GAP
+            or self.raft.queued > MAX_GAP
+            or self.raft.queued_bytes > MAX_QUEUED_BYTES
+        ):
             raise errors.error(errors.TOO_MANY_REQUESTS)
         request_id = self.next_id()
         header = int_field(1, request_id)
@@ -81,7 +96,10 @@ class Proposals:
         raise errors.error(errors.NO_SPACE)
 
     def propose_message(self, number: int, kind: type[Message], body: bytes) -> "asyncio.Future[bytes]":
-        """The same for a request that came encoded and goes on so: what cannot be read must not get into the log. Raises DecodeError as well."""
+        """The same for a request that came encoded and goes on so: what cannot be read must not get into the log.
+
+        Raises DecodeError as well.
+        """
         kind.FromString(body)
         return self.propose(number, body)
 
@@ -114,9 +132,11 @@ class Proposals:
             self._proposed.popleft()
 
     def fail_lost(self, term: int) -> None:
-        """The first entry of `term` is applied: what went to an earlier leader and is not applied by now is lost with it.
+        """The first entry of `term` is applied: what went to an earlier leader and is not applied by now is lost with
+        it.
 
-        Or nearly so (a deposed leader may pass it on): the error is not definite. Upstream lets the client wait for its timeout.
+        Or nearly so (a deposed leader may pass it on): the error is not definite. Upstream lets the client wait for its
+        timeout.
         """
         while self._proposed and self._proposed[0][0] < term:
             for request_id in self._proposed.popleft()[1]:

@@ -1,7 +1,8 @@
 """The one loop that drives Raft: tick, step, propose; then persist, send, apply, advance, in this order.
 
-Everything that waits for the disk waits here, and only here: while one batch is being synced, the one before it is applied and answered,
-and proposals and messages collect and make the next (group commit). Proposals wait while there is no leader; whoever made them times out.
+Everything that waits for the disk waits here, and only here: while one batch is being synced, the one before it is
+applied and answered, and proposals and messages collect and make the next (group commit). Proposals wait while there is
+no leader; whoever made them times out.
 """
 
 import asyncio
@@ -14,7 +15,16 @@ from typing import Any, Protocol, TypeVar
 from kubette.component_base import logs
 from kubette.etcd.storage.wal import Wal
 from kubette.raft.member import Role
-from kubette.raft.messages import Entry, EntryType, HardState, Message, MessageType, ProposalDropped, ReadState, Snapshot
+from kubette.raft.messages import (
+    Entry,
+    EntryType,
+    HardState,
+    Message,
+    MessageType,
+    ProposalDropped,
+    ReadState,
+    Snapshot,
+)
 from kubette.raft.node import Node
 
 log = logs.logger(__name__)
@@ -52,7 +62,14 @@ class Observer(Protocol):
 class RaftLoop:
     """Runs a node on a log. `send` hands messages to the transport and answers those it had to drop."""
 
-    def __init__(self, node: Node, wal: Wal, machine: StateMachine, send: Callable[[Sequence[Message]], Sequence[Message]], tick_s: float) -> None:
+    def __init__(
+        self,
+        node: Node,
+        wal: Wal,
+        machine: StateMachine,
+        send: Callable[[Sequence[Message]], Sequence[Message]],
+        tick_s: float,
+    ) -> None:
         self.node = node
         self._wal = wal
         self._machine = machine
@@ -76,8 +93,8 @@ class RaftLoop:
     def begin(self, advance_ticks: int) -> None:
         """Start right away: apply what is committed, and let the first election come soon.
 
-        A member that starts has waited long enough: its first election timeout is cut to the random part, and a single voter
-        needs none at all.
+        A member that starts has waited long enough: its first election timeout is cut to the random part, and a single
+        voter needs none at all.
         """
         self.node.advance_election(max(0, advance_ticks - 1))
         self._campaign_alone = True
@@ -94,7 +111,9 @@ class RaftLoop:
         return self._queued_bytes
 
     def propose(self, request_id: int, data: bytes, as_leader_of: int = 0) -> None:
-        """What a leader decided (`as_leader_of` its term) is for this member alone to append, in that term: else it is dropped, not passed on."""
+        """What a leader decided (`as_leader_of` its term) is for this member alone to append, in that term: else it is
+        dropped, not passed on.
+        """
         self._proposals.append((request_id, data, as_leader_of))
         self._queued_bytes += len(data)
         self._wake.set()
@@ -117,7 +136,9 @@ class RaftLoop:
         self._after_input()
 
     def snapshot_saved(self, snapshot: Snapshot, compact_to: int, purge: Callable[[], None]) -> None:
-        """A snapshot is on disk: record it in the log, forget entries up to `compact_to`, then `purge` older snapshots (in a thread)."""
+        """A snapshot is on disk: record it in the log, forget entries up to `compact_to`, then `purge` older snapshots
+        (in a thread).
+        """
         self._finished_snapshot = (snapshot, compact_to, purge)
         self._wake.set()
 
@@ -157,11 +178,16 @@ class RaftLoop:
     def _watch_disk(self) -> None:
         """Once a tick: a leader that waits for its disk for two election timeouts makes room for another.
 
-        Its heartbeats do not wait, so nobody else would stand. Requests for votes do: it cannot lead again before the disk answers.
+        Its heartbeats do not wait, so nobody else would stand. Requests for votes do: it cannot lead again before the
+        disk answers.
         """
         self._disk_ticks += 1
         node = self.node
-        hangs = self._disk_work is not None and not self._disk_work.done() and self._disk_ticks > 2 * node.options.election_ticks
+        hangs = (
+            self._disk_work is not None
+            and not self._disk_work.done()
+            and self._disk_ticks > 2 * node.options.election_ticks
+        )
         if hangs and node.is_leader and not node.has_one_voter:
             log.warning(f"{node.options.id:x} stepped down to follower since its disk does not answer")
             node.step_down()
@@ -253,8 +279,9 @@ class RaftLoop:
             self._wal.save(ready.hard_state or self._deferred_state, ready.entries)
             self._deferred_state = None
             syncing = self._sync()
-            # What is committed and on disk already need not wait for what is only now being written. A change of the configuration does, and what
-            # follows it: whoever hears of it may ask for the next one at once, which Raft refuses until `advance`.
+            # What is committed and on disk already need not wait for what is only now being written. A change of the
+            # configuration does, and what follows it: whoever hears of it may ask for the next one at once, which Raft
+            # refuses until `advance`.
             durable = self.node.stable
             early = list(takewhile(lambda entry: entry.index <= durable and entry.type is EntryType.NORMAL, committed))
             self._apply(early)
@@ -286,7 +313,9 @@ class RaftLoop:
             self.observer.reached(stage, entries)
 
     def _sync(self) -> "asyncio.Future[tuple[float, float]]":
-        """Under way when this returns; done, with the times of writing and syncing, when everything saved so far is durable."""
+        """Under way when this returns; done, with the times of writing and syncing, when everything saved so far is
+        durable.
+        """
         return self._on_disk(self._timed_sync, asyncio.get_running_loop().time)
 
     def _on_disk(self, work: Callable[..., Result], *args: object) -> "asyncio.Future[Result]":

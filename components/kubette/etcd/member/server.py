@@ -78,7 +78,12 @@ class Server:
         self.proposals = Proposals(member_id, state, limits, clock, self.callers, lambda: bool(self.lead), rng)
         self.leases = LeaseExpirer(state, clock, self.proposals, election_s)
         self.reads = LinearizableReads(
-            state, clock, self.measures, limits.request_timeout_s, self.proposals.next_id, lambda context: self.raft.read_index(context)
+            state,
+            clock,
+            self.measures,
+            limits.request_timeout_s,
+            self.proposals.next_id,
+            lambda context: self.raft.read_index(context),
         )
         self.on_members_changed: list[Callable[[], None]] = []
         self.departure = Departure(member_id, state)
@@ -161,7 +166,10 @@ class Server:
         if took > self.limits.slow_apply_s:
             self.slow_applies += 1
             log.warning(
-                "apply request took too long", took=f"{took * 1000:.3f}ms", expected_duration=f"{self.limits.slow_apply_s:g}s", requests=len(entries)
+                "apply request took too long",
+                took=f"{took * 1000:.3f}ms",
+                expected_duration=f"{self.limits.slow_apply_s:g}s",
+                requests=len(entries),
             )
         self.snapshots.passed(entries[-1].index)
 
@@ -252,14 +260,20 @@ class Server:
     # Members
 
     async def publish(self, name: str, client_urls: Sequence[str]) -> None:
-        """Tell the cluster this member's name and client URLs, until it is heard (in the form that etcd 3.4 understands too)."""
+        """Tell the cluster this member's name and client URLs, until it is heard (in the form that etcd 3.4 understands
+        too).
+        """
         value = json.dumps({"name": name, "clientURLs": list(client_urls)}, separators=(",", ":"))
         request = V2Request(Method="PUT", Path=f"/0/members/{self.member_id:x}/attributes", Val=value)
         while True:
             try:
                 await self.proposals.propose(2, request.SerializeToString())
                 attributes = f"{{Name:{name} ClientURLs:[{' '.join(client_urls)}]}}"
-                log.info("published local member to cluster through raft", local_member_id=f"{self.member_id:x}", local_member_attributes=attributes)
+                log.info(
+                    "published local member to cluster through raft",
+                    local_member_id=f"{self.member_id:x}",
+                    local_member_attributes=attributes,
+                )
                 self.published.set()
                 return
             except RpcError as error:
@@ -269,7 +283,9 @@ class Server:
     async def set_downgrade(self, target: str) -> None:
         """Begin the way down to that version; without one, end it. Raises RpcError."""
         request = DowngradeInfoSetRequest(enabled=bool(target), ver=target)
-        await self.proposals.propose(InternalRaftRequest.DOWNGRADE_INFO_SET_FIELD_NUMBER, request.SerializeToString(), as_root=True)
+        await self.proposals.propose(
+            InternalRaftRequest.DOWNGRADE_INFO_SET_FIELD_NUMBER, request.SerializeToString(), as_root=True
+        )
 
     async def set_cluster_version(self, version: str) -> None:
         """Have all members work as that one. Raises RpcError."""

@@ -30,7 +30,16 @@ class Snapshots:
 
     raft: RaftLoop
 
-    def __init__(self, state: State, directory: Path, disk: Disk, limits: Limits, clock: Clock, measures: Measures, departure: Departure) -> None:
+    def __init__(
+        self,
+        state: State,
+        directory: Path,
+        disk: Disk,
+        limits: Limits,
+        clock: Clock,
+        measures: Measures,
+        departure: Departure,
+    ) -> None:
         self._state = state
         self._directory = directory
         self._disk = disk
@@ -52,7 +61,11 @@ class Snapshots:
         self.follow_downgrade()
 
     def follow_downgrade(self) -> None:
-        """The older program must find a database in its layout, and nothing to replay of the time before: that takes a snapshot. Called every tick or so."""
+        """The older program must find a database in its layout, and nothing to replay of the time before: that takes a
+        snapshot.
+
+        Called every tick or so.
+        """
         state = self._state
         if not state.downgrade or state.membership.version != state.downgrade:
             self._lowered_index = 0
@@ -68,11 +81,15 @@ class Snapshots:
 
     @property
     def is_replaying(self) -> bool:
-        """Whether the database is ahead of the log, as it may be after a start: the configuration and the v2 store are still those of an older index."""
+        """Whether the database is ahead of the log, as it may be after a start: the configuration and the v2 store are
+        still those of an older index.
+        """
         return self._state.applied_index > max(self._passed_index, self.raft.node.applied)
 
     def forget_log(self) -> None:
-        """Let the log begin anew, with what is applied now (or at the end of a snapshot that is being written or installed: ask again then)."""
+        """Let the log begin anew, with what is applied now (or at the end of a snapshot that is being written or
+        installed: ask again then).
+        """
         self._start(kept_entries=0)
 
     def _start(self, kept_entries: int) -> None:
@@ -95,11 +112,14 @@ class Snapshots:
                 # What the disk has lost, a second attempt would not find.
                 self.raft.fail(error)
             return
-        for short in ("commit", "commit_write", "snap_save", "snap_marshal"):  # the database is written with each snapshot, and only then
+        # the database is written with each snapshot, and only then
+        for short in ("commit", "commit_write", "snap_save", "snap_marshal"):
             self._measures.observe(short, self._clock.monotonic() - began)
         log.info("Saved snapshot", index=snapshot.index, term=snapshot.term)
         compact_to = max(snapshot.index - kept_entries, 0)
-        self.raft.snapshot_saved(snapshot, compact_to, lambda: snapshotter.purge(self._directory, self._limits.max_snapshots, self._disk))
+        self.raft.snapshot_saved(
+            snapshot, compact_to, lambda: snapshotter.purge(self._directory, self._limits.max_snapshots, self._disk)
+        )
 
     def capture(self) -> snapshotter.Image:
         """The state now, for a member that needs it. Raises ReplayingError."""

@@ -1,6 +1,7 @@
 """Pure: the revisions of one key, in generations.
 
-A generation begins when the key is created and ends with its tombstone. Example: put(1) put(2) tombstone(3) put(4) gives
+A generation begins when the key is created and ends with its tombstone. Example: put(1) put(2) tombstone(3) put(4)
+gives
 
     generations: [1, 2, 3(t)], [4]
 
@@ -9,8 +10,9 @@ A generation begins when the key is created and ends with its tombstone. Example
     compact(3) keeps the tombstone: a watch may start at 3       [3(t)], [4]
     compact(4) drops the first generation                        [4]
 
-Counterpart of etcd's keyIndex; unlike there the last generation is never empty: `ended` says that the key is gone. A key that was put once
-and never since, as most keys of a large store are, is known by that revision alone: an integer instead of four objects.
+Counterpart of etcd's keyIndex; unlike there the last generation is never empty: `ended` says that the key is gone. A
+key that was put once and never since, as most keys of a large store are, is known by that revision alone: an integer
+instead of four objects.
 """
 
 from bisect import bisect_right
@@ -19,7 +21,10 @@ from kubette.etcd.mvcc import revision
 
 
 class Generation:
-    """One life of a key. `version` counts its puts, also those compacted away; `created` is the revision of the first."""
+    """One life of a key.
+
+    `version` counts its puts, also those compacted away; `created` is the revision of the first.
+    """
 
     __slots__ = ("created", "ended", "revisions", "version")
 
@@ -56,7 +61,11 @@ class KeyIndex:
 
     def restore(self, at: int, created_main: int, version: int) -> None:
         """A put read back from disk, where earlier ones of its generation may be compacted away."""
-        if not self.generations or self.generations[-1].ended or revision.main_of(self.generations[-1].created) != created_main:
+        if (
+            not self.generations
+            or self.generations[-1].ended
+            or revision.main_of(self.generations[-1].created) != created_main
+        ):
             self.generations.append(Generation(revision.pack(created_main)))
         generation = self.generations[-1]
         generation.revisions.append(at)
@@ -69,7 +78,9 @@ class KeyIndex:
         generation.ended = True
 
     def get(self, before: int) -> int:
-        """The revision seen by a read of everything below packed revision `before`; 0 when the key did not exist then."""
+        """The revision seen by a read of everything below packed revision `before`;
+        0 when the key did not exist then.
+        """
         for generation in reversed(self.generations):
             revisions = generation.revisions
             if revisions[0] >= before:
@@ -127,4 +138,8 @@ def widened(known: Known) -> KeyIndex:
 def narrowed(index: KeyIndex) -> Known:
     """The revision alone where that says everything."""
     only = index.generations[0]
-    return only.revisions[0] if len(index.generations) == 1 and only.version == 1 and not only.ended and only.revisions else index
+    return (
+        only.revisions[0]
+        if len(index.generations) == 1 and only.version == 1 and not only.ended and only.revisions
+        else index
+    )

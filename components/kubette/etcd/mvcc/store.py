@@ -1,7 +1,8 @@
 """Pure: the multi-version store: every change gets a revision, reads may look at any revision that is not compacted.
 
-Records are encoded `mvccpb.KeyValue`s, made once at the put and shared by every response and event. A tombstone's record holds
-the key alone, as in etcd's files. The whole store is in memory; what makes it durable is elsewhere (log and snapshots).
+Records are encoded `mvccpb.KeyValue`s, made once at the put and shared by every response and event. A tombstone's
+record holds the key alone, as in etcd's files. The whole store is in memory; what makes it durable is elsewhere (log
+and snapshots).
 """
 
 from bisect import bisect_left
@@ -91,7 +92,9 @@ class Store:
         inside: Iterator[bytes] = self._keys.irange(key, range_end, inclusive=(True, False))
         return inside
 
-    def range(self, key: bytes, range_end: bytes = b"", at: int = 0, limit: int = 0, count_only: bool = False, latest: int = 0) -> RangeResult:
+    def range(
+        self, key: bytes, range_end: bytes = b"", at: int = 0, limit: int = 0, count_only: bool = False, latest: int = 0
+    ) -> RangeResult:
         """The records of a range at revision `at` (0: now). Raises CompactedError, FutureRevisionError.
 
         `latest` is the revision of what is live, where a transaction under way has changed something.
@@ -101,7 +104,9 @@ class Store:
         records = self._records
         if 0 < at < (latest or self.current):
             before = revision.end_of(at)
-            revisions = [found for name in self.keys_in(key, range_end) if (found := key_index.get(index[name], before))]
+            revisions = [
+                found for name in self.keys_in(key, range_end) if (found := key_index.get(index[name], before))
+            ]
         elif not range_end:
             known = index.get(key)
             revisions = [live] if known is not None and (live := key_index.live(known)) else []
@@ -144,7 +149,12 @@ class Store:
             created = generation.created
             version = generation.version
         record = KeyValue(
-            key=key, create_revision=revision.main_of(created), mod_revision=main, version=version, value=value, lease=lease
+            key=key,
+            create_revision=revision.main_of(created),
+            mod_revision=main,
+            version=version,
+            value=value,
+            lease=lease,
         ).SerializeToString()
         self._add_record(at, record)
         return Change(at, key, record, False, previous)
@@ -238,17 +248,26 @@ class Store:
     # Comparing members, and files
 
     def hash_kv(self, main: int = 0) -> int:
-        """The checksum of everything up to revision `main` (0: now), defined as upstream's HashKV so that members can be compared."""
+        """The checksum of everything up to revision `main` (0: now), defined as upstream's HashKV so that members can
+        be compared.
+        """
         return self.hashing(main)()
 
     def hashing(self, main: int = 0) -> Callable[[], int]:
-        """`hash_kv` as of now, for another thread to work out: it takes seconds in a large store. Raises CompactedError, FutureRevisionError."""
+        """`hash_kv` as of now, for another thread to work out: it takes seconds in a large store.
+
+        Raises CompactedError, FutureRevisionError.
+        """
         self.check_revision(main)
         until = revision.end_of(main or self.current)
         compacted = self.compacted
         # What a compaction is about to remove does not count: only some of the members may have done so already.
         compacted_until = revision.end_of(max(0, compacted))
-        kept = {seen for known in self._index.values() if (seen := key_index.get(known, until))} if compacted > 0 else set()
+        kept = (
+            {seen for known in self._index.values() if (seen := key_index.get(known, until))}
+            if compacted > 0
+            else set()
+        )
         order, records, tombstones = self.capture()
 
         def checksum() -> int:
@@ -257,7 +276,8 @@ class Store:
                 if kept and at < compacted_until and at not in kept:
                     continue
                 if (deletes := at in tombstones) and revision.main_of(at) == compacted:
-                    continue  # a deletion that was compacted at its very revision: members of older releases have dropped it
+                    # a deletion that was compacted at its very revision: members of older releases have dropped it
+                    continue
                 crc = google_crc32c.extend(google_crc32c.extend(crc, revision.to_key(at, deletes)), records[at])
             return crc
 
@@ -336,7 +356,9 @@ class Transaction:
         """What a response's header says: the revision of this transaction if it changed something."""
         return self._store.current + 1 if self.changes else self._store.current
 
-    def range(self, key: bytes, range_end: bytes = b"", at: int = 0, limit: int = 0, count_only: bool = False) -> RangeResult:
+    def range(
+        self, key: bytes, range_end: bytes = b"", at: int = 0, limit: int = 0, count_only: bool = False
+    ) -> RangeResult:
         # Changes made so far are live already; only "now" can see them.
         return self._store.range(key, range_end, at, limit, count_only, latest=self.revision)
 

@@ -1,7 +1,7 @@
 """Pure: who hears of which changes.
 
-A watcher is *synced* when it has been given everything up to the current revision: changes reach it as they happen. It is
-*unsynced* when it starts in the past, or when its receiver could not take more: then it is fed from history, at its
+A watcher is *synced* when it has been given everything up to the current revision: changes reach it as they happen. It
+is *unsynced* when it starts in the past, or when its receiver could not take more: then it is fed from history, at its
 receiver's pace. So a slow receiver costs no memory and delays nobody; if compaction overtakes it, it is cancelled.
 
 Counterpart of etcd's watchableStore with its watcher groups. Promises: to one watcher changes come in
@@ -16,12 +16,14 @@ from kubette.etcd.mvcc.store import FROM_KEY, Change, CompactedError, Store
 
 # From history, a turn: the work of some milliseconds. Small changes cost their number, large ones their bytes.
 BATCH_BYTES = 4 << 20
-CHANGE_BYTES = 4096  # what a change counts beside its record: at most 1024 of them a turn, about etcd's watchBatchMaxRevs
+# what a change counts beside its record: at most 1024 of them a turn, about etcd's watchBatchMaxRevs
+CHANGE_BYTES = 4096
 
 
 @dataclass(eq=False, slots=True)
 class Watcher:
-    """One watch. `deliver` takes (revision so far, changes) and answers False when nothing more fits: it has not taken them.
+    """One watch. `deliver` takes (revision so far, changes) and answers False when nothing more fits: it has not taken
+    them.
 
     `has_room` says beforehand whether something fits, so that nothing is looked up in vain.
     """
@@ -133,7 +135,9 @@ class WatcherHub:
         return sum(max(0, self.store.current + 1 - watcher.next_revision) for watcher in self._unsynced)
 
     def sync(self) -> bool:
-        """Feed the unsynced watchers from history, in turns and one batch or so in all; returns whether any of them made progress."""
+        """Feed the unsynced watchers from history, in turns and one batch or so in all; returns whether any of them
+        made progress.
+        """
         progressed = False
         fed = 0
         for watcher in list(self._unsynced):

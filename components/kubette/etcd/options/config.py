@@ -1,4 +1,7 @@
-"""Pure: the options, checked once. What passes needs no further validation; what does not is refused in upstream's words."""
+"""Pure: the options, checked once.
+
+What passes needs no further validation; what does not is refused in upstream's words.
+"""
 
 import math
 from dataclasses import dataclass
@@ -182,7 +185,9 @@ def check(options: Options) -> Config:
         max_request_bytes=options.max_request_bytes,
         max_concurrent_streams=options.max_concurrent_streams,
         max_learners=options.max_learners,
-        keepalive=Keepalive(options.grpc_keepalive_min_time, options.grpc_keepalive_interval, options.grpc_keepalive_timeout),
+        keepalive=Keepalive(
+            options.grpc_keepalive_min_time, options.grpc_keepalive_interval, options.grpc_keepalive_timeout
+        ),
         reuse_port=options.socket_reuse_port,
         peer_read_timeout_s=max(options.raft_read_timeout, MIN_PEER_TIMEOUT_S),
         peer_write_timeout_s=max(options.raft_write_timeout, MIN_PEER_TIMEOUT_S),
@@ -218,9 +223,13 @@ def _check_times(heartbeat: int, election: int) -> None:
     if election == 0:
         raise FlagError(f"--election-timeout must be >0 (set to {election}ms)")
     if 5 * heartbeat > election:
-        raise FlagError(f"--election-timeout[{election}ms] should be at least as 5 times as --heartbeat-interval[{heartbeat}ms]")
+        raise FlagError(
+            f"--election-timeout[{election}ms] should be at least as 5 times as --heartbeat-interval[{heartbeat}ms]"
+        )
     if election > MAX_ELECTION_MS:
-        raise FlagError(f"--election-timeout[{election}ms] is too long, and should be set less than {MAX_ELECTION_MS}ms")
+        raise FlagError(
+            f"--election-timeout[{election}ms] is too long, and should be set less than {MAX_ELECTION_MS}ms"
+        )
 
 
 def _check_words(options: Options) -> None:
@@ -235,7 +244,9 @@ def _check_words(options: Options) -> None:
     if options.log_format not in ("json", "console"):
         raise FlagError(f"unknown log format: {options.log_format}, supported values json, console")
     if "systemd/journal" in options.log_outputs:
-        raise FlagError("systemd/journal is not supported as a log output: what a unit writes to stderr is in the journal")
+        raise FlagError(
+            "systemd/journal is not supported as a log output: what a unit writes to stderr is in the journal"
+        )
     if len(options.log_outputs) > 1 and "default" in options.log_outputs:
         raise FlagError('multi logoutput for "default" is not supported yet')
     if options.metrics not in ("basic", "extensive"):
@@ -256,16 +267,27 @@ def _check_words(options: Options) -> None:
 
 def _check_urls(options: Options) -> None:
     try:
-        for found in (options.listen_peer_urls, options.listen_client_urls, options.listen_client_http_urls, options.listen_metrics_urls):
+        for found in (
+            options.listen_peer_urls,
+            options.listen_client_urls,
+            options.listen_client_http_urls,
+            options.listen_metrics_urls,
+        ):
             flag_table.check_bindable(found)
     except ValueError as error:
         raise FlagError(str(error)) from None
-    if "listen-client-urls" in options.changed and "advertise-client-urls" not in options.changed and not options.config_file:
+    if (
+        "listen-client-urls" in options.changed
+        and "advertise-client-urls" not in options.changed
+        and not options.config_file
+    ):
         raise FlagError("--advertise-client-urls is required when --listen-client-urls is set explicitly")
     if not (options.auto_tls or (options.cert_file and options.key_file)):
         for url in (*options.listen_client_urls, *options.listen_client_http_urls):
             if url.startswith(("https:", "unixs:")):
-                raise FlagError(f"TLS key/cert (--cert-file, --key-file) must be provided for client url {url} with HTTPS scheme")
+                raise FlagError(
+                    f"TLS key/cert (--cert-file, --key-file) must be provided for client url {url} with HTTPS scheme"
+                )
         if any(url.startswith(("https:", "unixs:")) for url in options.listen_metrics_urls):
             raise FlagError("client TLS key/cert (--cert-file, --key-file) must be provided for metrics secure url")
 
@@ -280,12 +302,17 @@ def _gates(options: Options) -> dict[str, bool]:
         except ValueError as error:
             raise FlagError(f"invalid value of {gate}={text}, err: {error}") from None
         if gate in _FIXED_GATES and value is not _FIXED_GATES[gate]:
-            raise FlagError(f"cannot set feature gate {gate} to {text}, feature is locked to {str(_FIXED_GATES[gate]).lower()}")
+            raise FlagError(
+                f"cannot set feature gate {gate} to {text}, feature is locked to {str(_FIXED_GATES[gate]).lower()}"
+            )
         if gate in _GATES:
             gates[gate] = value
     for flag, gate in flag_table.GATES_BY_FLAG.items():
         if flag in options.changed and gate in options.feature_gates:
-            raise FlagError(f"cannot specify both flags: --{flag} and --feature-gates={gate}; please just use --feature-gates={gate}")
+            raise FlagError(
+                f"cannot specify both flags: --{flag} and --feature-gates={gate}; please just use "
+                f"--feature-gates={gate}"
+            )
         gates[gate] = gates[gate] or bool(getattr(options, flag.replace("-", "_")))
     return gates
 

@@ -1,4 +1,6 @@
-"""Pure: what stands in for the command line: a configuration file, which replaces it, or environment variables, which complete it."""
+"""Pure: what stands in for the command line: a configuration file, which replaces it, or environment variables, which
+complete it.
+"""
 
 from collections.abc import Callable, Mapping
 from typing import Any
@@ -25,7 +27,9 @@ def variable(flag: str) -> str:
     return PREFIX + flag.upper().replace("-", "_")
 
 
-def apply_environment(flags: FlagSet, options: Options, environment: Mapping[str, str], warn: Callable[[str], None] = lambda line: None) -> None:
+def apply_environment(
+    flags: FlagSet, options: Options, environment: Mapping[str, str], warn: Callable[[str], None] = lambda line: None
+) -> None:
     """Take from the environment what the command line did not say; `warn` gets upstream's lines. Raises FlagError.
 
     A variable and a flag for the same thing are refused, as by upstream since 3.4: one of them would be ignored.
@@ -60,7 +64,10 @@ def from_file(flags: FlagSet, document: Any) -> Options:
     if document is None:
         document = {}
     if not isinstance(document, dict):
-        raise FlagError("error unmarshaling JSON: while decoding JSON: json: cannot unmarshal into Go value of type embed.configYAML")
+        raise FlagError(
+            "error unmarshaling JSON: while decoding JSON: json: cannot unmarshal into Go value of type "
+            "embed.configYAML"
+        )
     options = flags.parse_as(Options, ())
     for key, value in document.items():
         if key in _SIDES:
@@ -105,16 +112,23 @@ def _parsed(flag: Flag, value: Any) -> Any:
     """A value of a YAML file, of the type that upstream's reader wants. Raises ValueError."""
     if flag.kind == "bool":
         if not isinstance(value, bool):
-            raise ValueError(f"json: cannot unmarshal {_kind(value)} into Go struct field configYAML.{flag.name} of type bool")
+            raise ValueError(
+                f"json: cannot unmarshal {_kind(value)} into Go struct field configYAML.{flag.name} of type bool"
+            )
         return value
     if flag.kind in ("int", "uint"):
         if not isinstance(value, int) or isinstance(value, bool):
-            raise ValueError(f"json: cannot unmarshal {_kind(value)} into Go struct field configYAML.{flag.name} of type {flag.kind}")
+            raise ValueError(
+                f"json: cannot unmarshal {_kind(value)} into Go struct field configYAML.{flag.name} of type {flag.kind}"
+            )
         return flag.parse(str(value))
     if flag.kind == "duration":
         # A time.Duration of Go's, which its JSON reader takes as nanoseconds only.
         if not isinstance(value, int) or isinstance(value, bool):
-            raise ValueError(f"json: cannot unmarshal {_kind(value)} into Go struct field configYAML.{flag.name} of type time.Duration")
+            raise ValueError(
+                f"json: cannot unmarshal {_kind(value)} into Go struct field configYAML.{flag.name} of "
+                "type time.Duration"
+            )
         return value / 1e9
     if isinstance(value, list):
         return flag.parse(",".join(str(each) for each in value))

@@ -1,7 +1,7 @@
 """Pure: every flag of etcd 3.4 to 3.6: those that are implemented, and those that are refused with the reason.
 
-A refused flag may be said with the values that ask for nothing (upstream's default), so that a complete configuration file is
-taken as it is. Upstream's `experimental-` names stand beside the ones that replaced them.
+A refused flag may be said with the values that ask for nothing (upstream's default), so that a complete configuration
+file is taken as it is. Upstream's `experimental-` names stand beside the ones that replaced them.
 """
 
 import ipaddress
@@ -29,7 +29,10 @@ RENAMED = {
     "experimental-memory-mlock": "memory-mlock",
     "experimental-peer-skip-client-san-verification": "peer-skip-client-san-verification",
 }
-GATES_BY_FLAG = {"experimental-initial-corrupt-check": "InitialCorruptCheck", "experimental-compact-hash-check-enabled": "CompactHashCheck"}
+GATES_BY_FLAG = {
+    "experimental-initial-corrupt-check": "InitialCorruptCheck",
+    "experimental-compact-hash-check-enabled": "CompactHashCheck",
+}
 
 _DISCOVERY = "no discovery service is asked: name the members by --initial-cluster"
 _PROXY = "the v2 proxy is gone, as upstream since 3.6"
@@ -77,11 +80,20 @@ REFUSED: dict[str, tuple[tuple[str, ...], str]] = {
     "experimental-compaction-sleep-interval": (("10ms",), _COMPACTION),
     "client-cert-file": (("",), "the JSON gateway calls the server directly: it is no client of the client port"),
     "client-key-file": (("",), "the JSON gateway calls the server directly: it is no client of the client port"),
-    "downgrade-check-time": (("5s",), "the end of a downgrade is noticed when the leader asks its members for their versions"),
-    "experimental-downgrade-check-time": (("5s",), "the end of a downgrade is noticed when the leader asks its members for their versions"),
+    "downgrade-check-time": (
+        ("5s",),
+        "the end of a downgrade is noticed when the leader asks its members for their versions",
+    ),
+    "experimental-downgrade-check-time": (
+        ("5s",),
+        "the end of a downgrade is noticed when the leader asks its members for their versions",
+    ),
     "experimental-enable-lease-checkpoint": (("false",), _NO_LEASE_CHECKPOINT),
     "experimental-enable-lease-checkpoint-persist": (("false",), _NO_LEASE_CHECKPOINT),
-    "experimental-stop-grpc-service-on-defrag": (("false",), "defragmenting takes no time that calls would have to wait for"),
+    "experimental-stop-grpc-service-on-defrag": (
+        ("false",),
+        "defragmenting takes no time that calls would have to wait for",
+    ),
     "experimental-txn-mode-write-with-shared-buffer": (("true",), _BACKEND),
     "experimental-enable-v2v3": (("",), "the v2 API has a store of its own"),
     "v2-deprecation": (("not-yet",), "the v2 store is kept"),
@@ -96,7 +108,10 @@ REFUSED: dict[str, tuple[tuple[str, ...], str]] = {
     "distributed-tracing-sampling-rate": (("0",), _TRACING),
     "experimental-distributed-tracing-sampling-rate": (("0",), _TRACING),
     "enable-log-rotation": (("false",), _ROTATION),
-    "log-rotation-config-json": (('{"maxsize": 100, "maxage": 0, "maxbackups": 0, "localtime": false, "compress": false}',), _ROTATION),
+    "log-rotation-config-json": (
+        ('{"maxsize": 100, "maxage": 0, "maxbackups": 0, "localtime": false, "compress": false}',),
+        _ROTATION,
+    ),
     "debug": (("false",), "say --log-level=debug"),
     "log-package-levels": (("",), "there is one level for all: --log-level"),
 }
@@ -104,7 +119,9 @@ REFUSED: dict[str, tuple[tuple[str, ...], str]] = {
 
 def flag_set() -> FlagSet:
     """What the command line, the environment and the configuration file may say."""
-    flags = option.flag_set(Options, "etcd", "etcd: a distributed reliable key-value store.", single_dash=True, positional=True)
+    flags = option.flag_set(
+        Options, "etcd", "etcd: a distributed reliable key-value store.", single_dash=True, positional=True
+    )
     for name, newer in RENAMED.items():
         known = flags.flags[newer]
         flags.flags[name] = type(known)(name, known.kind, known.default, f"Use --{newer} instead.", known.parse)
@@ -142,7 +159,11 @@ def deprecations(changed: set[str]) -> list[str]:
         for name, gate in GATES_BY_FLAG.items()
         if name in changed
     ]
-    lines += [f"--{name} is deprecated in 3.6 and will be decommissioned in 3.7." for name in ("snapshot-count", "max-snapshots") if name in changed]
+    lines += [
+        f"--{name} is deprecated in 3.6 and will be decommissioned in 3.7."
+        for name in ("snapshot-count", "max-snapshots")
+        if name in changed
+    ]
     return lines
 
 
@@ -191,32 +212,58 @@ def _uint32(text: str) -> int:
 
 
 class _Member(BaseOptions):
-    config_file: str = option.string("", "Path to the server configuration file. If it is given, other flags and environment variables are ignored.")
+    config_file: str = option.string(
+        "", "Path to the server configuration file. If it is given, other flags and environment variables are ignored."
+    )
     name: str = option.string("default", "Human-readable name for this member.")
     data_dir: str = option.string("", "Path to the data directory.")
     wal_dir: str = option.string("", "Path to the dedicated wal directory.")
-    snapshot_count: int = option.unsigned(DEFAULT_SNAPSHOT_COUNT, "Number of committed transactions to trigger a snapshot to disk.")
-    snapshot_catchup_entries: int = option.unsigned(DEFAULT_CATCH_UP_ENTRIES, "Number of entries kept behind a snapshot for a slow follower.")
+    snapshot_count: int = option.unsigned(
+        DEFAULT_SNAPSHOT_COUNT, "Number of committed transactions to trigger a snapshot to disk."
+    )
+    snapshot_catchup_entries: int = option.unsigned(
+        DEFAULT_CATCH_UP_ENTRIES, "Number of entries kept behind a snapshot for a slow follower."
+    )
     heartbeat_interval: int = option.unsigned(100, "Time (in milliseconds) of a heartbeat interval.")
     election_timeout: int = option.unsigned(1000, "Time (in milliseconds) for an election to timeout.")
-    initial_election_tick_advance: bool = option.boolean(True, "Whether to fast-forward initial election ticks on boot for faster election.")
+    initial_election_tick_advance: bool = option.boolean(
+        True, "Whether to fast-forward initial election ticks on boot for faster election."
+    )
     pre_vote: bool = option.boolean(True, "Enable to run an additional Raft election phase.")
-    listen_peer_urls: tuple[str, ...] = option.custom(urls("http://localhost:2380"), urls, "List of URLs to listen on for peer traffic.")
-    listen_client_urls: tuple[str, ...] = option.custom(urls("http://localhost:2379"), urls, "List of URLs to listen on for client traffic.")
+    listen_peer_urls: tuple[str, ...] = option.custom(
+        urls("http://localhost:2380"), urls, "List of URLs to listen on for peer traffic."
+    )
+    listen_client_urls: tuple[str, ...] = option.custom(
+        urls("http://localhost:2379"), urls, "List of URLs to listen on for client traffic."
+    )
     listen_client_http_urls: tuple[str, ...] = option.custom(
         (), urls, "List of URLs to listen on for http only client traffic; --listen-client-urls then has gRPC only."
     )
     max_snapshots: int = option.unsigned(5, "Maximum number of snapshot files to retain (0 is unlimited).")
     max_wals: int = option.unsigned(5, "Maximum number of wal files to retain (0 is unlimited).")
-    quota_backend_bytes: int = option.integer(0, "Raise alarms when backend size exceeds the given quota (0 defaults to low space quota).")
+    quota_backend_bytes: int = option.integer(
+        0, "Raise alarms when backend size exceeds the given quota (0 defaults to low space quota)."
+    )
     max_txn_ops: int = option.unsigned(128, "Maximum number of operations permitted in a transaction.")
-    max_request_bytes: int = option.unsigned(1536 * 1024, "Maximum client request size in bytes the server will accept.")
-    max_concurrent_streams: int = option.custom(MAX_UINT32, _uint32, "Maximum concurrent streams that each client can open at a time.")
-    grpc_keepalive_min_time: float = option.duration(5.0, "Minimum interval that a client should wait before pinging server.")
-    grpc_keepalive_interval: float = option.duration(7200.0, "Frequency of server-to-client ping to check if a connection is alive (0 to disable).")
-    grpc_keepalive_timeout: float = option.duration(20.0, "Additional wait before closing a non-responsive connection (0 to disable).")
+    max_request_bytes: int = option.unsigned(
+        1536 * 1024, "Maximum client request size in bytes the server will accept."
+    )
+    max_concurrent_streams: int = option.custom(
+        MAX_UINT32, _uint32, "Maximum concurrent streams that each client can open at a time."
+    )
+    grpc_keepalive_min_time: float = option.duration(
+        5.0, "Minimum interval that a client should wait before pinging server."
+    )
+    grpc_keepalive_interval: float = option.duration(
+        7200.0, "Frequency of server-to-client ping to check if a connection is alive (0 to disable)."
+    )
+    grpc_keepalive_timeout: float = option.duration(
+        20.0, "Additional wait before closing a non-responsive connection (0 to disable)."
+    )
     socket_reuse_port: bool = option.boolean(False, "Set SO_REUSEPORT on listeners, allowing a port already in use.")
-    socket_reuse_address: bool = option.boolean(False, "Set SO_REUSEADDR on listeners (which Go's and our listeners always do).")
+    socket_reuse_address: bool = option.boolean(
+        False, "Set SO_REUSEADDR on listeners (which Go's and our listeners always do)."
+    )
     raft_read_timeout: float = option.duration(5.0, "Read timeout set on each connection between members.")
     raft_write_timeout: float = option.duration(5.0, "Write timeout set on each connection between members.")
     memory_mlock: bool = option.boolean(False, "Enable to enforce etcd pages to stay in RAM.")
@@ -230,14 +277,22 @@ class _Clustering(BaseOptions):
     initial_cluster_state: str = option.custom(
         "new", _cluster_state, "Initial cluster state ('new' when bootstrapping a new cluster, or 'existing')."
     )
-    initial_cluster_token: str = option.string("etcd-cluster", "Initial cluster token for the etcd cluster during bootstrap.")
+    initial_cluster_token: str = option.string(
+        "etcd-cluster", "Initial cluster token for the etcd cluster during bootstrap."
+    )
     advertise_client_urls: tuple[str, ...] = option.custom(
-        urls("http://localhost:2379"), urls, "List of this member's client URLs to advertise to the rest of the cluster."
+        urls("http://localhost:2379"),
+        urls,
+        "List of this member's client URLs to advertise to the rest of the cluster.",
     )
     strict_reconfig_check: bool = option.boolean(True, "Reject reconfiguration requests that would cause quorum loss.")
     max_learners: int = option.integer(1, "The maximum number of learners in the cluster.")
-    auto_compaction_mode: str = option.string("periodic", "Interpret 'auto-compaction-retention' one of: 'periodic', 'revision'.")
-    auto_compaction_retention: str = option.string("0", "Auto compaction retention length. 0 means disable auto compaction.")
+    auto_compaction_mode: str = option.string(
+        "periodic", "Interpret 'auto-compaction-retention' one of: 'periodic', 'revision'."
+    )
+    auto_compaction_retention: str = option.string(
+        "0", "Auto compaction retention length. 0 means disable auto compaction."
+    )
     enable_v2: bool = option.boolean(True, "Accept etcd V2 client requests.")
     enable_grpc_gateway: bool = option.boolean(True, "Enable GRPC gateway.")
 
@@ -255,62 +310,108 @@ class _Security(BaseOptions):
     peer_cert_file: str = option.string("", "Path to the peer server TLS cert file.")
     peer_key_file: str = option.string("", "Path to the peer server TLS key file.")
     peer_client_cert_auth: bool = option.boolean(False, "Enable peer client cert authentication.")
-    peer_client_cert_file: str = option.string("", "Path to an explicit peer client TLS cert file, otherwise the peer cert file is used.")
-    peer_client_key_file: str = option.string("", "Path to an explicit peer client TLS key file, otherwise the peer key file is used.")
+    peer_client_cert_file: str = option.string(
+        "", "Path to an explicit peer client TLS cert file, otherwise the peer cert file is used."
+    )
+    peer_client_key_file: str = option.string(
+        "", "Path to an explicit peer client TLS key file, otherwise the peer key file is used."
+    )
     peer_trusted_ca_file: str = option.string("", "Path to the peer server TLS trusted CA file.")
     peer_crl_file: str = option.string("", "Path to the peer certificate revocation list file.")
-    peer_cert_allowed_cn: tuple[str, ...] = option.custom((), strings, "Comma-separated list of allowed CNs for inter-peer TLS authentication.")
+    peer_cert_allowed_cn: tuple[str, ...] = option.custom(
+        (), strings, "Comma-separated list of allowed CNs for inter-peer TLS authentication."
+    )
     peer_cert_allowed_hostname: tuple[str, ...] = option.custom(
         (), strings, "Comma-separated list of allowed SAN hostnames for inter-peer TLS authentication."
     )
     peer_auto_tls: bool = option.boolean(
         False, "Peer TLS using self-generated certificates if --peer-key-file and --peer-cert-file are not provided."
     )
-    peer_skip_client_san_verification: bool = option.boolean(False, "Skip verification of SAN field in client certificate for peer connections.")
-    self_signed_cert_validity: int = option.unsigned(1, "The validity period of the certificates that --auto-tls and --peer-auto-tls make, in years.")
+    peer_skip_client_san_verification: bool = option.boolean(
+        False, "Skip verification of SAN field in client certificate for peer connections."
+    )
+    self_signed_cert_validity: int = option.unsigned(
+        1, "The validity period of the certificates that --auto-tls and --peer-auto-tls make, in years."
+    )
     cipher_suites: tuple[str, ...] = option.custom(
         (), strings, "Comma-separated list of supported TLS cipher suites between client/server and peers."
     )
-    tls_min_version: str = option.string("TLS1.2", "Minimum TLS version supported by etcd. Possible values: TLS1.2, TLS1.3.")
+    tls_min_version: str = option.string(
+        "TLS1.2", "Minimum TLS version supported by etcd. Possible values: TLS1.2, TLS1.3."
+    )
     tls_max_version: str = option.string("", "Maximum TLS version supported by etcd. Possible values: TLS1.2, TLS1.3.")
     cors: tuple[str, ...] = option.custom(
-        ("*",), _origins, "Comma-separated whitelist of origins for CORS, or cross-origin resource sharing, (empty or * means allow all)."
+        ("*",),
+        _origins,
+        (
+            "Comma-separated whitelist of origins for CORS, or cross-origin resource sharing, (empty or * "
+            "means allow all)."
+        ),
     )
     host_whitelist: tuple[str, ...] = option.custom(
-        ("*",), strings, "Acceptable hostnames from HTTP client requests, if server is not secure (empty or * means allow all)."
+        ("*",),
+        strings,
+        "Acceptable hostnames from HTTP client requests, if server is not secure (empty or * means allow all).",
     )
 
 
 class _Auth(BaseOptions):
-    auth_token: str = option.string("simple", "Specify a v3 authentication token type and its options ('simple' or 'jwt').")
+    auth_token: str = option.string(
+        "simple", "Specify a v3 authentication token type and its options ('simple' or 'jwt')."
+    )
     auth_token_ttl: int = option.unsigned(300, "Time (in seconds) of the auth-token-ttl.")
-    bcrypt_cost: int = option.unsigned(10, "Specify the cost of the bcrypt algorithm for hashing auth passwords. Valid values are between 4 and 31.")
+    bcrypt_cost: int = option.unsigned(
+        10, "Specify the cost of the bcrypt algorithm for hashing auth passwords. Valid values are between 4 and 31."
+    )
 
 
 class _Monitoring(BaseOptions):
-    enable_pprof: bool = option.boolean(False, 'Enable runtime profiling data via HTTP server. Address is at client URL + "/debug/pprof/"')
-    metrics: str = option.string(
-        "basic", "Set level of detail for exported metrics, specify 'extensive' to include server side grpc histogram metrics."
+    enable_pprof: bool = option.boolean(
+        False, 'Enable runtime profiling data via HTTP server. Address is at client URL + "/debug/pprof/"'
     )
-    listen_metrics_urls: tuple[str, ...] = option.custom((), urls, "List of URLs to listen on for the metrics and health endpoints.")
-    warning_apply_duration: float = option.duration(0.1, "Warning is generated if requests take more than this duration to be applied.")
-    warning_unary_request_duration: float = option.duration(0.3, "Warning is generated if a unary request takes more time.")
+    metrics: str = option.string(
+        "basic",
+        "Set level of detail for exported metrics, specify 'extensive' to include server side grpc histogram metrics.",
+    )
+    listen_metrics_urls: tuple[str, ...] = option.custom(
+        (), urls, "List of URLs to listen on for the metrics and health endpoints."
+    )
+    warning_apply_duration: float = option.duration(
+        0.1, "Warning is generated if requests take more than this duration to be applied."
+    )
+    warning_unary_request_duration: float = option.duration(
+        0.3, "Warning is generated if a unary request takes more time."
+    )
 
 
 class _Logging(BaseOptions):
     logger: str = option.string("zap", "Currently only supports 'zap' for structured logging.")
-    log_outputs: tuple[str, ...] = option.custom(("default",), strings, "Specify 'stdout' or 'stderr', or a list of comma separated output targets.")
-    log_level: str = option.string("info", "Configures log level. Only supports debug, info, warn, error, panic, or fatal.")
+    log_outputs: tuple[str, ...] = option.custom(
+        ("default",), strings, "Specify 'stdout' or 'stderr', or a list of comma separated output targets."
+    )
+    log_level: str = option.string(
+        "info", "Configures log level. Only supports debug, info, warn, error, panic, or fatal."
+    )
     log_format: str = option.string("json", "Configures log format. Only supports json, console.")
 
 
 class _Features(BaseOptions):
-    feature_gates: dict[str, str] = option.mapping(help="A set of key=value pairs that describe server level feature gates.")
-    initial_corrupt_check: bool = option.boolean(False, "Enable to check data corruption before serving any client/peer traffic.")
-    experimental_initial_corrupt_check: bool = option.boolean(False, "Use --feature-gates=InitialCorruptCheck=true instead.")
-    experimental_compact_hash_check_enabled: bool = option.boolean(False, "Use --feature-gates=CompactHashCheck=true instead.")
+    feature_gates: dict[str, str] = option.mapping(
+        help="A set of key=value pairs that describe server level feature gates."
+    )
+    initial_corrupt_check: bool = option.boolean(
+        False, "Enable to check data corruption before serving any client/peer traffic."
+    )
+    experimental_initial_corrupt_check: bool = option.boolean(
+        False, "Use --feature-gates=InitialCorruptCheck=true instead."
+    )
+    experimental_compact_hash_check_enabled: bool = option.boolean(
+        False, "Use --feature-gates=CompactHashCheck=true instead."
+    )
     corrupt_check_time: float = option.duration(0.0, "Duration of time between cluster corruption check passes.")
-    compact_hash_check_time: float = option.duration(60.0, "Duration of time between leader checks followers compaction hashes.")
+    compact_hash_check_time: float = option.duration(
+        60.0, "Duration of time between leader checks followers compaction hashes."
+    )
     watch_progress_notify_interval: float = option.duration(600.0, "Duration of periodic watch progress notifications.")
 
 

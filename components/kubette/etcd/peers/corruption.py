@@ -1,7 +1,8 @@
 """Comparing members by the hash of their keys: before serving, from time to time, and at each compaction.
 
-Counterpart of upstream's corruptionChecker. Data that differs at the same revision, compacted at the same revision, is corrupt
-on one side: before serving that ends the process; later the leader raises the CORRUPT alarm, and nothing is written any more.
+Counterpart of upstream's corruptionChecker. Data that differs at the same revision, compacted at the same revision, is
+corrupt on one side: before serving that ends the process; later the leader raises the CORRUPT alarm, and nothing is
+written any more.
 """
 
 import asyncio
@@ -34,7 +35,9 @@ class KeysHash:
 
 
 def suspects(own: KeysHash, current: int, compacted: int, others: Sequence[KeysHash]) -> list[int]:
-    """Pure: the followers whose responses cannot be, seen by a leader that is at revision `current`, compacted at `compacted`, after having asked."""
+    """Pure: the followers whose responses cannot be, seen by a leader that is at revision `current`, compacted at
+    `compacted`, after having asked.
+    """
     found = []
     for other in others:
         is_ahead = other.current > current or other.compacted > compacted
@@ -45,7 +48,9 @@ def suspects(own: KeysHash, current: int, compacted: int, others: Sequence[KeysH
 
 
 def outvoted(own: KeysHash, others: Sequence[KeysHash], member_count: int) -> list[int]:
-    """Pure: members whose hash differs from what a majority has; 0 stands for the whole cluster when there is no majority."""
+    """Pure: members whose hash differs from what a majority has; 0 stands for the whole cluster when there is no
+    majority.
+    """
     groups: dict[int, list[int]] = {own.hash: [own.member]}
     for other in others:
         if other.compacted == own.compacted:
@@ -82,7 +87,12 @@ class Checker:
                     found.append(await self._ask(member.id, url, revision))
                     break
                 except (OSError, TimeoutError, ValueError, KeyError) as error:
-                    log.warning("failed hash kv request", remote_peer_id=f"{member.id:x}", requested_revision=revision, err=error)
+                    log.warning(
+                        "failed hash kv request",
+                        remote_peer_id=f"{member.id:x}",
+                        requested_revision=revision,
+                        err=error,
+                    )
         return found
 
     async def _ask(self, member: int, url: str, revision: int) -> KeysHash:
@@ -94,7 +104,9 @@ class Checker:
         said = json.loads(answer)
         # etcd up to 3.4 writes no field that is 0.
         current = int(said["header"].get("revision", 0))
-        return KeysHash(member, int(said.get("hash", 0)), revision, max(int(said.get("compact_revision", 0)), 0), current)
+        return KeysHash(
+            member, int(said.get("hash", 0)), revision, max(int(said.get("compact_revision", 0)), 0), current
+        )
 
     async def initial(self) -> None:
         """Before anything is served. Raises StartupError."""
@@ -104,7 +116,12 @@ class Checker:
         others = await self._others(own.revision)
         differing = [each for each in others if each.compacted == own.compacted and each.hash != own.hash]
         for each in differing:
-            log.warning("found different hash values from remote peer", remote_peer_id=f"{each.member:x}", local=own.hash, remote=each.hash)
+            log.warning(
+                "found different hash values from remote peer",
+                remote_peer_id=f"{each.member:x}",
+                local=own.hash,
+                remote=each.hash,
+            )
         if differing:
             raise StartupError(f"{name} found data inconsistency with peers")
         log.info("initial corruption checking passed; no corruption", local_member_id=name)

@@ -34,7 +34,8 @@ class Peer:
     id: int
     urls: tuple[str, ...]
     outlets: dict[str, Outlet] = field(default_factory=dict)
-    posts: asyncio.Queue[Message] = field(default_factory=lambda: asyncio.Queue(MAX_POSTS))  # there was no outlet for them
+    # there was no outlet for them
+    posts: asyncio.Queue[Message] = field(default_factory=lambda: asyncio.Queue(MAX_POSTS))
     tasks: list[asyncio.Task[None]] = field(default_factory=list)
     inlets: int = 0  # streams of its messages that are open
     active_since: float = 0.0
@@ -70,7 +71,10 @@ class Peer:
                 log.info("Peer became inactive", peer=f"{self.id:x}")
 
     def turn_from(self, at: int) -> None:
-        """The URL that was in use does not work. Whoever finds out second changes nothing: the next one has not been tried yet."""
+        """The URL that was in use does not work.
+
+        Whoever finds out second changes nothing: the next one has not been tried yet.
+        """
         if self.at == at:
             self.at += 1
 
@@ -87,7 +91,13 @@ class Caller:
     """This member, when it calls another."""
 
     def __init__(
-        self, member: int, cluster: int, version: str, own_urls: Sequence[str], context: ssl.SSLContext | None, dial_timeout_s: float
+        self,
+        member: int,
+        cluster: int,
+        version: str,
+        own_urls: Sequence[str],
+        context: ssl.SSLContext | None,
+        dial_timeout_s: float,
     ) -> None:
         self._context = context
         self._dial_timeout_s = dial_timeout_s
@@ -104,16 +114,25 @@ class Caller:
         return await peer_http.dial(peer.url, self._context, self._dial_timeout_s)
 
     def head(self, method: str, path: str, peer: Peer, more: Mapping[str, str]) -> bytes:
-        return peer_http.head(method, path, {"Host": urlsplit(peer.url).netloc, **self._headers, "X-Raft-To": f"{peer.id:x}", **more})
+        return peer_http.head(
+            method, path, {"Host": urlsplit(peer.url).netloc, **self._headers, "X-Raft-To": f"{peer.id:x}", **more}
+        )
 
-    async def ask(self, peer: Peer, method: str, path: str, body: bytes = b"", more: Mapping[str, str] | None = None) -> Answer:
-        """One question, one answer. Raises OSError, also for a member that ends while it is asked, or answers what cannot be read."""
+    async def ask(
+        self, peer: Peer, method: str, path: str, body: bytes = b"", more: Mapping[str, str] | None = None
+    ) -> Answer:
+        """One question, one answer.
+
+        Raises OSError, also for a member that ends while it is asked, or answers what cannot be read.
+        """
         try:
             async with asyncio.timeout(peer_http.QUESTION_TIMEOUT_S):
                 reader, writer = await self.dial(peer)
                 try:
                     length = {"Content-Length": str(len(body))} if method == "POST" else {}
-                    writer.write(self.head(method, path, peer, {**length, "Connection": "close", **(more or {})}) + body)
+                    writer.write(
+                        self.head(method, path, peer, {**length, "Connection": "close", **(more or {})}) + body
+                    )
                     return await peer_http.read_answer(reader)
                 finally:
                     writer.close()

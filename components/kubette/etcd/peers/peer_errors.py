@@ -16,7 +16,10 @@ def told(error: RpcError) -> str:
 
 
 def heard(status: int, answer: bytes) -> bytes:
-    """What a member answered. Raises RpcError if it is one of etcd's errors, ConnectionError if it is none and no response either."""
+    """What a member answered.
+
+    Raises RpcError if it is one of etcd's errors, ConnectionError if it is none and no response either.
+    """
     if status == 200:
         return answer
     text = answer.decode(errors="replace").strip()

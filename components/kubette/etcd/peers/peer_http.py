@@ -1,4 +1,6 @@
-"""HTTP/1.1 on the peer port, the asking side: a connection to a peer URL, and answers of any length, also endless ones."""
+"""HTTP/1.1 on the peer port, the asking side: a connection to a peer URL, and answers of any length,
+also endless ones.
+"""
 
 import asyncio
 import ssl
@@ -17,7 +19,10 @@ Answer = tuple[int, dict[str, str], bytes]
 
 
 async def dial(url: str, context: ssl.SSLContext | None, timeout_s: float = DIAL_TIMEOUT_S) -> Connection:
-    """Connect to a peer URL within `timeout_s`; a TLS handshake has its own time after that. Raises OSError, TimeoutError."""
+    """Connect to a peer URL within `timeout_s`; a TLS handshake has its own time after that.
+
+    Raises OSError, TimeoutError.
+    """
     parts = urlsplit(url)
     secure = parts.scheme in ("https", "unixs")
     is_path = parts.scheme in ("unix", "unixs")
@@ -39,15 +44,24 @@ async def dial(url: str, context: ssl.SSLContext | None, timeout_s: float = DIAL
 
 def head(method: str, path: str, headers: Mapping[str, str]) -> bytes:
     """The head of a request."""
-    return "\r\n".join([f"{method} {path} HTTP/1.1", *(f"{name}: {value}" for name, value in headers.items()), "", ""]).encode()
+    return "\r\n".join(
+        [f"{method} {path} HTTP/1.1", *(f"{name}: {value}" for name, value in headers.items()), "", ""]
+    ).encode()
 
 
-async def get(url: str, path: str, context: ssl.SSLContext | None, body: bytes = b"", headers: Mapping[str, str] | None = None) -> Answer:
+async def get(
+    url: str, path: str, context: ssl.SSLContext | None, body: bytes = b"", headers: Mapping[str, str] | None = None
+) -> Answer:
     """GET from a peer URL (upstream's members send some questions a body). Raises OSError, TimeoutError."""
     async with asyncio.timeout(QUESTION_TIMEOUT_S):
         reader, writer = await dial(url, context)
         try:
-            named = {"Host": urlsplit(url).netloc, "Connection": "close", **({"Content-Length": str(len(body))} if body else {}), **(headers or {})}
+            named = {
+                "Host": urlsplit(url).netloc,
+                "Connection": "close",
+                **({"Content-Length": str(len(body))} if body else {}),
+                **(headers or {}),
+            }
             writer.write(head("GET", path, named) + body)
             return await read_answer(reader)
         except (asyncio.IncompleteReadError, ValueError) as error:
@@ -88,8 +102,12 @@ async def read_answer(reader: asyncio.StreamReader) -> Answer:
 
 
 async def pieces(reader: asyncio.StreamReader, headers: Mapping[str, str], timeout_s: float) -> AsyncIterator[bytes]:
-    """What comes after the head for as long as the connection lives. Raises TimeoutError when nothing has come for `timeout_s`."""
-    # Upstream's members send chunks, as Go does when no length is known; ours just bytes, which cost less to take apart.
+    """What comes after the head for as long as the connection lives.
+
+    Raises TimeoutError when nothing has come for `timeout_s`.
+    """
+    # Upstream's members send chunks, as Go does when no length is known; ours just bytes, which cost less to take
+    # apart.
     chunks = http1.read_chunks(reader) if _is_chunked(headers) else None
     while True:
         async with asyncio.timeout(timeout_s):

@@ -43,8 +43,17 @@ def _matches(pattern: list[str], labels: list[str]) -> bool:
     return len(pattern) == len(labels) and pattern[1:] == labels[1:] and pattern[0] in ("*", labels[0])
 
 
-def refusal(certificate: Certificate, sent: Iterable[int], cns: Collection[str], hostnames: Iterable[str], revoked: Collection[int]) -> str:
-    """Why this certificate is not let in; empty when it is. `sent` are the serial numbers of all that came with it, its own and those of its issuers."""
+def refusal(
+    certificate: Certificate,
+    sent: Iterable[int],
+    cns: Collection[str],
+    hostnames: Iterable[str],
+    revoked: Collection[int],
+) -> str:
+    """Why this certificate is not let in; empty when it is.
+
+    `sent` are the serial numbers of all that came with it, its own and those of its issuers.
+    """
     for serial in sent:
         if serial in revoked:
             return f"transport: certificate serial {serial.to_bytes((serial.bit_length() + 7) // 8).hex()} revoked"
@@ -57,14 +66,18 @@ def refusal(certificate: Certificate, sent: Iterable[int], cns: Collection[str],
 
 
 def is_among(names: Iterable[str], found: Iterable[str]) -> bool:
-    """Whether a name found for an address is one of a certificate's DNS names; `*.example` is all that ends in `.example`, as upstream has it here."""
+    """Whether a name found for an address is one of a certificate's DNS names; `*.example` is all that ends in
+    `.example`, as upstream has it here.
+    """
     own = list(names)
     endings = tuple(name[1:] for name in own if name.startswith("*."))
     return any(name in own or name.endswith(endings) for name in (each.removesuffix(".") for each in found))
 
 
 def address_verdict(certificate: Certificate, remote: str) -> bool | None:
-    """Whether a member calls from where its certificate says it lives; None when its DNS names must be looked up to know."""
+    """Whether a member calls from where its certificate says it lives; None when its DNS names must be looked up to
+    know.
+    """
     addresses = _alternatives(certificate, "IP Address")
     names = dns_names(certificate)
     if not addresses and not names:

@@ -1,4 +1,5 @@
-"""Snapshots to other members and from them: `POST /raft/snapshot`, a message that says which, and the database behind it, as upstream's members do it.
+"""Snapshots to other members and from them: `POST /raft/snapshot`, a message that says which, and the database behind
+it, as upstream's members do it.
 
 Between members of ours one that was interrupted goes on where it was (see `snapshot_transfer`).
 """
@@ -40,7 +41,9 @@ _LENGTH = struct.Struct(">Q")
 class PeerSnapshots:
     """One instance a member."""
 
-    def __init__(self, server: Server, caller: Caller, arrivals: Arrivals, read_timeout_s: float, write_timeout_s: float) -> None:
+    def __init__(
+        self, server: Server, caller: Caller, arrivals: Arrivals, read_timeout_s: float, write_timeout_s: float
+    ) -> None:
         self._server = server
         self._caller = caller
         self._arrivals = arrivals
@@ -54,7 +57,11 @@ class PeerSnapshots:
     # Sending
 
     async def send(self, peer: Peer, message: Message) -> None:
-        """The state as of now, which is at least as new as what Raft asked for; or the rest of what an interruption has left. One at a time."""
+        """The state as of now, which is at least as new as what Raft asked for; or the rest of what an interruption has
+        left.
+
+        One at a time.
+        """
         if peer.id in self._under_way:
             return
         self._under_way.add(peer.id)
@@ -68,7 +75,14 @@ class PeerSnapshots:
             if status != 409:
                 # Taken, or refused as it is; otherwise the next attempt asks again where to go on.
                 self._drop(peer.id)
-            log.info("Sent snapshot", peer=f"{peer.id:x}", index=outgoing.snapshot.index, bytes=outgoing.size - offset, offset=offset, failed=failed)
+            log.info(
+                "Sent snapshot",
+                peer=f"{peer.id:x}",
+                index=outgoing.snapshot.index,
+                bytes=outgoing.size - offset,
+                offset=offset,
+                failed=failed,
+            )
         except (OSError, TimeoutError, asyncio.IncompleteReadError, ValueError) as error:
             log.warning("Failed to send a snapshot", peer=f"{peer.id:x}", err=str(error) or type(error).__name__)
         finally:
@@ -95,7 +109,9 @@ class PeerSnapshots:
         except BaseException:
             file.close()
             raise
-        outgoing = self._outgoing[peer.id] = Outgoing(image.snapshot, secrets.token_hex(8), file, size, self._server.clock.monotonic())
+        outgoing = self._outgoing[peer.id] = Outgoing(
+            image.snapshot, secrets.token_hex(8), file, size, self._server.clock.monotonic()
+        )
         return outgoing, 0
 
     async def _arrived(self, peer: Peer, outgoing: Outgoing) -> int:
@@ -130,7 +146,9 @@ class PeerSnapshots:
         # After a crash the state may be ahead of the log, which then still asks for the snapshot.
         self._arrivals.tidy(self._server.node.applied)
         for node, outgoing in list(self._outgoing.items()):
-            if node not in self._under_way and (not self._server.is_leader or self._server.clock.monotonic() - outgoing.began_s > KEPT_S):
+            if node not in self._under_way and (
+                not self._server.is_leader or self._server.clock.monotonic() - outgoing.began_s > KEPT_S
+            ):
                 self._drop(node)
 
     # Receiving
@@ -164,7 +182,9 @@ class PeerSnapshots:
         index = message.snapshot.index
         peer.counts["snapshots_arriving"] += 1
         try:
-            arrived = await self._arrivals.receive(body, left, Identity(sender, transfer), index, int(offset or 0), self._read_timeout_s * 2)
+            arrived = await self._arrivals.receive(
+                body, left, Identity(sender, transfer), index, int(offset or 0), self._read_timeout_s * 2
+            )
         except OffsetError as error:
             raise BadRequest(409, str(error)) from None
         except (ConnectionError, TimeoutError) as error:

@@ -1,8 +1,10 @@
-"""Pure: the two kinds of streams between members, byte for byte upstream's: what goes into one, and what comes out at the other end.
+"""Pure: the two kinds of streams between members, byte for byte upstream's: what goes into one, and what comes out at
+the other end.
 
-`message` carries any message whole. `msgapp` carries the leader's appends alone, so that a large one holds up no heartbeat and no vote; and as one
-append usually goes on where the one before it ended, only the entries and the commit index are sent then (upstream calls this encoding msgappv2).
-A reader is given bytes as they come and answers the messages that are complete; both ends keep in mind where the stream has got to.
+`message` carries any message whole. `msgapp` carries the leader's appends alone, so that a large one holds up no
+heartbeat and no vote; and as one append usually goes on where the one before it ended, only the entries and the commit
+index are sent then (upstream calls this encoding msgappv2). A reader is given bytes as they come and answers the
+messages that are complete; both ends keep in mind where the stream has got to.
 """
 
 import struct
@@ -145,7 +147,9 @@ class AppendReader:
         term = self._term
         index = self._index
         self._index += count
-        return Message(MessageType.APP, self._receiver, self._sender, term, term, index, raft_codec.entries_of(parts), commit), at + 8
+        return Message(
+            MessageType.APP, self._receiver, self._sender, term, term, index, raft_codec.entries_of(parts), commit
+        ), at + 8
 
 
 def _end(buffer: bytes, at: int) -> int:

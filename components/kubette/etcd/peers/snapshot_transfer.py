@@ -1,9 +1,11 @@
-"""Snapshots on their way between members: what is there already survives an interruption, and the next attempt goes on behind it.
+"""Snapshots on their way between members: what is there already survives an interruption, and the next attempt goes on
+behind it.
 
-The sender keeps the file that it has begun to send (`Outgoing`), and asks before a second attempt how much of it has arrived. The receiver keeps what has
-arrived (`Arrivals`), of one snapshot at a time, under a name of its own. Only the very same file may be continued: two members, or one at two times, may write
-different bytes for the same index, so each file has a name (`transfer`) that its sender has made up. A member that does not know of this (upstream's have
-no such thing) is sent, and sends, the whole.
+The sender keeps the file that it has begun to send (`Outgoing`), and asks before a second attempt how much of it has
+arrived. The receiver keeps what has arrived (`Arrivals`), of one snapshot at a time, under a name of its own. Only the
+very same file may be continued: two members, or one at two times, may write different bytes for the same index, so each
+file has a name (`transfer`) that its sender has made up. A member that does not know of this (upstream's have no such
+thing) is sent, and sends, the whole.
 """
 
 import asyncio
@@ -26,7 +28,9 @@ _WHOLE = "[0-9a-f]" * 16 + ".snap.db"  # somebody may have put a copy of his own
 
 @dataclass(slots=True)
 class Outgoing:
-    """A snapshot's database in a file of its own, without a name on the disk: gone with the process, or when it is closed."""
+    """A snapshot's database in a file of its own, without a name on the disk: gone with the process, or when it is
+    closed.
+    """
 
     snapshot: Snapshot
     transfer: str
@@ -64,7 +68,8 @@ class _Arrival:
     path: Path
     touched_s: float
     size: int = 0
-    reader: object | None = None  # whoever is writing it: a later connection takes over from one that has not noticed yet that it is dead
+    # whoever is writing it: a later connection takes over from one that has not noticed yet that it is dead
+    reader: object | None = None
 
 
 class Arrivals:
@@ -80,14 +85,19 @@ class Arrivals:
             path.unlink()
 
     def resume(self, identity: Identity) -> int:
-        """How much of it is there. Whoever asks has given up the connection by which it came: nothing of that is taken any more."""
+        """How much of it is there.
+
+        Whoever asks has given up the connection by which it came: nothing of that is taken any more.
+        """
         newest = self._newest
         if newest is None or newest.identity != identity or not identity.transfer:
             return 0
         newest.reader, newest.touched_s = None, self._now()
         return newest.size
 
-    async def receive(self, reader: Body, length: int | None, identity: Identity, index: int, offset: int, timeout_s: float) -> Path:
+    async def receive(
+        self, reader: Body, length: int | None, identity: Identity, index: int, offset: int, timeout_s: float
+    ) -> Path:
         """Read the rest of the file, `length` bytes or all there are; returns where it is, whole, not yet durable.
 
         Raises OffsetError, ConnectionError, TimeoutError, OSError.
@@ -129,7 +139,12 @@ class Arrivals:
 
     def _begin(self, identity: Identity, index: int, offset: int) -> _Arrival:
         newest = self._newest
-        if newest is not None and offset and identity.transfer and (newest.identity, newest.index, newest.size) == (identity, index, offset):
+        if (
+            newest is not None
+            and offset
+            and identity.transfer
+            and (newest.identity, newest.index, newest.size) == (identity, index, offset)
+        ):
             return newest
         if offset:
             raise OffsetError(f"this snapshot does not go on at {offset} here")
@@ -150,7 +165,11 @@ class Arrivals:
     def tidy(self, applied_index: int) -> None:
         """Drop what is not needed any more: the member has got so far by other means, or nobody has gone on with it."""
         newest = self._newest
-        if newest is not None and newest.reader is None and (newest.index <= applied_index or self._now() - newest.touched_s > KEPT_S):
+        if (
+            newest is not None
+            and newest.reader is None
+            and (newest.index <= applied_index or self._now() - newest.touched_s > KEPT_S)
+        ):
             self._drop(newest)
         for path in self.directory.glob(_WHOLE):
             # Arrived whole, and Raft did not want it any more.

@@ -1,11 +1,14 @@
-"""The other members: endless streams of messages, and the paths of Raft on the peer port, over HTTP/1.1 as in upstream's rafthttp, whose members they join.
+"""The other members: endless streams of messages, and the paths of Raft on the peer port, over HTTP/1.1 as in
+upstream's rafthttp, whose members they join.
 
-The *receiver* of messages opens the streams: `GET /raft/stream/<kind>/<own id>`, and the other side writes messages (see `peer_streams`) into the response for
-as long as the connection lives. Raft repeats what gets lost, so nothing is kept for a member that is away. Who asks with another cluster's id, for another
-member, or after having been removed is refused with upstream's status. A member may be asked by one that it does not know yet, because the entry that adds
-it has not arrived (and it may be the leader that has this entry): it calls back at the URLs that the other one names, and believes what it
-hears there. What is merely sent to it by an unknown sender it does not. A member of upstream's that does not know this one yet does not call back,
-but takes single messages (`POST /raft`): it gets them so until it has heard who we are.
+The *receiver* of messages opens the streams: `GET /raft/stream/<kind>/<own id>`, and the other side writes messages
+(see `peer_streams`) into the response for as long as the connection lives. Raft repeats what gets lost, so nothing is
+kept for a member that is away. Who asks with another cluster's id, for another member, or after having been removed is
+refused with upstream's status. A member may be asked by one that it does not know yet, because the entry that adds it
+has not arrived (and it may be the leader that has this entry): it calls back at the URLs that the other one names, and
+believes what it hears there. What is merely sent to it by an unknown sender it does not. A member of upstream's that
+does not know this one yet does not call back, but takes single messages (`POST /raft`): it gets them so until it has
+heard who we are.
 """
 
 import asyncio
@@ -41,7 +44,8 @@ PROBING_PATH = "/raft/probing"
 PROBE_S = 5.0
 MAX_STRANGERS = 8  # called back at one time
 MAX_QUEUED_BYTES = 64 << 20  # for one member that does not read; then its stream is cut
-READ_TIMEOUT_S = WRITE_TIMEOUT_S = 5.0  # without a frame, a link counts as broken (upstream's ConnReadTimeout, and its default)
+# without a frame, a link counts as broken (upstream's ConnReadTimeout, and its default)
+READ_TIMEOUT_S = WRITE_TIMEOUT_S = 5.0
 LINK_HEARTBEAT_S = READ_TIMEOUT_S / 3  # whatever the other member's timeout is: it is not below the default
 _REDIAL = Backoff(base_s=0.1, cap_s=1.0)
 
@@ -70,7 +74,10 @@ class Transport:
         self._peers: dict[int, Peer] = {}
         self.appends = AppendTraffic()
         self.round_trip = Histogram(
-            "etcd_network_peer_round_trip_time_seconds", "Round-Trip-Time histogram between peers", ("To",), tuple(0.0001 * 2**n for n in range(16))
+            "etcd_network_peer_round_trip_time_seconds",
+            "Round-Trip-Time histogram between peers",
+            ("To",),
+            tuple(0.0001 * 2**n for n in range(16)),
         )
 
     # Members
@@ -81,7 +88,10 @@ class Transport:
         peer = self._peers.get(member.id)
         if peer is None:
             peer = self._peers[member.id] = Peer(member.id, member.peer_urls)
-            peer.tasks = [self._scope.start(self._receive_from(peer, kind), name=f"peer {member.id:x} {kind}") for kind in peer_streams.KINDS]
+            peer.tasks = [
+                self._scope.start(self._receive_from(peer, kind), name=f"peer {member.id:x} {kind}")
+                for kind in peer_streams.KINDS
+            ]
             peer.tasks.append(self._scope.start(self._post_to(peer), name=f"peer {member.id:x} posts"))
         peer.urls = member.peer_urls
 
@@ -129,7 +139,9 @@ class Transport:
         return self._server.clock.monotonic() - peer.active_since if peer is not None and peer.active else 0.0
 
     def counts(self, what: str) -> dict[tuple[str, ...], float]:
-        """By peer: `sent`, `received` (bytes), `send_failures`, `receive_failures`, `disconnects`, `snapshots_sent`, …; those that happened."""
+        """By peer: `sent`, `received` (bytes), `send_failures`, `receive_failures`, `disconnects`, `snapshots_sent`, …;
+        those that happened.
+        """
         return {(f"{node:x}",): float(peer.counts[what]) for node, peer in self._peers.items() if peer.counts[what]}
 
     # Sending
@@ -168,8 +180,8 @@ class Transport:
     def _may_post(self, peer: Peer, message: Message) -> bool:
         """Whether a message for which there is no stream goes alone.
 
-        A proposal does not: sent again after a failure it could be made twice. Nor does anything to a newcomer, who may have to wait until the log is
-        fit for his release (see `VersionMonitor.admits`).
+        A proposal does not: sent again after a failure it could be made twice. Nor does anything to a newcomer, who may
+        have to wait until the log is fit for his release (see `VersionMonitor.admits`).
         """
         member = self._server.state.membership.members.get(peer.id)
         return message.type is not MessageType.PROP and member is not None and member.started and not peer.posts.full()
@@ -221,14 +233,21 @@ class Transport:
                         outlet.idle = True
 
     async def probe(self) -> None:
-        """Ask every member how it is, from time to time: that is the round-trip time of /metrics (upstream's prober)."""
+        """Ask every member how it is, from time to time: that is the round-trip time of /metrics
+        (upstream's prober).
+        """
         while True:
             await asyncio.sleep(PROBE_S)
             for peer in list(self._peers.values()):
                 try:
                     await self._probe(peer)
                 except OSError as error:
-                    log.v(2, "prober detected unhealthy status", remote_peer_id=f"{peer.id:x}", err=str(error) or type(error).__name__)
+                    log.v(
+                        2,
+                        "prober detected unhealthy status",
+                        remote_peer_id=f"{peer.id:x}",
+                        err=str(error) or type(error).__name__,
+                    )
 
     async def _probe(self, peer: Peer) -> None:
         began = asyncio.get_running_loop().time()
@@ -291,7 +310,11 @@ class Transport:
         except BadRequest as error:
             response = Response(error.status, f"{error}\n".encode(), close=True)
         # Refusals say it too: upstream's members take one that does not for a server of etcd 2.0.
-        response.headers = {"X-Etcd-Cluster-ID": f"{self._server.cluster_id:x}", "X-Server-Version": self._versions.own, **response.headers}
+        response.headers = {
+            "X-Etcd-Cluster-ID": f"{self._server.cluster_id:x}",
+            "X-Server-Version": self._versions.own,
+            **response.headers,
+        }
         return response
 
     async def _handle(self, request: Request) -> Response:
@@ -302,12 +325,19 @@ class Transport:
         if request.path == PIPELINE_PATH:
             return self._receive_one(request)
         if request.path == PROBING_PATH:
-            now = datetime.datetime.fromtimestamp(self._server.clock.wall(), datetime.UTC).isoformat().replace("+00:00", "Z")
+            now = (
+                datetime.datetime.fromtimestamp(self._server.clock.wall(), datetime.UTC)
+                .isoformat()
+                .replace("+00:00", "Z")
+            )
             return Response(body=json.dumps({"OK": True, "Now": now}, separators=(",", ":")).encode() + b"\n")
         if request.path == "/members":
             if request.method != "GET":
                 return Response(405, b"Method Not Allowed\n", {"Allow": "GET"})
-            return Response(body=membership.list_json(self._server.state.membership.sorted()) + b"\n", headers={"Content-Type": "application/json"})
+            return Response(
+                body=membership.list_json(self._server.state.membership.sorted()) + b"\n",
+                headers={"Content-Type": "application/json"},
+            )
         return Response(404, b"404 page not found\n")
 
     def _check(self, request: Request) -> int:
@@ -317,7 +347,11 @@ class Transport:
         if not version.is_compatible(said, min_cluster, self._versions.own):
             raise BadRequest(412, "incompatible version")
         if (theirs := request.headers.get("x-etcd-cluster-id")) != f"{self._server.cluster_id:x}":
-            log.warning("request cluster ID mismatch", local_member_cluster_id=f"{self._server.cluster_id:x}", remote_peer_cluster_id=theirs or "")
+            log.warning(
+                "request cluster ID mismatch",
+                local_member_cluster_id=f"{self._server.cluster_id:x}",
+                remote_peer_cluster_id=theirs or "",
+            )
             raise BadRequest(412, "cluster ID mismatch")
         own = f"{self._server.member_id:x}"
         # Upstream's members name whom they mean when they open a stream, and at no other time.

@@ -1,8 +1,10 @@
-"""The version that the cluster works as: the leader asks its members for theirs from time to time, and the oldest decides.
+"""The version that the cluster works as: the leader asks its members for theirs from time to time, and the oldest
+decides.
 
-Counterpart of upstream's monitorVersions, with one difference: upstream's clusters go down by `etcdctl downgrade` alone, ours also step down for a member of an older
-release that joins. That one must be told nothing of what was written in between: it would take an entry that it does not know for damage, and end. So it is
-let in only when the version has come down and the log begins after that; what was before it gets as a snapshot.
+Counterpart of upstream's monitorVersions, with one difference: upstream's clusters go down by `etcdctl downgrade`
+alone, ours also step down for a member of an older release that joins. That one must be told nothing of what was
+written in between: it would take an entry that it does not know for damage, and end. So it is let in only when the
+version has come down and the log begins after that; what was before it gets as a snapshot.
 """
 
 import asyncio
@@ -53,7 +55,11 @@ class VersionMonitor:
         found = await asyncio.gather(*(self._ask(member) for member in others))
         running = [self.own, *found]
         target = self._server.state.downgrade
-        if target and target == members.version and all(each and version.cluster_version(each) == target for each in running):
+        if (
+            target
+            and target == members.version
+            and all(each and version.cluster_version(each) == target for each in running)
+        ):
             await self._end_downgrade()
         # The target of a downgrade counts as one more member.
         before = members.version
@@ -79,13 +85,22 @@ class VersionMonitor:
             log.warning("failed to cancel downgrade", err=error)
 
     def joining(self) -> str:
-        """What somebody who is to join must be able to live with: the version now, or the one that the cluster would step down to for a newcomer."""
+        """What somebody who is to join must be able to live with: the version now, or the one that the cluster would
+        step down to for a newcomer.
+        """
         members = self._server.state.membership
         expects = any(not member.started for member in members.members.values())
-        return version.OLDEST_SPOKEN if expects and version.is_before(version.OLDEST_SPOKEN, members.version) else members.version
+        return (
+            version.OLDEST_SPOKEN
+            if expects and version.is_before(version.OLDEST_SPOKEN, members.version)
+            else members.version
+        )
 
     def admits(self, node: int, theirs: str) -> bool:
-        """Whether a member that runs `theirs` may be told what is in our log. If not yet, something is being done about it: it will ask again."""
+        """Whether a member that runs `theirs` may be told what is in our log.
+
+        If not yet, something is being done about it: it will ask again.
+        """
         members = self._server.state.membership
         member = members.members.get(node)
         if (member is not None and member.started) or not version.is_before(theirs, self.own):
@@ -101,9 +116,15 @@ class VersionMonitor:
     def _was_newer(self, theirs: str) -> bool:
         """Whether the log may hold entries of a time when the cluster worked as a later release than `theirs`."""
         entries = self._server.node.entries()
-        versions = [said for entry in entries if entry.type is EntryType.NORMAL and (said := v2_apply.version_set(request_of(entry.data)))]
+        versions = [
+            said
+            for entry in entries
+            if entry.type is EntryType.NORMAL and (said := v2_apply.version_set(request_of(entry.data)))
+        ]
         # What was before the first of them is known only of a log that is whole.
-        return any(version.is_before(theirs, each) for each in versions) or bool(versions and self._server.node.compacted)
+        return any(version.is_before(theirs, each) for each in versions) or bool(
+            versions and self._server.node.compacted
+        )
 
 
 async def ask(member: Member, context: ssl.SSLContext | None) -> str:

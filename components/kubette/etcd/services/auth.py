@@ -49,7 +49,9 @@ class Auth:
         self._bcrypt_cost = bcrypt_cost
 
     def methods(self) -> dict[bytes, Method]:
-        plain = {f"/etcdserverpb.Auth/{name}".encode(): Method(self._plain(name, number)) for name, number in _PLAIN.items()}
+        plain = {
+            f"/etcdserverpb.Auth/{name}".encode(): Method(self._plain(name, number)) for name, number in _PLAIN.items()
+        }
         return {
             **plain,
             b"/etcdserverpb.Auth/AuthStatus": Method(self.status),
@@ -63,7 +65,9 @@ class Auth:
         return lambda body: self._server.proposals.propose_message(number, kind, body)
 
     async def status(self, body: bytes) -> bytes:
-        """Read here: upstream asks by way of the log, where a member of 3.4 would end at a request that it does not know."""
+        """Read here: upstream asks by way of the log, where a member of 3.4 would end at a request that it does not
+        know.
+        """
         request = pb.AuthStatusRequest.FromString(body)
         self._server.callers.check_admin()
         await self._server.linearizable()

@@ -18,7 +18,10 @@ LEARNER_READY = 0.9  # of the leader's log must have arrived (upstream's readyPe
 
 
 class Cluster:
-    """One instance a server. `forward` asks the leader: path and body; `connected_s` tells for how long another member has been heard of."""
+    """One instance a server.
+
+    `forward` asks the leader: path and body; `connected_s` tells for how long another member has been heard of.
+    """
 
     def __init__(
         self,
@@ -50,7 +53,9 @@ class Cluster:
         return [_message(member) for member in self._server.state.membership.sorted()]
 
     def _with_members(self) -> bytes:
-        return bytes_field(1, self._server.header_now()) + b"".join(bytes_field(2, each.SerializeToString()) for each in self._members())
+        return bytes_field(1, self._server.header_now()) + b"".join(
+            bytes_field(2, each.SerializeToString()) for each in self._members()
+        )
 
     async def list(self, body: bytes) -> bytes:
         if pb.MemberListRequest.FromString(body).linearizable:
@@ -92,7 +97,9 @@ class Cluster:
         urls = _checked_urls(request.peerURLs)
         _checked(lambda: self._server.state.membership.check_update(request.ID, urls))
         is_learner = self._server.state.membership.members[request.ID].is_learner
-        await self._change(ConfChangeType.UPDATE_NODE, request.ID, membership.to_json(Member(request.ID, urls, is_learner=is_learner)))
+        await self._change(
+            ConfChangeType.UPDATE_NODE, request.ID, membership.to_json(Member(request.ID, urls, is_learner=is_learner))
+        )
         return self._with_members()
 
     async def promote(self, body: bytes) -> bytes:
@@ -144,7 +151,13 @@ class Cluster:
 
 
 def _message(member: Member) -> pb.Member:
-    return pb.Member(ID=member.id, name=member.name, peerURLs=member.peer_urls, clientURLs=member.client_urls, isLearner=member.is_learner)
+    return pb.Member(
+        ID=member.id,
+        name=member.name,
+        peerURLs=member.peer_urls,
+        clientURLs=member.client_urls,
+        isLearner=member.is_learner,
+    )
 
 
 def _checked_urls(urls: Sequence[str]) -> tuple[str, ...]:

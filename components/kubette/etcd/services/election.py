@@ -88,7 +88,8 @@ class Election:
             return True
 
         def missed(compacted: int) -> None:
-            # A snapshot took this member beyond what it could tell: the leader of now is looked up, and watched from here on.
+            # A snapshot took this member beyond what it could tell: the leader of now is looked up, and watched from
+            # here on.
             watcher.next_revision = hub.store.current + 1
             hub.add(watcher)
             changed.set()

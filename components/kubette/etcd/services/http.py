@@ -1,4 +1,6 @@
-"""HTTP/1.1 on the client and metrics ports: `/health`, `/livez`, `/readyz`, `/version`, `/metrics`; and the questions of other members."""
+"""HTTP/1.1 on the client and metrics ports: `/health`, `/livez`, `/readyz`, `/version`, `/metrics`; and the questions
+of other members.
+"""
 
 import asyncio
 import json
@@ -64,15 +66,23 @@ class Health:
         self._registry = registry
         self._succeeded = registry.counter("etcd_server_health_success", "The total number of successful health checks")
         self._failed = registry.counter("etcd_server_health_failures", "The total number of failed health checks")
-        self._result = registry.gauge("etcd_server_healthcheck", "The result of each kind of healthcheck.", ("type", "name"))
-        self._results = registry.counter(
-            "etcd_server_healthchecks_total", "The total number of each kind of healthcheck.", ("type", "name", "status")
+        self._result = registry.gauge(
+            "etcd_server_healthcheck", "The result of each kind of healthcheck.", ("type", "name")
         )
-        self._scrapes = registry.counter("promhttp_metric_handler_requests_total", "Total number of scrapes by HTTP status code.", ("code",))
+        self._results = registry.counter(
+            "etcd_server_healthchecks_total",
+            "The total number of each kind of healthcheck.",
+            ("type", "name", "status"),
+        )
+        self._scrapes = registry.counter(
+            "promhttp_metric_handler_requests_total", "Total number of scrapes by HTTP status code.", ("code",)
+        )
         for code in ("200", "500", "503"):
             self._scrapes.inc(code, by=0)
         # A scrape is answered in one go: while it is rendered, it is the one.
-        registry.function("promhttp_metric_handler_requests_in_flight", "Current number of scrapes being served.", lambda: 1.0)
+        registry.function(
+            "promhttp_metric_handler_requests_in_flight", "Current number of scrapes being served.", lambda: 1.0
+        )
 
     async def handle(self, request: Request) -> Response:
         """What `--listen-metrics-urls` have too."""
@@ -96,7 +106,11 @@ class Health:
         """The same, and `/version`."""
         if request.path != "/version":
             return await self.handle(request)
-        return _versions(self._server, self._version, self._server.state.membership.version) if request.method == "GET" else _get_only()
+        return (
+            _versions(self._server, self._version, self._server.state.membership.version)
+            if request.method == "GET"
+            else _get_only()
+        )
 
     async def _health(self, query: dict[str, list[str]]) -> Response:
         excluded = query.get("exclude", [])
@@ -145,7 +159,9 @@ class Health:
 
 
 class Questions:
-    """What members ask each other besides Raft: only a leader can renew leases and promote learners; hashes are compared."""
+    """What members ask each other besides Raft: only a leader can renew leases and promote learners; hashes are
+    compared.
+    """
 
     def __init__(self, server: Server, lease: Lease, cluster: Cluster, versions: VersionMonitor) -> None:
         self._server = server
@@ -175,7 +191,9 @@ class Questions:
             ttl = await self._lease.renew_as_leader(renewal.ID)
             if not ttl:
                 raise errors.error(errors.LEASE_NOT_FOUND)
-            return Response(body=pb.LeaseKeepAliveResponse(ID=renewal.ID, TTL=ttl).SerializeToString(), headers=_PROTOBUF)
+            return Response(
+                body=pb.LeaseKeepAliveResponse(ID=renewal.ID, TTL=ttl).SerializeToString(), headers=_PROTOBUF
+            )
         if path == "/leases/internal":
             asked = LeaseInternalRequest.FromString(request.body).LeaseTimeToLiveRequest
             await self._server.linearizable()
@@ -210,7 +228,12 @@ class Questions:
         except (ValueError, AttributeError, TypeError):
             return Response(400, b"error unmarshalling request\n")
         try:
-            header = {"cluster_id": server.cluster_id, "member_id": server.member_id, "revision": store.current, "raft_term": server.term}
+            header = {
+                "cluster_id": server.cluster_id,
+                "member_id": server.member_id,
+                "revision": store.current,
+                "raft_term": server.term,
+            }
             body = {"header": header, "compact_revision": store.compacted, "hash_revision": at or store.current}
             body["hash"] = await asyncio.to_thread(store.hashing(at))
         except CompactedError:

@@ -10,10 +10,16 @@ from kubette.etcd_api.health_pb2 import HealthCheckRequest, HealthCheckResponse
 
 
 class GrpcHealth:
-    """`grpc.health.v1`: this server as a whole, which serves as soon as it answers. Whether there is a leader is another question: `/readyz`."""
+    """`grpc.health.v1`: this server as a whole, which serves as soon as it answers.
+
+    Whether there is a leader is another question: `/readyz`.
+    """
 
     def methods(self) -> dict[bytes, Method]:
-        return {b"/grpc.health.v1.Health/Check": Method(self.check), b"/grpc.health.v1.Health/Watch": Method(streaming=self.watch)}
+        return {
+            b"/grpc.health.v1.Health/Check": Method(self.check),
+            b"/grpc.health.v1.Health/Watch": Method(streaming=self.watch),
+        }
 
     def check(self, body: bytes) -> bytes:
         if HealthCheckRequest.FromString(body).service:
@@ -36,7 +42,10 @@ class Reflection:
 
     def methods(self) -> dict[bytes, Method]:
         method = Method(streaming=self.info)
-        return {f"/grpc.reflection.{version}.ServerReflection/ServerReflectionInfo".encode(): method for version in ("v1", "v1alpha")}
+        return {
+            f"/grpc.reflection.{version}.ServerReflection/ServerReflectionInfo".encode(): method
+            for version in ("v1", "v1alpha")
+        }
 
     async def info(self, call: MessageStream) -> None:
         from google.protobuf import descriptor_pool
@@ -90,4 +99,6 @@ def _add_files(file: Any, answer: Any) -> None:
         files[each.name] = each
 
     visit(file)
-    answer.file_descriptor_response.file_descriptor_proto.extend(each.serialized_pb for each in reversed(list(files.values())))
+    answer.file_descriptor_response.file_descriptor_proto.extend(
+        each.serialized_pb for each in reversed(list(files.values()))
+    )

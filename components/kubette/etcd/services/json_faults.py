@@ -1,4 +1,5 @@
-"""Pure: what is wrong with a JSON document that is no message of its kind, in the words of Go's protojson (which also names the place in the text).
+"""Pure: what is wrong with a JSON document that is no message of its kind, in the words of Go's protojson (which also
+names the place in the text).
 
 Python's own say what went wrong in Python.
 """
@@ -8,7 +9,17 @@ from typing import Any
 
 from google.protobuf import json_format, message_factory
 
-_KINDS = {1: "double", 3: "int64", 4: "uint64", 5: "int32", 8: "bool", 9: "string", 12: "bytes", 13: "uint32", 14: "enum"}
+_KINDS = {
+    1: "double",
+    3: "int64",
+    4: "uint64",
+    5: "int32",
+    8: "bool",
+    9: "string",
+    12: "bytes",
+    13: "uint32",
+    14: "enum",
+}
 
 
 def fault(document: Any, descriptor: Any) -> str:

@@ -1,5 +1,6 @@
-"""The JSON gateway `/v3/*`: every method of the API as a POST, in grpc-gateway's JSON (names as in the .proto, bytes in base64,
-64-bit integers as strings, enums by name, defaults left out), its errors and its streams of `{"result": …}` lines.
+"""The JSON gateway `/v3/*`: every method of the API as a POST, in grpc-gateway's JSON (names as in the .proto, bytes in
+base64, 64-bit integers as strings, enums by name, defaults left out), its errors and its streams of `{"result": …}`
+lines.
 """
 
 import asyncio
@@ -114,7 +115,9 @@ def _key(path: str) -> str:
 class JsonGateway:
     """Calls the methods of `methods` (gRPC path -> method) for HTTP/1.1 clients."""
 
-    def __init__(self, methods: Mapping[bytes, Method], admit: Callable[[bytes, str], "asyncio.Future[None] | None"]) -> None:
+    def __init__(
+        self, methods: Mapping[bytes, Method], admit: Callable[[bytes, str], "asyncio.Future[None] | None"]
+    ) -> None:
         self._methods = methods
         self._admit = admit  # called with a method's path and a token before the method is; raises RpcError
 
@@ -150,7 +153,11 @@ class JsonGateway:
 
 
 def _plain(status: int, text: str) -> Response:
-    return Response(status, text.encode(), {**_CORS, "Content-Type": "text/plain; charset=utf-8", "X-Content-Type-Options": "nosniff"})
+    return Response(
+        status,
+        text.encode(),
+        {**_CORS, "Content-Type": "text/plain; charset=utf-8", "X-Content-Type-Options": "nosniff"},
+    )
 
 
 def _error(error: RpcError) -> bytes:
@@ -175,7 +182,10 @@ class _Codec:
         self._json: Any = json_format
 
     def decode(self, body: bytes) -> bytes:
-        """Raises RpcError on what is no JSON object of the request. An empty body is an empty request; unknown names are skipped."""
+        """Raises RpcError on what is no JSON object of the request.
+
+        An empty body is an empty request; unknown names are skipped.
+        """
         if not body.strip():
             return b""
         try:
@@ -188,7 +198,9 @@ class _Codec:
     def pack(self, document: Any) -> bytes:
         with contextlib.suppress(self._json.ParseError, ValueError, RecursionError):
             if isinstance(document, dict):
-                packed: bytes = self._json.ParseDict(document, self._request(), ignore_unknown_fields=True).SerializeToString()
+                packed: bytes = self._json.ParseDict(
+                    document, self._request(), ignore_unknown_fields=True
+                ).SerializeToString()
                 return packed
         from kubette.etcd.services import json_faults
 
@@ -212,7 +224,10 @@ def _syntax_error(error: ValueError, body: bytes) -> str:
 
 
 class _HttpStream:
-    """A streaming call whose messages are JSON documents in an HTTP/1.1 body, either way. Looks like serving.grpc's Call to a method."""
+    """A streaming call whose messages are JSON documents in an HTTP/1.1 body, either way.
+
+    Looks like serving.grpc's Call to a method.
+    """
 
     def __init__(self, codec: _Codec, metadata: list[Header]) -> None:
         self.metadata = metadata
@@ -256,7 +271,12 @@ class _HttpStream:
         status = _STATUS.get(error.code, 500)
         if not self._queued:
             self._status = status  # of the response, if nothing was sent yet
-        text = {"grpc_code": int(error.code), "http_code": status, "message": error.message, "http_status": HTTPStatus(status).phrase}
+        text = {
+            "grpc_code": int(error.code),
+            "http_code": status,
+            "message": error.message,
+            "http_status": HTTPStatus(status).phrase,
+        }
         self._put(_dump({"error": text}))
         self.finish()
 
@@ -264,7 +284,14 @@ class _HttpStream:
         self.over = True
         self._wake.set()
 
-    async def run(self, method: Method, request: Request, response: Response, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+    async def run(
+        self,
+        method: Method,
+        request: Request,
+        response: Response,
+        reader: asyncio.StreamReader,
+        writer: asyncio.StreamWriter,
+    ) -> None:
         """The whole exchange, until the method ends or the client leaves."""
         async with Scope() as scope:
             scope.start(self._run_method(method), name="gateway stream")

@@ -18,7 +18,8 @@ PUT = 4
 DELETE_RANGE = 5
 TXN = 6
 COMPACTION = 7
-_MAX_TXN_LEVELS = 40  # protobuf refuses messages nested 100 deep: what gets into the log must be readable inside its envelope
+# protobuf refuses messages nested 100 deep: what gets into the log must be readable inside its envelope
+_MAX_TXN_LEVELS = 40
 
 
 class KV:
@@ -65,7 +66,9 @@ class KV:
             server.measures.ranges.observe(now - began, "false" if answer is None else "true")
             if now - asked > server.limits.slow_apply_s:
                 server.slow_applies += 1
-                log.warning(slow_reads.MESSAGE, **slow_reads.fields(request, answer, now - asked, server.limits.slow_apply_s))
+                log.warning(
+                    slow_reads.MESSAGE, **slow_reads.fields(request, answer, now - asked, server.limits.slow_apply_s)
+                )
 
     def _refuse_learner(self) -> None:
         if self._server.is_learner:
@@ -94,7 +97,9 @@ class KV:
         operations = list(_operations(request))
         if all(each.WhichOneof("request") == "request_range" for each in operations):
             # A transaction that changes nothing needs no place in the log.
-            return self._read_txn(request, all(each.request_range.serializable for each in operations) and bool(operations))
+            return self._read_txn(
+                request, all(each.request_range.serializable for each in operations) and bool(operations)
+            )
         if any(each.WhichOneof("request") == "request_put" for each in operations):
             self._server.proposals.check_quota()
         return self._server.proposals.propose(TXN, body)
@@ -103,7 +108,9 @@ class KV:
         if not serializable:
             await self._server.linearizable()
         if self._server.state.auth.enabled:
-            auth.check_txn(self._server.state.auth, self._server.callers.current(), request, self._server.applier.keys_of_lease)
+            auth.check_txn(
+                self._server.state.auth, self._server.callers.current(), request, self._server.applier.keys_of_lease
+            )
         return self._server.applier.read_txn(request)
 
     def compact(self, body: bytes) -> "asyncio.Future[bytes]":
@@ -151,12 +158,17 @@ def _check_txn(request: pb.TxnRequest, max_ops: int, level: int) -> None:
 
 
 def _check_overlaps(operations: Sequence[pb.RequestOp]) -> tuple[set[bytes], list[tuple[bytes, bytes]]]:
-    """No key may be put twice, or put and deleted, on one way through a transaction. Returns the keys put and ranges deleted.
+    """No key may be put twice, or put and deleted, on one way through a transaction. Returns the keys put and ranges
+    deleted.
 
     Upstream lets a nested transaction delete what one before it has put.
     """
     puts: set[bytes] = set()
-    deletes = [(each.request_delete_range.key, each.request_delete_range.range_end) for each in operations if each.HasField("request_delete_range")]
+    deletes = [
+        (each.request_delete_range.key, each.request_delete_range.range_end)
+        for each in operations
+        if each.HasField("request_delete_range")
+    ]
 
     def add(keys: set[bytes]) -> None:
         if puts & keys or any(_inside(key, each) for key in keys for each in deletes):
@@ -180,7 +192,8 @@ def _inside(key: bytes, interval: tuple[bytes, bytes]) -> bool:
     start, end = interval
     if not end:
         return key == start
-    return start <= key < end  # not so of a range to the end of all keys (b"\\0"): upstream lets it stand beside any put
+    # not so of a range to the end of all keys (b"\\0"): upstream lets it stand beside any put
+    return start <= key < end
 
 
 def _operations(request: pb.TxnRequest) -> Iterable[pb.RequestOp]:

@@ -1,4 +1,7 @@
-"""The Lease service. Grants and revocations go through the log; renewals are the leader's alone and are passed on to it."""
+"""The Lease service.
+
+Grants and revocations go through the log; renewals are the leader's alone and are passed on to it.
+"""
 
 import asyncio
 from collections.abc import Awaitable, Callable
@@ -61,10 +64,18 @@ class Lease:
             await call.wait_drained()
 
     async def _check_renewal(self, request: pb.LeaseKeepAliveRequest) -> None:
-        """Raises RpcError unless the caller may write all keys that hang on the lease: who may not end it, may not keep it either."""
+        """Raises RpcError unless the caller may write all keys that hang on the lease: who may not end it, may not keep
+        it either.
+        """
         await self._server.linearizable()
         self._server.callers.check_authenticated()
-        auth.check_request(self._server.state.auth, self._server.callers.current(), "lease_revoke", request, self._server.applier.keys_of_lease)
+        auth.check_request(
+            self._server.state.auth,
+            self._server.callers.current(),
+            "lease_revoke",
+            request,
+            self._server.applier.keys_of_lease,
+        )
 
     async def renew(self, lease_id: int) -> int:
         """The new TTL; 0 when the lease is gone."""
@@ -97,7 +108,8 @@ class Lease:
                     return 0
                 if now > deadline:
                     raise errors.error(errors.TIMEOUT) from None
-                # Its time is over, and its end on the way through the log. Until then its keys are there, and another leader would let it live on.
+                # Its time is over, and its end on the way through the log. Until then its keys are there, and another
+                # leader would let it live on.
                 await asyncio.sleep(END_LOOK_S)
             else:
                 server.leases.renewed += 1
@@ -112,7 +124,9 @@ class Lease:
             self._check_keys(request.ID)
         if not self._server.is_leader and self._server.lead:
             try:
-                answer = await self._forward("/leases/internal", LeaseInternalRequest(LeaseTimeToLiveRequest=request).SerializeToString())
+                answer = await self._forward(
+                    "/leases/internal", LeaseInternalRequest(LeaseTimeToLiveRequest=request).SerializeToString()
+                )
             except (OSError, TimeoutError) as error:
                 raise errors.error(errors.TIMEOUT) from error
             except RpcError as error:

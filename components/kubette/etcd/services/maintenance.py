@@ -85,7 +85,9 @@ class Maintenance:
         return bytes_field(1, self._server.header_now())
 
     async def hash(self, body: bytes) -> bytes:
-        """Of the whole database, member-specific buckets left out (upstream's definition leaves out `meta`'s position)."""
+        """Of the whole database, member-specific buckets left out
+        (upstream's definition leaves out `meta`'s position).
+        """
         self._server.callers.check_admin()
         header = bytes_field(1, self._server.header_now())
         with self._server.measures.timed("hash"):
@@ -124,7 +126,9 @@ class Maintenance:
         while chunk := file.read(CHUNK_BYTES):
             digest.update(chunk)
             left -= len(chunk)
-            call.send(header + int_field(2, left) + bytes_field(3, chunk) + bytes_field(4, self._storage_version.encode()))
+            call.send(
+                header + int_field(2, left) + bytes_field(3, chunk) + bytes_field(4, self._storage_version.encode())
+            )
             if call.pending > QUEUE_BYTES:
                 await call.wait_drained()
         call.send(header + bytes_field(3, digest.digest()) + bytes_field(4, self._storage_version.encode()))
@@ -142,7 +146,10 @@ class Maintenance:
         return bytes_field(1, server.header_now())
 
     async def downgrade(self, body: bytes) -> bytes:
-        """Judges, begins or ends the way to the release before. The leader then lowers the cluster's version (`version_monitor`)."""
+        """Judges, begins or ends the way to the release before.
+
+        The leader then lowers the cluster's version (`version_monitor`).
+        """
         server = self._server
         server.callers.check_admin()
         request = pb.DowngradeRequest.FromString(body)

@@ -30,7 +30,9 @@ def register(registry: Registry, server: Server, version: str, watches: Callable
 
 
 def register_features(registry: Registry, features: Mapping[str, bool]) -> None:
-    gauge = registry.gauge("etcd_server_feature_enabled", "Whether or not a feature is enabled. 1 is enabled, 0 is not.", ("name", "stage"))
+    gauge = registry.gauge(
+        "etcd_server_feature_enabled", "Whether or not a feature is enabled. 1 is enabled, 0 is not.", ("name", "stage")
+    )
     for name, is_on in features.items():
         gauge.set(float(is_on), name, "BETA" if name in _BETA else "ALPHA")
 
@@ -42,7 +44,12 @@ def _register_server(registry: Registry, server: Server, version: str) -> None:
     state = server.state
     node = server.node
     tables = (
-        ("etcd_server_version", "server_version", "Which version is running. 1 for 'server_version' label with current version.", one(version)),
+        (
+            "etcd_server_version",
+            "server_version",
+            "Which version is running. 1 for 'server_version' label with current version.",
+            one(version),
+        ),
         (
             "etcd_server_id",
             "server_id",
@@ -65,7 +72,10 @@ def _register_server(registry: Registry, server: Server, version: str) -> None:
     registry.add(
         Table(
             "etcd_debugging_server_alarms",
-            "Alarms for every member in cluster. 1 for 'server_id' label with current ID. 2 for 'alarm_type' label with type of this alarm",
+            (
+                "Alarms for every member in cluster. 1 for 'server_id' label with current ID. 2 for 'alarm_type' label "
+                "with type of this alarm"
+            ),
             ("server_id", "alarm_type"),
             "gauge",
             lambda: {(f"{member:x}", pb.AlarmType.Name(kind)): 1.0 for kind, member in state.alarms},  # type: ignore[arg-type]
@@ -90,13 +100,41 @@ def _register_server(registry: Registry, server: Server, version: str) -> None:
         )
     )
     gauges: tuple[tuple[str, str, Callable[[], float]], ...] = (
-        ("etcd_server_has_leader", "Whether or not a leader exists. 1 is existence, 0 is not.", lambda: bool(server.lead)),
-        ("etcd_server_is_leader", "Whether or not this member is a leader. 1 if is, 0 otherwise.", lambda: server.is_leader),
-        ("etcd_server_is_learner", "Whether or not this member is a learner. 1 if is, 0 otherwise.", lambda: server.is_learner),
-        ("etcd_server_proposals_committed_total", "The total number of consensus proposals committed.", lambda: node.committed),
-        ("etcd_server_proposals_applied_total", "The total number of consensus proposals applied.", lambda: state.applied_index),
-        ("etcd_server_proposals_pending", "The current number of pending proposals to commit.", lambda: server.proposals.pending),
-        ("etcd_server_quota_backend_bytes", "Current backend storage quota size in bytes.", lambda: server.limits.quota_bytes),
+        (
+            "etcd_server_has_leader",
+            "Whether or not a leader exists. 1 is existence, 0 is not.",
+            lambda: bool(server.lead),
+        ),
+        (
+            "etcd_server_is_leader",
+            "Whether or not this member is a leader. 1 if is, 0 otherwise.",
+            lambda: server.is_leader,
+        ),
+        (
+            "etcd_server_is_learner",
+            "Whether or not this member is a learner. 1 if is, 0 otherwise.",
+            lambda: server.is_learner,
+        ),
+        (
+            "etcd_server_proposals_committed_total",
+            "The total number of consensus proposals committed.",
+            lambda: node.committed,
+        ),
+        (
+            "etcd_server_proposals_applied_total",
+            "The total number of consensus proposals applied.",
+            lambda: state.applied_index,
+        ),
+        (
+            "etcd_server_proposals_pending",
+            "The current number of pending proposals to commit.",
+            lambda: server.proposals.pending,
+        ),
+        (
+            "etcd_server_quota_backend_bytes",
+            "Current backend storage quota size in bytes.",
+            lambda: server.limits.quota_bytes,
+        ),
         (
             "etcd_server_snapshot_apply_in_progress_total",
             "1 if the server is applying the incoming snapshot. 0 if none.",
@@ -108,14 +146,26 @@ def _register_server(registry: Registry, server: Server, version: str) -> None:
     _functions(registry, gauges, "gauge")
     counters: tuple[tuple[str, str, Callable[[], float]], ...] = (
         ("etcd_server_leader_changes_seen_total", "The number of leader changes seen.", lambda: server.leader_changes),
-        ("etcd_server_proposals_failed_total", "The total number of failed proposals seen.", lambda: server.proposals.failed),
-        ("etcd_server_read_indexes_failed_total", "The total number of failed read indexes seen.", lambda: server.reads.failed),
+        (
+            "etcd_server_proposals_failed_total",
+            "The total number of failed proposals seen.",
+            lambda: server.proposals.failed,
+        ),
+        (
+            "etcd_server_read_indexes_failed_total",
+            "The total number of failed read indexes seen.",
+            lambda: server.reads.failed,
+        ),
         (
             "etcd_server_slow_read_indexes_total",
             "The total number of pending read indexes not in sync with leader's or timed out read index requests.",
             lambda: server.measures.counts["slow_read_indexes"],
         ),
-        ("etcd_server_slow_apply_total", "The total number of slow apply requests (likely overloaded from slow disk).", lambda: server.slow_applies),
+        (
+            "etcd_server_slow_apply_total",
+            "The total number of slow apply requests (likely overloaded from slow disk).",
+            lambda: server.slow_applies,
+        ),
         (
             "etcd_server_heartbeat_send_failures_total",
             "The total number of leader heartbeat send failures (likely overloaded from slow disk).",
@@ -126,7 +176,11 @@ def _register_server(registry: Registry, server: Server, version: str) -> None:
             "The total number of successful learner promotions while this member is leader.",
             lambda: server.measures.counts["learner_promotions"],
         ),
-        ("etcd_debugging_server_lease_expired_total", "The total number of expired leases.", lambda: server.leases.expired),
+        (
+            "etcd_debugging_server_lease_expired_total",
+            "The total number of expired leases.",
+            lambda: server.leases.expired,
+        ),
     )
     _functions(registry, counters, "counter")
 
@@ -135,15 +189,31 @@ def _register_store(registry: Registry, server: Server, watches: Callable[[], Ma
     state = server.state
     counts = server.applier.counts
     gauges: tuple[tuple[str, str, Callable[[], float]], ...] = (
-        ("etcd_mvcc_db_total_size_in_bytes", "Total size of the underlying database physically allocated in bytes.", lambda: state.size),
+        (
+            "etcd_mvcc_db_total_size_in_bytes",
+            "Total size of the underlying database physically allocated in bytes.",
+            lambda: state.size,
+        ),
         (
             "etcd_debugging_mvcc_db_total_size_in_bytes",
             "Total size of the underlying database physically allocated in bytes.",
             lambda: state.size,
         ),
-        ("etcd_debugging_mvcc_total_put_size_in_bytes", "The total size of put kv pairs seen by this member.", lambda: counts["put_bytes"]),
-        ("etcd_debugging_mvcc_pending_events_total", "Total number of pending events to be sent.", lambda: _pending_events(server)),
-        ("etcd_mvcc_db_total_size_in_use_in_bytes", "Total size of the underlying database logically in use in bytes.", lambda: state.size_in_use),
+        (
+            "etcd_debugging_mvcc_total_put_size_in_bytes",
+            "The total size of put kv pairs seen by this member.",
+            lambda: counts["put_bytes"],
+        ),
+        (
+            "etcd_debugging_mvcc_pending_events_total",
+            "Total number of pending events to be sent.",
+            lambda: _pending_events(server),
+        ),
+        (
+            "etcd_mvcc_db_total_size_in_use_in_bytes",
+            "Total size of the underlying database logically in use in bytes.",
+            lambda: state.size_in_use,
+        ),
         ("etcd_debugging_mvcc_keys_total", "Total number of keys.", lambda: state.store.key_count),
         ("etcd_debugging_mvcc_current_revision", "The current revision of store.", lambda: state.store.current),
         (
@@ -151,10 +221,18 @@ def _register_store(registry: Registry, server: Server, watches: Callable[[], Ma
             "The unix time of the last db compaction. Resets to 0 on start.",
             lambda: server.measures.counts["last_compaction"],
         ),
-        ("etcd_debugging_mvcc_compact_revision", "The revision of the last compaction in store.", lambda: state.store.compacted),
+        (
+            "etcd_debugging_mvcc_compact_revision",
+            "The revision of the last compaction in store.",
+            lambda: state.store.compacted,
+        ),
         ("etcd_debugging_mvcc_watch_stream_total", "Total number of watch streams.", lambda: watches()["streams"]),
         ("etcd_debugging_mvcc_watcher_total", "Total number of watchers.", lambda: len(state.hub)),
-        ("etcd_debugging_mvcc_slow_watcher_total", "Total number of unsynced slow watchers.", lambda: state.hub.statistics()["unsynced"]),
+        (
+            "etcd_debugging_mvcc_slow_watcher_total",
+            "Total number of unsynced slow watchers.",
+            lambda: state.hub.statistics()["unsynced"],
+        ),
     )
     _functions(registry, gauges, "gauge")
     for kind, help_text in (
@@ -166,11 +244,23 @@ def _register_store(registry: Registry, server: Server, watches: Callable[[], Ma
         for prefix in ("etcd_mvcc", "etcd_debugging_mvcc"):
             registry.function(f"{prefix}_{kind}_total", help_text, lambda kind=kind: float(counts[kind]), "counter")  # type: ignore[misc]
     counters: tuple[tuple[str, str, Callable[[], float]], ...] = (
-        ("etcd_debugging_mvcc_db_compaction_keys_total", "Total number of db keys compacted.", lambda: counts["compacted"]),
-        ("etcd_debugging_mvcc_events_total", "Total number of events sent by this member.", lambda: watches()["events"]),
+        (
+            "etcd_debugging_mvcc_db_compaction_keys_total",
+            "Total number of db keys compacted.",
+            lambda: counts["compacted"],
+        ),
+        (
+            "etcd_debugging_mvcc_events_total",
+            "Total number of events sent by this member.",
+            lambda: watches()["events"],
+        ),
         ("etcd_debugging_lease_granted_total", "The total number of granted leases.", lambda: counts["granted"]),
         ("etcd_debugging_lease_revoked_total", "The total number of revoked leases.", lambda: counts["revoked"]),
-        ("etcd_debugging_lease_renewed_total", "The number of renewed leases seen by the leader.", lambda: server.leases.renewed),
+        (
+            "etcd_debugging_lease_renewed_total",
+            "The number of renewed leases seen by the leader.",
+            lambda: server.leases.renewed,
+        ),
     )
     _functions(registry, counters, "counter")
 
@@ -203,11 +293,20 @@ def _register_v2(registry: Registry, server: Server) -> None:
     registry.add(writes)
     registry.add(reads)
     registry.function(
-        "etcd_debugging_store_expires_total", "Total number of expired keys.", lambda: float(server.state.v2.stats["expireCount"]), "counter"
+        "etcd_debugging_store_expires_total",
+        "Total number of expired keys.",
+        lambda: float(server.state.v2.stats["expireCount"]),
+        "counter",
     )
     requests = "Total number of incoming watch requests (new or reestablished)."
-    registry.function("etcd_debugging_store_watch_requests_total", requests, lambda: float(server.state.v2.watch_requests), "counter")
-    registry.function("etcd_debugging_store_watchers", "Count of currently active watchers.", lambda: float(server.state.v2.watcher_count))
+    registry.function(
+        "etcd_debugging_store_watch_requests_total", requests, lambda: float(server.state.v2.watch_requests), "counter"
+    )
+    registry.function(
+        "etcd_debugging_store_watchers",
+        "Count of currently active watchers.",
+        lambda: float(server.state.v2.watcher_count),
+    )
 
 
 def _register_process(registry: Registry) -> None:

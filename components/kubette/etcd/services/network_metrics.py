@@ -10,19 +10,49 @@ from kubette.etcd.serving.grpc import Call, GrpcHandler
 from kubette.etcd_api.errors import Code
 
 log = logs.logger(__name__)
-_KINDS = {b"Watch": "bidi_stream", b"LeaseKeepAlive": "bidi_stream", b"Snapshot": "server_stream", b"Observe": "server_stream"}
+_KINDS = {
+    b"Watch": "bidi_stream",
+    b"LeaseKeepAlive": "bidi_stream",
+    b"Snapshot": "server_stream",
+    b"Observe": "server_stream",
+}
 # What is counted a peer (see Transport.counts): name, help, label, count.
 _BY_PEER = (
     ("etcd_network_peer_sent_bytes_total", "The total number of bytes sent to peers.", "To", "sent"),
     ("etcd_network_peer_received_bytes_total", "The total number of bytes received from peers.", "From", "received"),
     ("etcd_network_peer_sent_failures_total", "The total number of send failures from peers.", "To", "send_failures"),
-    ("etcd_network_peer_received_failures_total", "The total number of receive failures from peers.", "From", "receive_failures"),
+    (
+        "etcd_network_peer_received_failures_total",
+        "The total number of receive failures from peers.",
+        "From",
+        "receive_failures",
+    ),
     ("etcd_network_snapshot_send_success", "Total number of successful snapshot sends", "To", "snapshots_sent"),
     ("etcd_network_snapshot_send_failures", "Total number of snapshot send failures", "To", "snapshots_failed"),
-    ("etcd_network_snapshot_receive_success", "Total number of successful snapshot receives", "From", "snapshots_received"),
-    ("etcd_network_snapshot_receive_failures", "Total number of snapshot receive failures", "From", "snapshots_broken_off"),
-    ("etcd_network_snapshot_send_inflights_total", "Total number of inflight snapshot sends", "To", "snapshots_leaving"),
-    ("etcd_network_snapshot_receive_inflights_total", "Total number of inflight snapshot receives", "From", "snapshots_arriving"),
+    (
+        "etcd_network_snapshot_receive_success",
+        "Total number of successful snapshot receives",
+        "From",
+        "snapshots_received",
+    ),
+    (
+        "etcd_network_snapshot_receive_failures",
+        "Total number of snapshot receive failures",
+        "From",
+        "snapshots_broken_off",
+    ),
+    (
+        "etcd_network_snapshot_send_inflights_total",
+        "Total number of inflight snapshot sends",
+        "To",
+        "snapshots_leaving",
+    ),
+    (
+        "etcd_network_snapshot_receive_inflights_total",
+        "Total number of inflight snapshot receives",
+        "From",
+        "snapshots_arriving",
+    ),
 )
 
 
@@ -36,7 +66,12 @@ def register_network(registry: Registry, server: Server, peers: Transport) -> No
     own = f"{server.member_id:x}"
     pairs = ("Local", "Remote")
     tables: tuple[tuple[str, str, str, Callable[[], Mapping[tuple[str, ...], float]]], ...] = (
-        ("etcd_network_known_peers", "The current number of known peers.", "gauge", lambda: {(own, f"{node:x}"): 1.0 for node in peers.active()}),
+        (
+            "etcd_network_known_peers",
+            "The current number of known peers.",
+            "gauge",
+            lambda: {(own, f"{node:x}"): 1.0 for node in peers.active()},
+        ),
         (
             "etcd_network_active_peers",
             "The current number of active peer connections.",
@@ -59,7 +94,10 @@ def _kind(path: bytes) -> str:
 
 
 def register_grpc(registry: Registry, handler: GrpcHandler, slow_call_s: float = 0.0, extensive: bool = False) -> None:
-    """What the client port counts; `extensive` adds how long calls take. Unary calls that take longer than `slow_call_s` are told of."""
+    """What the client port counts; `extensive` adds how long calls take.
+
+    Unary calls that take longer than `slow_call_s` are told of.
+    """
     seconds = Histogram(
         "grpc_server_handling_seconds",
         "Histogram of response latency (seconds) of gRPC that had been application-level handled by the server.",
@@ -73,7 +111,13 @@ def register_grpc(registry: Registry, handler: GrpcHandler, slow_call_s: float =
             seconds.observe(took, *labels(call.path))
         if took > slow_call_s and call.method.unary is not None:
             size = sum(map(len, call.messages))
-            log.warning("request stats", time_spent=f"{took:.6f}s", response_type=call.path.decode(), request_size=size, code=_code_name(code))
+            log.warning(
+                "request stats",
+                time_spent=f"{took:.6f}s",
+                response_type=call.path.decode(),
+                request_size=size,
+                code=_code_name(code),
+            )
 
     if extensive or slow_call_s > 0:
         handler.observe = observe
@@ -97,13 +141,18 @@ def register_grpc(registry: Registry, handler: GrpcHandler, slow_call_s: float =
             "Total number of RPCs completed on the server, regardless of success or failure.",
             ("grpc_code", "grpc_method", "grpc_service", "grpc_type"),
             "counter",
-            lambda: {(_code_name(code), *labels(path)): float(count) for (path, code), count in handler.handled.items()},
+            lambda: {
+                (_code_name(code), *labels(path)): float(count) for (path, code), count in handler.handled.items()
+            },
         )
     )
 
     def streamed(counts: Mapping[bytes, int], unary: Callable[[bytes], int]) -> dict[tuple[str, ...], float]:
         """Messages: of streams as they were counted, of unary calls as many as there were calls."""
-        return {labels(path): float(counts.get(path, 0) if _kind(path) != "unary" else unary(path)) for path in handler.started}
+        return {
+            labels(path): float(counts.get(path, 0) if _kind(path) != "unary" else unary(path))
+            for path in handler.started
+        }
 
     registry.add(
         Table(
@@ -137,9 +186,15 @@ def register_grpc(registry: Registry, handler: GrpcHandler, slow_call_s: float =
     )
     received = "The total number of bytes received from grpc clients."
     sent = "The total number of bytes sent to grpc clients."
-    registry.function("etcd_network_client_grpc_received_bytes_total", received, lambda: float(handler.received_bytes), "counter")
+    registry.function(
+        "etcd_network_client_grpc_received_bytes_total", received, lambda: float(handler.received_bytes), "counter"
+    )
     registry.function("etcd_network_client_grpc_sent_bytes_total", sent, lambda: float(handler.sent_bytes), "counter")
 
 
 def _code_name(code: int) -> str:
-    return "OK" if code == Code.OK else "".join(word.capitalize() for word in Code(code).name.split("_")).replace("Cancelled", "Canceled")
+    return (
+        "OK"
+        if code == Code.OK
+        else "".join(word.capitalize() for word in Code(code).name.split("_")).replace("Cancelled", "Canceled")
+    )

@@ -1,4 +1,6 @@
-"""Which HTTP requests may come from where: host names against DNS rebinding, origins for browsers (upstream's access controller)."""
+"""Which HTTP requests may come from where: host names against DNS rebinding, origins for browsers (upstream's access
+controller).
+"""
 
 from collections.abc import Sequence
 
@@ -25,7 +27,9 @@ def guarded(handler: Handler, *, secure: bool, hosts: Sequence[str], origins: Se
     async def handle(request: Request) -> Response:
         host = _host(request.headers.get("host", ""))
         if not secure and "*" not in hosts and host not in hosts:
-            return Response(421, _UNKNOWN_HOST.format(host=host).encode(), {"Content-Type": "text/plain; charset=utf-8"})
+            return Response(
+                421, _UNKNOWN_HOST.format(host=host).encode(), {"Content-Type": "text/plain; charset=utf-8"}
+            )
         origin = "*" if "*" in origins else request.headers.get("origin", "")
         allowed = origin == "*" or origin in origins
         response = Response() if request.method == "OPTIONS" else await handler(request)

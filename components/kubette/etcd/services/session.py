@@ -35,7 +35,9 @@ class Sessions:
         with _as_a_client():
             return int(pb.LeaseGrantResponse.FromString(await self._lease.grant(request)).ID)
 
-    async def txn(self, key: bytes, created_at: int, success: Sequence[pb.RequestOp], failure: Sequence[pb.RequestOp] = ()) -> pb.TxnResponse:
+    async def txn(
+        self, key: bytes, created_at: int, success: Sequence[pb.RequestOp], failure: Sequence[pb.RequestOp] = ()
+    ) -> pb.TxnResponse:
         """A transaction that asks whether `key` was created at that revision (0: is not there)."""
         with _as_a_client():
             return pb.TxnResponse.FromString(await self._kv.txn(_if_created(key, created_at, success, failure)))
@@ -51,7 +53,9 @@ class Sessions:
             return pb.DeleteRangeResponse.FromString(await self._kv.delete_range(request))
 
     async def claim(self, prefix: bytes, key: bytes, value: bytes, lease: int) -> pb.TxnResponse:
-        """Put a key under a prefix unless it is there; the response holds it if it was, and the oldest one behind that."""
+        """Put a key under a prefix unless it is there;
+        the response holds it if it was, and the oldest one behind that.
+        """
         first = pb.RequestOp(request_range=oldest(prefix, pb.RangeRequest.ASCEND))
         with _as_a_client():
             claiming = self._kv.txn(_if_created(key, 0, [put(key, value, lease), first], [get(key), first]))
@@ -80,7 +84,10 @@ class Sessions:
             self._abandon(key, pb.TxnResponse.FromString(claimed.result()))
 
     async def wait_turn(self, prefix: bytes, key: bytes, claimed: pb.TxnResponse) -> pb.ResponseHeader:
-        """Until nothing under the prefix is older than `key`, which is the client's to keep alive. Raises RpcError when it is lost."""
+        """Until nothing under the prefix is older than `key`, which is the client's to keep alive.
+
+        Raises RpcError when it is lost.
+        """
         created = created_by(claimed)
         if claimed.responses[1].response_range.kvs[0].create_revision == created:
             return claimed.header
@@ -113,9 +120,16 @@ class Sessions:
 
 
 def oldest(prefix: bytes, order: "pb.RangeRequest.SortOrder", until: int = 0) -> pb.RangeRequest:
-    """Of the keys under a prefix, the first in the order of creation (or the last, descending), none younger than `until`."""
+    """Of the keys under a prefix, the first in the order of creation (or the last, descending), none younger than
+    `until`.
+    """
     return pb.RangeRequest(
-        key=prefix, range_end=prefix_end(prefix), limit=1, sort_target=pb.RangeRequest.CREATE, sort_order=order, max_create_revision=until
+        key=prefix,
+        range_end=prefix_end(prefix),
+        limit=1,
+        sort_target=pb.RangeRequest.CREATE,
+        sort_order=order,
+        max_create_revision=until,
     )
 
 
@@ -133,7 +147,9 @@ def _as_a_client() -> Iterator[None]:
         raise RpcError(Code.UNKNOWN, error.message) from None
 
 
-def _if_created(key: bytes, created_at: int, success: Sequence[pb.RequestOp], failure: Sequence[pb.RequestOp] = ()) -> bytes:
+def _if_created(
+    key: bytes, created_at: int, success: Sequence[pb.RequestOp], failure: Sequence[pb.RequestOp] = ()
+) -> bytes:
     compare = pb.Compare(key=key, target=pb.Compare.CREATE, result=pb.Compare.EQUAL, create_revision=created_at)
     return pb.TxnRequest(compare=[compare], success=success, failure=failure).SerializeToString()
 

@@ -1,4 +1,6 @@
-"""Pure: what the log says of a read that took too long, in upstream's form: the first thing to look for when a cluster is slow."""
+"""Pure: what the log says of a read that took too long, in upstream's form: the first thing to look for when a cluster
+is slow.
+"""
 
 from typing import Any
 
@@ -12,7 +14,11 @@ MESSAGE = "apply request took too long"
 
 def fields(request: pb.RangeRequest, answer: bytes | None, took_s: float, expected_s: float) -> dict[str, Any]:
     """Of the line; without a response the read has failed."""
-    told = "" if answer is None else f"range_response_count:{len(pb.RangeResponse.FromString(answer).kvs)} size:{len(answer)}"
+    told = (
+        ""
+        if answer is None
+        else f"range_response_count:{len(pb.RangeResponse.FromString(answer).kvs)} size:{len(answer)}"
+    )
     times = {"took": format_duration(took_s), "expected_duration": format_duration(expected_s)}
     return {**times, "prefix": "read-only range ", "request": _in_gos_words(request), "response": told}
 

@@ -1,4 +1,5 @@
-"""`/debug/entries?after=INDEX`: when this member appended, synced, committed and applied its latest entries. Upstream has no counterpart; `kubette ui` draws it.
+"""`/debug/entries?after=INDEX`: when this member appended, synced, committed and applied its latest entries. Upstream
+has no counterpart; `kubette ui` draws it.
 
 Nothing is noted before somebody asks, and no longer than a few seconds after the last question.
 """
@@ -52,7 +53,8 @@ class Timings:
             return
         now = server.clock.wall()
         for entry in entries:
-            if stage == "appended" or entry.index not in self._entries:  # another leader's entry may take the place of one
+            # another leader's entry may take the place of one
+            if stage == "appended" or entry.index not in self._entries:
                 self._entries[entry.index] = {"index": entry.index, "term": entry.term, "leader": server.is_leader}
             self._entries[entry.index][stage] = now
             if stage == "applied" and server.state.store.current != self._revision:
@@ -68,5 +70,9 @@ def _key(entry: Entry) -> str:
         return ""
     request = request_of(entry.data)
     keys = [request.put.key, request.delete_range.key]
-    keys += [key for operation in request.txn.success for key in (operation.request_put.key, operation.request_delete_range.key)]
+    keys += [
+        key
+        for operation in request.txn.success
+        for key in (operation.request_put.key, operation.request_delete_range.key)
+    ]
     return next((key.decode(errors="replace") for key in keys if key), "")

@@ -62,7 +62,9 @@ class V2Auth:
             await (self._users.delete_user(name) if kind == "users" else self._users.delete_role(name))
             return Response(headers=dict(v2_http.JSON))
         if request.method == "GET":
-            return answer(200, await self._show_user(name) if kind == "users" else (await self._users.role(name)).document)
+            return answer(
+                200, await self._show_user(name) if kind == "users" else (await self._users.role(name)).document
+            )
         return await (self._put_user(request, name) if kind == "users" else self._put_role(request, name))
 
     async def _enable(self, method: str) -> Response:
@@ -95,7 +97,9 @@ class V2Auth:
         if is_change and user.roles:
             raise _BadRequest("User JSON contains both roles and grant/revoke")
         created = not is_change and not user.roles and not await self._is_known(name)
-        made = await (self._users.create_user(user) if created or user.roles else self._users.update_user(user, changes))
+        made = await (
+            self._users.create_user(user) if created or user.roles else self._users.update_user(user, changes)
+        )
         return answer(201 if created else 200, User(name, roles=made.roles).document)
 
     async def _is_known(self, name: str) -> bool:
@@ -108,7 +112,9 @@ class V2Auth:
     # Roles
 
     async def _all_roles(self) -> Response:
-        return answer(200, {"roles": [(await self._users.role(name)).document for name in await self._users.role_names()]})
+        return answer(
+            200, {"roles": [(await self._users.role(name)).document for name in await self._users.role_names()]}
+        )
 
     async def _put_role(self, request: Request, name: str) -> Response:
         role, changes = _body(request, name, "Role", v2_auth.role_from)
@@ -120,7 +126,9 @@ class V2Auth:
         return answer(200, (await self._users.update_role(name, changes)).document)
 
 
-def _body(request: Request, name: str, kind: str, parse: Callable[[Any], tuple[Named, Changes]]) -> tuple[Named, Changes]:
+def _body(
+    request: Request, name: str, kind: str, parse: Callable[[Any], tuple[Named, Changes]]
+) -> tuple[Named, Changes]:
     """Whom or what the request is about, and what shall change. Raises _BadRequest."""
     try:
         found, changes = parse(v2_http.body_of(request))

@@ -5,12 +5,29 @@ from typing import Any
 
 from kubette.etcd.member.server import Server
 from kubette.etcd.serving.http1 import Request, Response
-from kubette.etcd.state.v2_store import DIR_NOT_EMPTY, KEY_NOT_FOUND, NODE_EXIST, NOT_FILE, RAFT_INTERNAL, TEST_FAILED, UNAUTHORIZED, V2Error
+from kubette.etcd.state.v2_store import (
+    DIR_NOT_EMPTY,
+    KEY_NOT_FOUND,
+    NODE_EXIST,
+    NOT_FILE,
+    RAFT_INTERNAL,
+    TEST_FAILED,
+    UNAUTHORIZED,
+    V2Error,
+)
 from kubette.etcd_api.errors import RpcError
 from kubette.etcd_api.metadata_pb2 import Request as V2Request
 
 JSON = {"Content-Type": "application/json"}
-_STATUS = {KEY_NOT_FOUND: 404, NOT_FILE: 403, DIR_NOT_EMPTY: 403, UNAUTHORIZED: 401, TEST_FAILED: 412, NODE_EXIST: 412, RAFT_INTERNAL: 500}
+_STATUS = {
+    KEY_NOT_FOUND: 404,
+    NOT_FILE: 403,
+    DIR_NOT_EMPTY: 403,
+    UNAUTHORIZED: 401,
+    TEST_FAILED: 412,
+    NODE_EXIST: 412,
+    RAFT_INTERNAL: 500,
+}
 
 
 async def ask(server: Server, message: V2Request) -> dict[str, Any]:

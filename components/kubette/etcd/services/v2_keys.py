@@ -42,11 +42,18 @@ class V2Keys:
         self._server = server
         self._users = users
         received = "Counter of requests received into the system (successfully parsed and authd)."
-        failed = "Counter of handle failures of requests (non-watches), by method (GET/PUT etc.) and code (400, 500 etc.)."
-        took = "Bucketed histogram of processing time (s) of successfully handled requests (non-watches), by method (GET/PUT etc.)."
+        failed = (
+            "Counter of handle failures of requests (non-watches), by method (GET/PUT etc.) and code (400, 500 etc.)."
+        )
+        took = (
+            "Bucketed histogram of processing time (s) of successfully handled requests (non-watches), by "
+            "method (GET/PUT etc.)."
+        )
         self._received = registry.counter("etcd_http_received_total", received, ("method",))
         self._failed = registry.counter("etcd_http_failed_total", failed, ("method", "code"))
-        self._seconds = registry.histogram("etcd_http_successful_duration_seconds", took, ("method",), tuple(0.0005 * 2**n for n in range(13)))
+        self._seconds = registry.histogram(
+            "etcd_http_successful_duration_seconds", took, ("method",), tuple(0.0005 * 2**n for n in range(13))
+        )
 
     async def handle(self, request: Request) -> Response | None:
         """None when the path is somebody else's."""
@@ -99,9 +106,13 @@ class V2Keys:
         store = self._server.state.v2
         watcher = store.watch(message.Path, message.Recursive, message.Stream, message.Since, wake.set)
         headers = {**self._headers(watcher.start_index), "Transfer-Encoding": "chunked"}
-        return Response(headers=headers, takeover=lambda reader, writer: self._serve_watch(watcher, wake, reader, writer))
+        return Response(
+            headers=headers, takeover=lambda reader, writer: self._serve_watch(watcher, wake, reader, writer)
+        )
 
-    async def _serve_watch(self, watcher: Watcher, wake: asyncio.Event, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+    async def _serve_watch(
+        self, watcher: Watcher, wake: asyncio.Event, reader: asyncio.StreamReader, writer: asyncio.StreamWriter
+    ) -> None:
         try:
             async with Scope() as scope:
                 gone = scope.start(_until_gone(reader, wake), name="v2 watcher's client")
@@ -112,7 +123,9 @@ class V2Keys:
             self._server.state.v2.unwatch(watcher)
 
 
-async def _feed(watcher: Watcher, wake: asyncio.Event, gone: "asyncio.Task[None]", writer: asyncio.StreamWriter) -> None:
+async def _feed(
+    watcher: Watcher, wake: asyncio.Event, gone: "asyncio.Task[None]", writer: asyncio.StreamWriter
+) -> None:
     """Write events until the watcher has had its one, is cut off, or nobody listens any more."""
     while not gone.done():
         while watcher.events:
@@ -139,7 +152,9 @@ async def _until_gone(reader: asyncio.StreamReader, wake: asyncio.Event) -> None
 def _form(request: Request) -> dict[str, str]:
     """Query and form together; the form wins, the first of several values too."""
     pairs: list[tuple[str, str]] = []
-    if request.method in ("PUT", "POST") and request.headers.get("content-type", "").startswith("application/x-www-form-urlencoded"):
+    if request.method in ("PUT", "POST") and request.headers.get("content-type", "").startswith(
+        "application/x-www-form-urlencoded"
+    ):
         pairs += parse_qsl(request.body.decode(errors="surrogateescape"), keep_blank_values=True)
     pairs += parse_qsl(request.query, keep_blank_values=True)
     form: dict[str, str] = {}

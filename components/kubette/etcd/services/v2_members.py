@@ -46,7 +46,11 @@ class V2Members:
             return response
         if path == "/v2/machines":
             urls = [url for member in self._server.state.membership.sorted() for url in member.client_urls]
-            return Response(body=", ".join(sorted(urls)).encode()) if request.method in ("GET", "HEAD") else not_allowed("GET", "HEAD")
+            return (
+                Response(body=", ".join(sorted(urls)).encode())
+                if request.method in ("GET", "HEAD")
+                else not_allowed("GET", "HEAD")
+            )
         if path in ("/v2/stats/self", "/v2/stats/leader", "/v2/stats/store"):
             return self._stats(path.removeprefix("/v2/stats/")) if request.method == "GET" else not_allowed("GET")
         return None
@@ -142,7 +146,12 @@ def _time(seconds: float) -> str:
 
 
 def _document(member: Member) -> dict[str, Any]:
-    return {"id": f"{member.id:x}", "name": member.name, "peerURLs": list(member.peer_urls), "clientURLs": list(member.client_urls)}
+    return {
+        "id": f"{member.id:x}",
+        "name": member.name,
+        "peerURLs": list(member.peer_urls),
+        "clientURLs": list(member.client_urls),
+    }
 
 
 def _peer_urls(request: Request) -> tuple[list[str], Response | None]:

@@ -1,4 +1,6 @@
-"""The users and roles of the v2 API as they are kept, below `/2` of the replicated v2 store; and what whoever makes a request may do."""
+"""The users and roles of the v2 API as they are kept, below `/2` of the replicated v2 store; and what whoever makes a
+request may do.
+"""
 
 import asyncio
 import base64
@@ -21,7 +23,11 @@ _ENABLED = "enabled"
 
 
 class V2Users:
-    """One instance a server. With `cert_auth` a client's certificate says who he is. All raise V2AuthError, and V2Error when the store does not work."""
+    """One instance a server.
+
+    With `cert_auth` a client's certificate says who he is. All raise V2AuthError, and V2Error when the store does not
+    work.
+    """
 
     def __init__(self, server: Server, cert_auth: bool) -> None:
         self._server = server
@@ -167,7 +173,11 @@ class V2Users:
             user = await self.user(name) if name else None
         except V2AuthError:
             return None
-        if user is None or password is None or await asyncio.to_thread(passwords.matches, password, user.password.encode()):
+        if (
+            user is None
+            or password is None
+            or await asyncio.to_thread(passwords.matches, password, user.password.encode())
+        ):
             return user
         log.warning("incorrect password", user_name=name)
         return None

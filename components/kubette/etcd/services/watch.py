@@ -1,7 +1,7 @@
 """The Watch service: many watches on one stream, each fed by the hub, at the pace of the client.
 
-A client that does not read stops being fed as soon as QUEUE_BYTES wait for it: its watches become unsynced and go on from
-history when it reads again (see mvcc/watchers.py).
+A client that does not read stops being fed as soon as QUEUE_BYTES wait for it: its watches become unsynced and go on
+from history when it reads again (see mvcc/watchers.py).
 """
 
 import asyncio
@@ -146,7 +146,8 @@ class _Stream:
         try:
             self._server.callers.check_readable(request.key or b"\0", request.range_end)
         except errors.RpcError as error:
-            return f"rpc error: code = {error.code.name.title().replace('_', '')} desc = {error.message}"  # Go's words for it
+            # Go's words for it
+            return f"rpc error: code = {error.code.name.title().replace('_', '')} desc = {error.message}"
         if request.range_end and request.range_end != b"\0" and (request.key or b"\0") >= request.range_end:
             return "mvcc: watcher range is empty"
         if request.watch_id and request.watch_id in self._watches:
@@ -157,7 +158,13 @@ class _Stream:
         server = self._server
         current = server.state.store.current
         if reason := self._refusal(request):
-            parts = (self._header(current), int_field(2, _NO_WATCH_ID), int_field(3, 1), int_field(4, 1), bytes_field(6, reason.encode()))
+            parts = (
+                self._header(current),
+                int_field(2, _NO_WATCH_ID),
+                int_field(3, 1),
+                int_field(4, 1),
+                bytes_field(6, reason.encode()),
+            )
             self._call.send(b"".join(parts))
             return
         watch_id = request.watch_id
@@ -183,7 +190,8 @@ class _Stream:
 
     def cancel_compacted(self, watch_id: int, compacted: int) -> None:
         self._watches.pop(watch_id, None)
-        parts = (self._header(0), int_field(2, watch_id), int_field(4, 1), int_field(5, compacted))  # upstream names no other revision
+        # upstream names no other revision
+        parts = (self._header(0), int_field(2, watch_id), int_field(4, 1), int_field(5, compacted))
         self._call.send(b"".join(parts))
 
     def full(self) -> bool:
@@ -208,7 +216,10 @@ class _Stream:
         self._call.send(head + b"".join(part))
 
     def _is_in_step(self, watch: "_Watch") -> bool:
-        """Whether it has everything up to now. One that begins later has not begun: a client resumes after the revision that it was told last."""
+        """Whether it has everything up to now.
+
+        One that begins later has not begun: a client resumes after the revision that it was told last.
+        """
         state = self._server.state
         return state.hub.is_synced(watch.watcher) and watch.watcher.next_revision <= state.store.current + 1
 

@@ -1,7 +1,7 @@
 """gRPC over the HTTP/2 server: methods take and give message bytes; statuses go into trailers.
 
-A unary method returns bytes, a future of bytes, or a coroutine of bytes: the first two cost no task. A streaming method is a
-coroutine that gets a `MessageStream`. RpcError becomes the status; anything else is logged and becomes INTERNAL.
+A unary method returns bytes, a future of bytes, or a coroutine of bytes: the first two cost no task. A streaming method
+is a coroutine that gets a `MessageStream`. RpcError becomes the status; anything else is logged and becomes INTERNAL.
 """
 
 import asyncio
@@ -220,7 +220,9 @@ class Call:
         while len(buffer) - at >= 5:
             length = int.from_bytes(buffer[at + 1 : at + 5], "big")
             if length > max_message:
-                raise RpcError(Code.RESOURCE_EXHAUSTED, f"grpc: received message larger than max ({length} vs. {max_message})")
+                raise RpcError(
+                    Code.RESOURCE_EXHAUSTED, f"grpc: received message larger than max ({length} vs. {max_message})"
+                )
             if buffer[at]:
                 raise RpcError(Code.UNIMPLEMENTED, "grpc: compressed messages are not supported")
             if len(buffer) - at - 5 < length:
@@ -309,7 +311,9 @@ class GrpcHandler:
         call.task = self._scope.start(self._run_streaming(call, method), name="grpc stream")
 
     def _go_on(self, call: Call, waited: "asyncio.Future[None]", start: Callable[[], None]) -> None:
-        """What a call has waited for is done; or it failed, and with it the call: it would wait again, for as long as there is no leader."""
+        """What a call has waited for is done; or it failed, and with it the call: it would wait again, for as long as
+        there is no leader.
+        """
         error = None if waited.cancelled() else waited.exception()
         if isinstance(error, RpcError):
             call.fail(error)
@@ -364,7 +368,8 @@ class GrpcHandler:
             result.add_done_callback(lambda future: self._answer_from(call, future))
         else:
             call.task = self._scope.start(self._run_unary(call, result), name="grpc call")
-            call.task.add_done_callback(lambda _: result.close())  # a task that is cancelled before it begins leaves it as it was
+            # a task that is cancelled before it begins leaves it as it was
+            call.task.add_done_callback(lambda _: result.close())
 
     def _answer_from(self, call: Call, future: "asyncio.Future[bytes]") -> None:
         if future.cancelled():

@@ -1,4 +1,7 @@
-"""Pure: HPACK (RFC 7541): the header compression of HTTP/2. Decoding in full; encoding without indexing, which is all a server needs."""
+"""Pure: HPACK (RFC 7541): the header compression of HTTP/2.
+
+Decoding in full; encoding without indexing, which is all a server needs.
+"""
 
 from collections import deque
 
@@ -110,7 +113,8 @@ class Decoder:
     __slots__ = ("_dynamic", "_known", "_max_size", "_size")
 
     def __init__(self) -> None:
-        self._known: dict[bytes, list[Header]] = {}  # blocks of references alone: until the table changes, they mean the same again
+        # blocks of references alone: until the table changes, they mean the same again
+        self._known: dict[bytes, list[Header]] = {}
         self._dynamic: deque[Header] = deque()
         self._size = 0
         self._max_size = TABLE_BYTES

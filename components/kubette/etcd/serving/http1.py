@@ -1,10 +1,11 @@
 """HTTP/1.1, the server's side, on asyncio streams: small, strict, for health, metrics and members; not a web framework.
 
-A handler takes a `Request` and answers a `Response`; one whose `takeover` is set gets the connection after the head is sent
-(the members' endless streams). Limits: header size and time, body size and time.
+A handler takes a `Request` and answers a `Response`; one whose `takeover` is set gets the connection after the head is
+sent (the members' endless streams). Limits: header size and time, body size and time.
 
-Not h11, here and in `peers/peer_http.py`: it keeps what follows a head in a buffer of its own and frames an endless answer as chunks, so every
-message of Raft would pass through its state machine at both ends. After the head those streams are the bare connection.
+Not h11, here and in `peers/peer_http.py`: it keeps what follows a head in a buffer of its own and frames an endless
+answer as chunks, so every message of Raft would pass through its state machine at both ends. After the head those
+streams are the bare connection.
 """
 
 import asyncio
@@ -49,7 +50,9 @@ class ClientReader(asyncio.StreamReader):
 
 @dataclass(slots=True)
 class Request:
-    """`body` is read for small bodies; a handler of large ones reads from `reader` (`content_length` bytes, or chunks)."""
+    """`body` is read for small bodies; a handler of large ones reads from `reader`
+    (`content_length` bytes, or chunks).
+    """
 
     method: str
     path: str
@@ -66,7 +69,11 @@ class Request:
         return self.headers.get("transfer-encoding", "").lower() == "chunked"
 
     async def unless_client_leaves(self, work: Awaitable[Result]) -> Result:
-        """The result of `work`. Whoever awaits it is cancelled, and the connection with it, once the client has ended its side (as in Go's server)."""
+        """The result of `work`.
+
+        Whoever awaits it is cancelled, and the connection with it, once the client has ended its side (as in Go's
+        server).
+        """
         task = asyncio.current_task()
         assert task is not None
         if self.reader.at_eof() or self.reader.exception() is not None:
@@ -108,7 +115,10 @@ async def serve(
     streams_body: Callable[[str], bool] = lambda _: False,
     max_body_bytes: int = MAX_BODY_BYTES,
 ) -> None:
-    """One connection, until either side closes it; raises nothing. Paths for which `streams_body` holds get their body unread."""
+    """One connection, until either side closes it; raises nothing.
+
+    Paths for which `streams_body` holds get their body unread.
+    """
     timeout = HEAD_TIMEOUT_S
     client = common_name(writer.transport)
     try:

@@ -1,9 +1,9 @@
 """HTTP/2 (RFC 9113), the server's side, as an asyncio protocol; as much of it as gRPC clients use, strictly checked.
 
-A `Connection` reads frames and hands streams to a `Handler`; streams write headers, data and trailers under the peer's flow
-control, and as fast as the network takes it. Output of one turn of the event loop leaves in one write, unless a response is large.
-Limits: frame and header sizes, streams, receive windows, and resets without work (rapid reset) are bounded; a peer that breaks a
-rule loses the connection with GOAWAY.
+A `Connection` reads frames and hands streams to a `Handler`; streams write headers, data and trailers under the peer's
+flow control, and as fast as the network takes it. Output of one turn of the event loop leaves in one write, unless a
+response is large. Limits: frame and header sizes, streams, receive windows, and resets without work (rapid reset) are
+bounded; a peer that breaks a rule loses the connection with GOAWAY.
 """
 
 import asyncio
@@ -40,7 +40,8 @@ MAX_RESETS = 10_000  # streams reset before they were sent anything, in a row wi
 MAX_PING_STRIKES = 2  # grpc-go's
 IDLE_PING_MIN_S = 7200.0  # between pings of a client that has no call under way
 MAX_BUFFER = 64 << 20  # bytes queued for a client that does not read
-MAX_BLOCKED = 64 << 20  # bytes that wait for a client's windows, beside the largest answer, beyond which it may begin no calls
+# bytes that wait for a client's windows, beside the largest answer, beyond which it may begin no calls
+MAX_BLOCKED = 64 << 20
 MAX_BLOCKED_AT_ALL = 512 << 20  # and beyond which it is let go: calls that were under way have had such answers
 
 _FRAME = struct.Struct(">BHBBI")  # length (24 bits), type, flags, stream
@@ -55,7 +56,9 @@ def frame(kind: int, flags: int, stream: int, payload: bytes) -> bytes:
 
 @dataclass(frozen=True, slots=True)
 class Settings:
-    """What clients may do, and how a silent one is found out (upstream's --max-concurrent-streams and --grpc-keepalive-*)."""
+    """What clients may do, and how a silent one is found out (upstream's --max-concurrent-streams and
+    --grpc-keepalive-*).
+    """
 
     max_streams: int = MAX_STREAMS
     ping_min_s: float = 5.0  # more pings than this without need end the connection
@@ -82,7 +85,11 @@ class Handler(Protocol):
 
 
 class Stream:
-    """One exchange. `context` belongs to the handler, until the stream is over: what points to the stream itself would else be garbage in a circle."""
+    """One exchange.
+
+    `context` belongs to the handler, until the stream is over: what points to the stream itself would else be garbage
+    in a circle.
+    """
 
     __slots__ = (
         "_connection",
@@ -105,7 +112,8 @@ class Stream:
         self.ended_by_peer = False
         self._window = window
         self.receive_window = STREAM_WINDOW
-        self.untaken_bytes = 0  # received, and kept by the handler for somebody who is busy: so much less may the client send
+        # received, and kept by the handler for somebody who is busy: so much less may the client send
+        self.untaken_bytes = 0
         self.answered = False
         self._pending: deque[memoryview] | None = None
         self.pending_bytes = 0
@@ -253,7 +261,9 @@ class Connection(asyncio.Protocol):
         self._keepalive: asyncio.TimerHandle | None = None
         self._pinged_at: float | None = None
         self._watch_silence()
-        settings = _SETTING.pack(3, self._max_streams) + _SETTING.pack(4, STREAM_WINDOW) + _SETTING.pack(6, MAX_HEADER_BLOCK)
+        settings = (
+            _SETTING.pack(3, self._max_streams) + _SETTING.pack(4, STREAM_WINDOW) + _SETTING.pack(6, MAX_HEADER_BLOCK)
+        )
         self.write(frame(SETTINGS, 0, 0, settings))
         self.write(frame(WINDOW_UPDATE, 0, 0, _U32.pack(CONNECTION_WINDOW - DEFAULT_WINDOW)))
 
@@ -437,7 +447,10 @@ class Connection(asyncio.Protocol):
 
     def is_clogged(self, limit: int) -> bool:
         """Whether more than `limit` waits for the client, beside the largest answer."""
-        return self.blocked_bytes > limit and self.blocked_bytes - max(stream.pending_bytes for stream in self.blocked.values()) > limit
+        return (
+            self.blocked_bytes > limit
+            and self.blocked_bytes - max(stream.pending_bytes for stream in self.blocked.values()) > limit
+        )
 
     def _on_window_update(self, stream_id: int, payload: bytes) -> None:
         if len(payload) != 4:

@@ -1,4 +1,7 @@
-"""Listening: one socket for two protocols. A connection that begins with HTTP/2's preface is gRPC's, any other HTTP/1.1."""
+"""Listening: one socket for two protocols.
+
+A connection that begins with HTTP/2's preface is gRPC's, any other HTTP/1.1.
+"""
 
 import asyncio
 import contextlib
@@ -34,7 +37,10 @@ class Gatekeeper(Protocol):
 
 
 class Sniffer(asyncio.Protocol):
-    """Decides by the first bytes, then hands the connection over. Without `http` there is gRPC only, and the reverse."""
+    """Decides by the first bytes, then hands the connection over.
+
+    Without `http` there is gRPC only, and the reverse.
+    """
 
     def __init__(
         self,
@@ -110,7 +116,10 @@ class Sniffer(asyncio.Protocol):
     async def _serve_http1(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         assert self._http is not None
         assert isinstance(reader, http1.ClientReader)
-        self._scope.start(http1.serve(self._http, reader, writer, self._streams_body, self._max_body_bytes), name="http/1.1 connection")
+        self._scope.start(
+            http1.serve(self._http, reader, writer, self._streams_body, self._max_body_bytes),
+            name="http/1.1 connection",
+        )
 
     def connection_lost(self, error: Exception | None) -> None:
         if self._timer is not None:
@@ -123,9 +132,13 @@ class Sniffer(asyncio.Protocol):
 
 
 class _Greeter(asyncio.Protocol):
-    """Takes a new connection from the server, unread, to where its handshake is counted: the loop's own handshakes can be neither seen nor ended."""
+    """Takes a new connection from the server, unread, to where its handshake is counted: the loop's own handshakes can
+    be neither seen nor ended.
+    """
 
-    def __init__(self, handshakes: tls_port.Handshakes, new_protocol: tls_port.NewProtocol, context: ssl.SSLContext) -> None:
+    def __init__(
+        self, handshakes: tls_port.Handshakes, new_protocol: tls_port.NewProtocol, context: ssl.SSLContext
+    ) -> None:
         self._handshakes = handshakes
         self._new_protocol = new_protocol
         self._context = context
@@ -140,7 +153,8 @@ class _Greeter(asyncio.Protocol):
         self._handshakes.start(connection, self._greet(connection))
 
     async def _greet(self, connection: socket.socket) -> None:
-        with contextlib.suppress(Exception):  # the context logs why; whatever a stranger sends, this connection ends and not the member
+        # the context logs why; whatever a stranger sends, this connection ends and not the member
+        with contextlib.suppress(Exception):
             await tls_port.secure(connection, self._new_protocol, self._context)
 
 
@@ -157,7 +171,8 @@ async def listen(
     reuse_port: bool = False,
     later: bool = False,
 ) -> asyncio.Server:
-    """Listen on a URL; a port in use is a StartupError in Go's words. With `later`, who connects waits until the server's `start_serving`.
+    """Listen on a URL; a port in use is a StartupError in Go's words. With `later`, who connects waits until the
+    server's `start_serving`.
 
     Bodies over HTTP/1.1 may be so large that a request of `max_request_bytes` fits in, however it is written.
     """

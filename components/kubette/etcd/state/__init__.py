@@ -1,1 +1,3 @@
-"""Pure: what is replicated beside the keys (`mvcc`): leases, users, members, the v2 store; and what an entry of the log does to it all."""
+"""Pure: what is replicated beside the keys (`mvcc`): leases, users, members, the v2 store; and what an entry of the log
+does to it all.
+"""

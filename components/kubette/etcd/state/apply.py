@@ -1,8 +1,8 @@
 """Pure: what an entry of the log does to the state: keys, leases, members, alarms.
 
-Every member applies the same entries in the same order, so this must not depend on anything but the entry and the state.
-Errors are answers too (the same on every member): they are returned, not raised. Answers are encoded only for the member whose
-client waits.
+Every member applies the same entries in the same order, so this must not depend on anything but the entry and the
+state. Errors are answers too (the same on every member): they are returned, not raised. Answers are encoded only for
+the member whose client waits.
 """
 
 import json
@@ -30,7 +30,8 @@ from kubette.etcd_api.raft_internal_pb2 import InternalRaftRequest
 
 NOSPACE = pb.NOSPACE
 CORRUPT = pb.CORRUPT
-_CHANGES = frozenset({"put", "delete_range", "txn", "compaction", "lease_grant", "lease_revoke"})  # of what is in the store, corrupt or not
+# of what is in the store, corrupt or not
+_CHANGES = frozenset({"put", "delete_range", "txn", "compaction", "lease_grant", "lease_revoke"})
 _RECORD_OVERHEAD = 64  # what a page and an index cost beside the record itself; a lease is no more than that
 MIN_DB_BYTES = 20480  # an empty bbolt file
 
@@ -54,7 +55,9 @@ class State:
     @property
     def size_in_use(self) -> int:
         """What the database takes up."""
-        return max(MIN_DB_BYTES, self.store.size + _RECORD_OVERHEAD * (self.store.record_count + len(self.lessor.leases)))
+        return max(
+            MIN_DB_BYTES, self.store.size + _RECORD_OVERHEAD * (self.store.record_count + len(self.lessor.leases))
+        )
 
     @property
     def size(self) -> int:
@@ -65,8 +68,8 @@ class State:
     def members_before(self, index: int) -> Membership:
         """Those whom the change of the configuration at `index` is checked against.
 
-        After a start the database may be ahead of the log. What was refused must be refused again when it is replayed, and only the v2 store,
-        which is as old as the log, knows the members of that time.
+        After a start the database may be ahead of the log. What was refused must be refused again when it is replayed,
+        and only the v2 store, which is as old as the log, knows the members of that time.
         """
         if index > self.applied_index:
             return self.membership
@@ -85,17 +88,25 @@ def empty_state(min_ttl: int) -> State:
 
 
 # Requests as metrics name them: the API, and `lease_grant` as LeaseGrant.
-_OPERATIONS = {name: ("v3", "".join(map(str.capitalize, name.split("_")))) for name in InternalRaftRequest.DESCRIPTOR.fields_by_name}
+_OPERATIONS = {
+    name: ("v3", "".join(map(str.capitalize, name.split("_"))))
+    for name in InternalRaftRequest.DESCRIPTOR.fields_by_name
+}
 _UNKNOWN = ("v3", "unknown")
 
 
 class Applier:
-    """Applies requests to the state. `header` gives the bytes of a response's header at a revision, `wall` the time (for answers only)."""
+    """Applies requests to the state.
+
+    `header` gives the bytes of a response's header at a revision, `wall` the time (for answers only).
+    """
 
     def __init__(self, state: State, header: Callable[[int], bytes], wall: Callable[[], float] = lambda: 0.0) -> None:
         self._state = state
         self._wall = wall
-        self.counts = dict.fromkeys(("put", "delete", "range", "txn", "put_bytes", "compacted", "granted", "revoked"), 0)
+        self.counts = dict.fromkeys(
+            ("put", "delete", "range", "txn", "put_bytes", "compacted", "granted", "revoked"), 0
+        )
         self._header = header
         self.operation = _UNKNOWN  # what was applied last
         self._handlers: dict[str, Callable[..., bytes]] = {
@@ -125,7 +136,14 @@ class Applier:
                 return self._auth(name, value, _caller(request), now)
             try:
                 if self._state.auth.enabled:
-                    auth_rules.check_request(self._state.auth, _caller(request), name, value, self.keys_of_lease, self._state.membership.version)
+                    auth_rules.check_request(
+                        self._state.auth,
+                        _caller(request),
+                        name,
+                        value,
+                        self.keys_of_lease,
+                        self._state.membership.version,
+                    )
                 if self._state.alarms:
                     self._check_alarms(name, value)
                 return handler(value, now)
@@ -150,7 +168,9 @@ class Applier:
             if name == "authenticate":
                 body = state.auth.authenticate(request.name, request.simple_token, state.applied_index + 1, now)
             else:
-                auth_rules.check_request(state.auth, caller, name, request, self.keys_of_lease, state.membership.version)
+                auth_rules.check_request(
+                    state.auth, caller, name, request, self.keys_of_lease, state.membership.version
+                )
                 body = state.auth.apply(name, request)
         except RpcError as error:
             return error
@@ -159,9 +179,11 @@ class Applier:
     # Keys
 
     def _check_alarms(self, name: str, request: Any) -> None:
-        """Raises what an alarm forbids. A transaction that could put something is refused even if it would not: so it is with upstream's members.
+        """Raises what an alarm forbids. A transaction that could put something is refused even if it would not: so it
+        is with upstream's members.
 
-        These look at nested transactions from 3.5.33 and 3.6.14 on; all must come to the same, and most releases do not.
+        These look at nested transactions from 3.5.33 and 3.6.14 on; all must come to the same, and most releases do
+        not.
         """
         if name in _CHANGES and self._state.has_alarm(CORRUPT):
             raise errors.error(errors.CORRUPT)
@@ -255,7 +277,8 @@ class Applier:
         plan: list[bool] = []
         self._plan(request, plan)
         operations = list(self._flatten(request, iter(plan)))
-        # Of several mistakes the response tells a put's first, and of these another one than for a put alone, as upstream's does.
+        # Of several mistakes the response tells a put's first, and of these another one than for a put alone, as
+        # upstream's does.
         for operation in operations:
             if operation.WhichOneof("request") == "request_put":
                 self._check_existence(operation.request_put)
@@ -265,7 +288,8 @@ class Applier:
             if operation.WhichOneof("request") == "request_range":
                 at = operation.request_range.revision
                 store.check_revision(at)
-                if at < min(store.compacted, 0):  # "now" when read alone, but not here: so it is with upstream's members
+                # "now" when read alone, but not here: so it is with upstream's members
+                if at < min(store.compacted, 0):
                     raise CompactedError
         self.counts["txn"] += 1
         transaction = self._state.store.begin()
@@ -315,7 +339,9 @@ class Applier:
         return b"".join(parts)
 
     def _compare(self, compare: pb.Compare) -> bool:
-        """Whether a comparison holds; over a range, for every key of it (an empty range compares like a missing key)."""
+        """Whether a comparison holds; over a range, for every key of it
+        (an empty range compares like a missing key).
+        """
         store = self._state.store
         if compare.range_end:
             records: list[bytes] = store.range(compare.key, compare.range_end).records
@@ -376,7 +402,9 @@ class Applier:
         except LeaseNotFoundError:
             raise errors.error(errors.LEASE_NOT_FOUND) from None
         self.counts["granted"] += 1
-        return bytes_field(1, self._header(self._state.store.current)) + int_field(2, lease.id) + int_field(3, lease.ttl)
+        return (
+            bytes_field(1, self._header(self._state.store.current)) + int_field(2, lease.id) + int_field(3, lease.ttl)
+        )
 
     def _lease_revoke(self, request: pb.LeaseRevokeRequest, now: float) -> bytes:
         try:

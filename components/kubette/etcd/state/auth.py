@@ -1,7 +1,8 @@
-"""Pure: users, roles and what they may do. Replicated: every member applies the same requests and knows the same tokens.
+"""Pure: users, roles and what they may do. Replicated: every member applies the same requests and knows the same
+tokens.
 
-Counterpart of etcd's auth store. Each change takes a new auth revision; a request that was authenticated at an older one is refused
-when it is applied, because its user may have lost the right meanwhile.
+Counterpart of etcd's auth store. Each change takes a new auth revision; a request that was authenticated at an older
+one is refused when it is applied, because its user may have lost the right meanwhile.
 """
 
 import base64
@@ -26,7 +27,14 @@ FROM_KEY = b"\0"
 # Requests of the log that only root's role may make.
 ADMIN_REQUESTS = frozenset(
     {
-        *("auth_enable", "auth_disable", "auth_status", "auth_user_add", "auth_user_delete", "auth_user_change_password"),
+        *(
+            "auth_enable",
+            "auth_disable",
+            "auth_status",
+            "auth_user_add",
+            "auth_user_delete",
+            "auth_user_change_password",
+        ),
         *("auth_user_grant_role", "auth_user_revoke_role", "auth_user_list", "auth_role_add", "auth_role_delete"),
         *("auth_role_grant_permission", "auth_role_revoke_permission", "auth_role_list"),
     }
@@ -76,7 +84,10 @@ def covers(granted: list[Interval], wanted: Interval) -> bool:
 
 @dataclass(slots=True)
 class AuthStore:
-    """Users and roles as etcd's files hold them. `hash_password` is for requests of etcd up to 3.4, whose log carries the password."""
+    """Users and roles as etcd's files hold them.
+
+    `hash_password` is for requests of etcd up to 3.4, whose log carries the password.
+    """
 
     hash_password: Callable[[str], bytes] | None = None
     token_ttl_s: float = TOKEN_TTL_S
@@ -86,7 +97,8 @@ class AuthStore:
     roles: dict[str, pb.Role] = field(default_factory=dict)
     # By the random part alone: of the index behind it, members of 3.5.4 and later say one less.
     _tokens: dict[str, tuple[str, float]] = field(default_factory=dict)  # -> (user, when it ends)
-    _granted: dict[str, tuple[list[Interval], list[Interval]]] = field(default_factory=dict)  # of users asked about: to read, to write
+    # of users asked about: to read, to write
+    _granted: dict[str, tuple[list[Interval], list[Interval]]] = field(default_factory=dict)
 
     # Asking
 
@@ -110,7 +122,13 @@ class AuthStore:
             raise errors.error(errors.PERMISSION_DENIED)
 
     def _merge(self, user: pb.User) -> tuple[list[Interval], list[Interval]]:
-        permissions = [each for name in user.roles if name in self.roles for each in self.roles[name].keyPermission if _is_range(each)]
+        permissions = [
+            each
+            for name in user.roles
+            if name in self.roles
+            for each in self.roles[name].keyPermission
+            if _is_range(each)
+        ]
         read = [interval(each.key, each.range_end) for each in permissions if each.permType in (READ, READWRITE)]
         write = [interval(each.key, each.range_end) for each in permissions if each.permType in (WRITE, READWRITE)]
         return merged(read), merged(write)
@@ -167,10 +185,15 @@ class AuthStore:
         return bytes_field(2, f"{prefix}.{index}".encode())
 
     def keep_tokens(self, before: "AuthStore") -> None:
-        """Go on with the tokens of the store that this one replaces: no snapshot holds them. Those end whose user has gone, or has another password."""
+        """Go on with the tokens of the store that this one replaces: no snapshot holds them.
+
+        Those end whose user has gone, or has another password.
+        """
         passwords = {name: user.password for name, user in self.users.items()}
         self._tokens = {
-            token: each for token, each in before._tokens.items() if self.enabled and passwords.get(each[0]) == before.users[each[0]].password
+            token: each
+            for token, each in before._tokens.items()
+            if self.enabled and passwords.get(each[0]) == before.users[each[0]].password
         }
 
     def _forget_tokens(self, name: str) -> None:
@@ -193,7 +216,9 @@ class AuthStore:
             "auth_user_revoke_role": self._user_revoke_role,
             "auth_role_add": self._role_add,
             "auth_role_delete": self._role_delete,
-            "auth_role_get": lambda request: b"".join(bytes_field(2, each.SerializeToString()) for each in self._role(request.role).keyPermission),
+            "auth_role_get": lambda request: b"".join(
+                bytes_field(2, each.SerializeToString()) for each in self._role(request.role).keyPermission
+            ),
             "auth_role_list": lambda _: _texts(2, sorted(self.roles)),
             "auth_role_grant_permission": self._role_grant_permission,
             "auth_role_revoke_permission": self._role_revoke_permission,
@@ -302,8 +327,8 @@ class AuthStore:
             raise errors.error(errors.PERMISSION_NOT_GIVEN)
         role = self._role(request.name)
         new = request.perm
-        # Upstream looks at the first permission of this key alone: of two ranges that begin alike the second gets another entry, and what it was
-        # granted before stays. All members must come to the same.
+        # Upstream looks at the first permission of this key alone: of two ranges that begin alike the second gets
+        # another entry, and what it was granted before stays. All members must come to the same.
         known = next((each for each in role.keyPermission if each.key >= new.key), None)
         if known is not None and (known.key, known.range_end) == (new.key, new.range_end):
             known.permType = new.permType
@@ -359,16 +384,27 @@ def _texts(number: int, texts: Iterable[str]) -> bytes:
 
 
 def check_request(
-    auth: AuthStore, caller: Caller | None, kind: str, request: Any, keys_of_lease: Callable[[int], Iterable[bytes]], version: str = ""
+    auth: AuthStore,
+    caller: Caller | None,
+    kind: str,
+    request: Any,
+    keys_of_lease: Callable[[int], Iterable[bytes]],
+    version: str = "",
 ) -> None:
     """Raises RpcError unless the caller may make a request of the log, where the cluster works as `version`.
 
-    As 3.4 it looks at what most of its releases look at, however little that is: whoever refused more would end with other data than they.
+    As 3.4 it looks at what most of its releases look at, however little that is: whoever refused more would end with
+    other data than they.
     """
     as_3_4 = version.startswith("3.4.")
     if kind in ADMIN_REQUESTS:
         auth.check_admin(caller)
-        if kind == "auth_role_grant_permission" and request.HasField("perm") and not _is_range(request.perm) and not as_3_4:
+        if (
+            kind == "auth_role_grant_permission"
+            and request.HasField("perm")
+            and not _is_range(request.perm)
+            and not as_3_4
+        ):
             raise errors.error(errors.INVALID_AUTH_MGMT)
     elif kind == "put":
         check_put(auth, caller, request, keys_of_lease)
@@ -391,7 +427,9 @@ def check_request(
         auth.check_admin(caller)
 
 
-def check_put(auth: AuthStore, caller: Caller | None, request: rpc_pb2.PutRequest, keys_of_lease: Callable[[int], Iterable[bytes]]) -> None:
+def check_put(
+    auth: AuthStore, caller: Caller | None, request: rpc_pb2.PutRequest, keys_of_lease: Callable[[int], Iterable[bytes]]
+) -> None:
     auth.check(caller, request.key, b"", WRITE)
     if request.lease:
         # Whoever may not write the keys of a lease could not revoke it either.
@@ -401,7 +439,10 @@ def check_put(auth: AuthStore, caller: Caller | None, request: rpc_pb2.PutReques
 
 
 def check_lease(auth: AuthStore, caller: Caller | None, keys: Iterable[bytes]) -> None:
-    """Raises RpcError unless the caller may write all keys of a lease. An admin may, also as of an older auth revision."""
+    """Raises RpcError unless the caller may write all keys of a lease.
+
+    An admin may, also as of an older auth revision.
+    """
     if caller is None or not auth.has_role(caller.name, ROOT):
         for key in keys:
             auth.check(caller, key, b"", WRITE)
@@ -414,9 +455,15 @@ def check_delete(auth: AuthStore, caller: Caller | None, request: rpc_pb2.Delete
 
 
 def check_txn(
-    auth: AuthStore, caller: Caller | None, request: rpc_pb2.TxnRequest, keys_of_lease: Callable[[int], Iterable[bytes]], as_3_4: bool = False
+    auth: AuthStore,
+    caller: Caller | None,
+    request: rpc_pb2.TxnRequest,
+    keys_of_lease: Callable[[int], Iterable[bytes]],
+    as_3_4: bool = False,
 ) -> None:
-    """Both branches must be allowed, whichever is taken, down to the innermost transaction (`as_3_4`: the outermost alone, and of puts the key)."""
+    """Both branches must be allowed, whichever is taken, down to the innermost transaction (`as_3_4`: the outermost
+    alone, and of puts the key).
+    """
     for compare in request.compare:
         auth.check(caller, compare.key, compare.range_end, READ)
     for operation in (*request.success, *request.failure):

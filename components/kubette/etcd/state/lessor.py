@@ -1,7 +1,8 @@
 """Pure: leases, and the keys that hang on them.
 
-Only the leader's lessor is *primary*: it alone lets leases expire, by proposing their revocation. A new leader extends all of
-them (it does not know when they were last renewed). Times are the driver's monotonic seconds: wall-clock jumps have no effect.
+Only the leader's lessor is *primary*: it alone lets leases expire, by proposing their revocation. A new leader extends
+all of them (it does not know when they were last renewed). Times are the driver's monotonic seconds: wall-clock jumps
+have no effect.
 """
 
 import heapq
@@ -69,7 +70,10 @@ class Lessor:
         return sorted(lease.keys)
 
     def renew(self, lease_id: int, now: float) -> int:
-        """Start the time of a lease anew (primary only); returns its TTL. An expired one is gone, even if not yet revoked."""
+        """Start the time of a lease anew (primary only); returns its TTL.
+
+        An expired one is gone, even if not yet revoked.
+        """
         assert self.primary, "only the primary lessor renews"
         lease = self.leases.get(lease_id)
         if lease is None or lease.expiry <= now:
@@ -104,8 +108,10 @@ class Lessor:
             self._begin(lease, now, extend_s)
 
     def skip(self, seconds: float, silence_s_min: float) -> None:
-        """Take time off every lease that its holder has not lived through. Each keeps what its holder needs to renew it:
-        `silence_s_min` since it was last heard of, or half its TTL when it is kept alive, which clients do after a third."""
+        """Take time off every lease that its holder has not lived through. Each keeps what its holder needs to renew
+        it: `silence_s_min` since it was last heard of, or half its TTL when it is kept alive, which clients do after a
+        third.
+        """
         if not self.primary:
             return
         for lease in self.leases.values():
@@ -120,7 +126,10 @@ class Lessor:
             lease.expiry = FOREVER
 
     def expired(self, now: float, limit: int) -> list[int]:
-        """Up to `limit` leases whose time is over. They are named again after a while, in case their revocation gets lost."""
+        """Up to `limit` leases whose time is over.
+
+        They are named again after a while, in case their revocation gets lost.
+        """
         found: list[int] = []
         while self.primary and self._expiries and self._expiries[0][0] <= now and len(found) < limit:
             at, lease_id = heapq.heappop(self._expiries)

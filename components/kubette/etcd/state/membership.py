@@ -67,11 +67,21 @@ def _check_advertised(name: str, listed: list[str], advertised: list[str]) -> No
     if advertised == listed:
         return
     own = ",".join(f"{name}={url}" for url in advertised)
-    unequal = next((f'resolved urls: "{ours}" != "{theirs}"' for ours, theirs in zip(advertised, listed, strict=False) if ours != theirs), "")
+    unequal = next(
+        (
+            f'resolved urls: "{ours}" != "{theirs}"'
+            for ours, theirs in zip(advertised, listed, strict=False)
+            if ours != theirs
+        ),
+        "",
+    )
     if len(advertised) != len(listed):
         unequal = " != ".join("len([" + " ".join(f'"{url}"' for url in urls) + "])" for urls in (advertised, listed))
     if missing := ",".join(f"{name}={url}" for url in listed if url not in advertised):
-        raise ValueError(f"--initial-cluster has {missing} but missing from --initial-advertise-peer-urls={','.join(advertised)} ({unequal})")
+        raise ValueError(
+            f"--initial-cluster has {missing} but missing from "
+            f"--initial-advertise-peer-urls={','.join(advertised)} ({unequal})"
+        )
     if more := ",".join(url for url in advertised if url not in listed):
         raise ValueError(f"--initial-advertise-peer-urls has {more} but missing from --initial-cluster={own}")
     raise ValueError(f"failed to resolve {','.join(advertised)} to match --initial-cluster={own} ({unequal})")
@@ -183,7 +193,8 @@ class Membership:
             elif kind is ConfChangeType.UPDATE_NODE:
                 known = self.members[node]
                 said = from_json(context)
-                # Members of etcd 3.4 also take over that it is no learner; those of 3.5 (from 3.5.31 on) and 3.6 (from 3.6.12 on) the URLs alone.
+                # Members of etcd 3.4 also take over that it is no learner; those of 3.5 (from 3.5.31 on) and 3.6 (from
+                # 3.6.12 on) the URLs alone.
                 is_learner = said.is_learner if self.version.startswith("3.4.") else known.is_learner
                 self.members[node] = replace(known, peer_urls=said.peer_urls, is_learner=is_learner)
             elif context:

@@ -20,10 +20,17 @@ _SORT_KEYS: dict[int, Callable[[KeyValue], int | bytes]] = {
 
 def encode_range(read: Callable[..., RangeResult], request: pb.RangeRequest) -> bytes:
     """The fields of a RangeResponse after its header. `read` is a store's or a transaction's `range`."""
-    filtered = bool(request.min_mod_revision or request.max_mod_revision or request.min_create_revision or request.max_create_revision)
-    # An ascending order by key is how records come; another target without an order means ascending (upstream, since 2016).
+    filtered = bool(
+        request.min_mod_revision
+        or request.max_mod_revision
+        or request.min_create_revision
+        or request.max_create_revision
+    )
+    # An ascending order by key is how records come; another target without an order means ascending (upstream, since
+    # 2016).
     reordered = request.sort_target != pb.RangeRequest.KEY or request.sort_order == pb.RangeRequest.DESCEND
-    # But without an order only what is within the limit gets sorted, and the one record behind it, which tells that there is more.
+    # But without an order only what is within the limit gets sorted, and the one record behind it, which tells that
+    # there is more.
     needs_all = filtered or (reordered and request.sort_order != pb.RangeRequest.NONE)
     limit = 0 if needs_all or request.limit <= 0 else request.limit + 1
     result = read(request.key, request.range_end, request.revision, limit, request.count_only)

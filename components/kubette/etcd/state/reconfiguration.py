@@ -1,7 +1,9 @@
-"""Pure: whether the cluster would go on after a change of its members; what `--strict-reconfig-check` asks before one is proposed.
+"""Pure: whether the cluster would go on after a change of its members; what `--strict-reconfig-check` asks before one
+is proposed.
 
-A member that has just come back may be gone again at once, so one counts as there only after `HEALTH_INTERVAL_S` without a break.
-`connected_s` tells for how long a member has been heard of: 0 when it is not, and for ever for the one that asks.
+A member that has just come back may be gone again at once, so one counts as there only after `HEALTH_INTERVAL_S`
+without a break. `connected_s` tells for how long a member has been heard of: 0 when it is not, and for ever for the one
+that asks.
 """
 
 from collections.abc import Callable, Sequence
@@ -12,7 +14,10 @@ HEALTH_INTERVAL_S = 5.0
 
 
 def check_add(voters: Sequence[Member], is_learner: bool, connected_s: Callable[[int], float]) -> None:
-    """Raises MembershipError. A learner has no vote yet, but is there to get one: whoever joins counts as one more that is away."""
+    """Raises MembershipError.
+
+    A learner has no vote yet, but is there to get one: whoever joins counts as one more that is away.
+    """
     from_one_to_two = len(voters) == 1 and voters[0].started  # there is no other way
     if not is_learner and not from_one_to_two:
         _check_started(voters, joining=1, started=0)

@@ -1,4 +1,6 @@
-"""Pure: what a v2 request of the log does to the v2 store; and the members and the version, which etcd up to 3.5 keeps there too."""
+"""Pure: what a v2 request of the log does to the v2 store; and the members and the version, which etcd up to 3.5 keeps
+there too.
+"""
 
 import contextlib
 import json
@@ -42,7 +44,12 @@ def _put(store: V2Store, request: Request) -> Event:
         return store.create(request.Path, request.Val, request.Dir, expiration=request.Expiration)
     if conditional:
         return store.compare_and_swap(
-            request.Path, request.PrevValue, request.PrevIndex, request.Val, expiration=request.Expiration, refresh=request.Refresh
+            request.Path,
+            request.PrevValue,
+            request.PrevIndex,
+            request.Val,
+            expiration=request.Expiration,
+            refresh=request.Refresh,
         )
     if request.HasField("PrevExist"):
         return store.update(request.Path, request.Val, expiration=request.Expiration, refresh=request.Refresh)
@@ -74,7 +81,9 @@ def sets_version(request: Request) -> bool:
 
 
 def version_set(request: InternalRaftRequest) -> str:
-    """The cluster's version that the request sets, in the old form or in that of etcd 3.5; empty when it is another request."""
+    """The cluster's version that the request sets, in the old form or in that of etcd 3.5; empty when it is another
+    request.
+    """
     return request.v2.Val if sets_version(request.v2) else request.cluster_version_set.ver
 
 
@@ -83,7 +92,9 @@ def record_version(store: V2Store, version: str) -> None:
 
 
 def record_attributes(store: V2Store, member: int, name: str, client_urls: Iterable[str]) -> None:
-    """A member that was removed meanwhile is not brought back: etcd up to 3.5 cannot start with one that has no peer URLs."""
+    """A member that was removed meanwhile is not brought back: etcd up to 3.5 cannot start with one that has no peer
+    URLs.
+    """
     if f"{member:x}" not in _children(store, _MEMBERS):
         return
     attributes: dict[str, object] = {"name": name} if name else {}
@@ -93,7 +104,9 @@ def record_attributes(store: V2Store, member: int, name: str, client_urls: Itera
 
 
 def replay(store: V2Store, request: InternalRaftRequest) -> None:
-    """What a request did that the rest of the state has seen already: the v2 store, which is saved less often, has not."""
+    """What a request did that the rest of the state has seen already:
+    the v2 store, which is saved less often, has not.
+    """
     if version := version_set(request):
         record_version(store, version)
     elif said := attributes_said(request):
@@ -139,17 +152,20 @@ def membership(store: V2Store) -> Membership:
         own = values.get("attributes", {})
         member = int(name, 16)
         urls = tuple(raft.get("peerURLs") or ())
-        found[member] = Member(member, urls, own.get("name", ""), tuple(own.get("clientURLs") or ()), bool(raft.get("isLearner")))
+        found[member] = Member(
+            member, urls, own.get("name", ""), tuple(own.get("clientURLs") or ()), bool(raft.get("isLearner"))
+        )
     version = _children(store, "/0").get("version")
     removed = {int(name, 16): None for name in _children(store, _REMOVED)}
     return Membership(found, removed, (version.value if version is not None else "") or "")
 
 
 def corrected(stored: Membership, store: V2Store) -> Membership:
-    """The membership that a database lists, as of the entries that the store has seen: etcd up to 3.5 goes by the store as well.
+    """The membership that a database lists, as of the entries that the store has seen: etcd up to 3.5 goes by the store
+    as well.
 
-    One restored by etcdctl 3.4 also lists the old cluster's members, one of etcd 3.5.1 to 3.5.19 has them as they were added. But it alone knows
-    what those are called who have yet to say it.
+    One restored by etcdctl 3.4 also lists the old cluster's members, one of etcd 3.5.1 to 3.5.19 has them as they were
+    added. But it alone knows what those are called who have yet to say it.
     """
     found = membership(store)
     found.max_learners = stored.max_learners

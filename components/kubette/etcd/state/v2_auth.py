@@ -1,6 +1,7 @@
 """Pure: the users and roles of the v2 API: what a grant or a revocation makes of them, and which keys a role may touch.
 
-The v3 API has users of its own (auth.py). A list that nobody ever set is None here and null in JSON: etcd tells it from an empty one.
+The v3 API has users of its own (auth.py). A list that nobody ever set is None here and null in JSON: etcd tells it from
+an empty one.
 """
 
 from collections.abc import Iterable, Mapping

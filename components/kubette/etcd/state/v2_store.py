@@ -1,8 +1,10 @@
-"""Pure: the store of the v2 keys API: a tree of directories and files with one index, times to live, and a window of history for watchers.
+"""Pure: the store of the v2 keys API: a tree of directories and files with one index, times to live, and a window of
+history for watchers.
 
-Replicated like the v3 store, by applying the same requests in the same order. Users' keys live below `/1`, the cluster's members
-and version below `/0`, and `save` writes etcd's own document, so that etcd up to 3.4 can read our `.snap` files and we its.
-Times are nanoseconds since 1970; `now` is only for the remaining time that answers show, never for a decision.
+Replicated like the v3 store, by applying the same requests in the same order. Users' keys live below `/1`, the
+cluster's members and version below `/0`, and `save` writes etcd's own document, so that etcd up to 3.4 can read our
+`.snap` files and we its. Times are nanoseconds since 1970; `now` is only for the remaining time that answers show,
+never for a decision.
 """
 
 import json
@@ -124,7 +126,10 @@ class Event:
 
 @dataclass(slots=True, eq=False)
 class Watcher:
-    """Waits for one event, or all of them (`stream`). `wake` is called when there is one, or when the watcher was cut off for lagging."""
+    """Waits for one event, or all of them (`stream`).
+
+    `wake` is called when there is one, or when the watcher was cut off for lagging.
+    """
 
     key: str
     recursive: bool
@@ -198,7 +203,9 @@ class V2Store:
             node = child
         return node
 
-    def _show(self, node: Node, recursive: bool = False, children: bool = False, ordered: bool = False) -> dict[str, Any]:
+    def _show(
+        self, node: Node, recursive: bool = False, children: bool = False, ordered: bool = False
+    ) -> dict[str, Any]:
         """The node as the API shows it; children below the first level only when `recursive`, hidden ones never."""
         document: dict[str, Any] = {"key": node.path}
         if node.is_dir:
@@ -207,7 +214,9 @@ class V2Store:
             document["value"] = node.value
         document.update(self._remaining(node))
         if node.is_dir and (recursive or children):
-            shown = [self._show(child, recursive, False, ordered) for child in node.children.values() if not child.hidden]
+            shown = [
+                self._show(child, recursive, False, ordered) for child in node.children.values() if not child.hidden
+            ]
             if shown:
                 document["nodes"] = sorted(shown, key=lambda each: str(each["key"])) if ordered else shown
         return _indexed(document, node.modified, node.created)
@@ -220,13 +229,17 @@ class V2Store:
 
     # Writing
 
-    def create(self, path: str, value: str = "", directory: bool = False, unique: bool = False, expiration: int = 0) -> Event:
+    def create(
+        self, path: str, value: str = "", directory: bool = False, unique: bool = False, expiration: int = 0
+    ) -> Event:
         with self._counting("create"):
             event = self._create("create", path, value, directory, unique, replace=False, expiration=expiration)
             self._notify(event)
             return event
 
-    def set(self, path: str, value: str = "", directory: bool = False, expiration: int = 0, refresh: bool = False) -> Event:
+    def set(
+        self, path: str, value: str = "", directory: bool = False, expiration: int = 0, refresh: bool = False
+    ) -> Event:
         with self._counting("sets"):
             try:
                 before: Node | None = self._find(clean(path))
@@ -255,7 +268,9 @@ class V2Store:
             self._publish(event, refresh)
             return event
 
-    def compare_and_swap(self, path: str, prev_value: str, prev_index: int, value: str, expiration: int = 0, refresh: bool = False) -> Event:
+    def compare_and_swap(
+        self, path: str, prev_value: str, prev_index: int, value: str, expiration: int = 0, refresh: bool = False
+    ) -> Event:
         with self._counting("compareAndSwap"):
             node = self._compared(self._writable(path), prev_value, prev_index)
             event = Event("compareAndSwap", {}, self._show(node))
@@ -309,7 +324,9 @@ class V2Store:
             raise V2Error(TEST_FAILED, cause, self.current)
         return node
 
-    def _create(self, action: str, path: str, value: str, directory: bool, unique: bool, replace: bool, expiration: int) -> Event:
+    def _create(
+        self, action: str, path: str, value: str, directory: bool, unique: bool, replace: bool, expiration: int
+    ) -> Event:
         following = self.current + 1
         path = self._writable(f"{path}/{following:020d}" if unique else path)
         parent = self._parent(path, following)
@@ -344,7 +361,8 @@ class V2Store:
 
     def _write(self, node: Node, value: str, expiration: int) -> None:
         self.current += 1
-        if not node.is_dir:  # a directory keeps its index, whatever the event says: so it is in upstream's members, and in their snapshots
+        # a directory keeps its index, whatever the event says: so it is in upstream's members, and in their snapshots
+        if not node.is_dir:
             node.value = value
             node.modified = self.current
         self._expire_at(node, expiration)
@@ -359,7 +377,10 @@ class V2Store:
     def _remove(self, action: str, node: Node) -> Event:
         previous = self._show(node)
         self.current += 1
-        shown: dict[str, Any] = {"key": node.path, **({"dir": True} if node.is_dir and action != "compareAndDelete" else {})}
+        shown: dict[str, Any] = {
+            "key": node.path,
+            **({"dir": True} if node.is_dir and action != "compareAndDelete" else {}),
+        }
         event = Event(action, _indexed(shown, self.current, node.created), previous, self.current)
         for below in self._detach(node):
             # Who watches a key inside a removed directory hears of it too.
@@ -379,7 +400,10 @@ class V2Store:
     # Watching
 
     def watch(self, key: str, recursive: bool, stream: bool, since: int, wake: Callable[[], None]) -> Watcher:
-        """A watcher from index `since` on (0: from now on). Raises V2Error when the history does not reach back that far."""
+        """A watcher from index `since` on (0: from now on).
+
+        Raises V2Error when the history does not reach back that far.
+        """
         key = clean(key)
         self.watch_requests += 1
         since = since or self.current + 1
@@ -404,13 +428,19 @@ class V2Store:
         """What the history holds for such a watcher."""
         first = self._history[0].modified if self._history else 0
         if since < first:
-            raise V2Error(EVENT_INDEX_CLEARED, f"the requested history has been cleared [{first}/{since}]", self.current)
+            raise V2Error(
+                EVENT_INDEX_CLEARED, f"the requested history has been cleared [{first}/{since}]", self.current
+            )
         prefix = key.rstrip("/") + "/"
         for event in self._history:
             if event.modified < since or event.refresh:
                 continue
             removed = event.action in ("delete", "expire") and event.previous is not None and event.previous.get("dir")
-            if event.key == key or (recursive and event.key.startswith(prefix)) or (removed and key.startswith(event.key)):
+            if (
+                event.key == key
+                or (recursive and event.key.startswith(prefix))
+                or (removed and key.startswith(event.key))
+            ):
                 yield event
 
     def _publish(self, event: Event, refresh: bool) -> None:
@@ -490,8 +520,24 @@ class V2Store:
 
 
 _STATS = (
-    *("getsSuccess", "getsFail", "setsSuccess", "setsFail", "deleteSuccess", "deleteFail", "updateSuccess", "updateFail"),
-    *("createSuccess", "createFail", "compareAndSwapSuccess", "compareAndSwapFail", "compareAndDeleteSuccess", "compareAndDeleteFail"),
+    *(
+        "getsSuccess",
+        "getsFail",
+        "setsSuccess",
+        "setsFail",
+        "deleteSuccess",
+        "deleteFail",
+        "updateSuccess",
+        "updateFail",
+    ),
+    *(
+        "createSuccess",
+        "createFail",
+        "compareAndSwapSuccess",
+        "compareAndSwapFail",
+        "compareAndDeleteSuccess",
+        "compareAndDeleteFail",
+    ),
     "expireCount",
 )
 
@@ -555,4 +601,6 @@ def _event_to_json(event: Event) -> dict[str, Any]:
 
 def _event_from_json(document: dict[str, Any]) -> Event:
     node = document["node"]
-    return Event(document["action"], node, document.get("prevNode"), int(node["modifiedIndex"]), bool(document.get("refresh")))
+    return Event(
+        document["action"], node, document.get("prevNode"), int(node["modifiedIndex"]), bool(document.get("refresh"))
+    )

@@ -1,11 +1,11 @@
 """bbolt files: etcd's database format, written whole and read whole.
 
-A file is pages of 4096 bytes: two meta pages (the one with the higher transaction id and a good checksum counts), a free
-list, and B+ trees of buckets. This writes what bbolt's `Compact` would: every page full, nothing free, one transaction. The
-real etcd and `etcdctl snapshot status` read it.
+A file is pages of 4096 bytes: two meta pages (the one with the higher transaction id and a good checksum counts), a
+free list, and B+ trees of buckets. This writes what bbolt's `Compact` would: every page full, nothing free, one
+transaction. The real etcd and `etcdctl snapshot status` read it.
 
-bbolt's pages carry no checksums. Behind the entries of our free list, of which there are none, stand the CRCs of all pages, where
-bbolt does not look: a file that nobody else has written to since is read whole and right, or not at all.
+bbolt's pages carry no checksums. Behind the entries of our free list, of which there are none, stand the CRCs of all
+pages, where bbolt does not look: a file that nobody else has written to since is read whole and right, or not at all.
 """
 
 import os
@@ -26,7 +26,8 @@ BUCKET_LEAF = 0x01
 _PAGE = struct.Struct("<QHHI")  # id, flags, count, overflow
 _LEAF = struct.Struct("<IIII")  # flags, position (from this element), key size, value size
 _BRANCH = struct.Struct("<IIQ")  # position, key size, page id
-_META = struct.Struct("<IIIIQQQQQ")  # magic, version, page size, flags, root page, root sequence, free list, high water mark, transaction
+# magic, version, page size, flags, root page, root sequence, free list, high water mark, transaction
+_META = struct.Struct("<IIIIQQQQQ")
 _BUCKET = struct.Struct("<QQ")  # root page, sequence
 _U64 = struct.Struct("<Q")
 _SEAL = struct.Struct("<16sII")  # magic, how many CRCs follow, CRC of them
@@ -146,7 +147,10 @@ class _Writer:
 
 
 def write(file: BinaryIO, buckets: Buckets) -> int:
-    """Write a database at the start of an empty seekable file; the items of each bucket must ascend. Returns its size."""
+    """Write a database at the start of an empty seekable file; the items of each bucket must ascend.
+
+    Returns its size.
+    """
     writer = _Writer(file)
     for _ in range(2):
         writer.page(META, 0, bytes(_META.size + _U64.size))
@@ -169,7 +173,8 @@ class Database:
 
     def __init__(self, content: bytes) -> None:
         self._content = content
-        _, self._page_bytes, self._root, self.size = self._meta()  # size: of all pages, what follows them does not count
+        # size: of all pages, what follows them does not count
+        _, self._page_bytes, self._root, self.size = self._meta()
 
     def _meta(self) -> tuple[int, int, int, int]:
         """Transaction, size of a page, root, and size of all pages."""
@@ -184,7 +189,9 @@ class Database:
             if magic != MAGIC or version != VERSION or checksum != fnv64a(meta[: _META.size]):
                 continue
             if high_water * page_bytes > len(self._content):
-                raise BboltError(f"bbolt: file is shorter ({len(self._content)}) than its pages ({high_water * page_bytes})")
+                raise BboltError(
+                    f"bbolt: file is shorter ({len(self._content)}) than its pages ({high_water * page_bytes})"
+                )
             if best is None or transaction > best[0]:
                 best = (transaction, page_bytes, root, high_water * page_bytes)
                 freelist = listed
@@ -245,7 +252,9 @@ class Database:
                 yield from _leaf(self._content, start, flags, count)
             elif flags & BRANCH and len(levels) <= _MAX_DEPTH:
                 at = start + _PAGE.size
-                levels.append(iter([child for _, _, child in _BRANCH.iter_unpack(self._content[at : at + count * _BRANCH.size])]))
+                levels.append(
+                    iter([child for _, _, child in _BRANCH.iter_unpack(self._content[at : at + count * _BRANCH.size])])
+                )
             else:
                 raise BboltError(f"bbolt: page at {start} has type {flags:#x}")
 

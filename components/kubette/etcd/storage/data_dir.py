@@ -1,4 +1,6 @@
-"""The data directory: made, or looked at before anything is opened in it; what is wrong with it is said in upstream's words."""
+"""The data directory: made, or looked at before anything is opened in it; what is wrong with it is said in upstream's
+words.
+"""
 
 import os
 import stat
@@ -22,13 +24,17 @@ def prepare(path: Path) -> None:
         else:
             raise StartupError(f"cannot access data directory: mkdir {path}: not a directory")
     except OSError as error:
-        raise StartupError(f"cannot access data directory: mkdir {path}: {(error.strerror or str(error)).lower()}") from error
+        raise StartupError(
+            f"cannot access data directory: mkdir {path}: {(error.strerror or str(error)).lower()}"
+        ) from error
     touched = path / ".touch"
     try:
         touched.write_bytes(b"")
         touched.unlink()
     except OSError as error:
-        raise StartupError(f"cannot access data directory: open {touched}: {(error.strerror or str(error)).lower()}") from error
+        raise StartupError(
+            f"cannot access data directory: open {touched}: {(error.strerror or str(error)).lower()}"
+        ) from error
 
 
 def _look_at(path: Path) -> None:
@@ -36,13 +42,18 @@ def _look_at(path: Path) -> None:
     if stat.S_IMODE(mode) != MODE:
         log.warning(
             "check file permission",
-            err=f'directory "{path}" exist, but the permission is "{stat.filemode(mode)}". The recommended permission is "-rwx------" '
-            "to prevent possible unprivileged access to the data",
+            err=(
+                f'directory "{path}" exist, but the permission is "{stat.filemode(mode)}". The recommended permission '
+                'is "-rwx------" '
+                "to prevent possible unprivileged access to the data"
+            ),
         )
     try:
         names = sorted(os.listdir(path))
     except OSError as error:
-        raise StartupError(f"cannot access data directory: open {path}: {(error.strerror or str(error)).lower()}") from error
+        raise StartupError(
+            f"cannot access data directory: open {path}: {(error.strerror or str(error)).lower()}"
+        ) from error
     for name in names:
         if name not in ("member", "fixtures"):
             log.warning("found invalid file under data directory", filename=name, data_dir=str(path))

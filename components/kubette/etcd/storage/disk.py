@@ -1,7 +1,8 @@
-"""Every call by which a member reads and writes its files; a simulation hands in a disk that loses and fails as real ones do.
+"""Every call by which a member reads and writes its files; a simulation hands in a disk that loses and fails as real
+ones do.
 
-What is written is durable after `sync` (of a file) and `sync_directory` (of a name made, changed or removed), and not before.
-Descriptors are ints of the disk's own. Errors are OSErrors.
+What is written is durable after `sync` (of a file) and `sync_directory` (of a name made, changed or removed), and not
+before. Descriptors are ints of the disk's own. Errors are OSErrors.
 """
 
 import contextlib
@@ -18,14 +19,16 @@ from typing import BinaryIO, Protocol
 from kubette.stdx import files
 
 Buffer = bytes | memoryview
-_WHOLE_FILE = struct.pack("hhqqi4x", fcntl.F_RDLCK, os.SEEK_SET, 0, 0, 0)  # struct flock: type, whence, start, length, pid
+# struct flock: type, whence, start, length, pid
+_WHOLE_FILE = struct.pack("hhqqi4x", fcntl.F_RDLCK, os.SEEK_SET, 0, 0, 0)
 
 
 def lock(fd: int, *, wait: bool = False) -> None:
-    """Keep every etcd off a file until `fd` is closed. Raises BlockingIOError when one has it, or else waits for that one.
+    """Keep every etcd off a file until `fd` is closed. Raises BlockingIOError when one has it, or else waits for that
+    one.
 
-    etcd asks for its log by fcntl and for its database by flock, and a lock of one kind does not see the other. A lock for reading keeps off
-    whoever wants to write, and can be had on a disk that takes no writes.
+    etcd asks for its log by fcntl and for its database by flock, and a lock of one kind does not see the other. A lock
+    for reading keeps off whoever wants to write, and can be had on a disk that takes no writes.
     """
     fcntl.flock(fd, fcntl.LOCK_EX | (0 if wait else fcntl.LOCK_NB))
     fcntl.fcntl(fd, fcntl.F_OFD_SETLKW if wait else fcntl.F_OFD_SETLK, _WHOLE_FILE)

@@ -1,6 +1,7 @@
 """`--force-new-cluster`: one member of a cluster that has lost its majority goes on alone, with what was committed.
 
-The log gets entries that remove everyone else, committed by decree; applying them does the rest. What was not committed is lost.
+The log gets entries that remove everyone else, committed by decree; applying them does the rest. What was not committed
+is lost.
 """
 
 from pathlib import Path
@@ -23,7 +24,8 @@ log = logs.logger(__name__)
 def begin_at(
     state: State, entries: list[Entry], hard_state: HardState, log_file: wal.Wal, snap_directory: Path, disk: Disk
 ) -> tuple[Snapshot, HardState]:
-    """Begin the log anew with a snapshot of the state, durable, where the database is ahead of all that the log knows to be committed.
+    """Begin the log anew with a snapshot of the state, durable, where the database is ahead of all that the log knows
+    to be committed.
 
     It was received right before a crash. Entries at the indexes that it has passed would not be applied.
     """
@@ -65,7 +67,13 @@ def alone(
     decreed = HardState(hard_state.term, hard_state.vote, at)
     log_file.save(decreed, added)
     log_file.sync()
-    log.warning("forcing restart member", local_member_id=f"{own:x}", commit_index=at, removed=len(others), discarded=len(entries) - len(kept))
+    log.warning(
+        "forcing restart member",
+        local_member_id=f"{own:x}",
+        commit_index=at,
+        removed=len(others),
+        discarded=len(entries) - len(kept),
+    )
     return RaftLog(snapshot, kept + added), decreed
 
 

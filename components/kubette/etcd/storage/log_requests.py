@@ -9,7 +9,10 @@ from kubette.etcd_api.raft_internal_pb2 import InternalRaftRequest
 
 
 def request_of(data: bytes) -> InternalRaftRequest:
-    """What a normal entry asks for. Raises StartupError when it cannot be read: whoever went on without it would differ from the others for good."""
+    """What a normal entry asks for.
+
+    Raises StartupError when it cannot be read: whoever went on without it would differ from the others for good.
+    """
     try:
         request = InternalRaftRequest.FromString(data)
     except DecodeError:
@@ -26,7 +29,8 @@ def _unusual_request(data: bytes) -> InternalRaftRequest:
         bare = V2Request.FromString(data)
         if bare.Method in v2_apply.METHODS:
             return InternalRaftRequest(v2=bare)
-        # Upstream's transactions may be nested as deep as --max-txn-ops allows, which is more than protobuf reads of its own accord.
+        # Upstream's transactions may be nested as deep as --max-txn-ops allows, which is more than protobuf reads of
+        # its own accord.
         from google._upb import _message as protobuf  # type: ignore[import-not-found]  # of the limits nothing public tells
 
         protobuf.SetAllowOversizeProtos(True)

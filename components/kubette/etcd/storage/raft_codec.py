@@ -63,12 +63,16 @@ def conf_state_from(message: pb.ConfState) -> ConfState:
 
 
 def snapshot_to(snapshot: Snapshot) -> pb.Snapshot:
-    metadata = pb.SnapshotMetadata(conf_state=conf_state_to(snapshot.conf_state), index=snapshot.index, term=snapshot.term)
+    metadata = pb.SnapshotMetadata(
+        conf_state=conf_state_to(snapshot.conf_state), index=snapshot.index, term=snapshot.term
+    )
     return pb.Snapshot(data=snapshot.data, metadata=metadata)
 
 
 def snapshot_from(message: pb.Snapshot) -> Snapshot:
-    return Snapshot(message.metadata.index, message.metadata.term, conf_state_from(message.metadata.conf_state), message.data)
+    return Snapshot(
+        message.metadata.index, message.metadata.term, conf_state_from(message.metadata.conf_state), message.data
+    )
 
 
 def message_bytes(message: Message) -> bytes:
@@ -81,7 +85,10 @@ def message_bytes(message: Message) -> bytes:
         commit=message.commit,
         reject=message.reject,
         rejectHint=message.reject_hint,
-        entries=[pb.Entry(Type=each.type, Term=each.term, Index=each.index, Data=each.data) for each in message.entries],  # type: ignore[arg-type]
+        entries=[
+            pb.Entry(Type=each.type, Term=each.term, Index=each.index, Data=each.data)  # type: ignore[arg-type]
+            for each in message.entries
+        ],
     )
     setattr(wire, "from", message.from_)  # a keyword of Python
     if message.type in _READS:

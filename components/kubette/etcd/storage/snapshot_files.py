@@ -1,7 +1,9 @@
-"""A snapshot file (`snapshot save`'s output, or a copy of `member/snap/db`) looked at, and a data directory made out of it.
+"""A snapshot file (`snapshot save`'s output, or a copy of `member/snap/db`) looked at, and a data directory made out of
+it.
 
-Counterpart of upstream's snapshot manager. The file is a bbolt database; the 32 bytes behind it, if there, are its SHA-256. A restored
-directory belongs to a new cluster: new member and cluster ids, the old members forgotten, the log beginning with the new ones.
+Counterpart of upstream's snapshot manager. The file is a bbolt database; the 32 bytes behind it, if there, are its
+SHA-256. A restored directory belongs to a new cluster: new member and cluster ids, the old members forgotten, the log
+beginning with the new ones.
 """
 
 import contextlib
@@ -95,7 +97,10 @@ def _checked() -> Iterator[None]:
 
 
 def status(path: Path, *, only_live: bool = False) -> Status:
-    """Hash, revision and size, as upstream defines them: the keys are all records, from 3.6 on `only_live` ones. Raises SnapshotFileError."""
+    """Hash, revision and size, as upstream defines them: the keys are all records, from 3.6 on `only_live` ones.
+
+    Raises SnapshotFileError.
+    """
     database = _database(_read(path))
     crc = 0
     last = 0
@@ -121,17 +126,24 @@ def hash_kv(path: Path, at: int) -> KeyHash:
     store = Store()
     with _checked():
         meta = dict(database.items(b"meta"))
-        compacted = revision.main_of(revision.from_key(meta[b"finishedCompactRev"])[0]) if b"finishedCompactRev" in meta else -1
+        compacted = (
+            revision.main_of(revision.from_key(meta[b"finishedCompactRev"])[0]) if b"finishedCompactRev" in meta else -1
+        )
         store.restore(database.items(b"key"), compacted)
     try:
         return KeyHash(store.hash_kv(at), at or store.current, compacted)
     except Exception as error:
         what = "a future revision" if at > store.current else "compacted"
-        raise SnapshotFileError(f"mvcc: required revision {'is' if at > store.current else 'has been'} {what}") from error
+        raise SnapshotFileError(
+            f"mvcc: required revision {'is' if at > store.current else 'has been'} {what}"
+        ) from error
 
 
 def defragment(data_dir: Path) -> None:
-    """Write the database of a stopped member anew, without holes. Raises SnapshotFileError, BlockingIOError while the member runs."""
+    """Write the database of a stopped member anew, without holes.
+
+    Raises SnapshotFileError, BlockingIOError while the member runs.
+    """
     path = data_dir / "member" / "snap" / "db"
     segments = sorted((data_dir / "member" / "wal").glob(wal.SEGMENT_NAMES))
     with open(segments[-1] if segments else path, "rb") as lock:
@@ -166,12 +178,18 @@ class Target:
 
 
 def restore(
-    path: Path, target: Target, *, skip_hash_check: bool = False, bump_revision: int = 0, added: Callable[[int, int], None] = lambda *_: None
+    path: Path,
+    target: Target,
+    *,
+    skip_hash_check: bool = False,
+    bump_revision: int = 0,
+    added: Callable[[int, int], None] = lambda *_: None,
 ) -> None:
     """Make the data directory of one member of a new cluster. `added` hears of each member (cluster id, member id).
 
-    With `bump_revision` the new cluster's revisions begin that much later and everything before is compacted: clients with old
-    revisions in their caches notice, instead of being shown a past that did not happen. Raises SnapshotFileError.
+    With `bump_revision` the new cluster's revisions begin that much later and everything before is compacted: clients
+    with old revisions in their caches notice, instead of being shown a past that did not happen. Raises
+    SnapshotFileError.
     """
     members = _members(target)
     for each, what in ((target.data_dir, "data-dir"), (target.wal_dir, "wal-dir")):
@@ -209,7 +227,9 @@ def restore(
 
 def first_entry(index: int, member: membership.Member) -> Entry:
     """The entry with which a new cluster's log says that this member belongs to it."""
-    change = raft_pb2.ConfChange(id=0, type=raft_pb2.ConfChangeAddNode, node_id=member.id, context=membership.to_json(member))
+    change = raft_pb2.ConfChange(
+        id=0, type=raft_pb2.ConfChangeAddNode, node_id=member.id, context=membership.to_json(member)
+    )
     return Entry(1, index, change.SerializeToString(), EntryType.CONF_CHANGE)
 
 
@@ -222,13 +242,17 @@ def _members(target: Target) -> dict[str, membership.Member]:
     return membership.bootstrap(initial, target.token)
 
 
-def _buckets(database: bbolt.Database, members: Sequence[membership.Member], conf_state: ConfState, bump: int) -> bbolt.Buckets:
+def _buckets(
+    database: bbolt.Database, members: Sequence[membership.Member], conf_state: ConfState, bump: int
+) -> bbolt.Buckets:
     """The old database with new owners: what belonged to the old cluster's log and members is replaced."""
     buckets: dict[bytes, object] = {name: database.items(name) for name in database.buckets()}
     meta = dict(database.items(b"meta"))
     meta[b"consistent_index"] = _U64.pack(len(members))
     meta[b"term"] = _U64.pack(1)
-    meta[b"confState"] = json.dumps({"voters": list(conf_state.voters), "auto_leave": False}, separators=(",", ":")).encode()
+    meta[b"confState"] = json.dumps(
+        {"voters": list(conf_state.voters), "auto_leave": False}, separators=(",", ":")
+    ).encode()
     if bump:
         last = max((revision.from_key(key)[0] for key, _ in database.items(b"key")), default=revision.pack(1))
         bumped = revision.to_key(revision.pack(revision.main_of(last) + bump), tombstone=False)

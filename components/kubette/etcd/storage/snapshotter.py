@@ -1,8 +1,8 @@
-"""Snapshots on disk, as etcd lays them out: `member/snap/<term>-<index>.snap` says which configuration and position (and holds the
-small v2 store), and `member/snap/db` (a bbolt file) holds the data.
+"""Snapshots on disk, as etcd lays them out: `member/snap/<term>-<index>.snap` says which configuration and position
+(and holds the small v2 store), and `member/snap/db` (a bbolt file) holds the data.
 
-The database is written first, under another name, and carries its own position (`consistent_index`): whichever file a crash
-leaves behind, data and position always belong together.
+The database is written first, under another name, and carries its own position (`consistent_index`): whichever file a
+crash leaves behind, data and position always belong together.
 """
 
 import json
@@ -59,23 +59,36 @@ def capture(state: State, conf_state: ConfState) -> Image:
     """The image of the state now."""
     order, records, tombstones = state.store.capture()
     meta = [
-        *([(b"confState", json.dumps(_conf_state_json(conf_state), separators=(",", ":")).encode())] if conf_state.voters else []),
+        *(
+            [(b"confState", json.dumps(_conf_state_json(conf_state), separators=(",", ":")).encode())]
+            if conf_state.voters
+            else []
+        ),
         (b"consistent_index", _U64.pack(state.applied_index)),
         (b"term", _U64.pack(state.applied_term)),
-        *([(storage_version.KEY, storage_version.mark(agreed))] if (agreed := _minor(state)) >= storage_version.FIRST_MARKED else []),
+        *(
+            [(storage_version.KEY, storage_version.mark(agreed))]
+            if (agreed := _minor(state)) >= storage_version.FIRST_MARKED
+            else []
+        ),
     ]
     if state.store.compacted >= 0:
         compacted = revision.to_key(revision.pack(state.store.compacted), tombstone=False)
         meta += [(b"finishedCompactRev", compacted), (b"scheduledCompactRev", compacted)]
     small: dict[bytes, list[tuple[bytes, bytes]]] = {
-        b"alarm": sorted((pb.AlarmMember(memberID=member, alarm=kind).SerializeToString(), b"") for kind, member in state.alarms),  # type: ignore[arg-type]
+        b"alarm": sorted(
+            (pb.AlarmMember(memberID=member, alarm=kind).SerializeToString(), b"")  # type: ignore[arg-type]
+            for kind, member in state.alarms
+        ),
         **state.auth.buckets(),
         b"cluster": list(_cluster(state)),
         b"lease": sorted(
             (_U64.pack(lease.id & (1 << 64) - 1), LeaseMessage(ID=lease.id, TTL=lease.ttl).SerializeToString())
             for lease in state.lessor.leases.values()
         ),
-        b"members": sorted((b"%x" % member.id, membership.to_json(member)) for member in state.membership.members.values()),
+        b"members": sorted(
+            (b"%x" % member.id, membership.to_json(member)) for member in state.membership.members.values()
+        ),
         b"members_removed": sorted((b"%x" % member, b"removed") for member in state.membership.removed),
         b"meta": sorted(meta),
     }
@@ -88,7 +101,10 @@ def _cluster(state: State) -> Iterator[tuple[bytes, bytes]]:
     if state.membership.version:
         yield b"clusterVersion", state.membership.version.encode()
     if state.downgrade:
-        yield b"downgrade", json.dumps({"target-version": state.downgrade, "enabled": True}, separators=(",", ":")).encode()
+        yield (
+            b"downgrade",
+            json.dumps({"target-version": state.downgrade, "enabled": True}, separators=(",", ":")).encode(),
+        )
 
 
 def _minor(state: State) -> storage_version.Version:
@@ -100,7 +116,11 @@ def _minor(state: State) -> storage_version.Version:
 def _conf_state_json(state: ConfState) -> dict[str, object]:
     """As Go's encoding/json writes a raftpb.ConfState."""
     document: dict[str, object] = {"voters": list(state.voters)}
-    for name, nodes in (("learners", state.learners), ("voters_outgoing", state.voters_outgoing), ("learners_next", state.learners_next)):
+    for name, nodes in (
+        ("learners", state.learners),
+        ("voters_outgoing", state.voters_outgoing),
+        ("learners_next", state.learners_next),
+    ):
         if nodes:
             document[name] = list(nodes)
     return {**document, "auto_leave": state.auto_leave}
@@ -180,7 +200,10 @@ def purge(directory: Path, keep: int, disk: Disk = SYSTEM_DISK) -> None:
 
 
 def load_database(path: Path, state: State, disk: Disk = SYSTEM_DISK) -> ConfState | None:
-    """Fill an empty state from a database; returns the configuration it holds (None in files of etcd before 3.5). Raises SnapshotError."""
+    """Fill an empty state from a database; returns the configuration it holds (None in files of etcd before 3.5).
+
+    Raises SnapshotError.
+    """
     try:
         return _fill(bbolt.Database(disk.read(path)), state)
     except (bbolt.BboltError, ValueError, struct.error, DecodeError) as error:
@@ -194,7 +217,10 @@ def load_v2(state: State, snapshot: Snapshot) -> None:
         voters = snapshot.conf_state.voters
         learners = snapshot.conf_state.learners
         # The database may be ahead: it knows what they are called, the snapshot knows who they were.
-        members = [replace(known.members.get(node, Member(node, ())), is_learner=node in learners) for node in sorted((*voters, *learners))]
+        members = [
+            replace(known.members.get(node, Member(node, ())), is_learner=node in learners)
+            for node in sorted((*voters, *learners))
+        ]
         state.v2 = V2Store()
         v2_apply.seed(state.v2, members, sorted({*known.removed} - {*voters, *learners}), known.version)
         return
@@ -206,15 +232,20 @@ def load_v2(state: State, snapshot: Snapshot) -> None:
 
 def _fill(database: bbolt.Database, state: State) -> ConfState | None:
     meta = dict(database.items(b"meta"))
-    compacted = revision.main_of(revision.from_key(meta[b"finishedCompactRev"])[0]) if b"finishedCompactRev" in meta else -1
+    compacted = (
+        revision.main_of(revision.from_key(meta[b"finishedCompactRev"])[0]) if b"finishedCompactRev" in meta else -1
+    )
     for _, value in database.items(b"lease"):
         lease = LeaseMessage.FromString(value)
         state.lessor.grant(lease.ID, lease.TTL, 0.0)
     for key, lease_id in state.store.restore(database.items(b"key"), compacted):
         if lease_id in state.lessor.leases:
             state.lessor.attach(key, lease_id)
-    # A compaction that was decided on and not finished (a crash of the real etcd, or `restore --mark-compacted`) is done now.
-    scheduled = revision.main_of(revision.from_key(meta[b"scheduledCompactRev"])[0]) if b"scheduledCompactRev" in meta else -1
+    # A compaction that was decided on and not finished (a crash of the real etcd, or `restore --mark-compacted`) is
+    # done now.
+    scheduled = (
+        revision.main_of(revision.from_key(meta[b"scheduledCompactRev"])[0]) if b"scheduledCompactRev" in meta else -1
+    )
     if max(compacted, 0) < scheduled <= state.store.current:
         state.store.compact(scheduled)
     for _, value in database.items(b"members"):

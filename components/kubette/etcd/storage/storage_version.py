@@ -40,7 +40,9 @@ def check(current: Version, target: Version, newest: Version) -> None:
     """Raises StorageVersionError when there is no way from one to the other for a program of release `newest`."""
     if current[0] != target[0]:
         raise StorageVersionError("cannot create migration plan: changing major storage version is not supported")
-    unknown = [minor for minor in range(min(current[1], target[1]) + 1, max(current[1], target[1]) + 1) if minor > newest[1]]
+    unknown = [
+        minor for minor in range(min(current[1], target[1]) + 1, max(current[1], target[1]) + 1) if minor > newest[1]
+    ]
     if unknown:
         first = min(unknown) if target > current else max(unknown)
         raise StorageVersionError(f'cannot create migration plan: version "{target[0]}.{first}.0" is not supported')

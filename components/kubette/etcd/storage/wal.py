@@ -1,15 +1,17 @@
 """The write-ahead log, in etcd's own format: `member/wal/<sequence>-<first index>.wal`.
 
-A segment is a preallocated file of 64 MiB of records. A record is an 8-byte little-endian length word (the top byte says how
-many bytes of padding follow, with the sign bit set if any), a `walpb.Record`, and padding to 8 bytes. Each record carries the
-CRC32C of all data so far, chained over records and segments; a segment begins with that checksum and the metadata.
+A segment is a preallocated file of 64 MiB of records. A record is an 8-byte little-endian length word (the top byte
+says how many bytes of padding follow, with the sign bit set if any), a `walpb.Record`, and padding to 8 bytes. Each
+record carries the CRC32C of all data so far, chained over records and segments; a segment begins with that checksum and
+the metadata.
 
-`save` followed by `sync` makes what it was given durable. An fsync error is final: the process must die and read the disk
-again, for a second fsync may succeed although the data is gone.
+`save` followed by `sync` makes what it was given durable. An fsync error is final: the process must die and read the
+disk again, for a second fsync may succeed although the data is gone.
 
-Reading: a torn record is what a crash leaves of the last write, and is cut off with what follows (a copy of the file is kept); a wrong
-checksum anywhere else is corruption, and is refused with file and offset. To tell them apart, the first record after a sync has a bit set
-in its length word that etcd's readers pass over: what stands before it had reached the disk.
+Reading: a torn record is what a crash leaves of the last write, and is cut off with what follows (a copy of the file is
+kept); a wrong checksum anywhere else is corruption, and is refused with file and offset. To tell them apart, the first
+record after a sync has a bit set in its length word that etcd's readers pass over: what stands before it had reached
+the disk.
 """
 
 import contextlib
@@ -150,7 +152,9 @@ def _next_record(path: Path, content: bytes | mmap.mmap, size: int, position: _P
 
 
 def _says_length(content: bytes | mmap.mmap, start: int, size: int, length: int) -> bool:
-    """Whether a record that is not whole says the same length inside (as far as it is there): else the length word is corrupt."""
+    """Whether a record that is not whole says the same length inside (as far as it is there): else the length word is
+    corrupt.
+    """
     head = content[start : min(size, start + 24)]
     at = 0
     for tag in (0x08, 0x10, 0x1A):
@@ -175,7 +179,9 @@ def _says_length(content: bytes | mmap.mmap, start: int, size: int, length: int)
 
 
 def _torn(content: bytes | mmap.mmap, offset: int, end: int, size: int) -> bool:
-    """Whether a broken record was torn: a disk writes sectors, in any order, so a torn write leaves a whole sector (or its rest) zero."""
+    """Whether a broken record was torn: a disk writes sectors, in any order, so a torn write leaves a whole sector (or
+    its rest) zero.
+    """
     if _was_synced(content, end):
         return False
     start = offset
@@ -213,7 +219,9 @@ def read(directory: Path, after_index: int, position: _Position | None = None, d
     except TornTailError:
         contents.is_torn = True
     except DecodeError as error:
-        raise WalError(f"wal: record of type {record.type} cannot be decoded ({error}) in {paths[slot]}, offset {position.start}") from error
+        raise WalError(
+            f"wal: record of type {record.type} cannot be decoded ({error}) in {paths[slot]}, offset {position.start}"
+        ) from error
     if not contents.metadata:
         raise WalError(f"wal: no metadata in {paths[start]}, offset 0")
     return contents
@@ -225,7 +233,8 @@ def _take(contents: Contents, record: Record, after_index: int, path: Path, offs
         if not message.HasField("Type") or (message.Type and not message.HasField("Data")):
             raise WalError(f"wal: record that is no entry in {path}, offset {offset}")
         entry = raft_codec.entry_from(message)
-        # An entry at an index seen before replaces it and all that followed (Raft §5.3), also where the snapshot covers it.
+        # An entry at an index seen before replaces it and all that followed (Raft §5.3), also where the snapshot covers
+        # it.
         slot = entry.index - after_index - 1
         if slot < 0:
             contents.entries.clear()
@@ -234,7 +243,10 @@ def _take(contents: Contents, record: Record, after_index: int, path: Path, offs
             if slot > len(contents.entries):
                 raise WalError(f"wal: gap before entry {entry.index} in {path}, offset {offset}")
             if slot and entry.term < contents.entries[slot - 1].term:
-                raise WalError(f"wal: term goes back from {contents.entries[slot - 1].term} to {entry.term} in {path}, offset {offset}")
+                raise WalError(
+                    f"wal: term goes back from {contents.entries[slot - 1].term} to {entry.term} in "
+                    f"{path}, offset {offset}"
+                )
             del contents.entries[slot:]
             contents.entries.append(entry)
     elif record.type == STATE:
@@ -286,9 +298,14 @@ def snapshot_positions(directory: Path, disk: Disk = SYSTEM_DISK) -> list[tuple[
 
 
 class Wal:
-    """The log opened for appending. `save` collects, `flush` writes, `sync` makes durable; the last two may run in a thread."""
+    """The log opened for appending.
 
-    def __init__(self, directory: Path, fd: int, path: Path, offset: int, crc: int, metadata: bytes, disk: Disk) -> None:
+    `save` collects, `flush` writes, `sync` makes durable; the last two may run in a thread.
+    """
+
+    def __init__(
+        self, directory: Path, fd: int, path: Path, offset: int, crc: int, metadata: bytes, disk: Disk
+    ) -> None:
         self._disk = disk
         self._directory = directory
         self._fd = fd
@@ -306,7 +323,12 @@ class Wal:
 
     @classmethod
     def create(
-        cls, directory: Path, metadata: bytes, state: HardState | None = None, entries: Sequence[Entry] = (), disk: Disk = SYSTEM_DISK
+        cls,
+        directory: Path,
+        metadata: bytes,
+        state: HardState | None = None,
+        entries: Sequence[Entry] = (),
+        disk: Disk = SYSTEM_DISK,
     ) -> "Wal":
         """A new log that begins with these entries: the directory appears whole or not at all."""
         temporary = directory.with_name(directory.name + ".tmp")
@@ -337,7 +359,10 @@ class Wal:
 
     @classmethod
     def lock(cls, directory: Path, disk: Disk = SYSTEM_DISK) -> "Wal":
-        """The log, which no other etcd can have until it is closed; `recover` comes next. Raises WalError when one has it."""
+        """The log, which no other etcd can have until it is closed; `recover` comes next.
+
+        Raises WalError when one has it.
+        """
         path = segments(directory, disk)[-1]
         wal = cls(directory, _open_locked(disk, path), path, 0, 0, b"", disk)
         if segments(directory, disk)[-1] != path:
@@ -346,7 +371,10 @@ class Wal:
         return wal
 
     def recover(self, after_index: int) -> Contents:
-        """Read what follows the snapshot at `after_index`, and go on behind it. A torn tail is cut off: it was never acknowledged. Raises WalError."""
+        """Read what follows the snapshot at `after_index`, and go on behind it.
+
+        A torn tail is cut off: it was never acknowledged. Raises WalError.
+        """
         disk = self._disk
         fd = self._fd
         position = _Position()
@@ -361,7 +389,8 @@ class Wal:
         # Whatever a torn write left behind the end must not be read as records later.
         disk.truncate(fd, position.offset)
         _preallocate(disk, fd)
-        # A process that was killed may have written this (and made or renamed these names) without a sync: it is believed from here on, so it has to be durable.
+        # A process that was killed may have written this (and made or renamed these names) without a sync: it is
+        # believed from here on, so it has to be durable.
         disk.sync(fd)
         disk.sync_directory(self._directory)
         disk.sync_directory(self._directory.parent)
@@ -439,7 +468,9 @@ class Wal:
 
     def _failed(self, what: str, error: OSError) -> WalError:
         self._buffer.clear()
-        return WalError(f"wal: cannot {what} {self._path}, offset {self._offset}: {(error.strerror or str(error)).lower()}")
+        return WalError(
+            f"wal: cannot {what} {self._path}, offset {self._offset}: {(error.strerror or str(error)).lower()}"
+        )
 
     def _cut(self) -> None:
         """Go on in a new segment: complete under a temporary name first, so that no crash leaves half a head."""
@@ -464,7 +495,9 @@ class Wal:
         disk.close(old)
 
     def release_to(self, index: int) -> None:
-        """Remove segments that hold nothing after `index` (a snapshot covers them), the oldest ones beyond `max_files`."""
+        """Remove segments that hold nothing after `index`
+        (a snapshot covers them), the oldest ones beyond `max_files`.
+        """
         paths = segments(self._directory, self._disk)
         excess = len(paths) - self.max_files if self.max_files else 0
         for path, following in list(itertools.pairwise(paths))[: max(excess, 0)]:

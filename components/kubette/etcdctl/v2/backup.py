@@ -22,7 +22,11 @@ def _backup(run: Run) -> None:
         if not flags["with-v3"]:  # as upstream, also of a member that runs
             backup.backup(data_dir, wal_dir, backup_dir, backup_wal_dir, with_v3=False)
             return
-        with offline.held(data_dir, wal_dir, lambda database: print(_line(f"waiting to acquire lock on {database}"), file=sys.stderr, flush=True)):
+        with offline.held(
+            data_dir,
+            wal_dir,
+            lambda database: print(_line(f"waiting to acquire lock on {database}"), file=sys.stderr, flush=True),
+        ):
             backup.backup(data_dir, wal_dir, backup_dir, backup_wal_dir, with_v3=True)
     except offline.OfflineError as error:
         raise FailureError(_line(str(error))) from error

@@ -1,4 +1,6 @@
-"""The endpoints of a cluster over HTTP: asked one after the other until one answers, after they were asked once who the members are."""
+"""The endpoints of a cluster over HTTP: asked one after the other until one answers, after they were asked once who the
+members are.
+"""
 
 import json
 import os
@@ -46,7 +48,9 @@ class ClusterError(ApiError):
 
     def __init__(self, problems: Sequence[str], is_connection: bool) -> None:
         lines = [f"error #{number}: {problem}\n" for number, problem in enumerate(problems)]
-        super().__init__("client: etcd cluster is unavailable or misconfigured" + "".join(f"; {line}" for line in lines))
+        super().__init__(
+            "client: etcd cluster is unavailable or misconfigured" + "".join(f"; {line}" for line in lines)
+        )
         self.detail = "".join(lines)
         self.is_connection = is_connection
 
@@ -91,7 +95,9 @@ def endpoints_of(options: Parsed) -> list[str]:
     given = ""
     for name in ("endpoints", "endpoint", "peers"):
         given = given or options[name] or os.environ.get(f"ETCDCTL_{name.upper()}", "")
-    return [each if "://" in each else f"http://{each}" for each in without_brackets(given or DEFAULT_ENDPOINTS).split(",")]
+    return [
+        each if "://" in each else f"http://{each}" for each in without_brackets(given or DEFAULT_ENDPOINTS).split(",")
+    ]
 
 
 class Client:
@@ -135,7 +141,15 @@ class Client:
         """What a member says of itself. Raises OSError."""
         return self._ask(urllib.request.Request(f"{url}/health"), self._timeout_s)
 
-    def send(self, method: str, path: str, data: bytes | None = None, kind: str = "", forever: bool = False, once: bool = False) -> Answer:
+    def send(
+        self,
+        method: str,
+        path: str,
+        data: bytes | None = None,
+        kind: str = "",
+        forever: bool = False,
+        once: bool = False,
+    ) -> Answer:
         """What the first endpoint answers that does; with `once` nobody else is asked. Raises ApiError."""
         problems: list[str] = []
         are_connections = True
@@ -187,7 +201,9 @@ class Client:
         if query:
             path += "?" + urllib.parse.urlencode(sorted(query.items()))
         data = urllib.parse.urlencode(sorted(form.items())).encode() if form is not None else None
-        answer = self.send(method, path, data, "application/x-www-form-urlencoded" if data is not None else "", forever, once)
+        answer = self.send(
+            method, path, data, "application/x-www-form-urlencoded" if data is not None else "", forever, once
+        )
         document = answer.document
         if not isinstance(document, dict):
             raise ApiError(_INVALID_JSON)
@@ -209,8 +225,13 @@ class Client:
         _expect(answer, 200)
         return dict(answer.document)
 
-    def change_members(self, method: str, path: str, document: dict[str, Any] | None, *good: int, told: Sequence[int] = ()) -> Any:
-        """One request of the members API that is answered with one of `good`; of those `told` the message is the error. Raises ApiError."""
+    def change_members(
+        self, method: str, path: str, document: dict[str, Any] | None, *good: int, told: Sequence[int] = ()
+    ) -> Any:
+        """One request of the members API that is answered with one of `good`; of those `told` the message is the error.
+
+        Raises ApiError.
+        """
         data = json.dumps(document).encode() if document is not None else None
         answer = self.send(method, f"/v2/members{path}", data, "application/json" if data is not None else "")
         if answer.status in told:
@@ -221,7 +242,9 @@ class Client:
     def auth(self, method: str, path: str, document: dict[str, Any] | None = None, told: bool = True) -> Any:
         """One request of the auth API; without `told` a refusal is a number. Raises ApiError."""
         data = json.dumps(document).encode() if document is not None else None
-        answer = self.send(method, f"/v2/auth/{urllib.parse.quote(path)}", data, "application/json" if data is not None else "")
+        answer = self.send(
+            method, f"/v2/auth/{urllib.parse.quote(path)}", data, "application/json" if data is not None else ""
+        )
         if not told:
             _expect(answer, 200)
         if answer.status not in (200, 201):

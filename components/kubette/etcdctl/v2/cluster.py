@@ -21,7 +21,14 @@ def _health(run: Run) -> None:
         fail(error)
     while True:
         healthy = sum(_is_healthy(client, each) for each in members)
-        print("cluster is healthy" if healthy == len(members) else "cluster is degraded" if healthy else "cluster is unavailable", flush=True)
+        print(
+            "cluster is healthy"
+            if healthy == len(members)
+            else "cluster is degraded"
+            if healthy
+            else "cluster is unavailable",
+            flush=True,
+        )
         if not run.flags["forever"]:
             if healthy != len(members):
                 raise FailureError("", NOT_HEALTHY)
@@ -38,10 +45,16 @@ def _is_healthy(client: Client, member: dict[str, Any]) -> bool:
         try:
             document = client.health(url).document or {}
         except OSError as error:
-            print(f"failed to check the health of member {member['id']} on {url}: Get {url}/health: {problem_with(url, error)}")
+            print(
+                f"failed to check the health of member {member['id']} on {url}: Get {url}/health: "
+                f"{problem_with(url, error)}"
+            )
             continue
         healthy = document.get("health") in ("true", True)
-        print(f"member {member['id']} is {'healthy' if healthy else 'unhealthy'}: got {'healthy' if healthy else 'unhealthy'} result from {url}")
+        print(
+            f"member {member['id']} is {'healthy' if healthy else 'unhealthy'}: got "
+            f"{'healthy' if healthy else 'unhealthy'} result from {url}"
+        )
         return healthy
     print(f"member {member['id']} is unreachable: [{' '.join(member['clientURLs'])}] are all unreachable")
     return False
@@ -60,7 +73,10 @@ def _list(run: Run) -> None:
             print(f"{each['id']}[unstarted]: peerURLs={peers}")
         else:
             leads = str(each["id"] == leader["id"]).lower()
-            print(f"{each['id']}: name={each['name']} peerURLs={peers} clientURLs={','.join(each['clientURLs'])} isLeader={leads}")
+            print(
+                f"{each['id']}: name={each['name']} peerURLs={peers} clientURLs={','.join(each['clientURLs'])} "
+                f"isLeader={leads}"
+            )
 
 
 def _members(run: Run, before: str = "") -> list[dict[str, Any]]:
@@ -90,7 +106,11 @@ def _add(run: Run) -> None:
     except ApiError as error:
         raise FailureError(str(error)) from None
     print(f"Added member named {name} with ID {added['id']} to cluster\n", flush=True)
-    initial = ",".join(f"{name if each['id'] == added['id'] else each['name']}={peer}" for each in _members(run) for peer in each["peerURLs"])
+    initial = ",".join(
+        f"{name if each['id'] == added['id'] else each['name']}={peer}"
+        for each in _members(run)
+        for peer in each["peerURLs"]
+    )
     print(f'ETCD_NAME="{name}"\nETCD_INITIAL_CLUSTER="{initial}"\nETCD_INITIAL_CLUSTER_STATE="existing"')
 
 
@@ -99,7 +119,13 @@ def _remove(run: Run) -> None:
     members = _members(run, "Error while verifying ID against known members: ")
     for each in members:
         if each["name"] == member:
-            print(f"Found a member named {member}; if this is correct, please use its ID, eg:\n\tetcdctl member remove {each['id']}", file=sys.stderr)
+            print(
+                (
+                    f"Found a member named {member}; if this is correct, please use its ID, eg:\n"
+                    f"\tetcdctl member remove {each['id']}"
+                ),
+                file=sys.stderr,
+            )
             where = "https://github.com/etcd-io/etcd/blob/master/Documentation/runtime-configuration.md#remove-a-member"
             print(f"For more details, read the documentation at {where}\n", file=sys.stderr)
     if all(each["id"] != member for each in members):
@@ -113,11 +139,15 @@ def _remove(run: Run) -> None:
 
 def _update(run: Run) -> None:
     if len(run.args) != 2:
-        raise FailureError("Provide an ID and a list of comma separated peerURL (0xabcd http://example.com,http://example1.com)")
+        raise FailureError(
+            "Provide an ID and a list of comma separated peerURL (0xabcd http://example.com,http://example1.com)"
+        )
     member, urls = run.args
     _ = run.client
     try:
-        run.client.change_members("PUT", f"/{urllib.parse.quote(member)}", {"peerURLs": _checked_urls(urls.split(","))}, 204, told=(404, 409))
+        run.client.change_members(
+            "PUT", f"/{urllib.parse.quote(member)}", {"peerURLs": _checked_urls(urls.split(","))}, 204, told=(404, 409)
+        )
     except ApiError as error:
         raise FailureError(str(error)) from None
     print(f"Updated member with ID {member} in cluster")

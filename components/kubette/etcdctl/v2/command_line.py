@@ -44,10 +44,19 @@ class Flag:
         if "`" in usage and self.kind != "bool":
             before, placeholder, after = usage.split("`", 2)
             usage = f"{before}{placeholder}{after}"
-        names = ", ".join(("--" if len(name) > 1 else "-") + name + (f" {placeholder}" if placeholder else "") for name in self.spellings)
+        names = ", ".join(
+            ("--" if len(name) > 1 else "-") + name + (f" {placeholder}" if placeholder else "")
+            for name in self.spellings
+        )
         if self.default in (None, "", []):
             return names, usage
-        shown = f'"{self.default}"' if self.kind == "string" else format_duration(self.default) if self.kind == "duration" else str(self.default)
+        shown = (
+            f'"{self.default}"'
+            if self.kind == "string"
+            else format_duration(self.default)
+            if self.kind == "duration"
+            else str(self.default)
+        )
         return names, f"{usage} (default: {shown})"
 
 
@@ -85,7 +94,9 @@ _EMPTY: Mapping[str, Any] = {"bool": False, "string": "", "int": 0, "duration": 
 def parse(words: Sequence[str], flags: Sequence[Flag]) -> Parsed:
     """Go's own flag package: flags first, one dash or two. Raises UsageError."""
     known = {name: flag for flag in flags for name in flag.spellings}
-    parsed = Parsed({flag.spellings[0]: [] if flag.kind == "strings" else flag.default or _EMPTY[flag.kind] for flag in flags})
+    parsed = Parsed(
+        {flag.spellings[0]: [] if flag.kind == "strings" else flag.default or _EMPTY[flag.kind] for flag in flags}
+    )
     rest = list(words)
     while rest and rest[0].startswith("-") and rest[0] != "-":
         word = rest.pop(0)
@@ -117,7 +128,8 @@ def parse(words: Sequence[str], flags: Sequence[Flag]) -> Parsed:
 def parse_moved(words: Sequence[str], flags: Sequence[Flag]) -> Parsed:
     """The words behind a command: its flags are moved to the front, each with the word behind it. Raises UsageError.
 
-    That word may be no value at all, when the flag takes none: `rm a -r b` removes b. The library is like that, and so are we.
+    That word may be no value at all, when the flag takes none: `rm a -r b` removes b. The library is like that, and so
+    are we.
     """
     known = {name for flag in flags for name in flag.spellings}
 
@@ -146,21 +158,43 @@ def parse_moved(words: Sequence[str], flags: Sequence[Flag]) -> Parsed:
 # Help
 
 
-def program_help(name: str, usage: str, version: str, commands: Sequence[tuple[str, str]], flags: Sequence[Flag]) -> str:
-    lines = ["NAME:", f"   {name} - {usage}", "", "USAGE:", f"   {name} [global options] command [command options] [arguments...]", ""]
+def program_help(
+    name: str, usage: str, version: str, commands: Sequence[tuple[str, str]], flags: Sequence[Flag]
+) -> str:
+    lines = [
+        "NAME:",
+        f"   {name} - {usage}",
+        "",
+        "USAGE:",
+        f"   {name} [global options] command [command options] [arguments...]",
+        "",
+    ]
     lines += ["VERSION:", f"   {version}", "", "COMMANDS:", *_columns(commands), ""]
     return "\n".join([*lines, "GLOBAL OPTIONS:", *_columns([flag.explained() for flag in flags])])
 
 
 def group_help(name: str, command: Command) -> str:
-    lines = ["NAME:", f"   {name} - {command.usage}", "", "USAGE:", f"   {name} command [command options] [arguments...]", ""]
+    lines = [
+        "NAME:",
+        f"   {name} - {command.usage}",
+        "",
+        "USAGE:",
+        f"   {name} command [command options] [arguments...]",
+        "",
+    ]
     lines += ["COMMANDS:", *_columns([(each.name, each.usage) for each in command.commands]), ""]
     return "\n".join([*lines, "OPTIONS:", *_columns([HELP.explained()]), "   "])
 
 
 def command_help(name: str, command: Command) -> str:
     options = " [command options]" if command.flags else ""
-    lines = ["NAME:", f"   {name} - {command.usage}", "", "USAGE:", f"   {name}{options} {command.args_usage or '[arguments...]'}"]
+    lines = [
+        "NAME:",
+        f"   {name} - {command.usage}",
+        "",
+        "USAGE:",
+        f"   {name}{options} {command.args_usage or '[arguments...]'}",
+    ]
     if command.description:
         lines += ["", "DESCRIPTION:", f"   {command.description}"]
     if command.flags:

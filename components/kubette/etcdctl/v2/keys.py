@@ -19,9 +19,17 @@ def show(run: Run, response: dict[str, Any]) -> None:
     node = response["node"]
     previous = response.get("prevNode")
     if run.output == "simple":
-        print(node.get("value", "") if response["action"] != "delete" else f"PrevNode.Value: {(previous or {}).get('value', '')}", flush=True)
+        print(
+            node.get("value", "")
+            if response["action"] != "delete"
+            else f"PrevNode.Value: {(previous or {}).get('value', '')}",
+            flush=True,
+        )
     elif run.output == "extended":
-        print(f"Key: {node.get('key', '')}\nCreated-Index: {node.get('createdIndex', 0)}\nModified-Index: {node.get('modifiedIndex', 0)}")
+        print(
+            f"Key: {node.get('key', '')}\nCreated-Index: {node.get('createdIndex', 0)}\n"
+            f"Modified-Index: {node.get('modifiedIndex', 0)}"
+        )
         if previous is not None:
             print(f"PrevNode.Value: {previous.get('value', '')}")
         print(f"TTL: {node.get('ttl', 0)}\nIndex: {response['index']}")
@@ -30,7 +38,13 @@ def show(run: Run, response: dict[str, Any]) -> None:
         sys.stdout.flush()
     elif run.output == "json":
         print(
-            golang_json({"action": response["action"], "node": _node(node), "prevNode": _node(previous) if previous is not None else None}),
+            golang_json(
+                {
+                    "action": response["action"],
+                    "node": _node(node),
+                    "prevNode": _node(previous) if previous is not None else None,
+                }
+            ),
             flush=True,
         )
     else:
@@ -39,7 +53,11 @@ def show(run: Run, response: dict[str, Any]) -> None:
 
 def _node(node: dict[str, Any]) -> dict[str, Any]:
     """In the order and with the zeros of Go's client."""
-    shown: dict[str, Any] = {"key": node.get("key", ""), **({"dir": True} if node.get("dir") else {}), "value": node.get("value", "")}
+    shown: dict[str, Any] = {
+        "key": node.get("key", ""),
+        **({"dir": True} if node.get("dir") else {}),
+        "value": node.get("value", ""),
+    }
     shown["nodes"] = [_node(each) for each in node["nodes"]] if node.get("nodes") else None
     shown.update(createdIndex=node.get("createdIndex", 0), modifiedIndex=node.get("modifiedIndex", 0))
     for name in ("expiration", "ttl"):
@@ -49,7 +67,12 @@ def _node(node: dict[str, Any]) -> dict[str, Any]:
 
 
 def _asked(
-    run: Run, method: str, key: str, form: dict[str, str] | None = None, query: dict[str, str] | None = None, once: bool = False
+    run: Run,
+    method: str,
+    key: str,
+    form: dict[str, str] | None = None,
+    query: dict[str, str] | None = None,
+    once: bool = False,
 ) -> dict[str, Any]:
     try:
         return run.client.keys(method, key, form, query, once=once)
@@ -75,7 +98,12 @@ def _set(run: Run) -> None:
 def _mk(run: Run) -> None:
     key = run.key()
     form = {"value": run.value(), **_ttl(run)}
-    show(run, _asked(run, "POST", key, form) if run.flags["in-order"] else _asked(run, "PUT", key, form, {"prevExist": "false"}, once=True))
+    show(
+        run,
+        _asked(run, "POST", key, form)
+        if run.flags["in-order"]
+        else _asked(run, "PUT", key, form, {"prevExist": "false"}, once=True),
+    )
 
 
 def _update(run: Run) -> None:
@@ -106,7 +134,9 @@ def _get(run: Run) -> None:
 
 
 def _ls(run: Run) -> None:
-    response = _asked(run, "GET", run.args[0] if run.args else "/", query=_reading(run, recursive=run.flags["recursive"]))
+    response = _asked(
+        run, "GET", run.args[0] if run.args else "/", query=_reading(run, recursive=run.flags["recursive"])
+    )
     if run.output != "simple":
         show(run, response)
         return
@@ -246,7 +276,11 @@ COMMANDS = (
         "set the value of a key",
         "<key> <value>",
         _set,
-        (_TTL, Flag("swap-with-value", "string", "previous value"), Flag("swap-with-index", "int", "previous index", 0)),
+        (
+            _TTL,
+            Flag("swap-with-value", "string", "previous value"),
+            Flag("swap-with-index", "int", "previous index", 0),
+        ),
         _SET_TEXT,
     ),
     Command("setdir", "create a new directory or update an existing directory TTL", "<key>", _directory(""), (_TTL,)),

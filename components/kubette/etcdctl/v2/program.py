@@ -84,7 +84,9 @@ def _as_program(name: str, commands: Sequence[Command], text: str) -> str:
     if name == _NAME:
         return text
     usage = next(each.usage for each in COMMANDS if each.commands is commands)
-    return command_line.program_help(name, usage, versions.release()[0], [(each.name, each.usage) for each in commands], (HELP,))
+    return command_line.program_help(
+        name, usage, versions.release()[0], [(each.name, each.usage) for each in commands], (HELP,)
+    )
 
 
 def _explain(name: str, commands: Sequence[Command], text: str, words: Sequence[str]) -> None:

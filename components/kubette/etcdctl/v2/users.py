@@ -179,8 +179,20 @@ ROLE = Command(
         Command("get", "get details for a role", "<role>", _role_get),
         Command("list", "list all roles", " ", _listed("role")),
         Command("remove", "remove a role from the etcd cluster", "<role>", _role_remove),
-        Command("grant", "grant path matches to an etcd role", "<role>", _role_paths("grant"), _path_flags("Grant", "granted")),
-        Command("revoke", "revoke path matches for an etcd role", "<role>", _role_paths("revoke"), _path_flags("Revoke", "revoked")),
+        Command(
+            "grant",
+            "grant path matches to an etcd role",
+            "<role>",
+            _role_paths("grant"),
+            _path_flags("Grant", "granted"),
+        ),
+        Command(
+            "revoke",
+            "revoke path matches for an etcd role",
+            "<role>",
+            _role_paths("revoke"),
+            _path_flags("Revoke", "revoked"),
+        ),
     ),
 )
 AUTH = Command(

@@ -1,6 +1,8 @@
-"""The file of --admission-control-config-file: an AdmissionConfiguration with a document for each plugin that has something to configure.
+"""The file of --admission-control-config-file: an AdmissionConfiguration with a document for each plugin that has
+something to configure.
 
-A document stands in the file itself or in one beside it. Each plugin reads its own; `decode` does it as upstream's strict decoder.
+A document stands in the file itself or in one beside it. Each plugin reads its own; `decode` does it as upstream's
+strict decoder.
 """
 
 from pathlib import Path
@@ -14,9 +16,16 @@ from kubette.component_base.run import StartupError
 TEXT = Schema("string")
 TEXTS = Schema("array", items=TEXT)
 _KINDS = frozenset(("apiserver.config.k8s.io/v1", "apiserver.k8s.io/v1alpha1"))
-_PLUGIN = Schema("object", "AdmissionPluginConfiguration", "v1", properties={"name": TEXT, "path": TEXT, "configuration": Schema("any-object")})
+_PLUGIN = Schema(
+    "object",
+    "AdmissionPluginConfiguration",
+    "v1",
+    properties={"name": TEXT, "path": TEXT, "configuration": Schema("any-object")},
+)
 _TYPE = {"apiVersion": TEXT, "kind": TEXT}
-_DOCUMENT = Schema("object", "AdmissionConfiguration", "v1", properties={**_TYPE, "plugins": Schema("array", items=_PLUGIN)})
+_DOCUMENT = Schema(
+    "object", "AdmissionConfiguration", "v1", properties={**_TYPE, "plugins": Schema("array", items=_PLUGIN)}
+)
 
 
 class ConfigurationError(ValueError):
@@ -33,7 +42,9 @@ def decode(found: Any, schema: Schema, api_versions: frozenset[str]) -> Object:
     given = found if isinstance(found, dict) else {}
     for field, label in (("kind", "Kind"), ("apiVersion", "apiVersion")):
         if not given.get(field):
-            raise ConfigurationError(f"Object '{label}' is missing in '{codec.encode(found).decode() if found else ''}'")
+            raise ConfigurationError(
+                f"Object '{label}' is missing in '{codec.encode(found).decode() if found else ''}'"
+            )
     if given["apiVersion"] not in api_versions or given["kind"] != schema.name:
         raise ConfigurationError(f'no kind "{given["kind"]}" is registered for version "{given["apiVersion"]}"')
     given = dict(validation.copy(given))
@@ -54,7 +65,9 @@ def read(path: str) -> dict[str, Any]:
         given = decode(_load(Path(path)), _DOCUMENT, _KINDS)
     except OSError as error:
         why = (error.strerror or str(error)).lower()
-        raise _unreadable(f'unable to read admission control configuration from "{path}" [open {path}: {why}]') from error
+        raise _unreadable(
+            f'unable to read admission control configuration from "{path}" [open {path}: {why}]'
+        ) from error
     except (codec.CodecError, ConfigurationError) as error:
         raise _unreadable(f"{error}: from file {path}") from error
     documents: dict[str, Any] = {}
@@ -76,7 +89,9 @@ def _read_beside(path: Path) -> Any:
     try:
         return _load(path)
     except OSError as error:
-        raise StartupError(f"Couldn't open admission plugin configuration {path}: {(error.strerror or str(error)).lower()}") from error
+        raise StartupError(
+            f"Couldn't open admission plugin configuration {path}: {(error.strerror or str(error)).lower()}"
+        ) from error
     except codec.CodecError as error:
         raise _unreadable(f"{error}: from file {path}") from error
 

@@ -24,7 +24,10 @@ class DeviceAdminAccess(Plugin):
     async def validate(self, attrs: AdmissionAttributes) -> None:
         before = _asking(attrs.old_object or {})
         new = [path for path in _asking(attrs.object or {}) if path not in before]
-        if new and meta.labels(await self._lister.get("", "namespaces", "", attrs.namespace) or {}).get(LABEL) != "true":
+        if (
+            new
+            and meta.labels(await self._lister.get("", "namespaces", "", attrs.namespace) or {}).get(LABEL) != "true"
+        ):
             why = f"admin access to devices requires the `{LABEL}: true` label on the containing namespace"
             raise status.invalid(f"{attrs.kind}.{attrs.group}", attrs.name, [field_errors.forbidden(new[0], why)])
 
@@ -33,7 +36,17 @@ def _asking(obj: dict[str, Any]) -> list[str]:
     """Where a claim or a template asks for it, by upstream's paths."""
     spec = obj.get("spec", {})
     lists = {
-        "spec.devices.requests": [one.get("exactly", {}) for one in spec.get("spec", spec).get("devices", {}).get("requests", ())],
-        "status.allocation.devices.results": obj.get("status", {}).get("allocation", {}).get("devices", {}).get("results", ()),
+        "spec.devices.requests": [
+            one.get("exactly", {}) for one in spec.get("spec", spec).get("devices", {}).get("requests", ())
+        ],
+        "status.allocation.devices.results": obj.get("status", {})
+        .get("allocation", {})
+        .get("devices", {})
+        .get("results", ()),
     }
-    return [f"{path}[{index}].adminAccess" for path, items in lists.items() for index, item in enumerate(items) if item.get("adminAccess")]
+    return [
+        f"{path}[{index}].adminAccess"
+        for path, items in lists.items()
+        for index, item in enumerate(items)
+        if item.get("adminAccess")
+    ]

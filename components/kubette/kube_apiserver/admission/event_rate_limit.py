@@ -1,4 +1,6 @@
-"""EventRateLimit: how many events a server, a namespace, a user or a source may write (upstream: plugin/pkg/admission/eventratelimit)."""
+"""EventRateLimit: how many events a server, a namespace, a user or a source may write (upstream:
+plugin/pkg/admission/eventratelimit).
+"""
 
 from collections import OrderedDict
 from collections.abc import Callable
@@ -15,7 +17,12 @@ from kubette.stdx.token_bucket import TokenBucket
 
 CACHE_ENTRIES = 4096
 _INTEGER = Schema("integer", format="int32")
-_LIMIT = Schema("object", "Limit", "v1alpha1", properties={"type": configuration.TEXT, "qps": _INTEGER, "burst": _INTEGER, "cacheSize": _INTEGER})
+_LIMIT = Schema(
+    "object",
+    "Limit",
+    "v1alpha1",
+    properties={"type": configuration.TEXT, "qps": _INTEGER, "burst": _INTEGER, "cacheSize": _INTEGER},
+)
 _DOCUMENT = configuration.document("Configuration", limits=Schema("array", items=_LIMIT))
 _VERSIONS = frozenset({"eventratelimit.admission.k8s.io/v1alpha1"})
 
@@ -24,7 +31,9 @@ def _source_and_object(attrs: AdmissionAttributes) -> str:
     event = attrs.object or {}
     source = event.get("source") or {}
     about = event.get("involvedObject") or {}
-    parts = [source.get("component"), source.get("host")] + [about.get(field) for field in ("kind", "namespace", "name", "uid", "apiVersion")]
+    parts = [source.get("component"), source.get("host")] + [
+        about.get(field) for field in ("kind", "namespace", "name", "uid", "apiVersion")
+    ]
     return "".join(part or "" for part in parts)
 
 
@@ -60,7 +69,9 @@ class EventRateLimit(Plugin):
         """Raises StartupError when the configuration cannot be used, or is missing."""
         self._clock = clock
         limits = _limits(document)
-        self._buckets = [(one["type"], Buckets(one["qps"], one["burst"], one.get("cacheSize") or CACHE_ENTRIES)) for one in limits]
+        self._buckets = [
+            (one["type"], Buckets(one["qps"], one["burst"], one.get("cacheSize") or CACHE_ENTRIES)) for one in limits
+        ]
 
     def handles(self, attrs: AdmissionAttributes) -> bool:
         return attrs.operation in (Operation.create, Operation.update) and attrs.kind == "Event" and not attrs.dry_run
@@ -97,7 +108,9 @@ def _faults(limit: dict[str, Any], path: str) -> list[FieldError]:
     if limit.get("type") not in _KEYS:
         errors.append(field_errors.not_supported(f"{path}.type", limit.get("type") or "", _KEYS))
     errors += [
-        field_errors.invalid(f"{path}.{field}", limit.get(field, 0), "must be positive") for field in ("burst", "qps") if limit.get(field, 0) <= 0
+        field_errors.invalid(f"{path}.{field}", limit.get(field, 0), "must be positive")
+        for field in ("burst", "qps")
+        if limit.get(field, 0) <= 0
     ]
     if limit.get("type") != "Server" and limit.get("cacheSize", 0) < 0:
         errors.append(field_errors.invalid(f"{path}.cacheSize", limit["cacheSize"], "must not be negative"))

@@ -28,10 +28,16 @@ class EscalationCheck(Plugin):
         self._authorizer = authorizer
 
     def handles(self, attrs: AdmissionAttributes) -> bool:
-        return attrs.group == _RBAC and attrs.operation in (Operation.create, Operation.update) and PRIVILEGED_GROUP not in attrs.user.groups
+        return (
+            attrs.group == _RBAC
+            and attrs.operation in (Operation.create, Operation.update)
+            and PRIVILEGED_GROUP not in attrs.user.groups
+        )
 
     async def _may(self, attrs: AdmissionAttributes, verb: str, resource: str, name: str) -> bool:
-        question = AuthzAttributes(attrs.user, verb, _RBAC, attrs.version, resource, namespace=attrs.namespace, name=name)
+        question = AuthzAttributes(
+            attrs.user, verb, _RBAC, attrs.version, resource, namespace=attrs.namespace, name=name
+        )
         return (await self._authorizer.authorize(question)).allowed
 
     async def validate(self, attrs: AdmissionAttributes) -> None:
@@ -39,7 +45,11 @@ class EscalationCheck(Plugin):
         old = attrs.old_object
         assert obj is not None
         if attrs.resource in ("roles", "clusterroles"):
-            if old is not None and old.get("rules") == obj.get("rules") and old.get("aggregationRule") == obj.get("aggregationRule"):
+            if (
+                old is not None
+                and old.get("rules") == obj.get("rules")
+                and old.get("aggregationRule") == obj.get("aggregationRule")
+            ):
                 return
             if await self._may(attrs, "escalate", attrs.resource, attrs.name):
                 return
@@ -59,12 +69,17 @@ class EscalationCheck(Plugin):
         if missing:
             groups = " ".join(f'"{g}"' for g in attrs.user.groups)
             lines = "\n".join(sorted(policy_rules.describe(rule) for rule in missing))
-            reason = f'user "{attrs.user.name}" (groups=[{groups}]) is attempting to grant RBAC permissions not currently held:\n{lines}'
+            reason = (
+                f'user "{attrs.user.name}" (groups=[{groups}]) is attempting to grant RBAC permissions not '
+                f"currently held:\n{lines}"
+            )
             raise forbidden(attrs, reason)
 
 
 class OwnerReferencesPermissionEnforcement(Plugin):
-    """Who makes an object go with another, or keep another, needs the right to delete the one and to finalize the other."""
+    """Who makes an object go with another, or keep another, needs the right to delete the one and to finalize the
+    other.
+    """
 
     name = "OwnerReferencesPermissionEnforcement"
 
@@ -83,11 +98,20 @@ class OwnerReferencesPermissionEnforcement(Plugin):
             return
         if attrs.operation is Operation.update:  # who makes a thing could as well not have made it
             question = AuthzAttributes(
-                attrs.user, "delete", attrs.group, attrs.version, attrs.resource, attrs.subresource, attrs.namespace, attrs.name
+                attrs.user,
+                "delete",
+                attrs.group,
+                attrs.version,
+                attrs.resource,
+                attrs.subresource,
+                attrs.namespace,
+                attrs.name,
             )
             decision = await self._authorizer.authorize(question)
             if not decision.allowed:
-                raise forbidden(attrs, f"cannot set an ownerRef on a resource you can't delete: {decision.reason}, <nil>")
+                raise forbidden(
+                    attrs, f"cannot set an ownerRef on a resource you can't delete: {decision.reason}, <nil>"
+                )
         kept = {one.get("uid") for one in old if one.get("blockOwnerDeletion")}
         for owner in new:
             if not owner.get("blockOwnerDeletion") or owner.get("uid") in kept:
@@ -96,17 +120,31 @@ class OwnerReferencesPermissionEnforcement(Plugin):
             for kind in self._kinds():
                 if (kind.group, kind.version, kind.kind) == (group, version, owner.get("kind")):
                     namespace = attrs.namespace if kind.namespaced else ""
-                    question = AuthzAttributes(attrs.user, "update", group, version, kind.resource, "finalizers", namespace, owner.get("name", ""))
+                    question = AuthzAttributes(
+                        attrs.user,
+                        "update",
+                        group,
+                        version,
+                        kind.resource,
+                        "finalizers",
+                        namespace,
+                        owner.get("name", ""),
+                    )
                     decision = await self._authorizer.authorize(question)
                     if not decision.allowed:
-                        why = "cannot set blockOwnerDeletion if an ownerReference refers to a resource you can't set finalizers on"
+                        why = (
+                            "cannot set blockOwnerDeletion if an ownerReference refers to a resource you can't "
+                            "set finalizers on"
+                        )
                         raise forbidden(attrs, f"{why}: {decision.reason}, <nil>")
 
 
 async def _may(authorizer: Authorizer, attrs: AdmissionAttributes, verb: str, signer: str) -> bool:
     """On this signer, or on all of its domain."""
     for name in (signer, signer.split("/")[0] + "/*"):
-        if (await authorizer.authorize(AuthzAttributes(attrs.user, verb, _CERTIFICATES, "*", "signers", name=name))).allowed:
+        if (
+            await authorizer.authorize(AuthzAttributes(attrs.user, verb, _CERTIFICATES, "*", "signers", name=name))
+        ).allowed:
             return True
     return False
 
@@ -155,7 +193,10 @@ class PodCertificateSigning(_OfSigner):
     verb = "sign"
 
     def handles(self, attrs: AdmissionAttributes) -> bool:
-        return attrs.resource == "podcertificaterequests" and (attrs.group, attrs.subresource) == (_CERTIFICATES, "status")
+        return attrs.resource == "podcertificaterequests" and (attrs.group, attrs.subresource) == (
+            _CERTIFICATES,
+            "status",
+        )
 
 
 class ClusterTrustBundleAttest(_OfSigner):
@@ -190,7 +231,11 @@ class CertificateSubjectRestriction(Plugin):
 
 
 def _is_request(attrs: AdmissionAttributes, subresource: str) -> bool:
-    return (attrs.group, attrs.resource, attrs.subresource) == (_CERTIFICATES, "certificatesigningrequests", subresource)
+    return (attrs.group, attrs.resource, attrs.subresource) == (
+        _CERTIFICATES,
+        "certificatesigningrequests",
+        subresource,
+    )
 
 
 def _asks_for_masters(request: dict[str, Any]) -> bool:

@@ -15,7 +15,11 @@ class DefaultIngressClass(Plugin):
         self._lister = lister
 
     def handles(self, attrs: AdmissionAttributes) -> bool:
-        return attrs.operation is Operation.create and (attrs.group, attrs.resource, attrs.subresource) == ("networking.k8s.io", "ingresses", "")
+        return attrs.operation is Operation.create and (attrs.group, attrs.resource, attrs.subresource) == (
+            "networking.k8s.io",
+            "ingresses",
+            "",
+        )
 
     async def admit(self, attrs: AdmissionAttributes) -> None:
         assert attrs.object is not None

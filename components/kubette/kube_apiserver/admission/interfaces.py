@@ -1,8 +1,8 @@
 """The contract of admission plugins (apiserver's admission package).
 
-A plugin is asked twice: `admit` may change `attrs.object`, `validate` may only refuse. Both raise an `ApiError` to refuse;
-`forbidden(attrs, …)` words it as upstream does. A plugin overrides `handles` when it does not care for every operation.
-Reading other objects goes through the `Lister` the plugin got when it was built, never through HTTP.
+A plugin is asked twice: `admit` may change `attrs.object`, `validate` may only refuse. Both raise an `ApiError` to
+refuse; `forbidden(attrs, …)` words it as upstream does. A plugin overrides `handles` when it does not care for every
+operation. Reading other objects goes through the `Lister` the plugin got when it was built, never through HTTP.
 """
 
 from collections.abc import Awaitable, Callable, Sequence
@@ -50,8 +50,13 @@ class Request(Protocol):
     async def shown(self, obj: dict[str, Any] | None, version: Version) -> dict[str, Any] | None:
         """An object of the attributes in that version; not to be changed."""
 
-    async def taken(self, changed: dict[str, Any], version: Version, before: dict[str, Any] | None = None) -> dict[str, Any]:
-        """The way back: typed, pruned and with its defaults. `before` is the object that was shown. Raises InternalError."""
+    async def taken(
+        self, changed: dict[str, Any], version: Version, before: dict[str, Any] | None = None
+    ) -> dict[str, Any]:
+        """The way back: typed, pruned and with its defaults.
+
+        `before` is the object that was shown. Raises InternalError.
+        """
 
 
 @dataclass(slots=True)
@@ -72,7 +77,8 @@ class AdmissionAttributes:
     dry_run: bool = False
     options: dict[str, Any] = field(default_factory=dict)
     warnings: list[str] = field(default_factory=list)  # become Warning headers of the response
-    record: Callable[[str, str], None] | None = None  # into the audit's annotations; None where the request is not recorded
+    # into the audit's annotations; None where the request is not recorded
+    record: Callable[[str, str], None] | None = None
     records_bodies: bool = False  # the audit's level is Request or more
     request: Request = field(init=False, repr=False, compare=False)
     reinvocations: dict[str, Reinvocation] = field(default_factory=dict)
@@ -95,7 +101,12 @@ class Writer(Protocol):
     """The one write that admission does itself: an object beside the admitted one, by compare-and-swap."""
 
     async def change(
-        self, group: str, resource: str, namespace: str, name: str, change: Callable[[dict[str, Any]], Awaitable[dict[str, Any]]]
+        self,
+        group: str,
+        resource: str,
+        namespace: str,
+        name: str,
+        change: Callable[[dict[str, Any]], Awaitable[dict[str, Any]]],
     ) -> None: ...
 
 

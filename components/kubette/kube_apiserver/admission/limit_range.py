@@ -1,4 +1,6 @@
-"""Pure: what a LimitRange gives to the containers of a pod, and what it has against a pod or a claim (upstream: plugin/pkg/admission/limitranger)."""
+"""Pure: what a LimitRange gives to the containers of a pod, and what it has against a pod or a claim (upstream:
+plugin/pkg/admission/limitranger).
+"""
 
 from collections.abc import Iterable, Iterator
 from typing import Any
@@ -28,11 +30,17 @@ def set_defaults(pod: Object, items: Iterable[Object]) -> None:
                 given = get_in(container, "resources", kind) or {}
                 missing = sorted(amounts.keys() - given.keys())
                 if missing:
-                    container["resources"] = {**(container.get("resources") or {}), kind: given | {name: amounts[name] for name in missing}}
+                    container["resources"] = {
+                        **(container.get("resources") or {}),
+                        kind: given | {name: amounts[name] for name in missing},
+                    }
                     notes.append(f"{', '.join(missing)} {kind.removesuffix('s')} for {noun} {container['name']}")
     if notes:
         metadata = pod["metadata"]
-        metadata["annotations"] = {**(metadata.get("annotations") or {}), ANNOTATION: f"LimitRanger plugin set: {'; '.join(notes)}"}
+        metadata["annotations"] = {
+            **(metadata.get("annotations") or {}),
+            ANNOTATION: f"LimitRanger plugin set: {'; '.join(notes)}",
+        }
 
 
 def of_pod(pod: Object, items: Iterable[Object]) -> list[str]:
@@ -43,7 +51,11 @@ def of_pod(pod: Object, items: Iterable[Object]) -> list[str]:
         if item["type"] == "Container":
             for container in [*(spec.get("containers") or ()), *(spec.get("initContainers") or ())]:
                 resources = container.get("resources") or {}
-                found += _faults(item, pod_resources.amounts(resources.get("requests")), pod_resources.amounts(resources.get("limits")))
+                found += _faults(
+                    item,
+                    pod_resources.amounts(resources.get("requests")),
+                    pod_resources.amounts(resources.get("limits")),
+                )
         elif item["type"] == "Pod":
             requests = pod_resources.total(spec, "requests", with_overhead=False)
             limits = pod_resources.total(spec, "limits", with_overhead=False)

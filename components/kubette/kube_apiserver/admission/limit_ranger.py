@@ -23,7 +23,11 @@ class LimitRanger(Plugin):
         return attrs.resource == "persistentvolumeclaims" and not attrs.subresource
 
     async def _items(self, namespace: str) -> list[dict[str, Any]]:
-        return [item for each in await self._lister.list("", "limitranges", namespace) for item in each["spec"].get("limits") or ()]
+        return [
+            item
+            for each in await self._lister.list("", "limitranges", namespace)
+            for item in each["spec"].get("limits") or ()
+        ]
 
     async def admit(self, attrs: AdmissionAttributes) -> None:
         if attrs.resource == "pods" and attrs.object is not None:

@@ -17,7 +17,10 @@ def is_exempt(attrs: AdmissionAttributes) -> bool:
 
 
 def by_rules(attrs: AdmissionAttributes, given: Sequence[Object], match_policy: str = "Equivalent") -> Version | None:
-    """The version in which the rules want to see the request; None if they do not. Rules of policies may have `resourceNames`."""
+    """The version in which the rules want to see the request; None if they do not.
+
+    Rules of policies may have `resourceNames`.
+    """
     request = attrs.request
     is_namespaced = bool(attrs.namespace) and not _is_about_namespace(attrs)
 
@@ -25,7 +28,9 @@ def by_rules(attrs: AdmissionAttributes, given: Sequence[Object], match_policy: 
         for rule in given:
             if not rule.get("resourceNames") or attrs.name in rule["resourceNames"]:
                 for version in versions:
-                    if rules.covers(rule, attrs.operation, version.resource, request.subresource, is_namespaced=is_namespaced):
+                    if rules.covers(
+                        rule, attrs.operation, version.resource, request.subresource, is_namespaced=is_namespaced
+                    ):
                         return version
         return None
 
@@ -37,11 +42,17 @@ def by_object(attrs: AdmissionAttributes, selector: Object | None) -> bool:
     if not selector:
         return True
     wanted = selectors.from_label_selector(selector)
-    return any(one is not None and "metadata" in one and wanted.matches(meta.labels(one)) for one in (attrs.object, attrs.old_object))
+    return any(
+        one is not None and "metadata" in one and wanted.matches(meta.labels(one))
+        for one in (attrs.object, attrs.old_object)
+    )
 
 
 async def by_namespace(attrs: AdmissionAttributes, selector: Object | None, lister: Lister) -> bool:
-    """A `namespaceSelector` keeps nothing out that is in no namespace, but for namespaces themselves. Raises NotFound."""
+    """A `namespaceSelector` keeps nothing out that is in no namespace, but for namespaces themselves.
+
+    Raises NotFound.
+    """
     if not selector or not (attrs.namespace or _is_about_namespace(attrs)):
         return True
     if _is_about_namespace(attrs):
@@ -61,7 +72,12 @@ def admission_request(attrs: AdmissionAttributes, version: Version) -> Object:
     """The AdmissionRequest, but for `uid`, `object` and `oldObject`."""
     request = attrs.request
     user = attrs.user
-    who = {"username": user.name, "uid": user.uid, "groups": list(user.groups), "extra": {key: list(values) for key, values in user.extra.items()}}
+    who = {
+        "username": user.name,
+        "uid": user.uid,
+        "groups": list(user.groups),
+        "extra": {key: list(values) for key, values in user.extra.items()},
+    }
     told = {
         "kind": version.kind._asdict(),
         "resource": version.resource._asdict(),

@@ -21,14 +21,24 @@ class NamespaceLifecycle(Plugin):
                 raise forbidden(attrs, "this namespace may not be deleted")
             return
         # A review is about a namespace, it is not stored in one.
-        if attrs.operation is not Operation.create or not attrs.namespace or attrs.resource == "localsubjectaccessreviews":
+        if (
+            attrs.operation is not Operation.create
+            or not attrs.namespace
+            or attrs.resource == "localsubjectaccessreviews"
+        ):
             return
         namespace = await self._lister.get("", "namespaces", "", attrs.namespace)
         if namespace is None:
             raise status.not_found("namespaces", attrs.namespace)
         if get_in(namespace, "status", "phase") == "Terminating" or namespace["metadata"].get("deletionTimestamp"):
-            error = forbidden(attrs, f"unable to create new content in namespace {attrs.namespace} because it is being terminated")
+            error = forbidden(
+                attrs, f"unable to create new content in namespace {attrs.namespace} because it is being terminated"
+            )
             error.details.setdefault("causes", []).append(
-                {"reason": "NamespaceTerminating", "message": f"namespace {attrs.namespace} is being terminated", "field": "metadata.namespace"}
+                {
+                    "reason": "NamespaceTerminating",
+                    "message": f"namespace {attrs.namespace} is being terminated",
+                    "field": "metadata.namespace",
+                }
             )
             raise error

@@ -1,4 +1,6 @@
-"""NodeRestriction and TaintNodesByCondition: what a kubelet may write (upstream: plugin/pkg/admission/noderestriction)."""
+"""NodeRestriction and TaintNodesByCondition: what a kubelet may write (upstream:
+plugin/pkg/admission/noderestriction).
+"""
 
 from typing import Any
 
@@ -36,7 +38,11 @@ class TaintNodesByCondition(Plugin):
     name = "TaintNodesByCondition"
 
     def handles(self, attrs: AdmissionAttributes) -> bool:
-        return attrs.operation is Operation.create and (attrs.group, attrs.resource, attrs.subresource) == ("", "nodes", "")
+        return attrs.operation is Operation.create and (attrs.group, attrs.resource, attrs.subresource) == (
+            "",
+            "nodes",
+            "",
+        )
 
     async def admit(self, attrs: AdmissionAttributes) -> None:
         assert attrs.object is not None
@@ -56,7 +62,9 @@ def forbidden_labels(labels: dict[str, str]) -> list[str]:
     for label in labels:
         reserved = _in_group(label, "kubernetes.io") or _in_group(label, "k8s.io")
         if _in_group(label, _RESTRICTED) or (
-            reserved and label not in _KUBELET_LABELS and not any(_in_group(label, domain) for domain in _KUBELET_NAMESPACES)
+            reserved
+            and label not in _KUBELET_LABELS
+            and not any(_in_group(label, domain) for domain in _KUBELET_NAMESPACES)
         ):
             bad.append(label)
     return sorted(bad)
@@ -90,14 +98,26 @@ class NodeRestriction(Plugin):
                 self._lease(attrs, node)
             case ("resource.k8s.io", "resourceslices", _):
                 if (attrs.old_object or attrs.object or {}).get("spec", {}).get("nodeName") != node:
-                    raise forbidden(attrs, f"can only {attrs.operation.lower()} ResourceSlice with the same NodeName as the requesting node")
+                    raise forbidden(
+                        attrs,
+                        (
+                            f"can only {attrs.operation.lower()} ResourceSlice with the same NodeName as "
+                            "the requesting node"
+                        ),
+                    )
 
     async def _pod(self, attrs: AdmissionAttributes, node: str) -> None:
         if attrs.operation is Operation.create:
             pod = attrs.object
             assert pod is not None
             if not is_mirror(pod):
-                raise forbidden(attrs, f'pod does not have "kubernetes.io/config.mirror" annotation, node "{node}" can only create mirror pods')
+                raise forbidden(
+                    attrs,
+                    (
+                        f'pod does not have "kubernetes.io/config.mirror" annotation, node "{node}" can only '
+                        "create mirror pods"
+                    ),
+                )
             if pod["spec"].get("nodeName") != node:
                 raise forbidden(attrs, f'node "{node}" can only create pods with spec.nodeName set to itself')
             if pod["spec"].get("serviceAccountName"):
@@ -107,11 +127,15 @@ class NodeRestriction(Plugin):
                     raise forbidden(attrs, f'node "{node}" can not create pods that reference {resource}')
             owners = pod["metadata"].get("ownerReferences") or []
             if len(owners) > 1:
-                raise forbidden(attrs, f'node "{node}" can only create pods with a single owner reference set to itself')
+                raise forbidden(
+                    attrs, f'node "{node}" can only create pods with a single owner reference set to itself'
+                )
             if any(o.get("kind") != "Node" or o.get("name") != node for o in owners):
                 raise forbidden(attrs, f'node "{node}" can only create pods with an owner reference set to itself')
             if any(not o.get("controller") for o in owners):
-                raise forbidden(attrs, f'node "{node}" can only create pods with a controller owner reference set to itself')
+                raise forbidden(
+                    attrs, f'node "{node}" can only create pods with a controller owner reference set to itself'
+                )
         elif attrs.operation is Operation.delete:
             pod = attrs.old_object or await self._lister.get("", "pods", attrs.namespace, attrs.name)
             if pod is not None and get_in(pod, "spec", "nodeName") != node:
@@ -121,7 +145,9 @@ class NodeRestriction(Plugin):
 
     def _pod_status(self, attrs: AdmissionAttributes, node: str) -> None:
         if attrs.old_object is not None and get_in(attrs.old_object, "spec", "nodeName") != node:
-            raise forbidden(attrs, f'node "{node}" can only update pod status for pods with spec.nodeName set to itself')
+            raise forbidden(
+                attrs, f'node "{node}" can only update pod status for pods with spec.nodeName set to itself'
+            )
         before = (attrs.old_object or {}).get("metadata", {}).get("labels") or {}
         after = (attrs.object or {}).get("metadata", {}).get("labels") or {}
         if attrs.object is not None and before != after:
@@ -145,7 +171,9 @@ class NodeRestriction(Plugin):
             changed = {k: "" for k in {*before, *after} if before.get(k) != after.get(k)}
             if not attrs.subresource and _taints(attrs.object) != _taints(attrs.old_object):
                 raise forbidden(attrs, f'node "{node}" is not allowed to modify taints')
-            if (attrs.object["metadata"].get("ownerReferences") or []) != ((attrs.old_object or {}).get("metadata", {}).get("ownerReferences") or []):
+            if (attrs.object["metadata"].get("ownerReferences") or []) != (
+                (attrs.old_object or {}).get("metadata", {}).get("ownerReferences") or []
+            ):
                 raise forbidden(attrs, f'node "{node}" is not allowed to modify ownerReferences')
         bad = forbidden_labels(changed)
         if bad:
@@ -161,7 +189,9 @@ class NodeRestriction(Plugin):
             raise forbidden(attrs, "node requested token not bound to a pod")
         pod = await self._lister.get("", "pods", attrs.namespace, reference.get("name", ""))
         if pod is None or pod["metadata"]["uid"] != reference["uid"]:
-            raise forbidden(attrs, f"the UID in the bound object reference ({reference['uid']}) does not match the UID in record")
+            raise forbidden(
+                attrs, f"the UID in the bound object reference ({reference['uid']}) does not match the UID in record"
+            )
         if pod["spec"].get("nodeName") != node:
             raise forbidden(attrs, "node requested token bound to a pod scheduled on a different node")
 

@@ -34,7 +34,11 @@ class AlwaysPullImages(Plugin):
     name = "AlwaysPullImages"
 
     def handles(self, attrs: AdmissionAttributes) -> bool:
-        return attrs.operation in (Operation.create, Operation.update) and (attrs.group, attrs.resource, attrs.subresource) == ("", "pods", "")
+        return attrs.operation in (Operation.create, Operation.update) and (
+            attrs.group,
+            attrs.resource,
+            attrs.subresource,
+        ) == ("", "pods", "")
 
     async def admit(self, attrs: AdmissionAttributes) -> None:
         assert attrs.object is not None
@@ -48,7 +52,11 @@ class DenyServiceExternalIPs(Plugin):
     name = "DenyServiceExternalIPs"
 
     def handles(self, attrs: AdmissionAttributes) -> bool:
-        return attrs.operation in (Operation.create, Operation.update) and (attrs.group, attrs.resource, attrs.subresource) == ("", "services", "")
+        return attrs.operation in (Operation.create, Operation.update) and (
+            attrs.group,
+            attrs.resource,
+            attrs.subresource,
+        ) == ("", "services", "")
 
     async def validate(self, attrs: AdmissionAttributes) -> None:
         new = set(get_in(attrs.object or {}, "spec", "externalIPs") or ())
@@ -65,7 +73,12 @@ class ExtendedResourceToleration(OnPodCreate):
     async def admit(self, attrs: AdmissionAttributes) -> None:
         assert attrs.object is not None
         spec = attrs.object["spec"]
-        asked = {name for one in without_ephemeral(spec) for name in get_in(one, "resources", "requests") or {} if _is_extended(name)}
+        asked = {
+            name
+            for one in without_ephemeral(spec)
+            for name in get_in(one, "resources", "requests") or {}
+            if _is_extended(name)
+        }
         given: list[dict[str, Any]] = spec.get("tolerations") or []
         more = [{"key": name, "operator": "Exists"} for name in sorted(asked)]
         more = [one for one in more if one not in given]
@@ -75,7 +88,12 @@ class ExtendedResourceToleration(OnPodCreate):
 
 def _is_extended(name: str) -> bool:
     domain, slash, _ = name.partition("/")
-    return bool(slash) and domain != "kubernetes.io" and not domain.endswith(".kubernetes.io") and not name.startswith("requests.")
+    return (
+        bool(slash)
+        and domain != "kubernetes.io"
+        and not domain.endswith(".kubernetes.io")
+        and not name.startswith("requests.")
+    )
 
 
 class LimitPodHardAntiAffinityTopology(Plugin):
@@ -84,7 +102,11 @@ class LimitPodHardAntiAffinityTopology(Plugin):
     name = "LimitPodHardAntiAffinityTopology"
 
     def handles(self, attrs: AdmissionAttributes) -> bool:
-        return attrs.operation in (Operation.create, Operation.update) and (attrs.group, attrs.resource, attrs.subresource) == ("", "pods", "")
+        return attrs.operation in (Operation.create, Operation.update) and (
+            attrs.group,
+            attrs.resource,
+            attrs.subresource,
+        ) == ("", "pods", "")
 
     async def validate(self, attrs: AdmissionAttributes) -> None:
         assert attrs.object is not None
@@ -92,7 +114,10 @@ class LimitPodHardAntiAffinityTopology(Plugin):
         for term in affinity.get("requiredDuringSchedulingIgnoredDuringExecution") or ():
             key = term.get("topologyKey")
             if key != _HOSTNAME:
-                why = f"affinity.PodAntiAffinity.RequiredDuringScheduling has TopologyKey {key} but only key {_HOSTNAME} is allowed"
+                why = (
+                    f"affinity.PodAntiAffinity.RequiredDuringScheduling has TopologyKey {key} but only key "
+                    f"{_HOSTNAME} is allowed"
+                )
                 raise forbidden(attrs, why)
 
 
@@ -112,7 +137,9 @@ class NamespaceAutoProvision(Plugin):
     async def admit(self, attrs: AdmissionAttributes) -> None:
         if await self._lister.get("", "namespaces", "", attrs.namespace) is None:
             try:
-                await self._ensure("", "namespaces", {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": attrs.namespace}})
+                await self._ensure(
+                    "", "namespaces", {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": attrs.namespace}}
+                )
             except status.ApiError as error:
                 raise forbidden(attrs, error.message) from error
 
@@ -126,7 +153,11 @@ class NamespaceExists(Plugin):
         self._lister = lister
 
     def handles(self, attrs: AdmissionAttributes) -> bool:
-        return bool(attrs.namespace) and attrs.operation is not Operation.connect and (attrs.group, attrs.resource) != ("", "namespaces")
+        return (
+            bool(attrs.namespace)
+            and attrs.operation is not Operation.connect
+            and (attrs.group, attrs.resource) != ("", "namespaces")
+        )
 
     async def validate(self, attrs: AdmissionAttributes) -> None:
         if await self._lister.get("", "namespaces", "", attrs.namespace) is None:
@@ -139,9 +170,13 @@ class PodNodeSelector(OnPodCreate):
     name = "PodNodeSelector"
 
     def __init__(self, lister: Lister, document: Any) -> None:
-        """The document has `podNodeSelectorPluginConfig`: `clusterDefaultNodeSelector` and, by namespace, which labels pods may ask for."""
+        """The document has `podNodeSelectorPluginConfig`: `clusterDefaultNodeSelector` and, by namespace, which labels
+        pods may ask for.
+        """
         self._lister = lister
-        self._selectors: dict[str, str] = ((document or {}) if isinstance(document, dict) else {}).get("podNodeSelectorPluginConfig") or {}
+        self._selectors: dict[str, str] = ((document or {}) if isinstance(document, dict) else {}).get(
+            "podNodeSelectorPluginConfig"
+        ) or {}
 
     async def admit(self, attrs: AdmissionAttributes) -> None:
         assert attrs.object is not None

@@ -27,7 +27,11 @@ class PodResizeValidator(Plugin):
         if node is None:
             raise forbidden(attrs, f'node "{spec["nodeName"]}" not found')
         if (system := meta.labels(node).get("kubernetes.io/os", "linux")) != "linux":
-            raise _refusal(attrs, "UnsupportedPlatform", f'pod resize is only supported on linux nodes, node "{meta.name(node)}" is "{system}"')
+            raise _refusal(
+                attrs,
+                "UnsupportedPlatform",
+                f'pod resize is only supported on linux nodes, node "{meta.name(node)}" is "{system}"',
+            )
         sides = pod_resources.total(spec, "requests"), pod_resources.amounts(node.get("status", {}).get("allocatable"))
         lacking = []
         for name in ("cpu", "memory"):
@@ -36,7 +40,9 @@ class PodResizeValidator(Plugin):
             if wanted > there:
                 lacking.append(f"{name}, requested: {wanted}, allocatable: {there}")
         if lacking:
-            raise _refusal(attrs, "NodeCapacity", f"node didn't have enough allocatable resources: {'; '.join(lacking)}")
+            raise _refusal(
+                attrs, "NodeCapacity", f"node didn't have enough allocatable resources: {'; '.join(lacking)}"
+            )
 
 
 def _refusal(attrs: AdmissionAttributes, cause: str, why: str) -> status.ApiError:

@@ -1,4 +1,6 @@
-"""PodTolerationRestriction: which taints the pods of a namespace may tolerate, by its annotations (upstream: plugin/pkg/admission/podtolerationrestriction)."""
+"""PodTolerationRestriction: which taints the pods of a namespace may tolerate, by its annotations (upstream:
+plugin/pkg/admission/podtolerationrestriction).
+"""
 
 from typing import Any
 
@@ -23,7 +25,9 @@ def covers(allowed: Object, toleration: Object) -> bool:
     wanted_s = toleration.get("tolerationSeconds")
     if allowed.get("effect") == "NoExecute" and limit_s is not None and (wanted_s is None or wanted_s > limit_s):
         return False
-    return exists or (toleration.get("operator", "Equal") == "Equal" and allowed.get("value", "") == toleration.get("value", ""))
+    return exists or (
+        toleration.get("operator", "Equal") == "Equal" and allowed.get("value", "") == toleration.get("value", "")
+    )
 
 
 class PodTolerationRestriction(Plugin):
@@ -35,7 +39,11 @@ class PodTolerationRestriction(Plugin):
         self._config: Object = document if isinstance(document, dict) else {}
 
     def handles(self, attrs: AdmissionAttributes) -> bool:
-        return attrs.operation in (Operation.create, Operation.update) and (attrs.group, attrs.resource, attrs.subresource) == ("", "pods", "")
+        return attrs.operation in (Operation.create, Operation.update) and (
+            attrs.group,
+            attrs.resource,
+            attrs.subresource,
+        ) == ("", "pods", "")
 
     async def _of_namespace(self, attrs: AdmissionAttributes, annotation: str) -> list[Object] | None:
         namespace = await self._lister.get("", "namespaces", "", attrs.namespace)
@@ -71,5 +79,14 @@ class PodTolerationRestriction(Plugin):
         if allowed is None:
             allowed = self._config.get("whitelist") or []
             scope = "cluster"
-        if allowed and not all(any(covers(one, toleration) for one in allowed) for toleration in attrs.object["spec"].get("tolerations") or ()):
-            raise forbidden(attrs, f"pod tolerations (possibly merged with namespace default tolerations) conflict with its {scope} whitelist")
+        if allowed and not all(
+            any(covers(one, toleration) for one in allowed)
+            for toleration in attrs.object["spec"].get("tolerations") or ()
+        ):
+            raise forbidden(
+                attrs,
+                (
+                    "pod tolerations (possibly merged with namespace default tolerations) conflict with its "
+                    f"{scope} whitelist"
+                ),
+            )

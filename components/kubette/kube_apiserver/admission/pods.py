@@ -28,7 +28,12 @@ class OnPodCreate(Plugin):
     """What is decided once, when a pod is made."""
 
     def handles(self, attrs: AdmissionAttributes) -> bool:
-        return attrs.operation is Operation.create and attrs.resource == "pods" and not attrs.group and not attrs.subresource
+        return (
+            attrs.operation is Operation.create
+            and attrs.resource == "pods"
+            and not attrs.group
+            and not attrs.subresource
+        )
 
 
 class ServiceAccount(OnPodCreate):
@@ -52,7 +57,9 @@ class ServiceAccount(OnPodCreate):
         spec["serviceAccountName"] = spec["serviceAccount"] = name
         account = await self._account(attrs.namespace, name)
         if account is None:
-            raise forbidden(attrs, f'error looking up service account {attrs.namespace}/{name}: serviceaccount "{name}" not found')
+            raise forbidden(
+                attrs, f'error looking up service account {attrs.namespace}/{name}: serviceaccount "{name}" not found'
+            )
         if get_in(account["metadata"], "annotations", _ENFORCE_SECRETS) == "true":
             fault = next(unmountable(account, spec), None)
             if fault is not None:
@@ -73,20 +80,34 @@ class ServiceAccount(OnPodCreate):
         return None
 
     def _mount_token(self, spec: dict[str, Any]) -> None:
-        wanting = [c for c in without_ephemeral(spec) if all(m.get("mountPath") != _TOKEN_PATH for m in c.get("volumeMounts") or ())]
+        wanting = [
+            c
+            for c in without_ephemeral(spec)
+            if all(m.get("mountPath") != _TOKEN_PATH for m in c.get("volumeMounts") or ())
+        ]
         if not wanting:
             return
         # A container that a webhook has added shares the volume of the first round.
-        present = next((one["name"] for one in spec.get("volumes") or () if one.get("name", "").startswith(_TOKEN_VOLUME)), "")
+        present = next(
+            (one["name"] for one in spec.get("volumes") or () if one.get("name", "").startswith(_TOKEN_VOLUME)), ""
+        )
         volume = present or _TOKEN_VOLUME + "".join(self._rng.choices(_SUFFIX_ALPHABET, k=5))
         for container in wanting:
-            container.setdefault("volumeMounts", []).append({"mountPath": _TOKEN_PATH, "name": volume, "readOnly": True})
+            container.setdefault("volumeMounts", []).append(
+                {"mountPath": _TOKEN_PATH, "name": volume, "readOnly": True}
+            )
         if present:
             return
         sources = [
             {"serviceAccountToken": {"expirationSeconds": _TOKEN_LIFETIME_S, "path": "token"}},
             {"configMap": {"items": [{"key": "ca.crt", "path": "ca.crt"}], "name": "kube-root-ca.crt"}},
-            {"downwardAPI": {"items": [{"fieldRef": {"apiVersion": "v1", "fieldPath": "metadata.namespace"}, "path": "namespace"}]}},
+            {
+                "downwardAPI": {
+                    "items": [
+                        {"fieldRef": {"apiVersion": "v1", "fieldPath": "metadata.namespace"}, "path": "namespace"}
+                    ]
+                }
+            },
         ]
         spec.setdefault("volumes", []).append({"name": volume, "projected": {"defaultMode": 420, "sources": sources}})
 
@@ -104,7 +125,10 @@ def unmountable(account: dict[str, Any], spec: dict[str, Any]) -> Iterator[str]:
             for variable in container.get("env") or ():
                 name = get_in(variable, "valueFrom", "secretKeyRef", "name")
                 if name and name not in allowed:
-                    yield f'{noun} {container["name"]} with envVar {variable["name"]} referencing secret.secretName="{name}" {why} secret'
+                    yield (
+                        f"{noun} {container['name']} with envVar {variable['name']} referencing "
+                        f'secret.secretName="{name}" {why} secret'
+                    )
             for source in container.get("envFrom") or ():
                 name = get_in(source, "secretRef", "name")
                 if name and name not in allowed:
@@ -126,7 +150,11 @@ class Priority(Plugin):
     def handles(self, attrs: AdmissionAttributes) -> bool:
         if (attrs.group, attrs.resource) == ("scheduling.k8s.io", "priorityclasses"):
             return attrs.operation in (Operation.create, Operation.update)
-        return attrs.operation in (Operation.create, Operation.update) and (attrs.group, attrs.resource, attrs.subresource) == ("", "pods", "")
+        return attrs.operation in (Operation.create, Operation.update) and (
+            attrs.group,
+            attrs.resource,
+            attrs.subresource,
+        ) == ("", "pods", "")
 
     async def validate(self, attrs: AdmissionAttributes) -> None:
         if attrs.resource != "priorityclasses" or not (attrs.object or {}).get("globalDefault"):
@@ -161,19 +189,27 @@ class Priority(Plugin):
         if spec.get("priority") not in (None, value):
             raise forbidden(
                 attrs,
-                f"the integer value of priority ({spec['priority']}) must not be provided in pod spec; priority admission controller computed {value} from the given PriorityClass name",
+                (
+                    f"the integer value of priority ({spec['priority']}) must not be provided in pod spec; priority "
+                    f"admission controller computed {value} from the given PriorityClass name"
+                ),
             )
         spec["priority"] = value
         policy = (found or {}).get("preemptionPolicy", "PreemptLowerPriority")
         if spec.setdefault("preemptionPolicy", policy) != policy:
             raise forbidden(
                 attrs,
-                f"the string value of PreemptionPolicy ({spec['preemptionPolicy']}) must not be provided in pod spec; priority admission controller computed {policy} from the given PriorityClass name",
+                (
+                    f"the string value of PreemptionPolicy ({spec['preemptionPolicy']}) must not be provided in pod "
+                    f"spec; priority admission controller computed {policy} from the given PriorityClass name"
+                ),
             )
 
 
 class DefaultTolerationSeconds(Plugin):
-    """A Pod stays for a while on a node that is not ready or unreachable, unless it says otherwise; also one whose tolerations are changed."""
+    """A Pod stays for a while on a node that is not ready or unreachable, unless it says otherwise; also one whose
+    tolerations are changed.
+    """
 
     name = "DefaultTolerationSeconds"
 
@@ -181,7 +217,11 @@ class DefaultTolerationSeconds(Plugin):
         self._seconds = {"node.kubernetes.io/not-ready": not_ready_s, "node.kubernetes.io/unreachable": unreachable_s}
 
     def handles(self, attrs: AdmissionAttributes) -> bool:
-        return attrs.operation in (Operation.create, Operation.update) and (attrs.group, attrs.resource, attrs.subresource) == ("", "pods", "")
+        return attrs.operation in (Operation.create, Operation.update) and (
+            attrs.group,
+            attrs.resource,
+            attrs.subresource,
+        ) == ("", "pods", "")
 
     async def admit(self, attrs: AdmissionAttributes) -> None:
         assert attrs.object is not None

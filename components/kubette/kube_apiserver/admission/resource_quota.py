@@ -1,7 +1,8 @@
-"""ResourceQuota: refuses what would bring a namespace over a quota, and writes down what is used (upstream: apiserver's plugin/resourcequota).
+"""ResourceQuota: refuses what would bring a namespace over a quota, and writes down what is used (upstream: apiserver's
+plugin/resourcequota).
 
-What is used is kept in the quota's status, so that two writers cannot spend the same: it is raised by compare-and-swap before the object is
-stored. The quota controller gives back what goes away and repairs the sum.
+What is used is kept in the quota's status, so that two writers cannot spend the same: it is raised by compare-and-swap
+before the object is stored. The quota controller gives back what goes away and repairs the sum.
 """
 
 import asyncio
@@ -44,7 +45,9 @@ _LIMITED = Schema(
     },
 )
 _DOCUMENT = configuration.document("ResourceQuotaConfiguration", limitedResources=Schema("array", items=_LIMITED))
-_VERSIONS = frozenset({"apiserver.config.k8s.io/v1", "resourcequota.admission.k8s.io/v1beta1", "resourcequota.admission.k8s.io/v1alpha1"})
+_VERSIONS = frozenset(
+    {"apiserver.config.k8s.io/v1", "resourcequota.admission.k8s.io/v1beta1", "resourcequota.admission.k8s.io/v1alpha1"}
+)
 
 
 class ResourceQuota(Plugin):
@@ -67,7 +70,9 @@ class ResourceQuota(Plugin):
     async def validate(self, attrs: AdmissionAttributes) -> None:
         assert attrs.object is not None
         quotas = await self._lister.list("", "resourcequotas", attrs.namespace)
-        limited = [one for one in self._limited if (one.get("apiGroup", ""), one["resource"]) == (attrs.group, attrs.resource)]
+        limited = [
+            one for one in self._limited if (one.get("apiGroup", ""), one["resource"]) == (attrs.group, attrs.resource)
+        ]
         if not quotas and not limited:
             return
         kind = f"{attrs.resource}.{attrs.group}" if attrs.group else attrs.resource
@@ -94,7 +99,10 @@ class ResourceQuota(Plugin):
 
     async def _exists(self, attrs: AdmissionAttributes) -> bool:
         """What is there already is refused in a moment, and must not be paid for."""
-        return attrs.operation is Operation.create and await self._lister.get(attrs.group, attrs.resource, attrs.namespace, attrs.name) is not None
+        return (
+            attrs.operation is Operation.create
+            and await self._lister.get(attrs.group, attrs.resource, attrs.namespace, attrs.name) is not None
+        )
 
     async def _used(self, attrs: AdmissionAttributes, one: Object, kind: str, names: Iterable[str]) -> Amounts:
         """From the quota's status; of a quota that nobody has looked at yet, from what is there."""
@@ -110,7 +118,8 @@ class ResourceQuota(Plugin):
     async def _charge(self, charge: "Charge") -> None:
         """Raises Forbidden when other writers were faster and have taken the rest.
 
-        Who comes first pays for all that wait in his namespace: a hundred pods at once are a few writes of the quota, not a hundred.
+        Who comes first pays for all that wait in his namespace: a hundred pods at once are a few writes of the quota,
+        not a hundred.
         """
         queue = self._queues.setdefault(charge.attrs.namespace, Queue())
         queue.waiting.append(charge)
@@ -133,7 +142,11 @@ class ResourceQuota(Plugin):
             await self._take(namespace, name, wanted)
         for name, asked in taken.items():
             # What a later quota refused was no fault of the earlier ones.
-            back = [charge for charge in asked if charge.refusal is not None and charge.refused_by != name and name in charge.paid]
+            back = [
+                charge
+                for charge in asked
+                if charge.refusal is not None and charge.refused_by != name and name in charge.paid
+            ]
             if back:
                 await self._give_back(namespace, name, back)
         for charge in charges:
@@ -146,7 +159,8 @@ class ResourceQuota(Plugin):
             for charge in charges:
                 charge.refusal = None
                 charge.refused_by = ""
-                more = {key: amount for key, amount in charge.amounts[name].items() if key in used}  # its controller will count the rest
+                # its controller will count the rest
+                more = {key: amount for key, amount in charge.amounts[name].items() if key in used}
                 try:
                     _check(charge.attrs, latest, more, used)
                 except ApiError as refusal:
@@ -155,7 +169,11 @@ class ResourceQuota(Plugin):
                     continue
                 add(used, more)
                 charge.paid[name] = more
-            return {**latest, "status": {**status, "used": {key: str(amount) for key, amount in used.items()}}} if used else latest
+            return (
+                {**latest, "status": {**status, "used": {key: str(amount) for key, amount in used.items()}}}
+                if used
+                else latest
+            )
 
         await self._writer.change("", "resourcequotas", namespace, name, change)
 
@@ -218,12 +236,16 @@ def _check(attrs: AdmissionAttributes, one: Object, more: Amounts, used: Amounts
     if attrs.subresource == "status":
         return  # A status reports what has already happened.
     hard = _hard(one)
-    over = sorted(name for name, amount in more.items() if name in hard and amount.nanos > 0 and used[name] + amount > hard[name])
+    over = sorted(
+        name for name, amount in more.items() if name in hard and amount.nanos > 0 and used[name] + amount > hard[name]
+    )
     if over:
         requested = ",".join(f"{name}={more[name]}" for name in over)
         taken = ",".join(f"{name}={used[name]}" for name in over)
         limited = ",".join(f"{name}={hard[name]}" for name in over)
-        raise forbidden(attrs, f"exceeded quota: {meta.name(one)}, requested: {requested}, used: {taken}, limited: {limited}")
+        raise forbidden(
+            attrs, f"exceeded quota: {meta.name(one)}, requested: {requested}, used: {taken}, limited: {limited}"
+        )
 
 
 # -- what may be used only where a quota says so
@@ -237,13 +259,19 @@ def _limited_resources(document: Any) -> list[Object]:
         found: list[Object] = configuration.decode(document, _DOCUMENT, _VERSIONS).get("limitedResources") or []
     except configuration.ConfigurationError as error:
         raise StartupError(f"{failed}{error}") from None
-    errors = [str(field_errors.required(f"limitedResources[{number}].resource")) for number, one in enumerate(found) if not one.get("resource")]
+    errors = [
+        str(field_errors.required(f"limitedResources[{number}].resource"))
+        for number, one in enumerate(found)
+        if not one.get("resource")
+    ]
     if errors:
         raise StartupError(failed + (errors[0] if len(errors) == 1 else f"[{', '.join(errors)}]"))
     return found
 
 
-def _check_limited(attrs: AdmissionAttributes, limited: list[Object], covering: list[Object], kind: str, used: Amounts) -> None:
+def _check_limited(
+    attrs: AdmissionAttributes, limited: list[Object], covering: list[Object], kind: str, used: Amounts
+) -> None:
     """Raises Forbidden for what is limited by default and by no quota."""
     assert attrs.object is not None
     allowed = {name for one in covering for name in _hard(one)}
@@ -252,9 +280,13 @@ def _check_limited(attrs: AdmissionAttributes, limited: list[Object], covering: 
     open_names = sorted(name for name in consumed - allowed if any(part in name for part in parts))
     if open_names:
         raise forbidden(attrs, f"insufficient quota to consume: {','.join(open_names)}")
-    scopes = [scope for one in limited for scope in one.get("matchScopes") or () if quota.matches(scope, kind, attrs.object)]
+    scopes = [
+        scope for one in limited for scope in one.get("matchScopes") or () if quota.matches(scope, kind, attrs.object)
+    ]
     held = [scope["scopeName"] for one in covering for scope in quota.selectors(one)]
     missing = [scope for scope in scopes if scope["scopeName"] not in held]
     if missing:
-        shown = " ".join(f"{{{one['scopeName']} {one.get('operator', '')} [{' '.join(one.get('values') or ())}]}}" for one in missing)
+        shown = " ".join(
+            f"{{{one['scopeName']} {one.get('operator', '')} [{' '.join(one.get('values') or ())}]}}" for one in missing
+        )
         raise forbidden(attrs, f"insufficient quota to match these scopes: [{shown}]")

@@ -1,4 +1,6 @@
-"""Pure: a RuleWithOperations, by which webhooks and policies say which requests concern them: defaults, validation, meaning."""
+"""Pure: a RuleWithOperations, by which webhooks and policies say which requests concern them: defaults, validation,
+meaning.
+"""
 
 from collections.abc import Sequence
 
@@ -23,7 +25,11 @@ def validate(rule: Object, path: str) -> Errors:
         if operation not in OPERATIONS:
             errors.append(field_errors.not_supported(child(child(path, "operations"), index), operation, OPERATIONS))
     errors += _choice(rule, "apiGroups", "API groups", path) + _choice(rule, "apiVersions", "API versions", path)
-    errors += [field_errors.required(child(child(path, "apiVersions"), at)) for at, one in enumerate(rule.get("apiVersions") or ()) if not one]
+    errors += [
+        field_errors.required(child(child(path, "apiVersions"), at))
+        for at, one in enumerate(rule.get("apiVersions") or ())
+        if not one
+    ]
     errors += _resources(rule.get("resources") or [], child(path, "resources"))
     if rule.get("scope", "*") not in SCOPES:
         errors.append(field_errors.not_supported(child(path, "scope"), rule["scope"], SCOPES))
@@ -47,16 +53,25 @@ def _resources(given: list[str], path: str) -> Errors:
         if not one:
             errors.append(field_errors.required(child(path, index)))
         covering = [wider for wider in (f"{resource}/*", f"*/{subresource}") if slash and wider in given[:index]]
-        errors += [field_errors.invalid(child(path, index), one, f"if '{wider}' is present, must not specify {one}") for wider in covering]
+        errors += [
+            field_errors.invalid(child(path, index), one, f"if '{wider}' is present, must not specify {one}")
+            for wider in covering
+        ]
     if len(given) > 1 and "*/*" in given:
         errors.append(field_errors.invalid(path, given, "if '*/*' is present, must not specify other resources"))
     # Upstream lets the wildcard pass when it comes last.
     if "*" in given and [one for one in given if one and "/" not in one][-1] != "*":
-        errors.append(field_errors.invalid(path, given, "if '*' is present, must not specify other resources without subresources"))
+        errors.append(
+            field_errors.invalid(
+                path, given, "if '*' is present, must not specify other resources without subresources"
+            )
+        )
     return errors
 
 
-def covers(rule: Object, operation: str, resource: GroupVersionResource, subresource: str, *, is_namespaced: bool) -> bool:
+def covers(
+    rule: Object, operation: str, resource: GroupVersionResource, subresource: str, *, is_namespaced: bool
+) -> bool:
     named = (one.partition("/") for one in rule["resources"])
     return (
         _lists(rule["operations"], operation)

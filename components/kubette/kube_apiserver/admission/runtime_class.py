@@ -1,4 +1,6 @@
-"""RuntimeClass: what running a pod in a certain way costs, and where it can be done (upstream: plugin/pkg/admission/runtimeclass)."""
+"""RuntimeClass: what running a pod in a certain way costs, and where it can be done (upstream:
+plugin/pkg/admission/runtimeclass).
+"""
 
 from typing import Any
 
@@ -40,7 +42,10 @@ class RuntimeClass(OnPodCreate):
         selector = spec.get("nodeSelector") or {}
         for key, value in sorted(wanted.items()):
             if selector.get(key, value) != value:
-                conflict = f"runtimeClass.scheduling.nodeSelector[{key}] = {value}; pod.spec.nodeSelector[{key}] = {selector[key]}"
+                conflict = (
+                    f"runtimeClass.scheduling.nodeSelector[{key}] = {value}; pod.spec.nodeSelector[{key}] "
+                    f"= {selector[key]}"
+                )
                 raise forbidden(attrs, f"conflict: {conflict}")
         if wanted:
             spec["nodeSelector"] = {**selector, **wanted}

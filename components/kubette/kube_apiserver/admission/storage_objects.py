@@ -1,4 +1,6 @@
-"""DefaultStorageClass, PersistentVolumeClaimResize and StorageObjectInUseProtection: claims, volumes and their classes."""
+"""DefaultStorageClass, PersistentVolumeClaimResize and StorageObjectInUseProtection:
+claims, volumes and their classes.
+"""
 
 from typing import Any
 
@@ -17,7 +19,11 @@ _FINALIZERS = {
 
 
 def _is_claim(attrs: AdmissionAttributes, operation: Operation) -> bool:
-    return attrs.operation is operation and (attrs.group, attrs.resource, attrs.subresource) == ("", "persistentvolumeclaims", "")
+    return attrs.operation is operation and (attrs.group, attrs.resource, attrs.subresource) == (
+        "",
+        "persistentvolumeclaims",
+        "",
+    )
 
 
 class DefaultStorageClass(Plugin):
@@ -59,9 +65,14 @@ class PersistentVolumeClaimResize(Plugin):
             return
         if get_in(old, "status", "phase") != "Bound":
             raise forbidden(attrs, "only bound persistent volume claims can be expanded")
-        found = await self._lister.get("storage.k8s.io", "storageclasses", "", attrs.object["spec"].get("storageClassName") or "")
+        found = await self._lister.get(
+            "storage.k8s.io", "storageclasses", "", attrs.object["spec"].get("storageClassName") or ""
+        )
         if not (found or {}).get("allowVolumeExpansion"):
-            why = "only dynamically provisioned pvc can be resized and the storageclass that provisions the pvc must support resize"
+            why = (
+                "only dynamically provisioned pvc can be resized and the storageclass that provisions the pvc "
+                "must support resize"
+            )
             raise forbidden(attrs, why)
 
 
@@ -75,7 +86,11 @@ class StorageObjectInUseProtection(Plugin):
     name = "StorageObjectInUseProtection"
 
     def handles(self, attrs: AdmissionAttributes) -> bool:
-        return attrs.operation is Operation.create and (attrs.group, attrs.resource) in _FINALIZERS and not attrs.subresource
+        return (
+            attrs.operation is Operation.create
+            and (attrs.group, attrs.resource) in _FINALIZERS
+            and not attrs.subresource
+        )
 
     async def admit(self, attrs: AdmissionAttributes) -> None:
         assert attrs.object is not None

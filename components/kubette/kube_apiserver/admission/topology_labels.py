@@ -1,4 +1,6 @@
-"""PodTopologyLabels: a pod knows the zone and region of its node by its own labels (upstream: plugin/pkg/admission/podtopologylabels)."""
+"""PodTopologyLabels: a pod knows the zone and region of its node by its own labels (upstream:
+plugin/pkg/admission/podtopologylabels).
+"""
 
 from kubette.kube_apiserver.admission.interfaces import AdmissionAttributes, Operation, Plugin
 from kubette.kube_apiserver.lister import Lister
@@ -15,7 +17,11 @@ class PodTopologyLabels(Plugin):
         self._lister = lister
 
     def handles(self, attrs: AdmissionAttributes) -> bool:
-        return attrs.operation is Operation.create and (attrs.group, attrs.resource) == ("", "pods") and attrs.subresource in ("", "binding")
+        return (
+            attrs.operation is Operation.create
+            and (attrs.group, attrs.resource) == ("", "pods")
+            and attrs.subresource in ("", "binding")
+        )
 
     async def admit(self, attrs: AdmissionAttributes) -> None:
         assert attrs.object is not None

@@ -1,4 +1,7 @@
-"""Service addresses, shared by all API servers through etcd. An address is taken by creating its IPAddress object (KEP-1880): two servers cannot both succeed."""
+"""Service addresses, shared by all API servers through etcd.
+
+An address is taken by creating its IPAddress object (KEP-1880): two servers cannot both succeed.
+"""
 
 import contextlib
 import ipaddress
@@ -27,7 +30,13 @@ def _refused(service: Object, address: str, why: str) -> status.ApiError:
 
 class Addresses:
     def __init__(
-        self, etcd: Client, prefix: str, ranges: ServiceRanges, now: Callable[[], str], new_uid: Callable[[], str], rng: random.Random
+        self,
+        etcd: Client,
+        prefix: str,
+        ranges: ServiceRanges,
+        now: Callable[[], str],
+        new_uid: Callable[[], str],
+        rng: random.Random,
     ) -> None:
         self._etcd = etcd
         self._now = now
@@ -37,13 +46,20 @@ class Addresses:
         self.ranges = ranges
 
     async def take(self, service: Object, address: str) -> bool:
-        """False for what is no address: validation says what is wrong with it. Raises Invalid for one that cannot be had."""
+        """False for what is no address: validation says what is wrong with it.
+
+        Raises Invalid for one that cannot be had.
+        """
         try:
             wanted = ipaddress.ip_address(address)
         except ValueError:
             return False
         if not any(wanted in network for network in await self.ranges.all()):
-            raise _refused(service, address, f"the provided IP ({address}) is not in the valid range. The range of valid IPs is {self.ranges.first}")
+            raise _refused(
+                service,
+                address,
+                f"the provided IP ({address}) is not in the valid range. The range of valid IPs is {self.ranges.first}",
+            )
         if not await self.claim(service, address):
             raise _refused(service, address, "provided IP is already allocated")
         return True
@@ -72,7 +88,10 @@ class Addresses:
     async def claim(self, service: Object, address: str, in_place_of: int = 0) -> bool:
         """Write the IPAddress, if there is none, or only that of the given revision."""
         parent = {"group": "", "name": meta.name(service), "namespace": meta.namespace(service), "resource": "services"}
-        labels = {"ipaddress.kubernetes.io/ip-family": f"IPv{ipaddress.ip_address(address).version}", MANAGED_BY: MANAGER}
+        labels = {
+            "ipaddress.kubernetes.io/ip-family": f"IPv{ipaddress.ip_address(address).version}",
+            MANAGED_BY: MANAGER,
+        }
         body = {
             "apiVersion": "networking.k8s.io/v1",
             "kind": "IPAddress",
@@ -89,7 +108,10 @@ class Addresses:
         return bool((await self._etcd.delete_if(self._prefix + address.encode(), revision)).succeeded)
 
     async def stored(self) -> dict[str, Object | None]:
-        """Every IPAddress, with its resourceVersion; None for one that is encrypted. From etcd itself, since not every release serves the kind."""
+        """Every IPAddress, with its resourceVersion; None for one that is encrypted.
+
+        From etcd itself, since not every release serves the kind.
+        """
         found: dict[str, Object | None] = {}
         for kv in (await self._etcd.range(self._prefix, prefix_end(self._prefix))).kvs:
             address = kv.key.removeprefix(self._prefix).decode()

@@ -33,7 +33,9 @@ class Finding:
     wait_s: float = field(default=0.0, compare=False)  # from when it is first seen
 
 
-def of_addresses(services: Sequence[Object], stored: Mapping[str, Object | None], ranges: Sequence[Network], wall: float) -> Iterator[Finding]:
+def of_addresses(
+    services: Sequence[Object], stored: Mapping[str, Object | None], ranges: Sequence[Network], wall: float
+) -> Iterator[Finding]:
     users: dict[str, list[Object]] = {}
     for service in services:
         for address in needs.addresses(service):
@@ -50,15 +52,25 @@ def of_addresses(services: Sequence[Object], stored: Mapping[str, Object | None]
 def _parent(claim: Object | None) -> str:
     """The Service that an IPAddress says it is for."""
     parent = (claim or {}).get("spec", {}).get("parentRef") or {}
-    return f"{parent.get('namespace')}/{parent.get('name')}" if not parent.get("group") and parent.get("resource") == "services" else ""
+    return (
+        f"{parent.get('namespace')}/{parent.get('name')}"
+        if not parent.get("group") and parent.get("resource") == "services"
+        else ""
+    )
 
 
-def _of_used_address(address: str, using: Sequence[Object], claim: Object | None, ranges: Sequence[Network]) -> Iterator[Finding]:
+def _of_used_address(
+    address: str, using: Sequence[Object], claim: Object | None, ranges: Sequence[Network]
+) -> Iterator[Finding]:
     try:
         parsed = ipaddress.ip_address(address)
     except ValueError:  # written past the API
         yield Finding(
-            address, Remedy.NONE, "ClusterIPNotValid", f"Cluster IP {address} is not a valid IP; please recreate Service", regarding=using[0]
+            address,
+            Remedy.NONE,
+            "ClusterIPNotValid",
+            f"Cluster IP {address} is not a valid IP; please recreate Service",
+            regarding=using[0],
         )
         return
     family = f"IPv{parsed.version}"
@@ -67,7 +79,13 @@ def _of_used_address(address: str, using: Sequence[Object], claim: Object | None
         message = f"Cluster IP [{family}]: {address} is not within any configured Service CIDR; please recreate service"
         yield Finding(address, Remedy.NONE, "ClusterIPOutOfRange", message, regarding=owner)
     elif claim is None:
-        yield Finding(address, Remedy.TAKE, "ClusterIPNotAllocated", f"Cluster IP [{family}]: {address} is not allocated; repairing", regarding=owner)
+        yield Finding(
+            address,
+            Remedy.TAKE,
+            "ClusterIPNotAllocated",
+            f"Cluster IP [{family}]: {address} is not allocated; repairing",
+            regarding=owner,
+        )
     elif meta.key(owner) != _parent(claim):
         message = f"the ClusterIP [{family}]: {address} for Service {meta.key(owner)} has a wrong reference; repairing"
         yield Finding(address, Remedy.TAKE, "ClusterIPNotAllocated", message, int(meta.resource_version(claim)), owner)
@@ -81,7 +99,11 @@ def _of_unused_address(claim: Object, has_parent: bool, wall: float) -> Finding:
     age_s = 0.0
     with contextlib.suppress(ValueError):
         age_s = max(0.0, wall - timestamps.parse_time(meta.creation_timestamp(claim)))
-    reason, state = ("IPAddressWrongReference", "has a wrong reference;") if has_parent else ("IPAddressNotAllocated", "appears to have leaked:")
+    reason, state = (
+        ("IPAddressWrongReference", "has a wrong reference;")
+        if has_parent
+        else ("IPAddressNotAllocated", "appears to have leaked:")
+    )
     message = f"IPAddress: {address} for Service {_parent(claim)} {state} cleaning up"
     return Finding(address, Remedy.RELEASE, reason, message, int(meta.resource_version(claim)), claim, GRACE_S - age_s)
 
@@ -97,7 +119,11 @@ def of_ports(services: Sequence[Object], stored: set[int], ports: range) -> Iter
                 message = f"Port {port} was assigned to multiple services; please recreate service"
                 yield Finding(port, Remedy.NONE, "PortAlreadyAllocated", message, regarding=service)
             elif port not in stored:
-                yield Finding(port, Remedy.TAKE, "PortNotAllocated", f"Port {port} is not allocated; repairing", regarding=service)
+                yield Finding(
+                    port, Remedy.TAKE, "PortNotAllocated", f"Port {port} is not allocated; repairing", regarding=service
+                )
             used.add(port)
     for port in sorted(stored - used):
-        yield Finding(port, Remedy.RELEASE, "", f"the node port {port} appears to have leaked: cleaning up", wait_s=GRACE_S)
+        yield Finding(
+            port, Remedy.RELEASE, "", f"the node port {port} appears to have leaked: cleaning up", wait_s=GRACE_S
+        )

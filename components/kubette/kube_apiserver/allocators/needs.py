@@ -1,4 +1,6 @@
-"""Pure: what a Service needs to be given, keeps, and gives back (upstream: pkg/registry/core/service/storage/alloc.go)."""
+"""Pure: what a Service needs to be given, keeps, and gives back (upstream:
+pkg/registry/core/service/storage/alloc.go).
+"""
 
 import ipaddress
 from dataclasses import dataclass, field
@@ -47,7 +49,11 @@ def keep_allocated(service: Object, old: Object) -> None:
     if "ExternalName" not in (spec.get("type"), old_spec.get("type")):
         if not spec.get("clusterIP") and old_spec.get("clusterIP"):
             spec["clusterIP"] = old_spec["clusterIP"]
-        if not spec.get("clusterIPs") and spec.get("clusterIP") == old_spec.get("clusterIP") and old_spec.get("clusterIPs"):
+        if (
+            not spec.get("clusterIPs")
+            and spec.get("clusterIP") == old_spec.get("clusterIP")
+            and old_spec.get("clusterIPs")
+        ):
             spec["clusterIPs"] = list(old_spec["clusterIPs"])
     if node_ports(old) and spec.get("type") in ("NodePort", "LoadBalancer"):
         taken = {p.get("nodePort") for p in spec.get("ports") or ()}
@@ -83,7 +89,11 @@ def share_node_ports(service: Object) -> None:
     if service["spec"].get("type") in ("NodePort", "LoadBalancer"):
         held = {(p["port"], p.get("protocol", "TCP")): p["nodePort"] for p in ports if p.get("nodePort")}
         for port in ports:
-            others = [number for (of, protocol), number in held.items() if of == port["port"] and protocol != port.get("protocol", "TCP")]
+            others = [
+                number
+                for (of, protocol), number in held.items()
+                if of == port["port"] and protocol != port.get("protocol", "TCP")
+            ]
             if not port.get("nodePort") and others:
                 port["nodePort"] = others[0]
 
@@ -91,7 +101,11 @@ def share_node_ports(service: Object) -> None:
 def wants_health_check(service: Object) -> bool:
     """Whether a load balancer must be told where nodes say that they have endpoints."""
     spec = service["spec"]
-    return spec.get("type") == "LoadBalancer" and spec.get("externalTrafficPolicy") == "Local" and not spec.get("healthCheckNodePort")
+    return (
+        spec.get("type") == "LoadBalancer"
+        and spec.get("externalTrafficPolicy") == "Local"
+        and not spec.get("healthCheckNodePort")
+    )
 
 
 @dataclass(slots=True)

@@ -1,4 +1,6 @@
-"""Node ports, shared by all API servers through etcd: bits of the RangeAllocation `/registry/ranges/servicenodeports`, changed by compare-and-swap, as upstream keeps them."""
+"""Node ports, shared by all API servers through etcd: bits of the RangeAllocation `/registry/ranges/servicenodeports`,
+changed by compare-and-swap, as upstream keeps them.
+"""
 
 import base64
 import random

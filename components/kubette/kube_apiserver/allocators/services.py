@@ -1,4 +1,5 @@
-"""What the write of a Service takes and gives back. It takes before the Service is validated and stored, and gives back afterwards.
+"""What the write of a Service takes and gives back. It takes before the Service is validated and stored, and gives back
+afterwards.
 
 What the death of a server or of etcd leaves half done is for `bootstrap/service_repair.py`.
 """
@@ -83,7 +84,12 @@ class Reservation:
             if holdings.ports:
                 await self._ports.release(holdings.ports)
         except (EtcdError, status.ApiError) as error:
-            log.error("Failed to release what a service held", err=error, addresses=sorted(holdings.addresses), ports=sorted(holdings.ports))
+            log.error(
+                "Failed to release what a service held",
+                err=error,
+                addresses=sorted(holdings.addresses),
+                ports=sorted(holdings.ports),
+            )
 
 
 class ServiceAllocators:

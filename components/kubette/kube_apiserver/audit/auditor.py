@@ -1,4 +1,5 @@
-"""The audit of requests: one `Trail` for each that the policy wants recorded, written stage by stage (upstream: endpoints/filters/audit.go).
+"""The audit of requests: one `Trail` for each that the policy wants recorded, written stage by stage (upstream:
+endpoints/filters/audit.go).
 
 Where nothing is to be recorded the trail is `UNRECORDED`, so that nobody has to ask.
 """
@@ -39,7 +40,11 @@ def read_policy(path: str) -> Policy:
     try:
         policy, unknown = audit_policy.load(config_file.read_document(path))
     except ConfigFileError as error:
-        why = f'failed to read file path "{path}": {error}' if error.is_unreadable else f"failed decoding: {error.cause}: from file {path}"
+        why = (
+            f'failed to read file path "{path}": {error}'
+            if error.is_unreadable
+            else f"failed decoding: {error.cause}: from file {path}"
+        )
         raise StartupError(f"loading audit policy file: {why}") from error
     except audit_policy.PolicyError as error:
         raise StartupError(f"loading audit policy file: {error}: from file {path}") from error
@@ -59,7 +64,13 @@ def build(options: Options, clock: Clock, registry: Registry) -> "Auditor | NoAu
     if options.audit_log_path == "-":
         output: log_backend.Output = Standard()
     else:
-        output = RotatedFile(options.audit_log_path, options.audit_log_maxsize, options.audit_log_maxbackup, options.audit_log_maxage, clock)
+        output = RotatedFile(
+            options.audit_log_path,
+            options.audit_log_maxsize,
+            options.audit_log_maxbackup,
+            options.audit_log_maxage,
+            clock,
+        )
     return Auditor(policy, output, options.audit_log_mode, options.audit_log_format, clock, registry)
 
 
@@ -71,23 +82,33 @@ class NoAuditor:
 
 
 class Auditor:
-    def __init__(self, policy: Policy, output: log_backend.Output, mode: str, form: str, clock: Clock, registry: Registry) -> None:
+    def __init__(
+        self, policy: Policy, output: log_backend.Output, mode: str, form: str, clock: Clock, registry: Registry
+    ) -> None:
         self._policy = policy
         self._clock = clock
         self._encode = event.json_line if form == "json" else event.legacy_line
         self._is_strict = mode == BLOCKING_STRICT
         self._backend = Backend(output, mode, self._lost)
-        self._events = registry.counter("apiserver_audit_event_total", "[ALPHA] Counter of audit events generated and sent to the audit backend.")
+        self._events = registry.counter(
+            "apiserver_audit_event_total", "[ALPHA] Counter of audit events generated and sent to the audit backend."
+        )
         self._errors = registry.counter(
             "apiserver_audit_error_total",
-            "[ALPHA] Counter of audit events that failed to be audited properly. Plugin identifies the plugin affected by the error.",
+            (
+                "[ALPHA] Counter of audit events that failed to be audited properly. Plugin identifies the plugin "
+                "affected by the error."
+            ),
             ("plugin",),
         )
         self._levels = registry.counter(
-            "apiserver_audit_level_total", "[ALPHA] Counter of policy levels for audit events (1 per request).", ("level",)
+            "apiserver_audit_level_total",
+            "[ALPHA] Counter of policy levels for audit events (1 per request).",
+            ("level",),
         )
         self._rejected = registry.counter(
-            "apiserver_audit_requests_rejected_total", "[ALPHA] Counter of apiserver requests rejected due to an error in audit logging backend."
+            "apiserver_audit_requests_rejected_total",
+            "[ALPHA] Counter of apiserver requests rejected due to an error in audit logging backend.",
         )
 
     def _lost(self, count: int, why: str) -> None:
@@ -98,9 +119,18 @@ class Auditor:
         self._backend.flush()
 
     def begin(
-        self, request: web.BaseRequest, attrs: AuthzAttributes, audit_id: str, received: float, is_long_running: bool, is_known: bool = True
+        self,
+        request: web.BaseRequest,
+        attrs: AuthzAttributes,
+        audit_id: str,
+        received: float,
+        is_long_running: bool,
+        is_known: bool = True,
     ) -> Trail:
-        """The trail of a request, its first stage written. Raises InternalError when that fails and the mode is strict."""
+        """The trail of a request, its first stage written.
+
+        Raises InternalError when that fails and the mode is strict.
+        """
         outcome = self._policy.evaluate(attrs, is_known)
         self._levels.inc(outcome.level.text)
         if outcome.level is Level.NONE:
@@ -112,7 +142,11 @@ class Auditor:
             record["userAgent"] = event.user_agent(agent)
         trail = RecordedTrail(self, record, outcome, is_long_running)
         request[_KEY] = trail
-        if is_known and not self.emit(record, audit_policy.REQUEST_RECEIVED, outcome, record["requestReceivedTimestamp"]) and self._is_strict:
+        if (
+            is_known
+            and not self.emit(record, audit_policy.REQUEST_RECEIVED, outcome, record["requestReceivedTimestamp"])
+            and self._is_strict
+        ):
             self._rejected.inc()
             raise status.internal("failed to store audit event")
         return trail
@@ -149,7 +183,10 @@ class RecordedTrail(Trail):
         self._record.setdefault("annotations", {})[key] = value
 
     def took(self, what: str, seconds: float) -> None:
-        """How long a part of the work took. Upstream says it of slow requests; here it is said of each, since `kubette trace` tells the story of fast ones."""
+        """How long a part of the work took.
+
+        Upstream says it of slow requests; here it is said of each, since `kubette trace` tells the story of fast ones.
+        """
         self.annotate(LATENCY + what, flags.format_duration(seconds))
 
     def prepared(self, seconds: float) -> None:
@@ -174,7 +211,9 @@ class RecordedTrail(Trail):
         """The patch as it came; YAML is shown as what it means."""
         if self._outcome.level >= Level.REQUEST:
             try:
-                self._record["requestObject"] = codec.decode_yaml(body, []) if "yaml" in media_type else event.as_json(body, False)
+                self._record["requestObject"] = (
+                    codec.decode_yaml(body, []) if "yaml" in media_type else event.as_json(body, False)
+                )
             except codec.CodecError:
                 return  # the verb refuses it in a moment
 
@@ -209,11 +248,22 @@ class RecordedTrail(Trail):
             return
         self._is_over = True
         if "responseStatus" not in self._record:
-            self._record["responseStatus"] = {"metadata": {}, "status": "Success", "message": "Connection closed early", "code": 200}
+            self._record["responseStatus"] = {
+                "metadata": {},
+                "status": "Success",
+                "message": "Connection closed early",
+                "code": 200,
+            }
         self._auditor.emit(self._record, audit_policy.RESPONSE_COMPLETE, self._outcome)
 
     def panicked(self, error: Exception) -> None:
-        failure = {"metadata": {}, "status": "Failure", "message": f"APIServer panic'd: {error}", "reason": "InternalError", "code": 500}
+        failure = {
+            "metadata": {},
+            "status": "Failure",
+            "message": f"APIServer panic'd: {error}",
+            "reason": "InternalError",
+            "code": 500,
+        }
         self._record["responseStatus"] = failure
         self._is_over = True
         self._auditor.emit(self._record, audit_policy.PANIC, self._outcome)
@@ -254,4 +304,8 @@ def attempted(headers: Mapping[str, str], query: Mapping[str, str], has_certific
         methods.append("access_token")
     if has_certificate:
         methods.append("x509")
-    return f"Authentication failed, attempted: {', '.join(methods)}" if methods else "Authentication failed, no credentials provided"
+    return (
+        f"Authentication failed, attempted: {', '.join(methods)}"
+        if methods
+        else "Authentication failed, no credentials provided"
+    )

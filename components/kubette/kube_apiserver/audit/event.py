@@ -1,4 +1,6 @@
-"""Pure: the record of one request at one stage, as audit.k8s.io/v1 Event and as the legacy line (upstream: audit/request.go, audit/format.go)."""
+"""Pure: the record of one request at one stage, as audit.k8s.io/v1 Event and as the legacy line (upstream:
+audit/request.go, audit/format.go).
+"""
 
 import json
 from collections.abc import Mapping, Sequence
@@ -18,7 +20,10 @@ _STATUS_FIELDS = ("status", "message", "reason", "details", "code")
 
 
 def source_ips(headers: Mapping[str, str], remote: str) -> list[str]:
-    """Where a request came from, by its proxies' own account, the connection's last. All but the last can be made up by the client."""
+    """Where a request came from, by its proxies' own account, the connection's last.
+
+    All but the last can be made up by the client.
+    """
     found = [part.strip() for part in headers.get("X-Forwarded-For", "").split(",") if part.strip()]
     real = headers.get("X-Real-Ip", "").strip()
     if real and real not in found:
@@ -142,7 +147,20 @@ def head(level: Level, audit_id: str, uri: str, attrs: AuthzAttributes, received
 
 
 _ORDER = (
-    *("kind", "apiVersion", "level", "auditID", "stage", "requestURI", "verb", "user", "impersonatedUser", "sourceIPs", "userAgent", "objectRef"),
+    *(
+        "kind",
+        "apiVersion",
+        "level",
+        "auditID",
+        "stage",
+        "requestURI",
+        "verb",
+        "user",
+        "impersonatedUser",
+        "sourceIPs",
+        "userAgent",
+        "objectRef",
+    ),
     *("responseStatus", "requestObject", "responseObject", "requestReceivedTimestamp", "stageTimestamp", "annotations"),
 )
 

@@ -1,9 +1,12 @@
-"""Where audit events go: standard output, or a file that is rotated by size and whose old ones are limited in number and age.
+"""Where audit events go: standard output, or a file that is rotated by size and whose old ones are limited in number
+and age.
 
-Counterparts upstream: plugin/audit/log, plugin/audit/buffered, and the lumberjack library, whose names of old files are kept: `audit-2026-01-02T03-04-05.006.log`.
+Counterparts upstream: plugin/audit/log, plugin/audit/buffered, and the lumberjack library, whose names of old files are
+kept: `audit-2026-01-02T03-04-05.006.log`.
 
-A `blocking` mode writes before the request goes on; `batch` keeps up to BUFFER_EVENTS lines and writes them a moment later, in one piece. What does not fit is
-dropped and counted. A line is written by one write(2), so that nothing gets between its parts.
+A `blocking` mode writes before the request goes on; `batch` keeps up to BUFFER_EVENTS lines and writes them a moment
+later, in one piece. What does not fit is dropped and counted. A line is written by one write(2), so that nothing gets
+between its parts.
 """
 
 import asyncio

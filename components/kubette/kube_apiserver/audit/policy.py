@@ -1,6 +1,8 @@
-"""Pure: an audit.k8s.io Policy, and what it says of a request: at which level it is recorded, and which stages are left out.
+"""Pure: an audit.k8s.io Policy, and what it says of a request: at which level it is recorded, and which stages are left
+out.
 
-Counterpart upstream: apis/audit/validation and audit/policy. Rules are in order and the first that matches decides; without one nothing is recorded.
+Counterpart upstream: apis/audit/validation and audit/policy. Rules are in order and the first that matches decides;
+without one nothing is recorded.
 """
 
 from collections.abc import Sequence
@@ -70,7 +72,8 @@ class GroupResources:
             return False
         combined = f"{attrs.resource}/{attrs.subresource}" if attrs.subresource else attrs.resource
         return any(
-            pattern in ("*", combined, f"{attrs.resource}/*") or (attrs.subresource and pattern == f"*/{attrs.subresource}")
+            pattern in ("*", combined, f"{attrs.resource}/*")
+            or (attrs.subresource and pattern == f"*/{attrs.subresource}")
             for pattern in self.resources
         )
 
@@ -88,7 +91,10 @@ class Rule:
     urls: tuple[str, ...]
 
     def matches(self, attrs: AuthzAttributes, is_known: bool) -> bool:
-        """Whether the request is this rule's. Who is not known (`is_known`: it was authenticated) is none of the rule's users."""
+        """Whether the request is this rule's.
+
+        Who is not known (`is_known`: it was authenticated) is none of the rule's users.
+        """
         if self.verbs and attrs.verb not in self.verbs:
             return False
         if self.users and not (is_known and attrs.user.name in self.users):
@@ -131,10 +137,15 @@ def load(document: Any) -> tuple[Policy, list[str]]:
         raise PolicyError(f"unknown group version field {GROUP}/__internal, Kind=Policy in policy")
     if api_version != API_VERSION or kind != "Policy":
         raise PolicyError(
-            f'failed decoding: no kind "{kind}" is registered for version "{api_version}" in scheme "k8s.io/apiserver/pkg/audit/scheme.go"'
+            f'failed decoding: no kind "{kind}" is registered for version "{api_version}" in scheme '
+            '"k8s.io/apiserver/pkg/audit/scheme.go"'
         )
     unknown = _check_types(document)
-    errors = [error for number, rule in enumerate(document.get("rules") or ()) for error in _validate(rule, child("rules", number))]
+    errors = [
+        error
+        for number, rule in enumerate(document.get("rules") or ())
+        for error in _validate(rule, child("rules", number))
+    ]
     if errors:
         texts = [str(error) for error in errors]
         raise PolicyError(texts[0] if len(texts) == 1 else f"[{', '.join(texts)}]")
@@ -148,7 +159,9 @@ def load(document: Any) -> tuple[Policy, list[str]]:
 
 def _rule(rule: dict[str, Any], omitted: frozenset[str], no_managed: bool) -> Rule:
     own = rule.get("omitManagedFields")
-    outcome = Outcome(_LEVELS[rule["level"]], omitted | frozenset(rule.get("omitStages") or ()), no_managed if own is None else own)
+    outcome = Outcome(
+        _LEVELS[rule["level"]], omitted | frozenset(rule.get("omitStages") or ()), no_managed if own is None else own
+    )
     resources = tuple(
         GroupResources(one.get("group") or "", tuple(one.get("resources") or ()), tuple(one.get("resourceNames") or ()))
         for one in rule.get("resources") or ()
@@ -178,8 +191,12 @@ def _check_types(document: dict[str, Any]) -> list[str]:
 
 
 def _cannot(value: Any, owner: str, name: str, wanted: str) -> PolicyError:
-    found = {"str": "string", "int": "number", "float": "number", "list": "array", "dict": "object"}.get(type(value).__name__, "bool")
-    return PolicyError(f"failed decoding: json: cannot unmarshal {found} into Go struct field {owner}.{name} of type {wanted}")
+    found = {"str": "string", "int": "number", "float": "number", "list": "array", "dict": "object"}.get(
+        type(value).__name__, "bool"
+    )
+    return PolicyError(
+        f"failed decoding: json: cannot unmarshal {found} into Go struct field {owner}.{name} of type {wanted}"
+    )
 
 
 def _expect(owner: dict[str, Any], kind: str, fields: Sequence[str], wanted: type) -> None:
@@ -227,7 +244,11 @@ def _validate(rule: dict[str, Any], path: str) -> list[FieldError]:
             errors.append(field_errors.invalid(child(stages, number), stage, "allowed stages are " + ",".join(STAGES)))
     if urls and (rule.get("resources") or rule.get("namespaces")):
         errors.append(
-            field_errors.invalid(child(path, "nonResourceURLs"), urls, "rules cannot apply to both regular resources and non-resource URLs")
+            field_errors.invalid(
+                child(path, "nonResourceURLs"),
+                urls,
+                "rules cannot apply to both regular resources and non-resource URLs",
+            )
         )
     return errors
 
@@ -238,9 +259,15 @@ def _validate_urls(urls: Sequence[str], path: str) -> list[FieldError]:
         if url == "*":
             continue
         if not url.startswith("/"):
-            errors.append(field_errors.invalid(child(path, number), url, "non-resource URL rules must begin with a '/' character"))
+            errors.append(
+                field_errors.invalid(child(path, number), url, "non-resource URL rules must begin with a '/' character")
+            )
         if "*" in url[:-1]:
-            errors.append(field_errors.invalid(child(path, number), url, "non-resource URL wildcards '*' must be the final character of the rule"))
+            errors.append(
+                field_errors.invalid(
+                    child(path, number), url, "non-resource URL wildcards '*' must be the final character of the rule"
+                )
+            )
     return errors
 
 
@@ -253,7 +280,11 @@ def _validate_resources(resources: Sequence[dict[str, Any]], path: str) -> list[
             errors.append(field_errors.invalid(child(path, "group"), group, ",".join(complaints)))
         if one.get("resourceNames") and not one.get("resources"):
             errors.append(
-                field_errors.invalid(child(path, "resourceNames"), one["resourceNames"], "using resourceNames requires at least one resource")
+                field_errors.invalid(
+                    child(path, "resourceNames"),
+                    one["resourceNames"],
+                    "using resourceNames requires at least one resource",
+                )
             )
     return errors
 

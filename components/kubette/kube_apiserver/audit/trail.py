@@ -1,4 +1,7 @@
-"""What the server tells the audit of a request. This trail forgets it, as that of most requests does; `auditor.RecordedTrail` writes it down."""
+"""What the server tells the audit of a request.
+
+This trail forgets it, as that of most requests does; `auditor.RecordedTrail` writes it down.
+"""
 
 from typing import Any
 

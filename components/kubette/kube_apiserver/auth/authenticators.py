@@ -1,4 +1,6 @@
-"""The kinds of credential that are not service-account tokens: certificates, token file, bootstrap tokens, front proxy."""
+"""The kinds of credential that are not service-account tokens:
+certificates, token file, bootstrap tokens, front proxy.
+"""
 
 import base64
 import csv
@@ -32,7 +34,9 @@ _BOOTSTRAP_GROUP = re.compile(r"system:bootstrappers:[a-z0-9:-]{0,255}[a-z0-9]")
 
 
 class CertificateAuthority:
-    """Says which of the verified client certificates were issued by this bundle (the TLS layer accepts those of two bundles)."""
+    """Says which of the verified client certificates were issued by this bundle (the TLS layer accepts those of two
+    bundles).
+    """
 
     def __init__(self, ca_file: str, lifetimes: Histogram | None = None) -> None:
         from cryptography import x509
@@ -45,7 +49,10 @@ class CertificateAuthority:
         self._read = lru_cache(maxsize=_CERTIFICATE_CACHE)(self._identity)
 
     def subject(self, der: bytes) -> UserInfo | None:
-        """User and groups of a certificate that one of ours issued. Raises Unauthorized when its time is over, or has not come."""
+        """User and groups of a certificate that one of ours issued.
+
+        Raises Unauthorized when its time is over, or has not come.
+        """
         found = self._read(der)
         if found is None:
             return None
@@ -99,7 +106,12 @@ class RequestHeader:
     """A front proxy with an allowed certificate says in headers for whom it asks."""
 
     def __init__(
-        self, authority: CertificateAuthority, allowed: Sequence[str], users: Sequence[str], groups: Sequence[str], extras: Sequence[str]
+        self,
+        authority: CertificateAuthority,
+        allowed: Sequence[str],
+        users: Sequence[str],
+        groups: Sequence[str],
+        extras: Sequence[str],
     ) -> None:
         self._authority = authority
         self._allowed = tuple(allowed)
@@ -172,7 +184,10 @@ class TokenFile:
             raise StartupError(str(error)) from error
         for line, row in rows:
             if len(row) < 3:
-                raise StartupError(f"line {line}: token file '{path}' must have at least 3 columns (token, user name, user uid), found {len(row)}")
+                raise StartupError(
+                    f"line {line}: token file '{path}' must have at least 3 columns (token, user name, user uid), "
+                    f"found {len(row)}"
+                )
             groups = tuple(row[3].split(",")) if len(row) > 3 and row[3] else ()
             self._users[row[0]] = UserInfo(row[1], row[2], groups)
 
@@ -193,10 +208,17 @@ class BootstrapToken:
             return None
         token_id, token_secret = token.groups()
         found = await self._lister.get("", "secrets", "kube-system", f"bootstrap-token-{token_id}")
-        if found is None or found.get("type") != "bootstrap.kubernetes.io/token" or found["metadata"].get("deletionTimestamp"):
+        if (
+            found is None
+            or found.get("type") != "bootstrap.kubernetes.io/token"
+            or found["metadata"].get("deletionTimestamp")
+        ):
             return None
         data = {k: base64.b64decode(v).decode(errors="replace") for k, v in (found.get("data") or {}).items()}
-        if not hmac.compare_digest(data.get("token-secret", "").encode(), token_secret.encode()) or data.get("token-id") != token_id:
+        if (
+            not hmac.compare_digest(data.get("token-secret", "").encode(), token_secret.encode())
+            or data.get("token-id") != token_id
+        ):
             return None
         if data.get("usage-bootstrap-authentication") != "true" or _expired(data.get("expiration", "")):
             return None
@@ -211,7 +233,9 @@ def _expired(expiration: str) -> bool:
     if not expiration:
         return False
     try:
-        return datetime.datetime.fromisoformat(expiration) <= datetime.datetime.fromtimestamp(SYSTEM_CLOCK.wall(), datetime.UTC)
+        return datetime.datetime.fromisoformat(expiration) <= datetime.datetime.fromtimestamp(
+            SYSTEM_CLOCK.wall(), datetime.UTC
+        )
     except (ValueError, TypeError):
         return True  # unparsable, or without a zone, is treated as expired, as upstream does
 
@@ -233,7 +257,8 @@ def with_authenticated_group(user: UserInfo) -> UserInfo:
 class Union:
     """Each authenticator in turn; the group of all authenticated users is added to whoever is known.
 
-    A token or a certificate that none accepts is an error, not an anonymous request: a typo must not look like a missing right.
+    A token or a certificate that none accepts is an error, not an anonymous request: a typo must not look like a
+    missing right.
     """
 
     def __init__(self, authenticators: Sequence[Authenticator], *, anonymous: bool) -> None:

@@ -1,4 +1,6 @@
-"""Pure: keys of a user's extra as parts of header names, where not every character may stand (client-go's and apiserver's headerKeyEscape)."""
+"""Pure: keys of a user's extra as parts of header names, where not every character may stand (client-go's and
+apiserver's headerKeyEscape).
+"""
 
 import re
 from urllib.parse import unquote
@@ -12,6 +14,9 @@ def escape(key: str) -> str:
 
 
 def unescape(name: str) -> str:
-    """The key of a header's name. Names have no case, so keys are in lower case; one with a stray percent sign is taken as it is."""
+    """The key of a header's name.
+
+    Names have no case, so keys are in lower case; one with a stray percent sign is taken as it is.
+    """
     lowered = name.lower()
     return lowered if re.search(r"%(?![0-9a-f]{2})", lowered) else unquote(lowered)

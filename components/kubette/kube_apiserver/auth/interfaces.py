@@ -1,4 +1,5 @@
-"""Pure: the contracts of authentication and authorization (apiserver's authentication/user, authenticator and authorizer packages).
+"""Pure: the contracts of authentication and authorization (apiserver's authentication/user, authenticator and
+authorizer packages).
 
 An authenticator looks at one kind of credential. `None` means "not mine, ask the next"; bad credentials raise
 `Unauthorized`. Authorizers are asked in the order of --authorization-mode; the first that does not answer
@@ -44,7 +45,8 @@ class Credentials:
     """What an authenticator may look at. It may remove from `headers` what it has consumed."""
 
     headers: Mapping[str, str]  # case-insensitive
-    peer_certificate: bytes | None = None  # DER of a certificate already verified against --client-ca-file by the TLS layer
+    # DER of a certificate already verified against --client-ca-file by the TLS layer
+    peer_certificate: bytes | None = None
     remote: str = ""
     query: Mapping[str, str] = field(default_factory=dict)
 

@@ -1,7 +1,7 @@
 """Tokens in Secrets of type kubernetes.io/service-account-token (upstream: pkg/serviceaccount/legacy.go).
 
-They know neither an audience nor an end: one is good for the API server alone, for as long as its Secret holds it. The day of its last use
-is written on the Secret, so that kube-controller-manager can clean up those that nobody uses.
+They know neither an audience nor an end: one is good for the API server alone, for as long as its Secret holds it. The
+day of its last use is written on the Secret, so that kube-controller-manager can clean up those that nobody uses.
 """
 
 import base64
@@ -26,7 +26,10 @@ def is_legacy(claims: Object) -> bool:
 
 
 class LegacyTokens:
-    """`write` puts a changed Secret back; it is there once the server can write. Without `looks_up` the signature is enough."""
+    """`write` puts a changed Secret back; it is there once the server can write.
+
+    Without `looks_up` the signature is enough.
+    """
 
     def __init__(self, lister: Lister, looks_up: bool = True) -> None:
         self._lister = lister
@@ -57,8 +60,9 @@ class LegacyTokens:
         await self._note_use(secret)
         if INVALID_SINCE in meta.labels(secret):
             raise Unauthorized(
-                f"the token in secret {namespace}/{secret_name} for service account {namespace}/{name} has been marked invalid. Use tokens from the"
-                f" TokenRequest API or manually created secret-based tokens, or remove the '{INVALID_SINCE}' label from the secret to temporarily"
+                f"the token in secret {namespace}/{secret_name} for service account {namespace}/{name} has been marked "
+                "invalid. Use tokens from the TokenRequest API or manually created secret-based tokens, or remove the "
+                f"'{INVALID_SINCE}' label from the secret to temporarily"
                 " allow use of this token"
             )
         return user

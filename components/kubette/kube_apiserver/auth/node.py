@@ -1,6 +1,7 @@
 """The Node authorizer: a kubelet may do what its node needs, and read only what its own pods refer to.
 
-Counterpart upstream: plugin/pkg/auth/authorizer/node. The graph of references is read off the pods that are bound to the node.
+Counterpart upstream: plugin/pkg/auth/authorizer/node. The graph of references is read off the pods that are bound to
+the node.
 """
 
 from typing import Any
@@ -28,7 +29,11 @@ class NodeAuthorizer:
 
     def __init__(self, lister: Lister) -> None:
         self._lister = lister
-        self._rules = next(o["rules"] for o in default_roles.load() if o["kind"] == "ClusterRole" and o["metadata"]["name"] == "system:node")
+        self._rules = next(
+            o["rules"]
+            for o in default_roles.load()
+            if o["kind"] == "ClusterRole" and o["metadata"]["name"] == "system:node"
+        )
 
     async def authorize(self, attrs: AuthzAttributes) -> Decision:
         node = node_name(attrs.user)
@@ -51,7 +56,9 @@ class NodeAuthorizer:
         return ALLOW if any(rbac_rules.allows(rule, attrs) for rule in self._rules) else NO_OPINION
 
     async def _own_pods(self, node: str, namespace: str = "") -> list[dict[str, Any]]:
-        return [pod for pod in await self._lister.list("", "pods", namespace) if get_in(pod, "spec", "nodeName") == node]
+        return [
+            pod for pod in await self._lister.list("", "pods", namespace) if get_in(pod, "spec", "nodeName") == node
+        ]
 
     async def _referenced(self, attrs: AuthzAttributes, node: str) -> Decision:
         if attrs.resource == "persistentvolumeclaims" and attrs.subresource == "status":

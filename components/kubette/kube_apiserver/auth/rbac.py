@@ -1,11 +1,21 @@
-"""The RBAC authorizer: roles and bindings from the watch cache, a response per request (upstream: plugin/pkg/auth/authorizer/rbac)."""
+"""The RBAC authorizer: roles and bindings from the watch cache, a response per request (upstream:
+plugin/pkg/auth/authorizer/rbac).
+"""
 
 from typing import Any
 
 from kubette.api.policy_rules import Rule
 from kubette.apimachinery.objects import Object
 from kubette.kube_apiserver.auth import rbac_rules
-from kubette.kube_apiserver.auth.interfaces import ALLOW, NO_OPINION, PRIVILEGED_GROUP, AuthzAttributes, Decision, UserInfo, Verdict
+from kubette.kube_apiserver.auth.interfaces import (
+    ALLOW,
+    NO_OPINION,
+    PRIVILEGED_GROUP,
+    AuthzAttributes,
+    Decision,
+    UserInfo,
+    Verdict,
+)
 from kubette.kube_apiserver.lister import Lister
 
 _GROUP = "rbac.authorization.k8s.io"
@@ -34,7 +44,8 @@ class Rbac:
 
     def __init__(self, lister: Lister) -> None:
         self._lister = lister
-        self._bound: dict[tuple[str, ...], tuple[int, list[tuple[Object, Object]]]] = {}  # by name and groups, as of a version
+        # by name and groups, as of a version
+        self._bound: dict[tuple[str, ...], tuple[int, list[tuple[Object, Object]]]] = {}
 
     async def authorize(self, attrs: AuthzAttributes) -> Decision:
         for binding, subject, rules in await self._grants(attrs.user, attrs.namespace if attrs.is_resource else ""):
@@ -47,8 +58,13 @@ class Rbac:
         return [rule for _, _, rules in await self._grants(user, namespace) for rule in rules]
 
     async def _grants(self, user: UserInfo, namespace: str) -> list[tuple[Object, Object, list[Rule]]]:
-        """Each binding of this user, the subject by which it is one, and the rules of its role: cluster-wide ones first."""
-        found = [(binding, subject, await self.role_rules(binding["roleRef"], "")) for binding, subject in await self._cluster_bindings(user)]
+        """Each binding of this user, the subject by which it is one, and the rules of its role: cluster-wide ones
+        first.
+        """
+        found = [
+            (binding, subject, await self.role_rules(binding["roleRef"], ""))
+            for binding, subject in await self._cluster_bindings(user)
+        ]
         if namespace:
             for binding in await self._lister.list(_GROUP, "rolebindings", namespace):
                 subject = _subject(binding, user, namespace)
@@ -65,7 +81,10 @@ class Rbac:
             bindings = await self._lister.list(_GROUP, "clusterrolebindings")
             if len(self._bound) >= USERS_MAX:
                 self._bound.clear()
-            kept = self._bound[who] = version, [(one, subject) for one in bindings if (subject := _subject(one, user, "")) is not None]
+            kept = self._bound[who] = (
+                version,
+                [(one, subject) for one in bindings if (subject := _subject(one, user, "")) is not None],
+            )
         return kept[1]
 
     async def role_rules(self, reference: dict[str, Any], namespace: str) -> list[Rule]:
@@ -78,4 +97,7 @@ class Rbac:
 
 
 def _subject(binding: Object, user: UserInfo, namespace: str) -> Object | None:
-    return next((subject for subject in binding.get("subjects") or () if rbac_rules.subject_matches(subject, user, namespace)), None)
+    return next(
+        (subject for subject in binding.get("subjects") or () if rbac_rules.subject_matches(subject, user, namespace)),
+        None,
+    )

@@ -51,7 +51,9 @@ def describe_grant(binding: dict[str, Any], subject: dict[str, Any]) -> str:
     metadata = binding["metadata"]
     reference = binding["roleRef"]
     namespace = metadata.get("namespace", "")
-    kind, name = ("RoleBinding", f"{metadata['name']}/{namespace}") if namespace else ("ClusterRoleBinding", metadata["name"])
+    kind, name = (
+        ("RoleBinding", f"{metadata['name']}/{namespace}") if namespace else ("ClusterRoleBinding", metadata["name"])
+    )
     who = subject["name"]
     if subject["kind"] == "ServiceAccount":
         who = f"{who}/{subject.get('namespace') or namespace}"

@@ -1,4 +1,5 @@
-"""The responses to "who is this" and "may he": TokenReview, the access reviews, SelfSubjectReview (groups authentication and authorization).
+"""The responses to "who is this" and "may he": TokenReview, the access reviews, SelfSubjectReview (groups
+authentication and authorization).
 
 Each takes the posted object and answers it with its status filled in.
 """
@@ -10,7 +11,15 @@ from kubette.api.policy_rules import Rule
 from kubette.apimachinery import field_errors, go_structs, object_meta, selectors, status
 from kubette.apimachinery.field_errors import FieldError
 from kubette.apimachinery.objects import Object
-from kubette.kube_apiserver.auth.interfaces import Authorizer, AuthzAttributes, Credentials, Decision, Unauthorized, UserInfo, Verdict
+from kubette.kube_apiserver.auth.interfaces import (
+    Authorizer,
+    AuthzAttributes,
+    Credentials,
+    Decision,
+    Unauthorized,
+    UserInfo,
+    Verdict,
+)
 from kubette.kube_apiserver.auth.rbac import Rbac
 from kubette.stdx.mappings import get_in
 
@@ -64,14 +73,24 @@ def _status(decision: Decision) -> Object:
 def _ignored_selectors(spec: Object) -> Object:
     """A selector can only narrow a question, so one that cannot be read is left out."""
     resource = spec.get("resourceAttributes", {})
-    unread = [name for name in ("fieldSelector", "labelSelector") if not _is_readable(resource.get(name, {}), of_fields=name == "fieldSelector")]
-    return {"evaluationError": "; ".join(f"spec.resourceAttributes.{name} ignored due to parse error" for name in unread)} if unread else {}
+    unread = [
+        name
+        for name in ("fieldSelector", "labelSelector")
+        if not _is_readable(resource.get(name, {}), of_fields=name == "fieldSelector")
+    ]
+    return (
+        {"evaluationError": "; ".join(f"spec.resourceAttributes.{name} ignored due to parse error" for name in unread)}
+        if unread
+        else {}
+    )
 
 
 def _is_readable(selector: Object, *, of_fields: bool) -> bool:
     requirements = selector.get("requirements", ())
     try:
-        (selectors.parse_field_selector if of_fields else selectors.parse_label_selector)(selector.get("rawSelector", ""))
+        (selectors.parse_field_selector if of_fields else selectors.parse_label_selector)(
+            selector.get("rawSelector", "")
+        )
     except ValueError:
         return False
     if of_fields:
@@ -85,10 +104,16 @@ def _check(obj: Object, *, has_user: bool, namespace: str = "") -> None:
     metadata = {name: value for name, value in (obj.get("metadata") or {}).items() if name != "managedFields"}
     resource = spec.get("resourceAttributes")
     path = spec.get("nonResourceAttributes")
-    narrowed = {name: resource[name] for name in ("fieldSelector", "labelSelector") if name in resource} if resource else {}
+    narrowed = (
+        {name: resource[name] for name in ("fieldSelector", "labelSelector") if name in resource} if resource else {}
+    )
     errors: list[FieldError] = []
     if resource is not None and path is not None:
-        errors.append(field_errors.invalid("spec.nonResourceAttributes", path, "cannot be specified in combination with resourceAttributes"))
+        errors.append(
+            field_errors.invalid(
+                "spec.nonResourceAttributes", path, "cannot be specified in combination with resourceAttributes"
+            )
+        )
     elif resource is None and path is None:
         text = "exactly one of nonResourceAttributes or resourceAttributes must be specified"
         errors.append(field_errors.invalid("spec.resourceAttributes", None, text))
@@ -97,11 +122,23 @@ def _check(obj: Object, *, has_user: bool, namespace: str = "") -> None:
     for name, selector in narrowed.items():
         errors += _selector_errors(selector, f"spec.resourceAttributes.{name}")
     if metadata != ({"namespace": namespace} if namespace else {}):
-        errors.append(field_errors.invalid("metadata", obj.get("metadata"), "must be empty except for namespace" if namespace else "must be empty"))
+        errors.append(
+            field_errors.invalid(
+                "metadata", obj.get("metadata"), "must be empty except for namespace" if namespace else "must be empty"
+            )
+        )
     if namespace and resource is not None and resource.get("namespace") != namespace:
-        errors.append(field_errors.invalid("spec.resourceAttributes.namespace", resource.get("namespace") or "", "must match metadata.namespace"))
+        errors.append(
+            field_errors.invalid(
+                "spec.resourceAttributes.namespace", resource.get("namespace") or "", "must match metadata.namespace"
+            )
+        )
     if errors:
-        raise status.invalid(".authorization.k8s.io", "", go_structs.with_printed_values(errors, obj, "authorization.SubjectAccessReview"))
+        raise status.invalid(
+            ".authorization.k8s.io",
+            "",
+            go_structs.with_printed_values(errors, obj, "authorization.SubjectAccessReview"),
+        )
 
 
 def _selector_errors(selector: Object, path: str) -> list[FieldError]:
@@ -110,12 +147,18 @@ def _selector_errors(selector: Object, path: str) -> list[FieldError]:
     if raw and requirements:
         return [field_errors.invalid(f"{path}.rawSelector", raw, "may not specified at the same time as requirements")]
     if not raw and not requirements:
-        return [field_errors.required(f"{path}.requirements", f"when {path} is specified, requirements or rawSelector is required")]
+        return [
+            field_errors.required(
+                f"{path}.requirements", f"when {path} is specified, requirements or rawSelector is required"
+            )
+        ]
     if path.endswith("fieldSelector"):
         return _field_errors(requirements, f"{path}.requirements")
     found = object_meta.label_selector({"matchExpressions": requirements}, path)
     return [
-        replace(error, field=error.field.replace(".matchExpressions", ".requirements")) for error in found if not error.field.endswith(".operator")
+        replace(error, field=error.field.replace(".matchExpressions", ".requirements"))
+        for error in found
+        if not error.field.endswith(".operator")
     ]
 
 
@@ -129,15 +172,23 @@ def _field_errors(requirements: Sequence[Object], path: str) -> list[FieldError]
         if not requirement.get("key"):
             errors.append(field_errors.required(f"{where}.key", "must be specified"))
         if operator in ("In", "NotIn") and not values:
-            errors.append(field_errors.required(f"{where}.values", "must be specified when `operator` is 'In' or 'NotIn'"))
+            errors.append(
+                field_errors.required(f"{where}.values", "must be specified when `operator` is 'In' or 'NotIn'")
+            )
         elif operator in ("Exists", "DoesNotExist") and values:
-            errors.append(field_errors.forbidden(f"{where}.values", "may not be specified when `operator` is 'Exists' or 'DoesNotExist'"))
+            errors.append(
+                field_errors.forbidden(
+                    f"{where}.values", "may not be specified when `operator` is 'Exists' or 'DoesNotExist'"
+                )
+            )
     return errors
 
 
 async def self_subject_access_review(obj: Object, user: UserInfo, authorizer: Authorizer) -> Object:
     _check(obj, has_user=False)
-    return obj | {"status": _status(await authorizer.authorize(_attributes(user, obj["spec"]))) | _ignored_selectors(obj["spec"])}
+    return obj | {
+        "status": _status(await authorizer.authorize(_attributes(user, obj["spec"]))) | _ignored_selectors(obj["spec"])
+    }
 
 
 async def subject_access_review(obj: Object, authorizer: Authorizer, namespace: str = "") -> Object:
@@ -155,7 +206,9 @@ async def self_subject_rules_review(obj: Object, user: UserInfo, rbac: Rbac | No
     if not namespace:
         raise status.bad_request("no namespace on request")
     rules: list[Rule] = await rbac.rules_of(user, namespace) if rbac is not None else []
-    resource_rules = [_shown(rule, ("apiGroups", "resources", "resourceNames")) for rule in rules if rule.get("resources")]
+    resource_rules = [
+        _shown(rule, ("apiGroups", "resources", "resourceNames")) for rule in rules if rule.get("resources")
+    ]
     other_rules = [_shown(rule, ("nonResourceURLs",)) for rule in rules if rule.get("nonResourceURLs")]
     answer: Object = {"resourceRules": resource_rules, "nonResourceRules": other_rules, "incomplete": False}
     return {"kind": obj["kind"], "apiVersion": obj["apiVersion"], "metadata": {}, "spec": {}, "status": answer}

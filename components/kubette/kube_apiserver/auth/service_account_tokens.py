@@ -37,7 +37,9 @@ def _load_keys(paths: Sequence[str]) -> list[Any]:
         try:
             pem = Path(path).read_bytes()
         except OSError as error:
-            raise StartupError(f"failed to parse service-account-key-file: open {path}: {(error.strerror or str(error)).lower()}") from error
+            raise StartupError(
+                f"failed to parse service-account-key-file: open {path}: {(error.strerror or str(error)).lower()}"
+            ) from error
         try:
             if b"PRIVATE KEY" in pem:
                 keys.append(private_keys.load(pem).public_key())
@@ -67,7 +69,10 @@ def _algorithm(key: Any) -> str:
 
 
 class TokenIssuer:
-    """Signs tokens with --service-account-signing-key-file. Those of pods for the audiences `extended` outlive the expiry that is told."""
+    """Signs tokens with --service-account-signing-key-file.
+
+    Those of pods for the audiences `extended` outlive the expiry that is told.
+    """
 
     def __init__(self, issuer: str, signing_key_file: str, extended: Sequence[str] = ()) -> None:
         self.issuer = issuer
@@ -81,14 +86,23 @@ class TokenIssuer:
         self._alg = _algorithm(public)
 
     def issue(
-        self, namespace: str, account: dict[str, Any], audiences: Sequence[str], lifetime_s: int, bound: dict[str, dict[str, str]]
+        self,
+        namespace: str,
+        account: dict[str, Any],
+        audiences: Sequence[str],
+        lifetime_s: int,
+        bound: dict[str, dict[str, str]],
     ) -> tuple[str, float]:
         """(token, expiry as Unix time). `bound` is e.g. {"pod": {"name": …, "uid": …}, "node": {…}}."""
         import jwt
 
         now = int(SYSTEM_CLOCK.wall())
         metadata = account["metadata"]
-        private = {"namespace": namespace, "serviceaccount": {"name": metadata["name"], "uid": metadata["uid"]}, **bound}
+        private = {
+            "namespace": namespace,
+            "serviceaccount": {"name": metadata["name"], "uid": metadata["uid"]},
+            **bound,
+        }
         is_extended = lifetime_s == _PROJECTED_S and "pod" in bound and self._extended.issuperset(audiences)
         claims = {
             "aud": list(audiences),
@@ -106,7 +120,14 @@ class TokenIssuer:
 class ServiceAccountToken:
     """Recognises tokens signed by any of --service-account-key-file."""
 
-    def __init__(self, issuers: Sequence[str], key_files: Sequence[str], audiences: Sequence[str], lister: Lister, looks_up: bool = True) -> None:
+    def __init__(
+        self,
+        issuers: Sequence[str],
+        key_files: Sequence[str],
+        audiences: Sequence[str],
+        lister: Lister,
+        looks_up: bool = True,
+    ) -> None:
         self._issuers = tuple(issuers)
         self._audiences = tuple(audiences)
         self._lister = lister
@@ -124,7 +145,9 @@ class ServiceAccountToken:
         for kid, key in self._keys.items():
             algorithm = _algorithm(key)
             shown = json.loads((RSAAlgorithm if algorithm == "RS256" else ECAlgorithm).to_jwk(key))
-            keys.append({"use": "sig", "kid": kid, "alg": algorithm} | {k: v for k, v in shown.items() if k not in ("key_ops",)})
+            keys.append(
+                {"use": "sig", "kid": kid, "alg": algorithm} | {k: v for k, v in shown.items() if k not in ("key_ops",)}
+            )
         return {"keys": keys}
 
     async def authenticate(self, request: Credentials) -> UserInfo | None:
@@ -137,7 +160,9 @@ class ServiceAccountToken:
         if claims is None:
             return None
         if not self.audiences_of(token, audiences):
-            raise Unauthorized(f"token audiences {claims.get('aud')} is invalid for the target audiences {list(audiences)}")
+            raise Unauthorized(
+                f"token audiences {claims.get('aud')} is invalid for the target audiences {list(audiences)}"
+            )
         if is_legacy(claims):
             return await self.legacy.account(token, claims)
         if claims["exp"] <= SYSTEM_CLOCK.wall():
@@ -156,13 +181,16 @@ class ServiceAccountToken:
             if kind in private:
                 extra[f"authentication.kubernetes.io/{kind}-name"] = (private[kind]["name"],)
                 extra[f"authentication.kubernetes.io/{kind}-uid"] = (private[kind].get("uid", ""),)
-        return UserInfo(f"system:serviceaccount:{namespace}:{account.get('name', '')}", account.get("uid", ""), groups, extra)
+        return UserInfo(
+            f"system:serviceaccount:{namespace}:{account.get('name', '')}", account.get("uid", ""), groups, extra
+        )
 
     def audiences_of(self, token: str, wanted: Sequence[str]) -> list[str]:
         """Which of the wanted audiences the token is for (TokenReview's status.audiences)."""
         claims = self._claims(token) or {}
         good_for = self._audiences if is_legacy(claims) else claims.get("aud") or ()
-        return [a for a in wanted if a in ([good_for] if isinstance(good_for, str) else good_for)]  # RFC 7519 allows one as a text
+        # RFC 7519 allows one as a text
+        return [a for a in wanted if a in ([good_for] if isinstance(good_for, str) else good_for)]
 
     def _claims(self, token: str) -> dict[str, Any] | None:
         known = self._verified.get(token)
@@ -189,7 +217,13 @@ class ServiceAccountToken:
         for key in candidates:
             try:
                 # Audience and expiry are checked by the caller: their failure is a refusal, not "not one of ours".
-                checks: Any = {"verify_aud": False, "verify_exp": False, "verify_nbf": False, "verify_iat": False, "require": ["iss", "sub"]}
+                checks: Any = {
+                    "verify_aud": False,
+                    "verify_exp": False,
+                    "verify_nbf": False,
+                    "verify_iat": False,
+                    "require": ["iss", "sub"],
+                }
                 return dict(jwt.decode(token, key, algorithms=[_algorithm(key)], options=checks))
             except jwt.InvalidSignatureError:
                 continue
@@ -203,7 +237,9 @@ class ServiceAccountToken:
                 continue
             found = await self._lister.get("", resource, namespace, reference["name"])
             if found is None or found["metadata"]["uid"] != reference.get("uid"):
-                raise Unauthorized(f"service account token is bound to a {kind} that was deleted: {namespace}/{reference['name']}")
+                raise Unauthorized(
+                    f"service account token is bound to a {kind} that was deleted: {namespace}/{reference['name']}"
+                )
         node = private.get("node")
         if node and "pod" not in private:
             found = await self._lister.get("", "nodes", "", node["name"])

@@ -17,14 +17,22 @@ def validate(obj: Object, name: str) -> None:
     seconds = get_in(obj, "spec", "expirationSeconds", default=_DEFAULT_EXPIRATION_S)
     errors = []
     if seconds < MIN_EXPIRATION_S:
-        errors.append(field_errors.invalid("spec.expirationSeconds", seconds, "may not specify a duration less than 10 minutes"))
+        errors.append(
+            field_errors.invalid("spec.expirationSeconds", seconds, "may not specify a duration less than 10 minutes")
+        )
     if seconds > MAX_EXPIRATION_S:
-        errors.append(field_errors.invalid("spec.expirationSeconds", seconds, "may not specify a duration larger than 2^32 seconds"))
+        errors.append(
+            field_errors.invalid(
+                "spec.expirationSeconds", seconds, "may not specify a duration larger than 2^32 seconds"
+            )
+        )
     if errors:
         raise status.invalid("TokenRequest.authentication.k8s.io", name, errors)
 
 
-async def create(obj: Object, namespace: str, name: str, issuer: TokenIssuer, lister: Lister, api_audiences: Sequence[str]) -> Object:
+async def create(
+    obj: Object, namespace: str, name: str, issuer: TokenIssuer, lister: Lister, api_audiences: Sequence[str]
+) -> Object:
     """The TokenRequest with its status: the token and when it ends. Raises NotFound, Conflict, BadRequest."""
     validate(obj, name)
     account = await lister.get("", "serviceaccounts", namespace, name)
@@ -52,12 +60,17 @@ async def _bound(reference: Object, namespace: str, account: str, lister: Lister
         raise status.not_found(resource, name)
     uid = found["metadata"]["uid"]
     if reference.get("uid") and reference["uid"] != uid:
-        text = f"the UID in the bound object reference ({reference['uid']}) does not match the UID in record. The object might have been deleted and then recreated"
+        text = (
+            f"the UID in the bound object reference ({reference['uid']}) does not match the UID in record. The object "
+            "might have been deleted and then recreated"
+        )
         raise status.conflict(f"{resource}", name, text)
     bound = {claim: {"name": name, "uid": uid}}
     if kind == "Pod":
         if (found["spec"].get("serviceAccountName") or "") != account:
-            raise status.bad_request(f'cannot bind token for serviceaccount "{account}" to pod running with different serviceaccount name.')
+            raise status.bad_request(
+                f'cannot bind token for serviceaccount "{account}" to pod running with different serviceaccount name.'
+            )
         node_name = found["spec"].get("nodeName")
         node = await lister.get("", "nodes", "", node_name) if node_name else None
         if node is not None:

@@ -41,7 +41,9 @@ async def _reconcile(core: Core) -> None:
             continue
         others = [one for one in schema.get("status", {}).get("conditions", ()) if one.get("type") != "Dangling"]
         try:
-            await Loopback(core).update(GROUP, SCHEMAS, schema | {"status": {"conditions": [*others, wanted]}}, "status")
+            await Loopback(core).update(
+                GROUP, SCHEMAS, schema | {"status": {"conditions": [*others, wanted]}}, "status"
+            )
         except status.ApiError as error:
             if not (status.is_conflict(error) or status.is_not_found(error)):  # the event of those is on its way
                 raise

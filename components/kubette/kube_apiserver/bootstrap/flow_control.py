@@ -1,4 +1,6 @@
-"""Pure: the flow schemas and priority levels that every cluster has from its first second (upstream's `flowcontrol/bootstrap`)."""
+"""Pure: the flow schemas and priority levels that every cluster has from its first second (upstream's
+`flowcontrol/bootstrap`).
+"""
 
 from kubette.apimachinery.objects import Object
 
@@ -36,7 +38,13 @@ _SCHEMAS: tuple[tuple[str, str, int, str, tuple[str, ...], str], ...] = (
 
 
 def priority_levels() -> list[Object]:
-    found = [_object("PriorityLevelConfiguration", "exempt", {"type": "Exempt", "exempt": {"nominalConcurrencyShares": 0, "lendablePercent": 0}})]
+    found = [
+        _object(
+            "PriorityLevelConfiguration",
+            "exempt",
+            {"type": "Exempt", "exempt": {"nominalConcurrencyShares": 0, "lendablePercent": 0}},
+        )
+    ]
     for name, shares, lendable, queues, hand in _LEVELS:
         queuing = {"queues": queues, "handSize": hand, "queueLengthLimit": 50}
         response: Object = {"type": "Queue", "queuing": queuing} if queues else {"type": "Reject"}
@@ -59,13 +67,20 @@ def flow_schemas() -> list[Object]:
 def dangling(schema: Object, now: str, *, is_found: bool) -> Object:
     """The condition that says whether a schema's priority level exists."""
     level = schema["spec"]["priorityLevelConfiguration"]["name"]
-    status, reason, finding = ("False", "Found", "and it exists") if is_found else ("True", "NotFound", "but there is no such object")
+    status, reason, finding = (
+        ("False", "Found", "and it exists") if is_found else ("True", "NotFound", "but there is no such object")
+    )
     message = f'This FlowSchema references the PriorityLevelConfiguration object named "{level}" {finding}'
     return {"type": "Dangling", "status": status, "lastTransitionTime": now, "reason": reason, "message": message}
 
 
 def _object(kind: str, name: str, spec: Object) -> Object:
-    return {"apiVersion": _API_VERSION, "kind": kind, "metadata": {"name": name, "annotations": dict(_ANNOTATIONS)}, "spec": spec}
+    return {
+        "apiVersion": _API_VERSION,
+        "kind": kind,
+        "metadata": {"name": name, "annotations": dict(_ANNOTATIONS)},
+        "spec": spec,
+    }
 
 
 def _subject(text: str) -> Object:
@@ -75,7 +90,9 @@ def _subject(text: str) -> Object:
     return {"kind": kind.capitalize(), kind: {"name": name}}
 
 
-def _resources(group: str, resources: tuple[str, ...], verbs: tuple[str, ...] = ("*",), *, cluster: bool = False) -> Object:
+def _resources(
+    group: str, resources: tuple[str, ...], verbs: tuple[str, ...] = ("*",), *, cluster: bool = False
+) -> Object:
     rule = {"verbs": list(verbs), "apiGroups": [group], "resources": list(resources), "namespaces": ["*"]}
     return {**rule, "clusterScope": True} if cluster else rule
 
@@ -87,4 +104,7 @@ def _requests(which: str) -> Object:
         return {"resourceRules": [_resources(*_LEASES, ("get", "create", "update"))]}
     if which == "heartbeats":
         return {"resourceRules": [_resources("", ("nodes", "nodes/status"), cluster=True), _resources(*_LEASES)]}
-    return {"resourceRules": [_resources("*", ("*",), cluster=True)], "nonResourceRules": [{"verbs": ["*"], "nonResourceURLs": ["*"]}]}
+    return {
+        "resourceRules": [_resources("*", ("*",), cluster=True)],
+        "nonResourceRules": [{"verbs": ["*"], "nonResourceURLs": ["*"]}],
+    }

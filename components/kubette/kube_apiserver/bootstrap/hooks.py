@@ -1,4 +1,6 @@
-"""Post-start hooks: each has upstream's name, runs once the server listens, is tried again until it succeeds, and is a health check till then."""
+"""Post-start hooks: each has upstream's name, runs once the server listens, is tried again until it succeeds, and is a
+health check till then.
+"""
 
 import asyncio
 from collections.abc import Awaitable, Callable
@@ -148,7 +150,9 @@ class PostStart:
 
     async def _flow_control(self) -> None:
         group = "flowcontrol.apiserver.k8s.io"
-        await together(self._ensure(group, "prioritylevelconfigurations", one) for one in flow_control.priority_levels())
+        await together(
+            self._ensure(group, "prioritylevelconfigurations", one) for one in flow_control.priority_levels()
+        )
         await together(self._ensure(group, "flowschemas", one) for one in flow_control.flow_schemas())
 
     async def _ensure(self, group: str, resource: str, wanted: dict[str, Any]) -> None:
@@ -172,7 +176,9 @@ class PostStart:
 
     async def _api_services(self) -> None:
         table = self._core.resources.table
-        await together(self._api_service(group, version) for group in table.groups() for version in table.versions(group))
+        await together(
+            self._api_service(group, version) for group in table.groups() for version in table.versions(group)
+        )
 
     async def _api_service(self, group: str, version: str) -> None:
         priority = kinds.GROUP_PRIORITY_MINIMUM.get(group, 16000)
@@ -180,7 +186,10 @@ class PostStart:
         await self._ensure("apiregistration.k8s.io", "apiservices", wanted)
 
     async def _authentication_info(self) -> None:
-        """How servers that this one forwards to can believe it. Several API servers may be told different things: each adds its own."""
+        """How servers that this one forwards to can believe it.
+
+        Several API servers may be told different things: each adds its own.
+        """
         options = self._config.options
         wanted = objects.authentication_info(
             _read(options.client_ca_file),
@@ -195,9 +204,13 @@ class PostStart:
 
     async def _service_cidr(self) -> None:
         wanted = objects.service_cidr(str(self._config.service_range))
-        await self._ensure_with_status("networking.k8s.io", "servicecidrs", wanted, objects.service_cidr_status(self._core.now()))
+        await self._ensure_with_status(
+            "networking.k8s.io", "servicecidrs", wanted, objects.service_cidr_status(self._core.now())
+        )
 
-    async def _ensure_with_status(self, group: str, resource: str, wanted: dict[str, Any], status: dict[str, Any]) -> None:
+    async def _ensure_with_status(
+        self, group: str, resource: str, wanted: dict[str, Any], status: dict[str, Any]
+    ) -> None:
         """A status is written for what was made now: nobody else does."""
         made = await self._loopback.ensure(group, resource, wanted)
         if made is not None:
@@ -220,5 +233,6 @@ class PostStart:
         except ApiError as error:
             if error.code in PASSING_CODES:
                 raise
-            # An address that may not be an endpoint, as one of loopback, or a webhook in the way, which only a server that is ready can remove.
+            # An address that may not be an endpoint, as one of loopback, or a webhook in the way, which only a server
+            # that is ready can remove.
             log.error("Failed to sync the kubernetes service", err=error)

@@ -1,4 +1,6 @@
-"""The service `default/kubernetes` and the addresses behind it, kept right by every server (upstream's kubernetesservice controller)."""
+"""The service `default/kubernetes` and the addresses behind it, kept right by every server (upstream's
+kubernetesservice controller).
+"""
 
 from kubette.apimachinery import meta
 from kubette.etcd_client import Client
@@ -32,7 +34,12 @@ class KubernetesService:
     async def _publish(self, addresses: list[str]) -> None:
         for group, resource, wanted, fields in (
             ("", "endpoints", objects.endpoints(addresses, self._port), ("subsets",)),
-            ("discovery.k8s.io", "endpointslices", objects.endpoint_slice(addresses, self._port), ("endpoints", "ports")),
+            (
+                "discovery.k8s.io",
+                "endpointslices",
+                objects.endpoint_slice(addresses, self._port),
+                ("endpoints", "ports"),
+            ),
         ):
             current = await self._loopback.get(group, resource, "default", meta.name(wanted))
             if current is None:

@@ -1,4 +1,6 @@
-"""Writes of the server itself: through admission and validation like everybody's, without a socket (upstream's loopback client)."""
+"""Writes of the server itself: through admission and validation like everybody's, without a socket (upstream's loopback
+client).
+"""
 
 from typing import Any, cast
 
@@ -30,7 +32,18 @@ class Loopback:
 
     def _call_of(self, found: Definition, verb: str, namespace: str, name: str, subresource: str = "") -> Call:
         kind = found.kind
-        info = RequestInfo(True, "", verb, "apis" if kind.group else "api", kind.group, kind.version, namespace, kind.resource, subresource, name)
+        info = RequestInfo(
+            True,
+            "",
+            verb,
+            "apis" if kind.group else "api",
+            kind.group,
+            kind.version,
+            namespace,
+            kind.resource,
+            subresource,
+            name,
+        )
         # No request: nothing behind the decoding of a body looks at it.
         return Call(self._core, cast(Any, None), info, USER, found, "", {})
 
@@ -65,9 +78,15 @@ class Loopback:
         return (await persist.update(call, change, False)).object()
 
     async def delete_object(self, definition: Definition, obj: Object) -> None:
-        """This very object, also of a version that is not served. It is no error that it is gone, or another has its name."""
+        """This very object, also of a version that is not served.
+
+        It is no error that it is gone, or another has its name.
+        """
         try:
-            await delete.delete(self._call_of(definition, "delete", meta.namespace(obj), meta.name(obj)), delete.DeleteOptions(uid=meta.uid(obj)))
+            await delete.delete(
+                self._call_of(definition, "delete", meta.namespace(obj), meta.name(obj)),
+                delete.DeleteOptions(uid=meta.uid(obj)),
+            )
         except status.ApiError as error:
             if not (status.is_not_found(error) or status.is_conflict(error)):
                 raise

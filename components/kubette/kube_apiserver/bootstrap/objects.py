@@ -15,10 +15,15 @@ def namespace(name: str) -> Object:
 def priority_classes() -> list[Object]:
     """scheduling's SystemPriorityClasses."""
     return [
-        _priority_class("system-node-critical", "Used for system critical pods that must not be moved from their current node."),
+        _priority_class(
+            "system-node-critical", "Used for system critical pods that must not be moved from their current node."
+        ),
         _priority_class(
             "system-cluster-critical",
-            "Used for system critical pods that must run in the cluster, but can be moved to another node if necessary.",
+            (
+                "Used for system critical pods that must run in the cluster, but can be moved to another "
+                "node if necessary."
+            ),
         ),
     ]
 
@@ -41,7 +46,12 @@ def api_service(group: str, version: str, group_priority: int, version_priority:
         "apiVersion": "apiregistration.k8s.io/v1",
         "kind": "APIService",
         "metadata": {"name": f"{version}.{group}", "labels": {"kube-aggregator.kubernetes.io/automanaged": "onstart"}},
-        "spec": {"group": group, "version": version, "groupPriorityMinimum": group_priority, "versionPriority": version_priority}
+        "spec": {
+            "group": group,
+            "version": version,
+            "groupPriorityMinimum": group_priority,
+            "versionPriority": version_priority,
+        }
         if group
         else {"version": version, "groupPriorityMinimum": group_priority, "versionPriority": version_priority},
     }
@@ -49,11 +59,22 @@ def api_service(group: str, version: str, group_priority: int, version_priority:
 
 def service_cidr(cidr: str) -> Object:
     """The range of --service-cluster-ip-range, as an object."""
-    return {"apiVersion": "networking.k8s.io/v1", "kind": "ServiceCIDR", "metadata": {"name": "kubernetes"}, "spec": {"cidrs": [cidr]}}
+    return {
+        "apiVersion": "networking.k8s.io/v1",
+        "kind": "ServiceCIDR",
+        "metadata": {"name": "kubernetes"},
+        "spec": {"cidrs": [cidr]},
+    }
 
 
 def service_cidr_status(now: str) -> Object:
-    condition = {"type": "Ready", "status": "True", "reason": "", "message": "Kubernetes default Service CIDR is ready", "lastTransitionTime": now}
+    condition = {
+        "type": "Ready",
+        "status": "True",
+        "reason": "",
+        "message": "Kubernetes default Service CIDR is ready",
+        "lastTransitionTime": now,
+    }
     return {"conditions": [condition]}
 
 
@@ -74,7 +95,9 @@ _CERTIFICATE_END = "-----END CERTIFICATE-----\n"
 
 
 def authentication_info(client_ca: str, proxy_ca: str, flags: dict[str, list[str]]) -> Object:
-    """`kube-system/extension-apiserver-authentication` (upstream: controlplane/controller/clusterauthenticationtrust)."""
+    """`kube-system/extension-apiserver-authentication` (upstream:
+    controlplane/controller/clusterauthenticationtrust).
+    """
     data = {"client-ca-file": client_ca} if client_ca else {}
     if proxy_ca:
         data["requestheader-client-ca-file"] = proxy_ca
@@ -110,7 +133,11 @@ def kubernetes_service(cluster_ip: str, port: int) -> Object:
     return {
         "apiVersion": "v1",
         "kind": "Service",
-        "metadata": {"name": "kubernetes", "namespace": "default", "labels": {"component": "apiserver", "provider": "kubernetes"}},
+        "metadata": {
+            "name": "kubernetes",
+            "namespace": "default",
+            "labels": {"component": "apiserver", "provider": "kubernetes"},
+        },
         "spec": {
             "type": "ClusterIP",
             "clusterIP": cluster_ip,
@@ -126,8 +153,17 @@ def endpoints(addresses: list[str], port: int) -> Object:
     return {
         "apiVersion": "v1",
         "kind": "Endpoints",
-        "metadata": {"name": "kubernetes", "namespace": "default", "labels": {"endpointslice.kubernetes.io/skip-mirror": "true"}},
-        "subsets": [{"addresses": [{"ip": ip} for ip in addresses], "ports": [{"name": "https", "port": port, "protocol": "TCP"}]}],
+        "metadata": {
+            "name": "kubernetes",
+            "namespace": "default",
+            "labels": {"endpointslice.kubernetes.io/skip-mirror": "true"},
+        },
+        "subsets": [
+            {
+                "addresses": [{"ip": ip} for ip in addresses],
+                "ports": [{"name": "https", "port": port, "protocol": "TCP"}],
+            }
+        ],
     }
 
 
@@ -136,7 +172,11 @@ def endpoint_slice(addresses: list[str], port: int) -> Object:
     return {
         "apiVersion": "discovery.k8s.io/v1",
         "kind": "EndpointSlice",
-        "metadata": {"name": "kubernetes", "namespace": "default", "labels": {"kubernetes.io/service-name": "kubernetes"}},
+        "metadata": {
+            "name": "kubernetes",
+            "namespace": "default",
+            "labels": {"kubernetes.io/service-name": "kubernetes"},
+        },
         "addressType": "IPv6" if ":" in addresses[0] else "IPv4",
         "endpoints": [{"addresses": [ip], "conditions": {"ready": True}} for ip in addresses],
         "ports": [{"name": "https", "port": port, "protocol": "TCP"}],

@@ -1,7 +1,8 @@
-"""Makes the allocations fit the Services again: after a server died in the middle of a write, or somebody deleted an IPAddress or wrote to etcd.
+"""Makes the allocations fit the Services again: after a server died in the middle of a write, or somebody deleted an
+IPAddress or wrote to etcd.
 
-Allocations and Services are not read at one instant, and a write under way looks like a fault. So only what a second look finds unchanged is repaired,
-by compare-and-swap: of several servers one succeeds, and tells of it in an event.
+Allocations and Services are not read at one instant, and a write under way looks like a fault. So only what a second
+look finds unchanged is repaired, by compare-and-swap: of several servers one succeeds, and tells of it in an event.
 """
 
 import asyncio
@@ -72,7 +73,9 @@ class Repair:
         due = [finding for finding in found if self._due.get(finding, math.inf) <= now]
         self._due = {finding: self._due.get(finding, now + finding.wait_s) for finding in found}
         of_ports = [finding for finding in due if isinstance(finding.what, int) and finding.remedy is not Remedy.NONE]
-        are_ports_mended = bool(of_ports) and await self._ports.swap(ports ^ {int(finding.what) for finding in of_ports}, revision)
+        are_ports_mended = bool(of_ports) and await self._ports.swap(
+            ports ^ {int(finding.what) for finding in of_ports}, revision
+        )
         for finding in due:
             if finding.remedy is Remedy.NONE:
                 self._due[finding] = math.inf  # said once
@@ -90,7 +93,9 @@ class Repair:
         log.error("Found a wrong allocation", err=finding.message)
         if finding.regarding is not None:
             try:
-                await Loopback(self._core).create("", "events", _event(finding, finding.regarding, self._core.clock.wall()))
+                await Loopback(self._core).create(
+                    "", "events", _event(finding, finding.regarding, self._core.clock.wall())
+                )
             except status.ApiError as error:
                 log.error("Failed to write an event", err=error, reason=finding.reason)
 
@@ -99,7 +104,11 @@ def _event(finding: Finding, regarding: Object, wall: float) -> Object:
     is_port = isinstance(finding.what, int)
     controller = "portallocator-repair-controller" if is_port else "ipallocator-repair-controller"
     name = f"{meta.name(regarding).replace(':', '-')}.{int(wall * 1e9):x}"
-    identity = {key: value for key, value in regarding["metadata"].items() if key in ("namespace", "name", "uid", "resourceVersion")}
+    identity = {
+        key: value
+        for key, value in regarding["metadata"].items()
+        if key in ("namespace", "name", "uid", "resourceVersion")
+    }
     return {
         "apiVersion": "v1",
         "kind": "Event",
@@ -108,7 +117,11 @@ def _event(finding: Finding, regarding: Object, wall: float) -> Object:
         "type": "Warning",
         "reason": finding.reason,
         "message": finding.message,
-        "action": "PortAllocation" if is_port else "ClusterIPAllocation" if regarding["kind"] == "Service" else "IPAddressAllocation",
+        "action": "PortAllocation"
+        if is_port
+        else "ClusterIPAllocation"
+        if regarding["kind"] == "Service"
+        else "IPAddressAllocation",
         "eventTime": timestamps.format_micro_time(wall),
         "reportingComponent": controller,
         "reportingInstance": f"{controller}-{socket.gethostname()}",

@@ -1,4 +1,6 @@
-"""The definitions of the kinds that a release brings: a row of `api.kinds` with its schema, its strategy and its store."""
+"""The definitions of the kinds that a release brings:
+a row of `api.kinds` with its schema, its strategy and its store.
+"""
 
 from collections.abc import Callable, Iterator
 
@@ -10,7 +12,9 @@ from kubette.kube_apiserver.kinds import lookup
 from kubette.kube_apiserver.storage.store import Store
 
 
-def definitions(table: KindTable, schemas: Schemas, store_of: Callable[[Kind], Store], disabled: frozenset[str]) -> Iterator[Definition]:
+def definitions(
+    table: KindTable, schemas: Schemas, store_of: Callable[[Kind], Store], disabled: frozenset[str]
+) -> Iterator[Definition]:
     """`disabled` are the group-versions and resources that --runtime-config switches off."""
     stores: dict[str, Store] = {}
     for kind in table.kinds:
@@ -21,4 +25,12 @@ def definitions(table: KindTable, schemas: Schemas, store_of: Callable[[Kind], S
             stores[stored.storage_prefix] = store_of(stored)
         schema = schemas.for_gvk(*kind.gvk)
         strategy = lookup.strategy_for(stored, kind, table.minor)
-        yield Definition(kind, stored, schema, strategy, stores.get(stored.storage_prefix), table.minor, deprecation.warning(kind, table.minor))
+        yield Definition(
+            kind,
+            stored,
+            schema,
+            strategy,
+            stores.get(stored.storage_prefix),
+            table.minor,
+            deprecation.warning(kind, table.minor),
+        )

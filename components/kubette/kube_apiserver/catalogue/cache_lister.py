@@ -52,7 +52,9 @@ class CacheLister:
         self._lists[group, resource, namespace] = (stamp, objects)
         return objects
 
-    async def change(self, group: str, resource: str, namespace: str, name: str, change: Callable[[Object], Awaitable[Object]]) -> None:
+    async def change(
+        self, group: str, resource: str, namespace: str, name: str, change: Callable[[Object], Awaitable[Object]]
+    ) -> None:
         """`admission.interfaces.Writer`. Raises NotFound."""
         store = await self._store(group, resource)
         if store is not None:

@@ -19,7 +19,10 @@ from kubette.kube_apiserver.storage.store import Store
 
 
 class Codec(Protocol):
-    """Between one version of a custom resource and a store whose objects are of any version. A webhook may be asked: all raise ApiError."""
+    """Between one version of a custom resource and a store whose objects are of any version.
+
+    A webhook may be asked: all raise ApiError.
+    """
 
     has_webhook: bool
 
@@ -40,8 +43,8 @@ class Codec(Protocol):
 class Definition:
     """One served group-version of one resource. Kinds that are only answered (reviews) have no store.
 
-    `stored` is the version in which strategy and admission see objects. A built-in kind lies in etcd in it. A custom one is validated in the version
-    of the request, so `stored` is `kind`, and `codec` stands before the store.
+    `stored` is the version in which strategy and admission see objects. A built-in kind lies in etcd in it. A custom
+    one is validated in the version of the request, so `stored` is `kind`, and `codec` stands before the store.
     """
 
     kind: Kind
@@ -81,7 +84,10 @@ class Definition:
         return zero_values.layout_of(self.schema, self.minor)
 
     def with_zero_values(self, obj: Object) -> Object:
-        """Return an object of this group-version with the unset fields that upstream writes. The argument is left alone."""
+        """Return an object of this group-version with the unset fields that upstream writes.
+
+        The argument is left alone.
+        """
         if self.kind.is_custom:
             return obj
         filled: Object = validation.copy(obj)
@@ -89,7 +95,10 @@ class Definition:
         return filled
 
     def encoded(self, found: Record) -> bytes:
-        """Return the record as JSON in this group-version. The bytes are made once, and shared by all lists and watchers."""
+        """Return the record as JSON in this group-version.
+
+        The bytes are made once, and shared by all lists and watchers.
+        """
         if self.kind.is_custom and self.is_stored_version:
             return found.data
         return found.view(self.kind.api_version, self._encode)
@@ -100,4 +109,6 @@ class Definition:
         if self.is_stored_version:
             return orjson.dumps(obj) if changed else found.data
         revision = obj["metadata"].get("resourceVersion", "0")
-        return record.with_revision(record.head_of(self.kind.api_version, self.kind.kind), record.encode(obj), int(revision))
+        return record.with_revision(
+            record.head_of(self.kind.api_version, self.kind.kind), record.encode(obj), int(revision)
+        )

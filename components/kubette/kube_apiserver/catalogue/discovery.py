@@ -1,4 +1,5 @@
-"""Pure: what a client asks first: /api, /apis, /apis/<group>/<version>, and all of it at once (aggregated discovery, KEP-3352).
+"""Pure: what a client asks first: /api, /apis, /apis/<group>/<version>, and all of it at once (aggregated discovery,
+KEP-3352).
 
 Documents are built and encoded once and carry an ETag. Each snapshot has its own.
 """
@@ -26,7 +27,10 @@ _HIGHEST_PRIORITY = GROUP_PRIORITY_MINIMUM[""]
 
 @dataclass(frozen=True, slots=True)
 class Document:
-    """An encoded answer. `etag` is quoted, fit for the header; empty for the unaggregated documents, which upstream sends without."""
+    """An encoded answer.
+
+    `etag` is quoted, fit for the header; empty for the unaggregated documents, which upstream sends without.
+    """
 
     body: bytes
     content_type: str
@@ -57,13 +61,23 @@ class Discovery:
                 add(kind.group, kind.version, CUSTOM_GROUP_PRIORITY, CUSTOM_VERSION_PRIORITY)
             else:
                 # The group of the APIServices has none itself, and comes first.
-                add(kind.group, kind.version, GROUP_PRIORITY_MINIMUM.get(kind.group, _HIGHEST_PRIORITY), version_priority(kind.group, kind.version))
+                add(
+                    kind.group,
+                    kind.version,
+                    GROUP_PRIORITY_MINIMUM.get(kind.group, _HIGHEST_PRIORITY),
+                    version_priority(kind.group, kind.version),
+                )
         for one in self._remote.values():
             add(one.group, one.version, one.group_priority, one.version_priority)
-        return {group: _by_priority(versions[group]) for group in sorted(versions, key=lambda group: (-priorities[group], group))}
+        return {
+            group: _by_priority(versions[group])
+            for group in sorted(versions, key=lambda group: (-priorities[group], group))
+        }
 
     def document(self, path: str, accept: str = "") -> Document | None:
-        """The response to a GET of `/api`, `/apis`, `/api/v1`, `/apis/<group>`, `/apis/<group>/<version>`; None if there is no such group or version."""
+        """The response to a GET of `/api`, `/apis`, `/api/v1`, `/apis/<group>`, `/apis/<group>/<version>`; None if
+        there is no such group or version.
+        """
         path = path.rstrip("/")
         aggregated = path in ("/api", "/apis") and wants_aggregated(accept)
         found = self._documents.get((path, aggregated))
@@ -79,7 +93,11 @@ class Discovery:
     def _plain(self, path: str) -> Object | None:
         if path == "/api":
             addresses = [{"clientCIDR": "0.0.0.0/0", "serverAddress": self._server_address}]
-            return {"kind": "APIVersions", "versions": list(self._kinds.versions("")), "serverAddressByClientCIDRs": addresses}
+            return {
+                "kind": "APIVersions",
+                "versions": list(self._kinds.versions("")),
+                "serverAddressByClientCIDRs": addresses,
+            }
         if path == "/apis":
             groups = [api_group(group, versions) for group, versions in self.groups.items() if group]
             return {"kind": "APIGroupList", "apiVersion": "v1", "groups": groups}
@@ -99,14 +117,21 @@ class Discovery:
         group_version = f"{group}/{version}" if group else version
         resources = [resource for kind in kinds for resource in api_resources(kind, self._kinds.subresources(kind))]
         head = {"kind": "APIResourceList", "groupVersion": group_version, "resources": resources}
-        return head if group == "" else {"kind": "APIResourceList", "apiVersion": "v1", "groupVersion": group_version, "resources": resources}
+        return (
+            head
+            if group == ""
+            else {"kind": "APIResourceList", "apiVersion": "v1", "groupVersion": group_version, "resources": resources}
+        )
 
     def _aggregated_version(self, group: str, version: str) -> Object:
         remote = self._remote.get((group, version))
         if remote is not None:
             known = {"resources": list(remote.resources)} if remote.resources else {}
             return {"version": version, **known, "freshness": "Current" if remote.is_current else "Stale"}
-        resources = [_aggregated_resource(kind, self._kinds.subresources(kind)) for kind in self._kinds.of_group_version(group, version)]
+        resources = [
+            _aggregated_resource(kind, self._kinds.subresources(kind))
+            for kind in self._kinds.of_group_version(group, version)
+        ]
         return {"version": version, "resources": resources, "freshness": "Current"}
 
     def _aggregated(self, path: str) -> Object:
@@ -127,7 +152,10 @@ def _by_priority(versions: dict[str, int]) -> list[str]:
 
 
 def wants_aggregated(accept: str) -> bool:
-    """Whether the first acceptable media type is the aggregated one. Types are taken in the client's order, as upstream does."""
+    """Whether the first acceptable media type is the aggregated one.
+
+    Types are taken in the client's order, as upstream does.
+    """
     for one in accept.split(","):
         media_type, *parameters = (part.strip() for part in one.split(";"))
         named = dict(part.partition("=")[::2] for part in parameters)
@@ -175,7 +203,11 @@ def api_resources(kind: Kind, subresources: Iterable[Subresource]) -> list[Objec
         main["storageVersionHash"] = storage_version_hash(kind)
     resources = [main]
     for subresource in subresources:
-        entry: Object = {"name": f"{kind.resource}/{subresource.name}", "singularName": "", "namespaced": kind.namespaced}
+        entry: Object = {
+            "name": f"{kind.resource}/{subresource.name}",
+            "singularName": "",
+            "namespaced": kind.namespaced,
+        }
         if subresource.version and (subresource.group, subresource.version) != (kind.group, kind.version):
             entry["group"] = subresource.group
             entry["version"] = subresource.version
@@ -202,7 +234,11 @@ def _aggregated_resource(kind: Kind, subresources: Iterable[Subresource]) -> Obj
     entries = [
         {
             "subresource": subresource.name,
-            "responseKind": {"group": subresource.group or group, "version": subresource.version or version, "kind": subresource.kind or kind.kind},
+            "responseKind": {
+                "group": subresource.group or group,
+                "version": subresource.version or version,
+                "kind": subresource.kind or kind.kind,
+            },
             "verbs": list(subresource.verbs),
         }
         for subresource in subresources

@@ -1,14 +1,55 @@
-"""Pure: the values that fields of upstream's API take, for `kubectl explain`. The definitions that we have (see `apimachinery.schema`) leave them out."""
+"""Pure: the values that fields of upstream's API take, for `kubectl explain`.
+
+The definitions that we have (see `apimachinery.schema`) leave them out.
+"""
 
 from collections.abc import Iterator
 
 _REAL_TIME = (*(f"SIGRTMIN+{number}" for number in range(1, 16)), *(f"SIGRTMAX-{number}" for number in range(1, 15)))
-_SIGNALS = "|".join(sorted((
-    *["SIGABRT", "SIGALRM", "SIGBUS", "SIGCHLD", "SIGCLD", "SIGCONT", "SIGFPE", "SIGHUP", "SIGILL", "SIGINT", "SIGIO", "SIGIOT", "SIGKILL", "SIGPIPE", "SIGPOLL", "SIGPROF", "SIGPWR"],
-    *["SIGQUIT", "SIGRTMAX", "SIGRTMIN", "SIGSEGV", "SIGSTKFLT", "SIGSTOP", "SIGSYS", "SIGTERM", "SIGTRAP", "SIGTSTP", "SIGTTIN", "SIGTTOU", "SIGURG", "SIGUSR1", "SIGUSR2"],
-    *["SIGVTALRM", "SIGWINCH", "SIGXCPU", "SIGXFSZ"],
-    *_REAL_TIME,
-)))  # fmt: skip
+_SIGNALS = "|".join(
+    sorted(
+        (
+            *[
+                "SIGABRT",
+                "SIGALRM",
+                "SIGBUS",
+                "SIGCHLD",
+                "SIGCLD",
+                "SIGCONT",
+                "SIGFPE",
+                "SIGHUP",
+                "SIGILL",
+                "SIGINT",
+                "SIGIO",
+                "SIGIOT",
+                "SIGKILL",
+                "SIGPIPE",
+                "SIGPOLL",
+                "SIGPROF",
+                "SIGPWR",
+            ],
+            *[
+                "SIGQUIT",
+                "SIGRTMAX",
+                "SIGRTMIN",
+                "SIGSEGV",
+                "SIGSTKFLT",
+                "SIGSTOP",
+                "SIGSYS",
+                "SIGTERM",
+                "SIGTRAP",
+                "SIGTSTP",
+                "SIGTTIN",
+                "SIGTTOU",
+                "SIGURG",
+                "SIGUSR1",
+                "SIGUSR2",
+            ],
+            *["SIGVTALRM", "SIGWINCH", "SIGXCPU", "SIGXFSZ"],
+            *_REAL_TIME,
+        )
+    )
+)
 
 # Package, types, field, values.
 _TABLE = (
@@ -24,7 +65,12 @@ _TABLE = (
         "certificates.v1",
         "CertificateSigningRequestSpec",
         "usages",
-        "any|cert sign|client auth|code signing|content commitment|crl sign|data encipherment|decipher only|digital signature|email protection|encipher only|ipsec end system|ipsec tunnel|ipsec user|key agreement|key encipherment|microsoft sgc|netscape sgc|ocsp signing|s/mime|server auth|signing|timestamping",
+        (
+            "any|cert sign|client auth|code signing|content commitment|crl sign|data encipherment|decipher "
+            "only|digital signature|email protection|encipher only|ipsec end system|ipsec tunnel|ipsec user|key "
+            "agreement|key encipherment|microsoft sgc|netscape sgc|ocsp signing|s/mime|server "
+            "auth|signing|timestamping"
+        ),
     ),
     (
         "core.v1",
@@ -36,7 +82,10 @@ _TABLE = (
         "core.v1",
         "PersistentVolumeClaimStatus",
         "allocatedResourceStatuses",
-        "ControllerResizeInProgress|ControllerResizeInfeasible|NodeResizeInProgress|NodeResizeInfeasible|NodeResizePending",
+        (
+            "ControllerResizeInProgress|ControllerResizeInfeasible|NodeResizeInProgress|NodeResizeInfeasible|"
+            "NodeResizePending"
+        ),
     ),
     ("core.v1", "AzureDiskVolumeSource", "cachingMode", "None|ReadOnly|ReadWrite"),
     ("core.v1", "PodSpec", "dnsPolicy", "ClusterFirst|ClusterFirstWithHostNet|Default|None"),
@@ -71,13 +120,19 @@ _TABLE = (
         "core.v1",
         "ScopedResourceSelectorRequirement",
         "scopeName",
-        "BestEffort|CrossNamespacePodAffinity|NotBestEffort|NotTerminating|PriorityClass|Terminating|VolumeAttributesClass",
+        (
+            "BestEffort|CrossNamespacePodAffinity|NotBestEffort|NotTerminating|PriorityClass|Terminating|"
+            "VolumeAttributesClass"
+        ),
     ),
     (
         "core.v1",
         "ResourceQuotaSpec",
         "scopes",
-        "BestEffort|CrossNamespacePodAffinity|NotBestEffort|NotTerminating|PriorityClass|Terminating|VolumeAttributesClass",
+        (
+            "BestEffort|CrossNamespacePodAffinity|NotBestEffort|NotTerminating|PriorityClass|Terminating|"
+            "VolumeAttributesClass"
+        ),
     ),
     ("core.v1", "ServiceSpec", "sessionAffinity", "ClientIP|None"),
     ("core.v1", "ModifyVolumeStatus", "status", "InProgress|Infeasible|Pending"),
@@ -86,7 +141,12 @@ _TABLE = (
     ("core.v1", "Container EphemeralContainer", "terminationMessagePolicy", "FallbackToLogsOnError|File"),
     ("core.v1", "ServiceSpec", "type", "ClusterIP|ExternalName|LoadBalancer|NodePort"),
     ("core.v1", "AppArmorProfile SeccompProfile", "type", "Localhost|RuntimeDefault|Unconfined"),
-    ("core.v1", "HostPathVolumeSource", "type", "|BlockDevice|CharDevice|Directory|DirectoryOrCreate|File|FileOrCreate|Socket"),
+    (
+        "core.v1",
+        "HostPathVolumeSource",
+        "type",
+        "|BlockDevice|CharDevice|Directory|DirectoryOrCreate|File|FileOrCreate|Socket",
+    ),
     ("core.v1", "PersistentVolumeClaimSpec PersistentVolumeSpec", "volumeMode", "Block|Filesystem"),
     ("core.v1", "TopologySpreadConstraint", "whenUnsatisfiable", "DoNotSchedule|ScheduleAnyway"),
     ("discovery.v1", "EndpointSlice", "addressType", "FQDN|IPv4|IPv6"),

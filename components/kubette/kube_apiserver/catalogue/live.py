@@ -1,7 +1,8 @@
 """The swap: which snapshot is the current one.
 
-A change builds the next snapshot and puts it in place without an await between. A request keeps the definition that it began with. So does a watch, but it
-ends once it has sent all it has if that definition was replaced: it would show objects by a schema that no longer holds.
+A change builds the next snapshot and puts it in place without an await between. A request keeps the definition that it
+began with. So does a watch, but it ends once it has sent all it has if that definition was replaced: it would show
+objects by a schema that no longer holds.
 """
 
 from collections.abc import Iterable
@@ -13,7 +14,10 @@ from kubette.kube_apiserver.catalogue.snapshot import Snapshot
 
 
 class Catalogue:
-    """Three sources. A group-version belongs to the first that has it: built in, an APIService, CustomResourceDefinitions."""
+    """Three sources.
+
+    A group-version belongs to the first that has it: built in, an APIService, CustomResourceDefinitions.
+    """
 
     def __init__(self, minor: int, schemas: Schemas, address: str, built_in: Iterable[Definition]) -> None:
         self._address = address

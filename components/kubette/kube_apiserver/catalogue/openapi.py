@@ -1,7 +1,8 @@
 """Pure: /openapi/v3 and /openapi/v2, made from upstream's own definitions and the table of kinds.
 
-kubectl reads them for `explain`, and to learn whether the server validates fields. Documents are built when first asked for, one group-version
-at a time, from the definitions file: keeping that in memory would cost more than the whole rest of the server's schemas.
+kubectl reads them for `explain`, and to learn whether the server validates fields. Documents are built when first asked
+for, one group-version at a time, from the definitions file: keeping that in memory would cost more than the whole rest
+of the server's schemas.
 """
 
 import gzip
@@ -49,24 +50,51 @@ _MEDIA_TYPES = ("application/json", "application/yaml")
 _PARAMETERS: dict[str, tuple[str, str]] = {
     "allowWatchBookmarks": ("boolean", "allowWatchBookmarks requests watch events with type BOOKMARK."),
     "continue": ("string", "The continue token of the previous page of a list."),
-    "dryRun": ("string", "When present, indicates that modifications should not be persisted. Valid values are: - All."),
-    "fieldManager": ("string", "fieldManager is a name associated with the actor or entity that is making these changes."),
-    "fieldSelector": ("string", "A selector to restrict the list of returned objects by their fields. Defaults to everything."),
+    "dryRun": (
+        "string",
+        "When present, indicates that modifications should not be persisted. Valid values are: - All.",
+    ),
+    "fieldManager": (
+        "string",
+        "fieldManager is a name associated with the actor or entity that is making these changes.",
+    ),
+    "fieldSelector": (
+        "string",
+        "A selector to restrict the list of returned objects by their fields. Defaults to everything.",
+    ),
     "fieldValidation": ("string", "What the server does with unknown or duplicate fields: Ignore, Warn or Strict."),
-    "force": ("boolean", 'Force is going to "force" Apply requests: to acquire conflicting fields owned by other people.'),
+    "force": (
+        "boolean",
+        'Force is going to "force" Apply requests: to acquire conflicting fields owned by other people.',
+    ),
     "gracePeriodSeconds": ("integer", "The duration in seconds before the object should be deleted."),
     "ignoreStoreReadErrorWithClusterBreakingPotential": (
         "boolean",
-        "Delete an object that cannot be read from the storage, without regard to finalizers and preconditions. This may break the cluster.",
+        (
+            "Delete an object that cannot be read from the storage, without regard to finalizers and preconditions. "
+            "This may break the cluster."
+        ),
     ),
-    "labelSelector": ("string", "A selector to restrict the list of returned objects by their labels. Defaults to everything."),
+    "labelSelector": (
+        "string",
+        "A selector to restrict the list of returned objects by their labels. Defaults to everything.",
+    ),
     "limit": ("integer", "limit is a maximum number of responses to return for a list call."),
     "orphanDependents": ("boolean", "Deprecated: please use the PropagationPolicy."),
     "pretty": ("string", "If 'true', then the output is pretty printed."),
-    "propagationPolicy": ("string", "Whether and how garbage collection will be performed: Orphan, Background or Foreground."),
-    "resourceVersion": ("string", "resourceVersion sets a constraint on what resource versions a request may be served from."),
+    "propagationPolicy": (
+        "string",
+        "Whether and how garbage collection will be performed: Orphan, Background or Foreground.",
+    ),
+    "resourceVersion": (
+        "string",
+        "resourceVersion sets a constraint on what resource versions a request may be served from.",
+    ),
     "resourceVersionMatch": ("string", "resourceVersionMatch determines how resourceVersion is applied to list calls."),
-    "sendInitialEvents": ("boolean", "Begin the watch with synthetic events of the current state, ended by a bookmark."),
+    "sendInitialEvents": (
+        "boolean",
+        "Begin the watch with synthetic events of the current state, ended by a bookmark.",
+    ),
     "timeoutSeconds": ("integer", "Timeout for the list/watch call."),
     "watch": ("boolean", "Watch for changes to the described resources and return them as a stream."),
 }
@@ -83,7 +111,13 @@ _LIST_PARAMETERS = (
     "watch",
 )
 _WRITE_PARAMETERS = ("dryRun", "fieldManager", "fieldValidation")
-_DELETE_PARAMETERS = ("dryRun", "gracePeriodSeconds", "ignoreStoreReadErrorWithClusterBreakingPotential", "orphanDependents", "propagationPolicy")
+_DELETE_PARAMETERS = (
+    "dryRun",
+    "gracePeriodSeconds",
+    "ignoreStoreReadErrorWithClusterBreakingPotential",
+    "orphanDependents",
+    "propagationPolicy",
+)
 
 
 @dataclass(frozen=True, slots=True)
@@ -111,7 +145,10 @@ class Operation:
 
 @dataclass(frozen=True, slots=True)
 class Published:
-    """What a custom kind adds to the documents. `schemas` gets the release's definitions and V2_SCHEMAS or V3_SCHEMAS; `stamp` changes when they do."""
+    """What a custom kind adds to the documents.
+
+    `schemas` gets the release's definitions and V2_SCHEMAS or V3_SCHEMAS; `stamp` changes when they do.
+    """
 
     stamp: str
     schemas: Callable[[Object, str], Object]
@@ -121,7 +158,11 @@ class OpenAPI:
     """The documents of one snapshot."""
 
     def __init__(
-        self, kinds: KindTable, release: str, custom: Mapping[GroupVersionKind, Published] | None = None, remote: Sequence[RemoteAPI] = ()
+        self,
+        kinds: KindTable,
+        release: str,
+        custom: Mapping[GroupVersionKind, Published] | None = None,
+        remote: Sequence[RemoteAPI] = (),
     ) -> None:
         self._kinds = kinds
         self._release = release
@@ -131,13 +172,17 @@ class OpenAPI:
 
     @cached_property
     def _hashes(self) -> dict[str, str]:
-        """By `api/v1`, `apis/apps/v1`, …; of documents that need not have been built: what they are made from decides what is in them."""
+        """By `api/v1`, `apis/apps/v1`, …; of documents that need not have been built: what they are made from decides
+        what is in them.
+        """
         sources = {path: [one.openapi_v3] for path, one in self._remote.items() if one.openapi_v3}
         for kind in self._kinds.kinds:
             stamp = self._custom[kind.gvk].stamp if kind.is_custom else ""
             source = f"{_FORMAT} {self._release} {kind.api_version} {kind.resource} {stamp}"
             sources.setdefault(_root(kind.group, kind.version)[1:], []).append(source.encode())
-        return {path: hashlib.sha512(b"".join(sorted(parts))).hexdigest().upper() for path, parts in sorted(sources.items())}
+        return {
+            path: hashlib.sha512(b"".join(sorted(parts))).hexdigest().upper() for path, parts in sorted(sources.items())
+        }
 
     def inherit(self, former: "OpenAPI") -> None:
         """Keep what was built for the snapshot before and still holds."""
@@ -145,7 +190,9 @@ class OpenAPI:
 
     def index(self) -> Document:
         """/openapi/v3."""
-        paths = {path: {"serverRelativeURL": f"/openapi/v3/{path}?hash={digest}"} for path, digest in self._hashes.items()}
+        paths = {
+            path: {"serverRelativeURL": f"/openapi/v3/{path}?hash={digest}"} for path, digest in self._hashes.items()
+        }
         return self._document("", lambda: orjson.dumps({"paths": paths}))
 
     def v3(self, group_version: str) -> Document | None:
@@ -153,19 +200,28 @@ class OpenAPI:
         if group_version not in self._hashes:
             return None
         remote = self._remote.get(group_version)
-        return self._document(self._hashes[group_version], lambda: remote.openapi_v3 if remote else orjson.dumps(self._build_v3(group_version)))
+        return self._document(
+            self._hashes[group_version],
+            lambda: remote.openapi_v3 if remote else orjson.dumps(self._build_v3(group_version)),
+        )
 
     def v2(self, accept: str = "") -> Document:
-        """/openapi/v2: everything in one document; as protocol buffers for a client that asks for them (kubectl does, and reads nothing else)."""
+        """/openapi/v2: everything in one document; as protocol buffers for a client that asks for them (kubectl does,
+        and reads nothing else).
+        """
         if openapi_protobuf.MEDIA_TYPE in accept:
-            return self._document("v2 protobuf", lambda: openapi_protobuf.document(self._build_v2()), openapi_protobuf.ANSWERED_TYPE)
+            return self._document(
+                "v2 protobuf", lambda: openapi_protobuf.document(self._build_v2()), openapi_protobuf.ANSWERED_TYPE
+            )
         return self._document("v2", lambda: orjson.dumps(self._build_v2()))
 
     def _document(self, name: str, build: Callable[[], bytes], content_type: str = "application/json") -> Document:
         found = self._documents.get(name)
         if found is None:
             body = build()
-            found = Document(body, gzip.compress(body, 5, mtime=0), f'"{hashlib.sha512(body).hexdigest().upper()}"', content_type)
+            found = Document(
+                body, gzip.compress(body, 5, mtime=0), f'"{hashlib.sha512(body).hexdigest().upper()}"', content_type
+            )
             self._documents[name] = found
         return found
 
@@ -177,8 +233,20 @@ class OpenAPI:
         paths, schemas = self._described(kinds, V3_SCHEMAS)
         if kinds[0].is_custom:
             return {"openapi": "3.0.0", "info": _CUSTOM_INFO, "paths": paths, "components": {"schemas": schemas}}
-        security = {"BearerToken": {"type": "apiKey", "description": "Bearer Token authentication", "name": "authorization", "in": "header"}}
-        return {"openapi": "3.0.0", "info": self._info(), "paths": paths, "components": {"schemas": schemas, "securitySchemes": security}}
+        security = {
+            "BearerToken": {
+                "type": "apiKey",
+                "description": "Bearer Token authentication",
+                "name": "authorization",
+                "in": "header",
+            }
+        }
+        return {
+            "openapi": "3.0.0",
+            "info": self._info(),
+            "paths": paths,
+            "components": {"schemas": schemas, "securitySchemes": security},
+        }
 
     def _build_v2(self) -> Object:
         paths, schemas = self._described(self._kinds.kinds, V2_SCHEMAS)
@@ -205,14 +273,21 @@ class OpenAPI:
         for operation in self._operations(kinds):
             entry = paths.setdefault(operation.path, {"parameters": _path_parameters(operation, v3=v3)})
             entry[operation.method] = (_v3_operation if v3 else _v2_operation)(operation, names, used)
-            if operation.kind.namespaced and not operation.namespaced:  # what all methods of a path take stands with the path
-                entry["parameters"] = sorted(entry["parameters"] + entry["get"].pop("parameters"), key=lambda one: one["name"])
-        return paths, custom | {name: _rewrite(definitions[name], prefix, name) for name in sorted(_closure(used, definitions))}
+            # what all methods of a path take stands with the path
+            if operation.kind.namespaced and not operation.namespaced:
+                entry["parameters"] = sorted(
+                    entry["parameters"] + entry["get"].pop("parameters"), key=lambda one: one["name"]
+                )
+        return paths, custom | {
+            name: _rewrite(definitions[name], prefix, name) for name in sorted(_closure(used, definitions))
+        }
 
     def _operations(self, kinds: Sequence[Kind]) -> Iterator[Operation]:
         for kind in kinds:
             root = _root(kind.group, kind.version)
-            collection = f"{root}/namespaces/{{namespace}}/{kind.resource}" if kind.namespaced else f"{root}/{kind.resource}"
+            collection = (
+                f"{root}/namespaces/{{namespace}}/{kind.resource}" if kind.namespaced else f"{root}/{kind.resource}"
+            )
             yield from _collection_operations(collection, kind)
             yield from _object_operations(f"{collection}/{{name}}", kind)
             for subresource in self._kinds.subresources(kind):
@@ -222,7 +297,11 @@ class OpenAPI:
 
 
 def _collection_operations(path: str, kind: Kind) -> Iterator[Operation]:
-    for verb, method, action in (("list", "get", "list"), ("create", "post", "post"), ("deletecollection", "delete", "deletecollection")):
+    for verb, method, action in (
+        ("list", "get", "list"),
+        ("create", "post", "post"),
+        ("deletecollection", "delete", "deletecollection"),
+    ):
         if verb in kind.verbs:
             yield Operation(path, method, action, kind, namespaced=kind.namespaced)
 
@@ -235,9 +314,17 @@ def _object_operations(path: str, kind: Kind) -> Iterator[Operation]:
 
 def _subresource_operations(path: str, kind: Kind, subresource: Subresource) -> Iterator[Operation]:
     connects = subresource.kind.endswith("Options")
-    for verb, method in (("get", "get"), ("update", "put"), ("patch", "patch"), ("create", "post"), ("delete", "delete")):
+    for verb, method in (
+        ("get", "get"),
+        ("update", "put"),
+        ("patch", "patch"),
+        ("create", "post"),
+        ("delete", "delete"),
+    ):
         if verb in subresource.verbs:
-            yield Operation(path, method, "connect" if connects else method, kind, subresource, kind.namespaced, named=True)
+            yield Operation(
+                path, method, "connect" if connects else method, kind, subresource, kind.namespaced, named=True
+            )
 
 
 def _root(group: str, version: str) -> str:
@@ -266,7 +353,11 @@ def _gvk(operation: Operation) -> Object:
     subresource = operation.subresource
     if subresource is not None and subresource.version:
         return {"group": subresource.group, "version": subresource.version, "kind": subresource.kind}
-    return {"group": kind.group, "version": kind.version, "kind": subresource.kind if subresource is not None and subresource.kind else kind.kind}
+    return {
+        "group": kind.group,
+        "version": kind.version,
+        "kind": subresource.kind if subresource is not None and subresource.kind else kind.kind,
+    }
 
 
 def _group_word(kind: Kind) -> str:
@@ -309,7 +400,11 @@ def _head(operation: Operation) -> Object:
         "deletecollection": "delete collection of",
         "connect": f"connect {operation.method.upper()} requests to {part.rstrip()}",
     }
-    return {"tags": [tag], "description": f"{doing[operation.action]} {kind.kind}", "operationId": _operation_id(operation)}
+    return {
+        "tags": [tag],
+        "description": f"{doing[operation.action]} {kind.kind}",
+        "operationId": _operation_id(operation),
+    }
 
 
 def _query_parameters(operation: Operation) -> tuple[str, ...]:
@@ -334,12 +429,23 @@ def _query_parameters(operation: Operation) -> tuple[str, ...]:
 def _path_parameters(operation: Operation, *, v3: bool) -> list[Object]:
     out: list[Object] = []
     if operation.named:
-        out.append({"name": "name", "in": "path", "description": f"name of the {operation.kind.kind}", "required": True})
+        out.append(
+            {"name": "name", "in": "path", "description": f"name of the {operation.kind.kind}", "required": True}
+        )
     if operation.namespaced:
-        out.append({"name": "namespace", "in": "path", "description": "object name and auth scope, such as for teams and projects", "required": True})
+        out.append(
+            {
+                "name": "namespace",
+                "in": "path",
+                "description": "object name and auth scope, such as for teams and projects",
+                "required": True,
+            }
+        )
     out.append({"name": "pretty", "in": "query", "description": _PARAMETERS["pretty"][1]})
     for parameter in out:
-        parameter.update({"schema": {"type": "string", "uniqueItems": True}} if v3 else {"type": "string", "uniqueItems": True})
+        parameter.update(
+            {"schema": {"type": "string", "uniqueItems": True}} if v3 else {"type": "string", "uniqueItems": True}
+        )
     return out
 
 
@@ -356,7 +462,9 @@ def _answer_name(operation: Operation, names: Names) -> str:
     gvk = _gvk(operation)
     if operation.action == "deletecollection" or (operation.action == "delete" and operation.kind.group_kind != "Pod"):
         return _STATUS
-    return names.get((gvk["group"], gvk["version"], operation.kind.list_kind if operation.action == "list" else gvk["kind"]), "")
+    return names.get(
+        (gvk["group"], gvk["version"], operation.kind.list_kind if operation.action == "list" else gvk["kind"]), ""
+    )
 
 
 def _body_name(operation: Operation, names: Names) -> str:
@@ -376,7 +484,12 @@ def _body_name(operation: Operation, names: Names) -> str:
 def _codes(operation: Operation) -> tuple[str, ...]:
     if operation.kind.is_custom and operation.action == "patch":
         return ("200",)
-    return {"post": ("200", "201", "202"), "put": ("200", "201"), "patch": ("200", "201"), "delete": ("200", "202")}.get(operation.action, ("200",))
+    return {
+        "post": ("200", "201", "202"),
+        "put": ("200", "201"),
+        "patch": ("200", "201"),
+        "delete": ("200", "202"),
+    }.get(operation.action, ("200",))
 
 
 _REASONS = {"200": "OK", "201": "Created", "202": "Accepted", "401": "Unauthorized"}
@@ -392,15 +505,23 @@ def _v3_operation(operation: Operation, names: Names, used: set[str]) -> Object:
     used.update(name for name in (body, answer) if name)
     if body:
         content = {media_type: {"schema": {"$ref": V3_SCHEMAS + body}} for media_type in _consumed(operation)}
-        out["requestBody"] = {"content": content, **({} if operation.action.startswith("delete") else {"required": True})}
+        out["requestBody"] = {
+            "content": content,
+            **({} if operation.action.startswith("delete") else {"required": True}),
+        }
     answer_schema: Object = {"$ref": V3_SCHEMAS + answer} if answer else {"type": "string"}
     responses: Object = {}
     for code in _codes(operation):
-        responses[code] = {"description": _REASONS[code], "content": {media_type: {"schema": answer_schema} for media_type in _MEDIA_TYPES}}
+        responses[code] = {
+            "description": _REASONS[code],
+            "content": {media_type: {"schema": answer_schema} for media_type in _MEDIA_TYPES},
+        }
     responses["401"] = {"description": _REASONS["401"]}
     out["responses"] = responses
     out["x-kubernetes-action"] = operation.action
-    out["x-kubernetes-group-version-kind"] = operation.kind.gvk._asdict() if operation.kind.is_custom else _gvk(operation)
+    out["x-kubernetes-group-version-kind"] = (
+        operation.kind.gvk._asdict() if operation.kind.is_custom else _gvk(operation)
+    )
     return out
 
 
@@ -412,18 +533,22 @@ def _v2_operation(operation: Operation, names: Names, used: set[str]) -> Object:
     parameters = _parameters(operation, v3=False)
     if body:
         required = not operation.action.startswith("delete")
-        parameters.insert(0, {"name": "body", "in": "body", "required": required, "schema": {"$ref": V2_SCHEMAS + body}})
+        parameters.insert(
+            0, {"name": "body", "in": "body", "required": required, "schema": {"$ref": V2_SCHEMAS + body}}
+        )
     out["consumes"] = _consumed(operation)
     out["produces"] = list(_MEDIA_TYPES)
     out["schemes"] = ["https"]
     if parameters:
         out["parameters"] = parameters
     answer_schema: Object = {"$ref": V2_SCHEMAS + answer} if answer else {"type": "string"}
-    out["responses"] = {code: {"description": _REASONS[code], "schema": answer_schema} for code in _codes(operation)} | {
-        "401": {"description": _REASONS["401"]}
-    }
+    out["responses"] = {
+        code: {"description": _REASONS[code], "schema": answer_schema} for code in _codes(operation)
+    } | {"401": {"description": _REASONS["401"]}}
     out["x-kubernetes-action"] = operation.action
-    out["x-kubernetes-group-version-kind"] = operation.kind.gvk._asdict() if operation.kind.is_custom else _gvk(operation)
+    out["x-kubernetes-group-version-kind"] = (
+        operation.kind.gvk._asdict() if operation.kind.is_custom else _gvk(operation)
+    )
     return out
 
 
@@ -466,7 +591,9 @@ _SPECIAL: dict[str, dict[str, Object]] = {
 
 
 def _rewrite(raw: Any, prefix: str, name: str = "") -> Any:
-    """A definition of the package in upstream's form: plain types instead of `[type, null]`, references of this document."""
+    """A definition of the package in upstream's form: plain types instead of `[type, null]`, references of this
+    document.
+    """
     special = _SPECIAL[prefix].get(name)
     if special is not None:
         return {**special, "description": raw.get("description", "")} if raw.get("description") else special
@@ -474,7 +601,9 @@ def _rewrite(raw: Any, prefix: str, name: str = "") -> Any:
     for key, value in raw.items():
         match key:
             case "type":
-                out["type"] = next((one for one in value if one != "null"), "object") if isinstance(value, list) else value
+                out["type"] = (
+                    next((one for one in value if one != "null"), "object") if isinstance(value, list) else value
+                )
             case "$ref":
                 out["$ref"] = prefix + value.removeprefix(_DEFS)
             case "properties":

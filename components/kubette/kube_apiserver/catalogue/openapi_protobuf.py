@@ -1,7 +1,9 @@
-"""Pure: the document of /openapi/v2 as protocol buffers, the form in which kubectl asks for it (`application/com.github.proto-openapi.spec.v2@v1.0+protobuf`).
+"""Pure: the document of /openapi/v2 as protocol buffers, the form in which kubectl asks for it
+(`application/com.github.proto-openapi.spec.v2@v1.0+protobuf`).
 
-The messages are gnostic's `openapi.v2.Document` and those within it. Each is a table here, from the JSON key to the field's number and its encoder; what
-a vendor adds (`x-…`) travels as YAML text, and JSON is YAML. Keys that the tables do not name do not exist in that format.
+The messages are gnostic's `openapi.v2.Document` and those within it. Each is a table here, from the JSON key to the
+field's number and its encoder; what a vendor adds (`x-…`) travels as YAML text, and JSON is YAML. Keys that the tables
+do not name do not exist in that format.
 """
 
 import struct
@@ -15,7 +17,8 @@ Encoder = Callable[[Any], bytes]
 Fields = Mapping[str, tuple[int, Callable[[int, Any], bytes]]]
 
 MEDIA_TYPE = "application/com.github.proto-openapi.spec.v2@v1.0+protobuf"
-ANSWERED_TYPE = "application/com.github.proto-openapi.spec.v2.v1.0+protobuf"  # what kube-openapi says of it: RFC 7231 has no @ in a subtype
+# what kube-openapi says of it: RFC 7231 has no @ in a subtype
+ANSWERED_TYPE = "application/com.github.proto-openapi.spec.v2.v1.0+protobuf"
 METHODS = ("get", "put", "post", "delete", "options", "head", "patch")
 
 
@@ -211,7 +214,14 @@ _PATH_ITEM: Fields = {
 }
 _DOCUMENT: Fields = {
     "swagger": (1, _string),
-    "info": (2, _one(lambda value: _message(value, {"title": (1, _string), "version": (2, _string), "description": (3, _string)}, 7))),
+    "info": (
+        2,
+        _one(
+            lambda value: _message(
+                value, {"title": (1, _string), "version": (2, _string), "description": (3, _string)}, 7
+            )
+        ),
+    ),
     "host": (3, _string),
     "basePath": (4, _string),
     "schemes": (5, _strings),

@@ -1,4 +1,7 @@
-"""The catalogue at one moment. It never changes; routing, discovery and OpenAPI are derived from it. Lookups are dict reads."""
+"""The catalogue at one moment.
+
+It never changes; routing, discovery and OpenAPI are derived from it. Lookups are dict reads.
+"""
 
 from collections.abc import Iterator, Sequence
 
@@ -14,7 +17,14 @@ from kubette.kube_apiserver.storage.store import Store
 class Snapshot:
     """Every served resource, by group, version and name. `schemas` are those of the release."""
 
-    def __init__(self, minor: int, schemas: Schemas, address: str, definitions: Sequence[Definition], remote: Sequence[RemoteAPI] = ()) -> None:
+    def __init__(
+        self,
+        minor: int,
+        schemas: Schemas,
+        address: str,
+        definitions: Sequence[Definition],
+        remote: Sequence[RemoteAPI] = (),
+    ) -> None:
         self.schemas = schemas
         self.table = KindTable(minor, (one.kind for one in definitions))
         self.discovery = Discovery(self.table, address, remote)

@@ -1,4 +1,6 @@
-"""Pure: what a schema makes of an object that comes in, from a client or from etcd: unknown fields go, metadata is typed, defaults are filled in."""
+"""Pure: what a schema makes of an object that comes in, from a client or from etcd: unknown fields go, metadata is
+typed, defaults are filled in.
+"""
 
 from typing import Any
 
@@ -22,7 +24,10 @@ class Pruning:
         self.resources: list[tuple[Object, str]] = []
 
     def value(self, value: Any, node: Node, path: str, keeps: bool = False) -> Any:
-        """The value, changed in place if it is a list or a map. `keeps`: a list that preserves unknown fields does so for its items."""
+        """The value, changed in place if it is a list or a map.
+
+        `keeps`: a list that preserves unknown fields does so for its items.
+        """
         form = type(value)
         if form is dict:
             if EMBEDDED in node:
@@ -60,7 +65,10 @@ class Pruning:
 
 
 def fill_defaults(value: Any, node: Node) -> Any:
-    """The value with its defaults, changed in place if it is a list or a map. A null that may not be one counts as absent."""
+    """The value with its defaults, changed in place if it is a list or a map.
+
+    A null that may not be one counts as absent.
+    """
     if value is None and "nullable" not in node:
         value = validation.copy(node.get("default"))
     if type(value) is dict:
@@ -82,11 +90,15 @@ def type_metadata(resource: Object, object_meta: Schema, path: str) -> list[str]
     if resource["metadata"] is None:
         resource["metadata"] = {}
     if not isinstance(resource["metadata"], dict):
-        raise validation.DecodeError(f"json: cannot unmarshal {go_values.kind(resource['metadata'])} into Go value of type v1.ObjectMeta")
+        raise validation.DecodeError(
+            f"json: cannot unmarshal {go_values.kind(resource['metadata'])} into Go value of type v1.ObjectMeta"
+        )
     return [child(path, f"metadata.{name}") for name in validation.conform(resource["metadata"], object_meta)]
 
 
-def type_embedded(resource: Object, object_meta: Schema, path: str, unknown: list[str]) -> field_errors.FieldError | None:
+def type_embedded(
+    resource: Object, object_meta: Schema, path: str, unknown: list[str]
+) -> field_errors.FieldError | None:
     """The first of its three fields that is of another type than in every resource."""
     for name in ("apiVersion", "kind"):
         if not isinstance(resource.get(name, ""), str):
@@ -99,7 +111,10 @@ def type_embedded(resource: Object, object_meta: Schema, path: str, unknown: lis
 
 
 class Decoder:
-    """Of one version. `prunes` is false for a definition with `spec.preserveUnknownFields`, which only an old cluster's etcd can hold."""
+    """Of one version.
+
+    `prunes` is false for a definition with `spec.preserveUnknownFields`, which only an old cluster's etcd can hold.
+    """
 
     def __init__(self, schema: Node, object_meta: Schema, prunes: bool = True) -> None:
         self._schema = schema
@@ -108,7 +123,10 @@ class Decoder:
         self._has_defaults = any("default" in node for node in keywords.every(schema))
 
     def conform(self, obj: Object, keeps_nulls: bool = False) -> list[str]:
-        """An object of a client. Returns the paths of unknown fields; raises DecodeError. A null that was applied is kept, to be refused."""
+        """An object of a client.
+
+        Returns the paths of unknown fields; raises DecodeError. A null that was applied is kept, to be refused.
+        """
         unknown = type_metadata(obj, self._object_meta, "")
         pruning = self._pruned(obj, keeps_nulls)
         unknown += sorted(pruning.unknown)
@@ -119,7 +137,10 @@ class Decoder:
         return unknown[: validation.UNKNOWN_FIELDS_MAX]
 
     def prune(self, obj: Object) -> None:
-        """An object of etcd or of a conversion. It may be older than the schema, and must stay readable: what cannot be typed goes."""
+        """An object of etcd or of a conversion.
+
+        It may be older than the schema, and must stay readable: what cannot be typed goes.
+        """
         for resource, _ in self._pruned(obj).resources:
             while error := type_embedded(resource, self._object_meta, "", []):
                 del resource[error.field]

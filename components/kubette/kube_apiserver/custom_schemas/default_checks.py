@@ -1,4 +1,6 @@
-"""Pure: whether the defaults of a structural schema would pass as values: nothing in them to prune, nothing that the schema or its rules refuse."""
+"""Pure: whether the defaults of a structural schema would pass as values: nothing in them to prune, nothing that the
+schema or its rules refuse.
+"""
 
 from collections.abc import Iterator
 from functools import cache

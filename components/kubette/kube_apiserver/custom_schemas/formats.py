@@ -19,14 +19,17 @@ def _like(pattern: str) -> Check:
 
 
 def _uuid(version: str = "[0-9a-f]", variant: str = "[0-9a-f]") -> Check:
-    return _like("(?i)h{8}-?h{4}-?Vh{3}-?Wh{3}-?h{12}".replace("h", "[0-9a-f]").replace("V", version).replace("W", variant))
+    return _like(
+        "(?i)h{8}-?h{4}-?Vh{3}-?Wh{3}-?h{12}".replace("h", "[0-9a-f]").replace("V", version).replace("W", variant)
+    )
 
 
 def _date(text: str) -> bool:
     if not _like(r"\d{4}-\d\d-\d\d")(text):
         return False
     try:
-        datetime.date(2000 + int(text[:4]) % 400, int(text[5:7]), int(text[8:]))  # Python has no year 0; the calendar repeats itself
+        # Python has no year 0; the calendar repeats itself
+        datetime.date(2000 + int(text[:4]) % 400, int(text[5:7]), int(text[8:]))
     except ValueError:
         return False
     return True
@@ -63,13 +66,17 @@ def _cidr(text: str) -> bool:
 
 def _mac(text: str) -> bool:
     return any(
-        len(groups := text.split(separator)) * digits in (12, 16, 40) and all(map(_like(f"[0-9a-fA-F]{{{digits}}}"), groups))
+        len(groups := text.split(separator)) * digits in (12, 16, 40)
+        and all(map(_like(f"[0-9a-fA-F]{{{digits}}}"), groups))
         for separator, digits in ((":", 2), ("-", 2), (".", 4))
     )
 
 
 def _hostname(text: str) -> bool:
-    """Letters of every script count, and symbols as digits do. A name without dots may have one hyphen, as its second character."""
+    """Letters of every script count, and symbols as digits do.
+
+    A name without dots may have one hyphen, as its second character.
+    """
     if len(text.encode()) > 255 or any(len(label.encode()) > 63 for label in text.split(".")):
         return False
     plain = "".join({"L": "a", "S": "0"}.get(unicodedata.category(char)[0], char) for char in text)
@@ -97,7 +104,10 @@ def _uri(text: str) -> bool:
 
 def _isbn10(text: str) -> bool:
     digits = re.sub(r"[\s-]", "", text)
-    return _like(r"\d{9}[\dX]")(digits) and sum(place * "0123456789X".index(one) for place, one in enumerate(digits, 1)) % 11 == 0
+    return (
+        _like(r"\d{9}[\dX]")(digits)
+        and sum(place * "0123456789X".index(one) for place, one in enumerate(digits, 1)) % 11 == 0
+    )
 
 
 def _isbn13(text: str) -> bool:
@@ -110,7 +120,8 @@ def _credit_card(text: str) -> bool:
     beginnings = {13: "4", 14: "30[0-5]|3[68]", 15: "3[47]|2131|1800", 16: "4|5[1-5]|6011|65|35"}.get(len(digits))
     if beginnings is None or not re.match(beginnings, digits):
         return False
-    return (sum(map(int, digits[::-2])) + sum(sum(divmod(2 * int(one), 10)) for one in digits[-2::-2])) % 10 == 0  # Luhn's sum
+    # Luhn's sum
+    return (sum(map(int, digits[::-2])) + sum(sum(divmod(2 * int(one), 10)) for one in digits[-2::-2])) % 10 == 0
 
 
 _CHECKS: dict[str, Check] = {

@@ -1,4 +1,7 @@
-"""Pure: the words of a definition's schema, and the ways through one. A schema is the plain dict of `openAPIV3Schema`."""
+"""Pure: the words of a definition's schema, and the ways through one.
+
+A schema is the plain dict of `openAPIV3Schema`.
+"""
 
 from collections.abc import Iterable, Iterator
 from typing import Any

@@ -1,4 +1,6 @@
-"""Pure: what Kubernetes' own marks in a schema ask of a value: items of sets and keyed lists are unique, embedded resources have a kind and sound metadata."""
+"""Pure: what Kubernetes' own marks in a schema ask of a value: items of sets and keyed lists are unique, embedded
+resources have a kind and sound metadata.
+"""
 
 from collections import Counter
 from collections.abc import Iterator
@@ -16,7 +18,9 @@ def _marked(value: Any, node: Node, path: str, mark: str) -> Iterator[tuple[Any,
     if isinstance(value, dict):
         for name, item in value.items():
             if isinstance(item, dict | list) and (below := keywords.member(node, name)) is not None:
-                yield from _marked(item, below, child(path, name) if "properties" in node else field_errors.key(path, name), mark)
+                yield from _marked(
+                    item, below, child(path, name) if "properties" in node else field_errors.key(path, name), mark
+                )
     elif isinstance(value, list) and (below := keywords.single(node, "items")) is not None:
         for index, item in enumerate(value):
             yield from _marked(item, below, child(path, index), mark)
@@ -30,7 +34,9 @@ def duplicates(obj: dict[str, Any], schema: Node) -> Iterator[FieldError]:
         if node[LIST_TYPE] == "map":
             odd = next((index for index, item in enumerate(items) if not isinstance(item, dict | None)), None)
             if odd is not None:
-                yield field_errors.invalid(child(path, odd), items[odd], "must be an object for an array of list-type map")
+                yield field_errors.invalid(
+                    child(path, odd), items[odd], "must be an object for an array of list-type map"
+                )
                 continue
             items = [keywords.item_key(item, node) for item in items]
         seen: Counter[bytes] = Counter()
@@ -54,7 +60,9 @@ def resource(obj: dict[str, Any], path: str) -> Iterator[FieldError]:
         elif not obj[name]:
             yield field_errors.invalid(child(path, name), "", "must not be empty")
     if obj.get("apiVersion", "").count("/") > 1:
-        yield field_errors.invalid(child(path, "apiVersion"), obj["apiVersion"], f"unexpected GroupVersion string: {obj['apiVersion']}")
+        yield field_errors.invalid(
+            child(path, "apiVersion"), obj["apiVersion"], f"unexpected GroupVersion string: {obj['apiVersion']}"
+        )
     yield from kind_name(obj.get("kind", ""), child(path, "kind"))
     if metadata := obj.get("metadata"):
         named = {"metadata": {"name": "template", **metadata}}  # a template needs no name

@@ -21,7 +21,9 @@ def _schema(node: Node, object_meta: Schema, keeps: bool) -> Schema:
         return _SCALARS[form]
     if form == "array":
         items = _schema(keywords.single(node, "items") or {}, object_meta, keeps)
-        return Schema("array", items=items, list_type=node.get(LIST_TYPE, "atomic"), list_map_keys=tuple(node.get(LIST_KEYS, ())))
+        return Schema(
+            "array", items=items, list_type=node.get(LIST_TYPE, "atomic"), list_map_keys=tuple(node.get(LIST_KEYS, ()))
+        )
     if form != "object":
         return _DEDUCED
     fields = node.get("properties", {})

@@ -32,7 +32,10 @@ def read(obj: Object, path: str, wanted: type) -> Any:
 
 
 def _mismatch(path: str, value: Any, wanted: str) -> AccessError:
-    return AccessError(f"{path} accessor error: {go_values.text(value)} is of the type {go_values.TYPES[type(value)]}, expected {wanted}")
+    return AccessError(
+        f"{path} accessor error: {go_values.text(value)} is of the type {go_values.TYPES[type(value)]}, "
+        f"expected {wanted}"
+    )
 
 
 class ScalePaths(NamedTuple):

@@ -1,18 +1,30 @@
-"""Pure: all that is asked of a schema when its definition is written: keywords that may be used, and used together, structure, defaults, rules."""
+"""Pure: all that is asked of a schema when its definition is written: keywords that may be used, and used together,
+structure, defaults, rules.
+"""
 
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
 from kubette.apimachinery.field_errors import FieldError, forbidden, invalid, not_supported, required
 from kubette.kube_apiserver.custom_schemas import default_checks, internal_form, keywords, structure
-from kubette.kube_apiserver.custom_schemas.keywords import EMBEDDED, LIST_KEYS, LIST_TYPE, MAP_TYPE, META_FIELDS, PRESERVE, RULES, Node
+from kubette.kube_apiserver.custom_schemas.keywords import (
+    EMBEDDED,
+    LIST_KEYS,
+    LIST_TYPE,
+    MAP_TYPE,
+    META_FIELDS,
+    PRESERVE,
+    RULES,
+    Node,
+)
 
 _TYPES = ("array", "boolean", "integer", "number", "object", "string")
 _UNSUPPORTED = ("id", "additionalItems", "patternProperties", "definitions", "dependencies", "$ref")
 # With these alone at the root, a status can be validated without the rest of its object.
 _BESIDE_STATUS = (
-    "Description Type Format Title Maximum ExclusiveMaximum Minimum ExclusiveMinimum MaxLength MinLength Pattern MaxItems MinItems UniqueItems "
-    "MultipleOf Required Items Properties ExternalDocs Example XPreserveUnknownFields XValidations"
+    "Description Type Format Title Maximum ExclusiveMaximum Minimum ExclusiveMinimum MaxLength MinLength Pattern "
+    "MaxItems MinItems UniqueItems MultipleOf Required Items Properties ExternalDocs Example "
+    "XPreserveUnknownFields XValidations"
 )
 
 
@@ -43,7 +55,9 @@ def _root_with_status(schema: Node, path: str) -> list[FieldError]:
         why = 'only "object" is allowed as the type at the root of the schema if the status subresource is enabled'
         return [invalid(f"{path}.type", schema["type"], why)]
     if set(map(internal_form.field_name, schema)).difference(_BESIDE_STATUS.split()):
-        why = f"only [{_BESIDE_STATUS}] fields are allowed at the root of the schema if the status subresource is enabled"
+        why = (
+            f"only [{_BESIDE_STATUS}] fields are allowed at the root of the schema if the status subresource is enabled"
+        )
         return [invalid(path, internal_form.schema(schema), why)]
     return []
 
@@ -54,7 +68,10 @@ def _node(node: Node, path: str, place: _Place) -> Iterator[FieldError]:
         yield from _node(below, where, inner)
     if node.get(PRESERVE) is False:
         yield invalid(f"{path}.{PRESERVE}", False, "must be true or undefined")
-    for mark, form, choices in ((MAP_TYPE, "object", ("atomic", "granular")), (LIST_TYPE, "array", ("atomic", "set", "map"))):
+    for mark, form, choices in (
+        (MAP_TYPE, "object", ("atomic", "granular")),
+        (LIST_TYPE, "array", ("atomic", "set", "map")),
+    ):
         if mark in node:
             if node.get("type") != form:
                 yield structure.wrong_type(node, path, f"must be {form} if {mark} is specified")
@@ -79,7 +96,9 @@ def _keywords(node: Node, path: str, place: _Place) -> Iterator[FieldError]:
     if place.is_in_metadata and EMBEDDED in node:
         yield forbidden(f"{path}.{EMBEDDED}", "must not be used inside of resource meta")
     if "uniqueItems" in node:
-        yield forbidden(f"{path}.uniqueItems", "uniqueItems cannot be set to true since the runtime complexity becomes quadratic")
+        yield forbidden(
+            f"{path}.uniqueItems", "uniqueItems cannot be set to true since the runtime complexity becomes quadratic"
+        )
     if "properties" in node and node.get("additionalProperties", True) is not True:
         yield forbidden(f"{path}.additionalProperties", "additionalProperties and properties are mutual exclusive")
 
@@ -107,7 +126,11 @@ def _list(node: Node, path: str) -> Iterator[FieldError]:
     if form == "set" and node.get("type") == "array":
         for of_item, mark, unmarked in (("array", LIST_TYPE, "atomic"), ("object", MAP_TYPE, "granular")):
             if items.get("type") == of_item and items.get(mark, unmarked) != "atomic":
-                yield invalid(f"{path}.items.{mark}", items.get(LIST_TYPE), f"must be atomic as item of a list with {LIST_TYPE}=set")
+                yield invalid(
+                    f"{path}.items.{mark}",
+                    items.get(LIST_TYPE),
+                    f"must be atomic as item of a list with {LIST_TYPE}=set",
+                )
     if form == "map":
         yield from _keyed_list(node, path)
     elif LIST_KEYS in node:
@@ -134,15 +157,25 @@ def _keyed_list(node: Node, path: str) -> Iterator[FieldError]:
     if items is None:
         yield required(f"{path}.items", f"must have a schema if {LIST_TYPE} is map")
     elif isinstance(items, list):
-        yield invalid(f"{path}.items", internal_form.schema(node)["Items"], f"must only have a single schema if {LIST_TYPE} is map")
+        yield invalid(
+            f"{path}.items",
+            internal_form.schema(node)["Items"],
+            f"must only have a single schema if {LIST_TYPE} is map",
+        )
     elif items.get("type") != "object":
-        yield invalid(f"{path}.items.type", items.get("type", ""), f"must be object if parent array's {LIST_TYPE} is map")
+        yield invalid(
+            f"{path}.items.type", items.get("type", ""), f"must be object if parent array's {LIST_TYPE} is map"
+        )
     else:
         for index, name in enumerate(keys):
             key = items.get("properties", {}).get(name)
             if key is None:
                 yield invalid(f"{path}.{LIST_KEYS}", keys, "entries must all be names of item properties")
             elif key.get("type") in ("array", "object"):
-                yield invalid(f"{path}.items.properties[{name}].type", "object", f"must be a scalar type if parent array's {LIST_TYPE} is map")
+                yield invalid(
+                    f"{path}.items.properties[{name}].type",
+                    "object",
+                    f"must be a scalar type if parent array's {LIST_TYPE} is map",
+                )
             if name in keys[:index]:
                 yield invalid(f"{path}.{LIST_KEYS}", keys, "must not contain duplicate entries")

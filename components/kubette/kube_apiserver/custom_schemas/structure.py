@@ -1,4 +1,6 @@
-"""Pure: whether a schema is structural (KEP-2335): every value has one type, found without looking into `anyOf` and its like, which only restrict values."""
+"""Pure: whether a schema is structural (KEP-2335): every value has one type, found without looking into `anyOf` and its
+like, which only restrict values.
+"""
 
 from collections.abc import Iterator
 
@@ -48,7 +50,11 @@ def _node(node: Node, path: str, place: str) -> Iterator[FieldError]:
     if node.get("type") == "array" and keywords.single(node, "items") is None:
         yield required(f"{path}.items", "must be specified")
     if INT_OR_STRING in node:
-        yield from (invalid(f"{path}.{mark}", True, f"must be false if {INT_OR_STRING} is true") for mark in (PRESERVE, EMBEDDED) if mark in node)
+        yield from (
+            invalid(f"{path}.{mark}", True, f"must be false if {INT_OR_STRING} is true")
+            for mark in (PRESERVE, EMBEDDED)
+            if mark in node
+        )
     if EMBEDDED in node:
         yield from _embedded(node, path)
     elif "type" not in node and INT_OR_STRING not in node and PRESERVE not in node:

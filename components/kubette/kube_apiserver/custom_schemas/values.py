@@ -1,7 +1,7 @@
 """Pure: a value measured by the keywords of OpenAPI, in the order and words of kube-openapi's validator.
 
-Ratcheting (KEP-4008): what an update leaves as it was is not measured, so a schema may become stricter than the objects are. The old value of a field is
-found by its name, that of a list's item by its keys; items of other lists have none.
+Ratcheting (KEP-4008): what an update leaves as it was is not measured, so a schema may become stricter than the objects
+are. The old value of a field is found by its name, that of a list's item by its keys; items of other lists have none.
 """
 
 import math
@@ -14,7 +14,15 @@ from kubette.kube_apiserver.custom_schemas.keywords import INT_OR_STRING, LIST_T
 
 ABSENT: Any = object()
 
-_TYPES = {str: "string", bool: "boolean", int: "integer", float: "number", list: "array", dict: "object", type(None): "null"}
+_TYPES = {
+    str: "string",
+    bool: "boolean",
+    int: "integer",
+    float: "number",
+    list: "array",
+    dict: "object",
+    type(None): "null",
+}
 _COMBINING = frozenset({*keywords.JUNCTORS, "not"})
 
 
@@ -68,7 +76,11 @@ class _Walk:
         self.errors.append(field_errors.invalid(self._field(""), "", text))
 
     def _wrong_type(self, path: str, wanted: str, found: str) -> None:
-        self.errors.append(WrongType("Invalid value", self._field(path), found, f"{path} in body must be of type {wanted}: {show(found)}"))
+        self.errors.append(
+            WrongType(
+                "Invalid value", self._field(path), found, f"{path} in body must be of type {wanted}: {show(found)}"
+            )
+        )
 
     def check(self, value: Any, node: Node, path: str, old: Any = ABSENT) -> None:
         if _is_unchanged(value, old):
@@ -85,7 +97,10 @@ class _Walk:
             self._number(value, node, path)
         elif form == "array":
             self._array(value, node, path, old)
-        if "enum" in node and (value is None or not any(value == one and (type(one) is bool) == (form == "boolean") for one in node["enum"])):
+        if "enum" in node and (
+            value is None
+            or not any(value == one and (type(one) is bool) == (form == "boolean") for one in node["enum"])
+        ):
             allowed = [one if isinstance(one, str) else canonical(one).decode() for one in node["enum"]]
             self.errors.append(field_errors.not_supported(self._field(path), value, allowed))
         if form == "object":
@@ -93,7 +108,12 @@ class _Walk:
 
     def _other_type(self, form: str, node: Node, path: str) -> None:
         wanted = "integer,string" if INT_OR_STRING in node else node.get("type")
-        if not wanted or form in wanted or (form, wanted) == ("integer", "number") or (form == "null" and "nullable" in node):
+        if (
+            not wanted
+            or form in wanted
+            or (form, wanted) == ("integer", "number")
+            or (form == "null" and "nullable" in node)
+        ):
             return
         if form not in ("null", "string", "array") and formats.check_of(node.get("format", ""), self._minor):
             self._wrong_type(path, node["format"], {"integer": "int64", "number": "float64"}.get(form, ""))
@@ -130,7 +150,9 @@ class _Walk:
             fitting, walks = self._tried(value, node["allOf"], path)
             self.errors += [error for walk in walks for error in walk.errors]
             if fitting < len(walks):
-                self._whole(f"{show(path)} must validate all the schemas (allOf)" + ("" if fitting else ". None validated"))
+                self._whole(
+                    f"{show(path)} must validate all the schemas (allOf)" + ("" if fitting else ". None validated")
+                )
         if "not" in node and self._tried(value, [node["not"]], path)[0]:
             self._whole(f"{show(path)} must not validate the schema (not)")
 
@@ -155,16 +177,27 @@ class _Walk:
             elif not _is_multiple(value, factor):
                 self._should(path, value, f"be a multiple of {shown(factor)}")
         if (low := node.get("minimum")) is not None and (value < low or (value == low and "exclusiveMinimum" in node)):
-            self._should(path, value, f"be greater than {'' if 'exclusiveMinimum' in node else 'or equal to '}{shown(low)}")
-        if (high := node.get("maximum")) is not None and (value > high or (value == high and "exclusiveMaximum" in node)):
-            self._should(path, value, f"be less than {'' if 'exclusiveMaximum' in node else 'or equal to '}{shown(high)}")
+            self._should(
+                path, value, f"be greater than {'' if 'exclusiveMinimum' in node else 'or equal to '}{shown(low)}"
+            )
+        if (high := node.get("maximum")) is not None and (
+            value > high or (value == high and "exclusiveMaximum" in node)
+        ):
+            self._should(
+                path, value, f"be less than {'' if 'exclusiveMaximum' in node else 'or equal to '}{shown(high)}"
+            )
 
     def _array(self, value: list[Any], node: Node, path: str, old: Any) -> None:
         if (items := keywords.single(node, "items")) is not None:
             has_keys = node.get(LIST_TYPE) == "map" and isinstance(old, list)
             former = {canonical(keywords.item_key(item, node)): item for item in old} if has_keys else {}
             for index, item in enumerate(value):
-                self.check(item, items, f"{path}[{index}]", former.get(canonical(keywords.item_key(item, node)), ABSENT) if former else ABSENT)
+                self.check(
+                    item,
+                    items,
+                    f"{path}[{index}]",
+                    former.get(canonical(keywords.item_key(item, node)), ABSENT) if former else ABSENT,
+                )
         self._size(len(value), node.get("minItems", 0), node.get("maxItems"), path, "items")
 
     def _size(self, size: int, least: int, most: int | None, path: str, unit: str) -> None:
@@ -179,5 +212,11 @@ class _Walk:
             if (below := keywords.member(node, name)) is not None:
                 self.check(item, below, child(path, name), old.get(name, ABSENT))
             elif node.get("additionalProperties") is False:
-                self.errors.append(field_errors.invalid(self._field(path), name, f"{path}.{name} in body is a forbidden property"))
-        self.errors += [field_errors.required(self._field(child(path, name))) for name in node.get("required", ()) if name not in value]
+                self.errors.append(
+                    field_errors.invalid(self._field(path), name, f"{path}.{name} in body is a forbidden property")
+                )
+        self.errors += [
+            field_errors.required(self._field(child(path, name)))
+            for name in node.get("required", ())
+            if name not in value
+        ]

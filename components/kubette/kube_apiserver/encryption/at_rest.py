@@ -1,6 +1,8 @@
-"""The encryption that is in force: a reading of the configuration file, and with --encryption-provider-config-automatic-reload the next one.
+"""The encryption that is in force: a reading of the configuration file, and with
+--encryption-provider-config-automatic-reload the next one.
 
-Counterparts upstream: server/options/encryptionconfig and its controller. A file that changed is used when it is right and its plugins answer; until then the one before stays.
+Counterparts upstream: server/options/encryptionconfig and its controller. A file that changed is used when it is right
+and its plugins answer; until then the one before stays.
 """
 
 import asyncio
@@ -16,7 +18,15 @@ from kubette.kube_apiserver.encryption.configuration import ANY, EVERYTHING, Con
 from kubette.kube_apiserver.encryption.kms import PREFIX as KMS_PREFIX
 from kubette.kube_apiserver.encryption.kms import Plugin
 from kubette.kube_apiserver.encryption.metrics import Metrics
-from kubette.kube_apiserver.encryption.transformers import PREFIXES, AesCbc, AesGcm, Chain, Identity, Secretbox, Transformer
+from kubette.kube_apiserver.encryption.transformers import (
+    PREFIXES,
+    AesCbc,
+    AesGcm,
+    Chain,
+    Identity,
+    Secretbox,
+    Transformer,
+)
 from kubette.stdx.backoff import Backoff
 from kubette.stdx.tasks import Scope
 
@@ -42,7 +52,9 @@ class Reading:
 
     def transformer(self, resource: GroupResource) -> Transformer:
         found = self.transformers
-        return found.get(resource) or found.get(GroupResource(resource.group, ANY)) or found.get(EVERYTHING) or _IDENTITY
+        return (
+            found.get(resource) or found.get(GroupResource(resource.group, ANY)) or found.get(EVERYTHING) or _IDENTITY
+        )
 
     async def check(self) -> str | None:
         """Why a plugin cannot be used; None when all can."""
@@ -64,7 +76,9 @@ def _content(path: str) -> tuple[bytes, str]:
     try:
         content = config_file.read_bytes(path)
     except ConfigFileError as error:
-        raise ConfigurationError(f'error while loading file: error reading encryption provider configuration file "{path}": {error}') from error
+        raise ConfigurationError(
+            f'error while loading file: error reading encryption provider configuration file "{path}": {error}'
+        ) from error
     if not content:
         raise ConfigurationError(f'error while loading file: encryption provider configuration file "{path}" is empty')
     return content, f"sha256:{hashlib.sha256(content).hexdigest()}"
@@ -77,7 +91,9 @@ def read(path: str, is_reloaded: bool, metrics: Metrics) -> Reading:
         try:
             rules = configuration.load(config_file.parse_document(content, path), is_reloaded)
         except ConfigFileError as error:
-            raise ConfigurationError(f'error decoding encryption provider configuration file "{path}": {error.cause}') from error
+            raise ConfigurationError(
+                f'error decoding encryption provider configuration file "{path}": {error.cause}'
+            ) from error
     except ConfigurationError as error:
         raise ConfigurationError(f"error while parsing file: {error}") from error
     try:
@@ -94,7 +110,11 @@ def _build(rules: Sequence[configuration.Rule], digest: str, metrics: Metrics) -
         made = [_link(provider, plugins, metrics) for provider in rule.providers]
         for resource in rule.resources:
             links.setdefault(resource, []).extend(made)
-    return Reading(digest, {one: Chain(chain, "no matching prefix found", metrics.transformed) for one, chain in links.items()}, plugins)
+    return Reading(
+        digest,
+        {one: Chain(chain, "no matching prefix found", metrics.transformed) for one, chain in links.items()},
+        plugins,
+    )
 
 
 def _link(provider: Provider, plugins: list[Plugin], metrics: Metrics) -> tuple[bytes, Transformer]:
@@ -106,7 +126,9 @@ def _link(provider: Provider, plugins: list[Plugin], metrics: Metrics) -> tuple[
         return PREFIXES[provider.kind], _IDENTITY
     cipher, called = CIPHERS[provider.kind]
     keys = [(f"{key.name}:".encode(), cipher(key.secret)) for key in provider.keys]
-    return PREFIXES[provider.kind], Chain(keys, f"no matching key was found for the provided {called} transformer", metrics.transformed)
+    return PREFIXES[provider.kind], Chain(
+        keys, f"no matching key was found for the provided {called} transformer", metrics.transformed
+    )
 
 
 class AtRest:
@@ -173,7 +195,9 @@ class AtRest:
         self._reading = reading
         self._metrics.in_force(reading.digest)
         self._metrics.reloaded("success")
-        log.v(2, "Loaded new kms encryption config content", name="encryption-provider-config-automatic-reload-controller")
+        log.v(
+            2, "Loaded new kms encryption config content", name="encryption-provider-config-automatic-reload-controller"
+        )
         self._keep(reading, scope)
         scope.start(_retire(before), "kms-retired")
         return True
@@ -189,7 +213,9 @@ async def _wait_healthy(reading: Reading) -> None:
                     return
                 await asyncio.sleep(0.1)
     except TimeoutError:
-        raise ConfigurationError(f"health check for new transformers failed, polling error timed out waiting for the condition: {reason}") from None
+        raise ConfigurationError(
+            f"health check for new transformers failed, polling error timed out waiting for the condition: {reason}"
+        ) from None
 
 
 async def _retire(reading: Reading) -> None:

@@ -1,4 +1,5 @@
-"""Pure: an EncryptionConfiguration (apiserver.config.k8s.io/v1): which resources are encrypted in etcd, how, and with which keys.
+"""Pure: an EncryptionConfiguration (apiserver.config.k8s.io/v1): which resources are encrypted in etcd, how, and with
+which keys.
 
 Counterpart upstream: apis/apiserver/validation/validation_encryption.go. Keys are in no error text.
 """
@@ -117,7 +118,9 @@ def check_together(rules: Sequence[Rule]) -> None:
                     raise ConfigurationError(f'resource "{resource}" is masked by earlier rule "{earlier}"')
             seen.add(resource)
         if any(provider.kms is not None and provider.kms.api_version == "v1" for provider in rule.providers):
-            raise ConfigurationError("KMSv1 is deprecated and will only receive security updates going forward. Use KMSv2 instead.")
+            raise ConfigurationError(
+                "KMSv1 is deprecated and will only receive security updates going forward. Use KMSv2 instead."
+            )
 
 
 def _rule(rule: dict[str, Any]) -> Rule:
@@ -133,7 +136,8 @@ def _provider(provider: dict[str, Any]) -> Provider:
     return Provider(kind, tuple(Key(key["name"], base64.b64decode(key["secret"])) for key in given.get("keys", ())))
 
 
-# --- what Go's decoder would refuse -----------------------------------------------------------------------------------------------
+# --- what Go's decoder would refuse
+# -----------------------------------------------------------------------------------------------
 
 
 def _check_type(document: Any) -> None:
@@ -159,7 +163,12 @@ def _unknown_fields(value: dict[str, Any], fields: _Fields, path: str, go_path: 
         if given is None:
             continue
         go_type, inner = fields[name]
-        _expect(given, list if go_type.startswith("[]") else dict if inner is not None else int if go_type == "int32" else str, go_where, go_type)
+        _expect(
+            given,
+            list if go_type.startswith("[]") else dict if inner is not None else int if go_type == "int32" else str,
+            go_where,
+            go_type,
+        )
         for number, item in enumerate(given) if isinstance(given, list) else [(None, given)]:
             if inner is not None:
                 _expect(item, dict, go_where, go_type.removeprefix("[]"))
@@ -175,7 +184,8 @@ def _expect(value: Any, wanted: type, go_path: str, go_type: str) -> None:
         raise ConfigurationError(f"json: cannot unmarshal {found} into Go struct field {go_path} of type {go_type}")
 
 
-# --- what upstream's validation refuses -------------------------------------------------------------------------------------------
+# --- what upstream's validation refuses
+# -------------------------------------------------------------------------------------------
 
 
 def _at_least_one(path: str, what: str = "") -> FieldError:
@@ -213,7 +223,10 @@ def _validate_overlap(names: Sequence[str], path: str) -> list[FieldError]:
         errors.append(field_errors.invalid(path, list(names), "the same resource cannot be specified multiple times"))
     groups = Counter(one.group for one in found)
     if len(found) > 1 and (EVERYTHING in found or any(one.resource == ANY and groups[one.group] > 1 for one in found)):
-        why = "using overlapping resources such as 'secrets' and '*.' in the same resource list is not allowed as they will be masked"
+        why = (
+            "using overlapping resources such as 'secrets' and '*.' in the same resource list is not allowed as "
+            "they will be masked"
+        )
         errors.append(field_errors.invalid(path, list(names), why))
     return errors
 
@@ -228,7 +241,10 @@ def _complaint(name: str) -> str:
     if name in _WITHOUT_API:
         return "resources which do not have REST API/s cannot be encrypted"
     if parsed.group == "events.k8s.io":
-        return "'*.events.k8s.io' objects are stored using the 'events' API group in etcd. Use 'events' instead in the config file"
+        return (
+            "'*.events.k8s.io' objects are stored using the 'events' API group in etcd. Use 'events' instead "
+            "in the config file"
+        )
     if parsed.group == "extensions":
         return "'extensions' group has been removed and cannot be used for encryption"
     if parsed.group == ANY and parsed.resource != ANY:
@@ -250,7 +266,11 @@ def _validate_provider(provider: dict[str, Any], path: str, plugins: set[str], i
         errors = _validate_kms(provider[kind], path, plugins, is_reloaded)
         plugins.add(provider[kind].get("name") or "")
         return errors
-    return _validate_keys(provider[kind].get("keys") or [], child(path, "keys"), KEY_SIZES[kind]) if kind in KEY_SIZES else []
+    return (
+        _validate_keys(provider[kind].get("keys") or [], child(path, "keys"), KEY_SIZES[kind])
+        if kind in KEY_SIZES
+        else []
+    )
 
 
 def _validate_keys(keys: Sequence[dict[str, str]], path: str, sizes: tuple[int, ...]) -> list[FieldError]:
@@ -284,9 +304,13 @@ def _validate_kms(given: dict[str, Any], path: str, plugins: set[str], is_reload
     if not name:
         errors.append(field_errors.required(child(path, "name"), "name is a mandatory field for a provider"))
     if not is_first_version and ":" in name:
-        errors.append(field_errors.invalid(child(path, "name"), name, f"invalid KMS provider name {name}, must not contain ':'"))
+        errors.append(
+            field_errors.invalid(child(path, "name"), name, f"invalid KMS provider name {name}, must not contain ':'")
+        )
     if name in plugins and (is_reloaded or not is_first_version):
-        errors.append(field_errors.invalid(child(path, "name"), name, f"duplicate KMS provider name {name}, names must be unique"))
+        errors.append(
+            field_errors.invalid(child(path, "name"), name, f"duplicate KMS provider name {name}, names must be unique")
+        )
     timeout = given.get("timeout") or KMS_TIMEOUT
     try:
         if flags.parse_duration(timeout) <= 0:
@@ -302,8 +326,13 @@ def _validate_kms(given: dict[str, Any], path: str, plugins: set[str], is_reload
     if cache_size is not None and not is_first_version:
         errors.append(field_errors.invalid(child(path, "cachesize"), cache_size, "cachesize is not supported in v2"))
     elif cache_size == 0:
-        errors.append(field_errors.invalid(child(path, "cachesize"), cache_size, "cachesize should be a positive value, or negative to disable"))
+        errors.append(
+            field_errors.invalid(
+                child(path, "cachesize"), cache_size, "cachesize should be a positive value, or negative to disable"
+            )
+        )
     if api_version not in ("v1", "v2"):
-        why = "unsupported apiVersion apiVersion for KMS provider, only v1 and v2 are supported"  # upstream's, word for word
+        # upstream's, word for word
+        why = "unsupported apiVersion apiVersion for KMS provider, only v1 and v2 are supported"
         errors.append(field_errors.invalid(child(path, "apiVersion"), api_version, why))
     return errors

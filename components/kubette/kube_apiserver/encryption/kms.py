@@ -1,8 +1,10 @@
-"""Envelope encryption with a KMS v2 plugin: the server has the keys of the values, the plugin has the key of those keys.
+"""Envelope encryption with a KMS v2 plugin: the server has the keys of the values, the plugin has the key of those
+keys.
 
-A *seed* is made once and encrypted by the plugin; each value's own key is derived from it and some random bytes that are stored with the value, as is the encrypted
-seed. So the plugin is asked once a seed, not once a value. Its Status says which key it encrypts with: with a new one comes a new seed, and what was written under
-the old one is stale. Counterparts upstream: envelope/kmsv2 and the kmsv2PluginProbe of encryptionconfig.
+A *seed* is made once and encrypted by the plugin; each value's own key is derived from it and some random bytes that
+are stored with the value, as is the encrypted seed. So the plugin is asked once a seed, not once a value. Its Status
+says which key it encrypts with: with a new one comes a new seed, and what was written under the old one is stale.
+Counterparts upstream: envelope/kmsv2 and the kmsv2PluginProbe of encryptionconfig.
 """
 
 import asyncio
@@ -31,7 +33,8 @@ SERVICE = "/v2.KeyManagementService/"
 SEED_BYTES = INFO_BYTES = KEY_BYTES = 32
 STATUS_PERIOD_S = 60.0
 STATUS_RETRY_S = 10.0
-WRITE_SEED_S = 180.0  # how long a plugin may be away before writes fail: within it a new key is used, or an error is seen
+# how long a plugin may be away before writes fail: within it a new key is used, or an error is seen
+WRITE_SEED_S = 180.0
 # how long a response of the health check counts
 HEALTHY_S = 20.0
 UNHEALTHY_S = 3.0
@@ -97,7 +100,9 @@ class Plugin:
     async def _call(self, method: str, request: Any, response: Any) -> Any:
         """Raises TransformError with the plugin's answer."""
         call = self._channel.unary_unary(
-            SERVICE + method, request_serializer=type(request).SerializeToString, response_deserializer=response.FromString
+            SERVICE + method,
+            request_serializer=type(request).SerializeToString,
+            response_deserializer=response.FromString,
         )
         began = SYSTEM_CLOCK.monotonic()
         code = "OK"
@@ -109,7 +114,8 @@ class Plugin:
         finally:
             self._metrics.called(self.name, SERVICE + method, code, SYSTEM_CLOCK.monotonic() - began)
 
-    # --- its health, and which key it has ---------------------------------------------------------------------------------------
+    # --- its health, and which key it has
+    # ---------------------------------------------------------------------------------------
 
     async def keep(self) -> None:
         """Follow the plugin's key until it is closed."""
@@ -138,7 +144,10 @@ class Plugin:
         if status.version not in VERSIONS:
             problems.append(f"expected KMSv2 API version v2, got {status.version}")
         elif status.version != (self._version or status.version):
-            problems.append(f"KMSv2 API version should not change after the initial status response version {self._version}, got {status.version}")
+            problems.append(
+                f"KMSv2 API version should not change after the initial status response version {self._version}, got "
+                f"{status.version}"
+            )
         else:
             self._version = status.version
         try:
@@ -153,18 +162,26 @@ class Plugin:
         return f"kmsv2 Provider {self.name} is not healthy, error: {reason}"
 
     async def _follow_key(self, key_id: str) -> None:
-        """Have a seed that is encrypted with this key. Raises TransformError; what there was is then used until its time is over."""
+        """Have a seed that is encrypted with this key.
+
+        Raises TransformError; what there was is then used until its time is over.
+        """
         until = SYSTEM_CLOCK.monotonic() + WRITE_SEED_S  # from before the call: it is an upper bound
         if self._writing is not None and self._writing.envelope.keyID == key_id:
             self._writing = replace(self._writing, until=until)
             return
         seed = os.urandom(SEED_BYTES)
         try:
-            answer = await self._call("Encrypt", pb.EncryptRequest(plaintext=seed, uid=str(uuid.uuid4())), pb.EncryptResponse)
+            answer = await self._call(
+                "Encrypt", pb.EncryptRequest(plaintext=seed, uid=str(uuid.uuid4())), pb.EncryptResponse
+            )
         except TransformError as error:
             raise TransformError(f"failed to encrypt DEK, error: {error}", error.code) from error
         envelope = pb.EncryptedObject(
-            keyID=answer.key_id, encryptedDEKSource=answer.ciphertext, annotations=dict(answer.annotations), encryptedDEKSourceType=SEED
+            keyID=answer.key_id,
+            encryptedDEKSource=answer.ciphertext,
+            annotations=dict(answer.annotations),
+            encryptedDEKSourceType=SEED,
         )
         _check(envelope)
         if answer.key_id != key_id:
@@ -173,7 +190,8 @@ class Plugin:
         self._writing = Writing(Seeded(seed), envelope, until)
         self._remember(envelope, self._writing.transformer)
 
-    # --- values -----------------------------------------------------------------------------------------------------------------
+    # --- values
+    # -----------------------------------------------------------------------------------------------------------------
 
     async def to_storage(self, data: bytes, place: Place) -> bytes:
         writing = self._current()
@@ -208,7 +226,10 @@ class Plugin:
         """The transformer of a seed, or of a single key, that only the plugin can decrypt."""
         self._metrics.cache_missed()
         request = pb.DecryptRequest(
-            ciphertext=sealed.encryptedDEKSource, uid=str(uuid.uuid4()), key_id=sealed.keyID, annotations=dict(sealed.annotations)
+            ciphertext=sealed.encryptedDEKSource,
+            uid=str(uuid.uuid4()),
+            key_id=sealed.keyID,
+            annotations=dict(sealed.annotations),
         )
         try:
             answer = await self._call("Decrypt", request, pb.DecryptResponse)
@@ -227,7 +248,12 @@ class Plugin:
 
 
 def _identity(sealed: pb.EncryptedObject) -> Any:
-    return sealed.encryptedDEKSourceType, sealed.encryptedDEKSource, sealed.keyID, tuple(sorted(sealed.annotations.items()))
+    return (
+        sealed.encryptedDEKSourceType,
+        sealed.encryptedDEKSource,
+        sealed.keyID,
+        tuple(sorted(sealed.annotations.items())),
+    )
 
 
 def _check(sealed: pb.EncryptedObject) -> None:
@@ -238,7 +264,8 @@ def _check(sealed: pb.EncryptedObject) -> None:
     size = sum(len(name) + len(value) for name, value in sealed.annotations.items())
     if size > ANNOTATIONS_BYTES_MAX:
         raise TransformError(
-            f"failed to validate annotations: total size of annotations is {size}, which exceeds the max size of {ANNOTATIONS_BYTES_MAX}"
+            f"failed to validate annotations: total size of annotations is {size}, which exceeds the max size of "
+            f"{ANNOTATIONS_BYTES_MAX}"
         )
 
 
@@ -246,4 +273,6 @@ def _check_size(what: str, value: bytes, name: str) -> None:
     if not value:
         raise TransformError(f"failed to validate {what}: {name} is empty")
     if len(value) > FIELD_BYTES_MAX:
-        raise TransformError(f"failed to validate {what}: {name} is {len(value)} bytes, which exceeds the max size of {FIELD_BYTES_MAX}")
+        raise TransformError(
+            f"failed to validate {what}: {name} is {len(value)} bytes, which exceeds the max size of {FIELD_BYTES_MAX}"
+        )

@@ -35,22 +35,34 @@ class Metrics:
         )
         self._operations = registry.counter(
             "apiserver_storage_transformation_operations_total",
-            "[ALPHA] Total number of transformations. Successful transformation will have a status 'OK' and a varied status string when it fails.",
+            (
+                "[ALPHA] Total number of transformations. Successful transformation will have a status 'OK' and a "
+                "varied status string when it fails."
+            ),
             ("resource", "transformation_type", "transformer_prefix", "status"),
         )
         self._reloads = registry.counter(
             "apiserver_encryption_config_controller_automatic_reloads_total",
-            "[ALPHA] Total number of reload successes and failures of encryption configuration split by apiserver identity.",
+            (
+                "[ALPHA] Total number of reload successes and failures of encryption configuration split by "
+                "apiserver identity."
+            ),
             ("status", "apiserver_id_hash"),
         )
         self._reloaded_at = registry.gauge(
             "apiserver_encryption_config_controller_automatic_reload_last_timestamp_seconds",
-            "[ALPHA] Timestamp of the last successful or failed automatic reload of encryption configuration split by apiserver identity.",
+            (
+                "[ALPHA] Timestamp of the last successful or failed automatic reload of encryption configuration split "
+                "by apiserver identity."
+            ),
             ("status", "apiserver_id_hash"),
         )
         self._in_force = registry.gauge(
             "apiserver_encryption_config_controller_last_config_info",
-            "[ALPHA] Information about the last applied encryption configuration with hash as label, split by apiserver identity.",
+            (
+                "[ALPHA] Information about the last applied encryption configuration with hash as label, split by "
+                "apiserver identity."
+            ),
             ("apiserver_id_hash", "hash"),
         )
         self._calls = registry.histogram(

@@ -1,4 +1,5 @@
-"""etcd as the store of one resource sees it when its objects may be encrypted there: values are sealed on the way in and opened on the way out.
+"""etcd as the store of one resource sees it when its objects may be encrypted there: values are sealed on the way in
+and opened on the way out.
 
 The stores of all other resources have etcd's client itself, and this module has no part in what they do.
 """
@@ -16,7 +17,10 @@ from kubette.kube_apiserver.storage.record import Unreadable
 
 
 class SealedValues:
-    """`storage.values.Sealed` for one resource. Raises Unreadable for a value that cannot be decrypted, ApiError for one that cannot be encrypted."""
+    """`storage.values.Sealed` for one resource.
+
+    Raises Unreadable for a value that cannot be decrypted, ApiError for one that cannot be encrypted.
+    """
 
     def __init__(self, client: Client, at_rest: AtRest, resource: GroupResource) -> None:
         self._client = client
@@ -55,7 +59,9 @@ class SealedValues:
             try:
                 pair.value, _ = await self._transformer.from_storage(pair.value, self._place(pair.key))
             except TransformError as error:
-                raise Unreadable(f'unable to transform key "{pair.key.decode()}": {error}' if is_list else str(error)) from error
+                raise Unreadable(
+                    f'unable to transform key "{pair.key.decode()}": {error}' if is_list else str(error)
+                ) from error
 
     async def is_stale(self, key: bytes) -> bool:
         """Whether the object was written by another provider, or with another key, than it would be now."""
@@ -66,7 +72,10 @@ class SealedValues:
             raise Unreadable(str(error)) from error
 
     async def opened(self, event: kv_pb2.Event) -> kv_pb2.Event:
-        """The event with its value readable. One that cannot be decrypted is left as it is: whoever reads it finds that out."""
+        """The event with its value readable.
+
+        One that cannot be decrypted is left as it is: whoever reads it finds that out.
+        """
         if event.type == kv_pb2.Event.DELETE:
             return event
         try:

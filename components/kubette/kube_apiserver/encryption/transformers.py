@@ -1,7 +1,8 @@
 """Values on their way to etcd and back: what each provider makes of them, and how the right one is found.
 
-Bytes are upstream's, so that either server reads what the other wrote: a prefix for the provider (`k8s:enc:aescbc:v1:`), one for the key (`key1:`), then nonce and
-cipher text. Counterparts upstream: storage/value and storage/value/encrypt.
+Bytes are upstream's, so that either server reads what the other wrote: a prefix for the provider
+(`k8s:enc:aescbc:v1:`), one for the key (`key1:`), then nonce and cipher text. Counterparts upstream: storage/value and
+storage/value/encrypt.
 """
 
 import os
@@ -12,7 +13,12 @@ from typing import Protocol
 from kubette.stdx.clock import SYSTEM_CLOCK
 
 ENCRYPTED = b"k8s:enc:"
-PREFIXES = {"aescbc": b"k8s:enc:aescbc:v1:", "aesgcm": b"k8s:enc:aesgcm:v1:", "secretbox": b"k8s:enc:secretbox:v1:", "identity": b""}
+PREFIXES = {
+    "aescbc": b"k8s:enc:aescbc:v1:",
+    "aesgcm": b"k8s:enc:aesgcm:v1:",
+    "secretbox": b"k8s:enc:secretbox:v1:",
+    "identity": b"",
+}
 AES_BLOCK_BYTES = 16
 GCM_NONCE_BYTES = 12
 SECRETBOX_OVERHEAD_BYTES = 24 + 16
@@ -29,7 +35,9 @@ class TransformError(Exception):
 
 @dataclass(frozen=True, slots=True)
 class Place:
-    """Where a value lies: its key in etcd, which goes into the authentication tag (a value copied to another key is refused), and its resource."""
+    """Where a value lies: its key in etcd, which goes into the authentication tag (a value copied to another key is
+    refused), and its resource.
+    """
 
     key: bytes
     resource: str
@@ -88,7 +96,9 @@ class AesCbc:
             return unpadder.update(padded) + unpadder.finalize(), False
         except ValueError:
             is_padded = padded and 0 < padded[-1] <= len(padded)
-            raise TransformError("invalid padding on input" if is_padded else "invalid PKCS7 data (empty or not padded)") from None
+            raise TransformError(
+                "invalid padding on input" if is_padded else "invalid PKCS7 data (empty or not padded)"
+            ) from None
 
 
 class AesGcm:
@@ -133,14 +143,18 @@ class Secretbox:
         try:
             return self._box.decrypt(data), False
         except CryptoError:
-            raise TransformError("output array was not large enough for encryption") from None  # upstream's words for a wrong key
+            # upstream's words for a wrong key
+            raise TransformError("output array was not large enough for encryption") from None
 
 
 Observe = Callable[[str, str, str, float, str], None]  # resource, from_storage or to_storage, prefix, seconds, status
 
 
 class Chain:
-    """Several transformers, told apart by what values begin with. The first one writes; a value that is not its work is stale."""
+    """Several transformers, told apart by what values begin with.
+
+    The first one writes; a value that is not its work is stale.
+    """
 
     def __init__(self, links: Sequence[tuple[bytes, Transformer]], no_match: str, observe: Observe) -> None:
         self._links = tuple(links)

@@ -87,7 +87,9 @@ def _names(inputs: Inputs) -> dict[str, Any]:
     return names
 
 
-async def evaluate(expressions: Iterable[Expression], inputs: Inputs, variables: Mapping[str, Expression], budget: int) -> tuple[list[Result], int]:
+async def evaluate(
+    expressions: Iterable[Expression], inputs: Inputs, variables: Mapping[str, Expression], budget: int
+) -> tuple[list[Result], int]:
     """The results, and what is left of the budget. Raises OutOfBudget."""
     names = _names(inputs)
     lazy = _Variables(variables, names)
@@ -117,7 +119,12 @@ async def _answered(program: Program, names: Mapping[str, Any], inputs: Inputs) 
 def _attributes(asked: Question, user: UserInfo) -> AuthzAttributes:
     if asked.service_account:
         namespace, name = asked.service_account
-        user = UserInfo(f"system:serviceaccount:{namespace}:{name}", groups=("system:serviceaccounts", f"system:serviceaccounts:{namespace}"))
+        user = UserInfo(
+            f"system:serviceaccount:{namespace}:{name}",
+            groups=("system:serviceaccounts", f"system:serviceaccounts:{namespace}"),
+        )
     if asked.path:
         return AuthzAttributes(user, asked.verb, path=asked.path, is_resource=False)
-    return AuthzAttributes(user, asked.verb, asked.group, "*", asked.resource, asked.subresource, asked.namespace, asked.name)
+    return AuthzAttributes(
+        user, asked.verb, asked.group, "*", asked.resource, asked.subresource, asked.namespace, asked.name
+    )

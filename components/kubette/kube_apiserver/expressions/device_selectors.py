@@ -22,7 +22,11 @@ def _by_domain_and_name(value: Type) -> Type:
 def check_expression(expression: str, path: str, stored: bool = False, minor: int = NEWEST_MINOR) -> list[FieldError]:
     if len(expression.encode()) > _BYTES_MAX:
         return [too_long(path, _BYTES_MAX)]
-    fields = {"driver": _DOMAIN, "attributes": _by_domain_and_name(_ATTRIBUTE), "capacity": _by_domain_and_name(Type("kubernetes.Quantity"))}
+    fields = {
+        "driver": _DOMAIN,
+        "attributes": _by_domain_and_name(_ATTRIBUTE),
+        "capacity": _by_domain_and_name(Type("kubernetes.Quantity")),
+    }
     if stored or minor >= _CONSUMABLE_CAPACITY_SINCE:
         fields["allowMultipleAllocations"] = Type("bool", size_max=1)
     device = types.object_of("kubernetes.DRADevice", fields)
@@ -32,4 +36,8 @@ def check_expression(expression: str, path: str, stored: bool = False, minor: in
         return [field_error(path, expression, str(error))]
     if program.type not in (types.BOOL, _ATTRIBUTE):
         return [invalid(path, expression, f"must evaluate to bool or the unknown type, not {program.type.full_name}")]
-    return [forbidden(path, "too complex, exceeds cost limit")] if worst_cost(program.checked, device, "device") > COST_MAX else []
+    return (
+        [forbidden(path, "too complex, exceeds cost limit")]
+        if worst_cost(program.checked, device, "device") > COST_MAX
+        else []
+    )

@@ -21,7 +21,11 @@ class ConditionError(Exception):
 
 
 def check_match_conditions(
-    conditions: Sequence[Mapping[str, Any]], path: str, has_params: bool = False, stored: Collection[str] = (), minor: int = NEWEST_MINOR
+    conditions: Sequence[Mapping[str, Any]],
+    path: str,
+    has_params: bool = False,
+    stored: Collection[str] = (),
+    minor: int = NEWEST_MINOR,
 ) -> list[FieldError]:
     """`stored` are the expressions of the object that is updated."""
     compiler = Compiler(DYN if has_params else None, minor=minor, stored=stored)
@@ -32,7 +36,11 @@ def check_match_conditions(
         name = condition.get("name")
         text = (condition.get("expression") or "").strip()
         errors += compiler.condition(text).errors(f"{at}.expression") if text else [required(f"{at}.expression")]
-        errors += [invalid(f"{at}.name", name, problem) for problem in names.qualified_name(name)] if name else [required(f"{at}.name")]
+        errors += (
+            [invalid(f"{at}.name", name, problem) for problem in names.qualified_name(name)]
+            if name
+            else [required(f"{at}.name")]
+        )
         if name and name in seen:
             errors.append(duplicate(f"{at}.name", name))
         seen.add(name)
@@ -49,7 +57,9 @@ async def matches(conditions: Sequence[Mapping[str, Any]], inputs: Inputs) -> bo
     if not conditions:
         return True
     try:
-        results, _ = await evaluate([_compiled(one["expression"]) for one in conditions], replace(inputs, namespace=None), {}, _BUDGET)
+        results, _ = await evaluate(
+            [_compiled(one["expression"]) for one in conditions], replace(inputs, namespace=None), {}, _BUDGET
+        )
     except OutOfBudget as error:
         raise ConditionError(str(error)) from None
     if any(result.value is False for result in results):

@@ -34,7 +34,12 @@ class Subject:
 
     def _compile(self, text: str, is_old_optional: bool, minor: int) -> Program:
         own = self.type or types.DYN
-        return Program(text, Environment({"self": own, "oldSelf": types.optional_of(own) if is_old_optional else own}, minor, escapes_fields=True))
+        return Program(
+            text,
+            Environment(
+                {"self": own, "oldSelf": types.optional_of(own) if is_old_optional else own}, minor, escapes_fields=True
+            ),
+        )
 
     def condition(self, rule: Rule, minor: int = NEWEST_MINOR) -> Program:
         """Raises Unusable."""

@@ -27,8 +27,13 @@ class _Place(NamedTuple):
     uncorrelatable: str = ""  # the outermost list above whose items have no keys
 
 
-def check_rules(schema: Schema, path: str, old_schemas: Iterable[Schema] = (), compile: bool = True, minor: int = NEWEST_MINOR) -> list[FieldError]:
-    """`old_schemas` are those of the stored definition. Where the schema has errors of its own, nothing should be compiled against it."""
+def check_rules(
+    schema: Schema, path: str, old_schemas: Iterable[Schema] = (), compile: bool = True, minor: int = NEWEST_MINOR
+) -> list[FieldError]:
+    """`old_schemas` are those of the stored definition.
+
+    Where the schema has errors of its own, nothing should be compiled against it.
+    """
     places = list(_places(_Place(schema, path)))
     errors = [
         error
@@ -40,7 +45,11 @@ def check_rules(schema: Schema, path: str, old_schemas: Iterable[Schema] = (), c
         return errors
     olds = list(old_schemas)
     stored = {
-        rule.get(key) for old in olds for one in _places(_Place(old, "")) for rule in one.schema[KEYWORD] for key in ("rule", "messageExpression")
+        rule.get(key)
+        for old in olds
+        for one in _places(_Place(old, ""))
+        for rule in one.schema[KEYWORD]
+        for key in ("rule", "messageExpression")
     }
     compilation = _Compilation(minor, stored, is_unchanged=schema in olds)
     errors = [error for place in places for error in compilation.place(place, is_resource=place.schema is schema)]
@@ -58,7 +67,9 @@ def _places(place: _Place) -> Iterator[_Place]:
     for name, one in (schema.get("properties") or {}).items():
         yield from _places(_Place(one or {}, f"{path}.properties[{name}]", count, uncorrelatable))
     if items := schemas.items_schema(schema):
-        yield from _places(_Place(items, f"{path}.items", count, uncorrelatable or ("" if schemas.list_keys(schema) else path)))
+        yield from _places(
+            _Place(items, f"{path}.items", count, uncorrelatable or ("" if schemas.list_keys(schema) else path))
+        )
     if schema.get(KEYWORD):
         yield place
 
@@ -88,13 +99,23 @@ def _malformed(rule: Rule, schema: Schema, path: str) -> Iterator[FieldError]:
 
 
 def _shown(rule: Rule) -> Struct:
-    zeros = {"rule": "", "message": "", "messageExpression": "", "reason": None, "fieldPath": "", "optionalOldSelf": None}
+    zeros = {
+        "rule": "",
+        "message": "",
+        "messageExpression": "",
+        "reason": None,
+        "fieldPath": "",
+        "optionalOldSelf": None,
+    }
     return Struct({key[0].upper() + key[1:]: rule.get(key, zero) for key, zero in zeros.items()})
 
 
 def _too_costly(path: str, what: str, factor: float) -> FieldError:
     times = "more than 100" if factor > 100 else f"{factor:f}" if factor < 1.5 else f"{factor:.1f}"
-    advice = "try simplifying the rule, or adding maxItems, maxProperties, and maxLength where arrays, maps, and strings are declared"
+    advice = (
+        "try simplifying the rule, or adding maxItems, maxProperties, and maxLength where arrays, maps, and "
+        "strings are declared"
+    )
     return forbidden(path, f"{what} exceeds budget by factor of {times}x ({advice})")
 
 
@@ -108,14 +129,21 @@ class _Compilation:
     def place(self, place: _Place, is_resource: bool) -> Iterator[FieldError]:
         subject = subject_of(place.schema, is_resource)
         if subject.type is None:
-            cause = f"failed to construct type information for {KEYWORD} rules: unable to convert structural schema to CEL declarations"
+            cause = (
+                f"failed to construct type information for {KEYWORD} rules: unable to convert structural schema to "
+                "CEL declarations"
+            )
             yield FieldError("Internal error", f"{place.path}.{KEYWORD}", None, f"internal error: {cause}")
             return
         for at, rule in enumerate(place.schema[KEYWORD]):
             yield from self._rule(rule, subject, place, f"{place.path}.{KEYWORD}[{at}]")
 
     def _rule(self, rule: Rule, subject: Subject, place: _Place, path: str) -> Iterator[FieldError]:
-        count = schemas.REQUEST_BYTES_MAX // (schemas.bytes_min(place.schema) + 1) if place.count_max is None else place.count_max
+        count = (
+            schemas.REQUEST_BYTES_MAX // (schemas.bytes_min(place.schema) + 1)
+            if place.count_max is None
+            else place.count_max
+        )
         uses_old_self = False
         for key, compile_one, times in (("rule", subject.condition, count), ("messageExpression", subject.message, 1)):
             if not rule.get(key):
@@ -131,15 +159,23 @@ class _Compilation:
                 yield _too_costly(f"{path}.{key}", f"estimated {key} cost", cost / _EXPRESSION_COST_MAX)
         if uses_old_self and place.uncorrelatable:
             yield invalid(
-                f"{path}.rule", rule["rule"], f"oldSelf cannot be used on the uncorrelatable portion of the schema within {place.uncorrelatable}"
+                f"{path}.rule",
+                rule["rule"],
+                f"oldSelf cannot be used on the uncorrelatable portion of the schema within {place.uncorrelatable}",
             )
         if not uses_old_self and rule.get("optionalOldSelf") is not None:
-            yield invalid(f"{path}.optionalOldSelf", rule["optionalOldSelf"], "may not be set if oldSelf is not used in rule")
+            yield invalid(
+                f"{path}.optionalOldSelf", rule["optionalOldSelf"], "may not be set if oldSelf is not used in rule"
+            )
 
     def total(self, path: str) -> Iterator[FieldError]:
         if (total := sum(self.costs.values())) <= _SCHEMA_COST_MAX:
             return
         for costly in sorted(self.costs, key=self.costs.__getitem__, reverse=True)[:4]:
             if self.costs[costly] >= _SCHEMA_COST_MAX // 100:
-                yield forbidden(costly, "contributed to estimated rule cost total exceeding cost limit for entire OpenAPIv3 schema")
-        yield _too_costly(path, f"{KEYWORD} estimated rule cost total for entire OpenAPIv3 schema", total / _SCHEMA_COST_MAX)
+                yield forbidden(
+                    costly, "contributed to estimated rule cost total exceeding cost limit for entire OpenAPIv3 schema"
+                )
+        yield _too_costly(
+            path, f"{KEYWORD} estimated rule cost total for entire OpenAPIv3 schema", total / _SCHEMA_COST_MAX
+        )

@@ -1,7 +1,8 @@
 """Pure: the x-kubernetes-validations of a schema, held against an object (apiextensions-apiserver's schema/cel).
 
-A value is *correlated* with the old object's by its field's name, or in a list of type map by its keys. Rules with `oldSelf` need that.
-So does *ratcheting*: a rule that fails on a value that the update leaves as it was is a warning only.
+A value is *correlated* with the old object's by its field's name, or in a list of type map by its keys. Rules with
+`oldSelf` need that. So does *ratcheting*: a rule that fails on a value that the update leaves as it was is a warning
+only.
 """
 
 from collections.abc import Iterator
@@ -33,7 +34,9 @@ class _Node:
         self.schema = schema
         self.is_resource = is_resource
         self.rules: list[Rule] = schema.get(KEYWORD) or []
-        self.properties = {name: node for name, one in (schema.get("properties") or {}).items() if (node := _node_of(one))}
+        self.properties = {
+            name: node for name, one in (schema.get("properties") or {}).items() if (node := _node_of(one))
+        }
         self.items = _node_of(schemas.items_schema(schema))
         self.values = _node_of(schemas.values_schema(schema))
 
@@ -45,7 +48,10 @@ class _Node:
     def programs(self) -> list[tuple[Rule, Program, Program | None]]:
         """Raises Unusable: a definition may have been stored by a later release."""
         subject = subject_of(self.schema, self.is_resource)
-        return [(rule, subject.condition(rule), subject.message(rule) if rule.get("messageExpression") else None) for rule in self.rules]
+        return [
+            (rule, subject.condition(rule), subject.message(rule) if rule.get("messageExpression") else None)
+            for rule in self.rules
+        ]
 
 
 def _node_of(schema: Schema | None, is_resource: bool = False) -> _Node | None:
@@ -58,7 +64,9 @@ class Rules:
         self._root = _node_of(schema, resource_root)
         self._minor = minor
 
-    def validate(self, obj: Any, old: Any = None, path: str = "", ratchet: bool = True, warnings: list[str] | None = None) -> list[FieldError]:
+    def validate(
+        self, obj: Any, old: Any = None, path: str = "", ratchet: bool = True, warnings: list[str] | None = None
+    ) -> list[FieldError]:
         """What has been let pass by ratcheting is added to `warnings`."""
         walk = _Walk(self._minor, ratchet, [] if warnings is None else warnings)
         try:
@@ -97,9 +105,13 @@ def _same(schema: Schema | None, new: Any, old: Any) -> bool:
         return False
     if isinstance(new, dict) and isinstance(old, dict):
         fields = schema.get("properties") or {}
-        return new.keys() == old.keys() and all(_same(fields.get(key, schemas.values_schema(schema)), new[key], old[key]) for key in new)
+        return new.keys() == old.keys() and all(
+            _same(fields.get(key, schemas.values_schema(schema)), new[key], old[key]) for key in new
+        )
     if isinstance(new, list) and isinstance(old, list) and schemas.list_keys(schema):
-        return len(new) == len(old) and all(_same(schemas.items_schema(schema), *pair) for pair in _with_old_items(schema, new, old))
+        return len(new) == len(old) and all(
+            _same(schemas.items_schema(schema), *pair) for pair in _with_old_items(schema, new, old)
+        )
     return values.equal(new, old)
 
 
@@ -112,7 +124,9 @@ class _Walk:
     budget: int = BUDGET
 
     def value(self, node: _Node, new: Any, old: Any, path: str, nearest: _Correlated | None) -> None:
-        """`nearest` is the innermost value above that has an old one: it decides on ratcheting for those that have none."""
+        """`nearest` is the innermost value above that has an old one: it decides on ratcheting for those that have
+        none.
+        """
         if new is None:
             return
         if old is not None and self.ratchets:
@@ -149,7 +163,9 @@ class _Walk:
             if self._is_broken(node, rule, program, given, path):
                 below = field_path(rule.get("fieldPath") or "", node.schema)
                 at = field_errors.child(path, below) if below else path
-                failure = self._failure(node, rule, new, at, self._message(node, rule, message, variables, at) if message else "")
+                failure = self._failure(
+                    node, rule, new, at, self._message(node, rule, message, variables, at) if message else ""
+                )
                 if is_transition or nearest is None or not nearest.is_unchanged:
                     self.errors.append(failure)
                 elif str(failure) not in self.warnings:
@@ -165,9 +181,14 @@ class _Walk:
             return holds is not True
         name = (rule.get("message") or rule["rule"]).strip()
         if isinstance(error, CostExceeded):
-            raise _Stop(_trouble(node, path, f"'{error}': {_NO_FURTHER} due to call cost exceeds limit for rule: {name}"))
+            raise _Stop(
+                _trouble(node, path, f"'{error}': {_NO_FURTHER} due to call cost exceeds limit for rule: {name}")
+            )
         if str(error).startswith(values.NO_SUCH_OVERLOAD):
-            detail = f"'{error}': call arguments did not match a supported operator, function or macro signature for rule: {name}"
+            detail = (
+                f"'{error}': call arguments did not match a supported operator, function or macro signature "
+                f"for rule: {name}"
+            )
         else:
             detail = f"{error} evaluating rule: {name}"
         self.errors.append(_trouble(node, path, detail))
@@ -177,10 +198,16 @@ class _Walk:
         text, error, cost = program.run(variables)
         self.budget -= cost
         if self.budget < 0:
-            raise _Stop(_trouble(node, path, f"messageExpression evaluation failed due to running out of cost budget, {_NO_FURTHER}"))
+            raise _Stop(
+                _trouble(
+                    node, path, f"messageExpression evaluation failed due to running out of cost budget, {_NO_FURTHER}"
+                )
+            )
         if isinstance(error, CostExceeded):
             source = values.quoted(rule["messageExpression"])
-            raise _Stop(_trouble(node, path, f"{_NO_FURTHER} due to call cost exceeds limit for messageExpression: {source}"))
+            raise _Stop(
+                _trouble(node, path, f"{_NO_FURTHER} due to call cost exceeds limit for messageExpression: {source}")
+            )
         return as_message(text)
 
     def _failure(self, node: _Node, rule: Rule, value: Any, path: str, computed: str) -> FieldError:

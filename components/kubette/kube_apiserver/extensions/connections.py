@@ -1,4 +1,6 @@
-"""Whole exchanges with the servers that extend this one, over connections that are kept; failures in the words of Go's net/http."""
+"""Whole exchanges with the servers that extend this one, over connections that are kept; failures in the words of Go's
+net/http.
+"""
 
 import asyncio
 import base64
@@ -39,7 +41,10 @@ class Reply(NamedTuple):
 
 
 def authorities(ca_bundle: str | None) -> str:
-    """The PEM text of a `caBundle`. OpenSSL takes only ASCII; what else there may be stands between the certificates."""
+    """The PEM text of a `caBundle`.
+
+    OpenSSL takes only ASCII; what else there may be stands between the certificates.
+    """
     return base64.b64decode(ca_bundle or "").decode("latin-1").encode("ascii", "replace").decode()
 
 
@@ -62,7 +67,10 @@ class Connections:
         return pool
 
     def context(self, server: ClientConfig) -> ssl.SSLContext:
-        """It verifies as Go does: any certificate of the bundle is a CA, and a common name is no name. Raises BadCredentials."""
+        """It verifies as Go does: any certificate of the bundle is a CA, and a common name is no name.
+
+        Raises BadCredentials.
+        """
         try:
             context = self._pool(server).transport.tls_context()
         except StartupError as error:
@@ -73,7 +81,9 @@ class Connections:
         context.hostname_checks_common_name = False
         return context
 
-    async def ask(self, server: ClientConfig, target: str, headers: Mapping[str, str], timeout_s: float, body: bytes | None = None) -> Reply:
+    async def ask(
+        self, server: ClientConfig, target: str, headers: Mapping[str, str], timeout_s: float, body: bytes | None = None
+    ) -> Reply:
         """A POST of `body`, without one a GET. Raises BadCredentials, Unreachable."""
         pool = self._pool(server)
         pool.users += 1
@@ -88,7 +98,9 @@ class Connections:
             pool.users -= 1
 
     async def _trim(self) -> None:
-        while len(self._pools) > POOLS_MAX and (idle := next((key for key, pool in self._pools.items() if not pool.users), None)):
+        while len(self._pools) > POOLS_MAX and (
+            idle := next((key for key, pool in self._pools.items() if not pool.users), None)
+        ):
             await self._pools.pop(idle).transport.close()
 
     async def close(self) -> None:
@@ -98,13 +110,17 @@ class Connections:
 
 async def _exchange(transport: Transport, target: str, headers: Mapping[str, str], body: bytes | None) -> Reply:
     try:
-        async with await transport.send("GET" if body is None else "POST", target, (), body, headers, timeout_s=None) as response:
+        async with await transport.send(
+            "GET" if body is None else "POST", target, (), body, headers, timeout_s=None
+        ) as response:
             data = bytearray()
             async for piece in response.content.iter_any():
                 data += piece
                 if len(data) > BODY_BYTES_MAX:
                     raise Unreachable(f"the response is larger than {BODY_BYTES_MAX} bytes")
-            return Reply(response.status, response.headers.get("Content-Type", "").partition(";")[0].strip(), bytes(data))
+            return Reply(
+                response.status, response.headers.get("Content-Type", "").partition(";")[0].strip(), bytes(data)
+            )
     except TransportError as error:
         raise Unreachable(await _explain(transport, error.__cause__ or error)) from error
     except (aiohttp.ClientError, ConnectionError) as error:
@@ -118,7 +134,9 @@ async def _explain(transport: Transport, error: BaseException) -> str:
         code = getattr(error.certificate_error, "verify_code", 0)
         if code in (_NAME_MISMATCH, _ADDRESS_MISMATCH):
             with contextlib.suppress(OSError, ValueError):
-                return "tls: failed to verify certificate: x509: " + await _wrong_name(transport.config, is_address=code == _ADDRESS_MISMATCH)
+                return "tls: failed to verify certificate: x509: " + await _wrong_name(
+                    transport.config, is_address=code == _ADDRESS_MISMATCH
+                )
     elif isinstance(error, aiohttp.ClientConnectorSSLError) and isinstance(error.os_error, ssl.SSLError):
         if error.os_error.reason in ("WRONG_VERSION_NUMBER", "RECORD_LAYER_FAILURE"):
             return "http: server gave HTTP response to HTTPS client"
@@ -127,20 +145,34 @@ async def _explain(transport: Transport, error: BaseException) -> str:
 
 
 async def _wrong_name(server: ClientConfig, *, is_address: bool) -> str:
-    """Go says which names the certificate has. OpenSSL does not hand out one that it refuses, so another handshake looks at it; nothing is sent."""
+    """Go says which names the certificate has.
+
+    OpenSSL does not hand out one that it refuses, so another handshake looks at it; nothing is sent.
+    """
     from cryptography import x509
 
     address = urllib.parse.urlsplit(server.server)
     wanted = server.tls_server_name or address.hostname
-    _, writer = await asyncio.open_connection(address.hostname, address.port, ssl=tls.client_context(verify=False), server_hostname=wanted)
+    _, writer = await asyncio.open_connection(
+        address.hostname, address.port, ssl=tls.client_context(verify=False), server_hostname=wanted
+    )
     shown = writer.get_extra_info("ssl_object").getpeercert(True)
     writer.transport.abort()
     certificate = x509.load_der_x509_certificate(shown)
-    alternatives = [name for one in certificate.extensions if isinstance(one.value, x509.SubjectAlternativeName) for name in one.value]
-    if names := [str(name.value) for name in alternatives if isinstance(name, x509.IPAddress if is_address else x509.DNSName)]:
+    alternatives = [
+        name
+        for one in certificate.extensions
+        if isinstance(one.value, x509.SubjectAlternativeName)
+        for name in one.value
+    ]
+    if names := [
+        str(name.value) for name in alternatives if isinstance(name, x509.IPAddress if is_address else x509.DNSName)
+    ]:
         return f"certificate is valid for {', '.join(names)}, not {wanted}"
     if is_address:
         return f"cannot validate certificate for {wanted} because it doesn't contain any IP SANs"
-    if not alternatives and any(one.value == wanted for one in certificate.subject.get_attributes_for_oid(x509.NameOID.COMMON_NAME)):
+    if not alternatives and any(
+        one.value == wanted for one in certificate.subject.get_attributes_for_oid(x509.NameOID.COMMON_NAME)
+    ):
         return "certificate relies on legacy Common Name field, use SANs instead"
     return f"certificate is not valid for any names, but wanted to match {wanted}"

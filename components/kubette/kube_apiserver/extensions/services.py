@@ -1,7 +1,7 @@
 """Where the Service of a webhook or of an aggregated API is to be dialled (upstream's ServiceResolver).
 
-Always at one of its endpoints, so that this machine needs neither kube-proxy nor the cluster's DNS; upstream does so with
---enable-aggregator-routing. Without that flag a Service that nothing stands behind fails as its cluster IP would.
+Always at one of its endpoints, so that this machine needs neither kube-proxy nor the cluster's DNS; upstream does so
+with --enable-aggregator-routing. Without that flag a Service that nothing stands behind fails as its cluster IP would.
 """
 
 import random

@@ -17,7 +17,9 @@ GZIP_FROM_BYTES = 128 * 1024  # upstream's defaultGzipThresholdBytes
 GZIP_LEVEL = 1  # likewise: the level that costs least
 _HAND_TOOLS = ("curl", "Wget", "Mozilla/5.0")
 # How the responses begin that no verb has rendered, and that have a message of Protobuf.
-_UNVERSIONED = tuple(b'{"kind":"%b"' % kind for kind in (b"Status", b"APIVersions", b"APIGroup", b"APIGroupList", b"APIResourceList"))
+_UNVERSIONED = tuple(
+    b'{"kind":"%b"' % kind for kind in (b"Status", b"APIVersions", b"APIGroup", b"APIGroupList", b"APIResourceList")
+)
 WARNING_MAX = 1000  # characters of a warning that are sent; upstream truncates too
 
 
@@ -48,7 +50,9 @@ def error(failure: ApiError) -> Answer:
 
 
 def is_read_by_people(request: web.BaseRequest) -> bool:
-    """Browsers, curl and wget get indented JSON, and who asks for it with `?pretty=true` (apiserver's isPrettyPrint)."""
+    """Browsers, curl and wget get indented JSON, and who asks for it with `?pretty=true`
+    (apiserver's isPrettyPrint).
+    """
     wish = request.query.get("pretty", "")
     return is_true(wish) if wish else request.headers.get("User-Agent", "").startswith(_HAND_TOOLS)
 
@@ -63,7 +67,11 @@ def _as_preferred(answer: Answer, request: web.BaseRequest) -> Answer:
     if not answer.body.startswith(_UNVERSIONED) or not negotiation.prefers_protobuf(request.headers.get("Accept", "")):
         return answer
     obj = {"apiVersion": "v1", **orjson.loads(answer.body)}
-    return replace(answer, body=protobuf_encoding.encode(obj), content_type=negotiation.PROTOBUF) if obj["apiVersion"] == "v1" else answer
+    return (
+        replace(answer, body=protobuf_encoding.encode(obj), content_type=negotiation.PROTOBUF)
+        if obj["apiVersion"] == "v1"
+        else answer
+    )
 
 
 def warning_header(message: str) -> str:
@@ -72,7 +80,9 @@ def warning_header(message: str) -> str:
     return '299 - "' + clean.replace("\\", "\\\\").replace('"', '\\"') + '"'
 
 
-def response(answer: Answer, request: web.BaseRequest, audit_id: str, warnings: list[str], *, is_compressed: bool) -> web.Response:
+def response(
+    answer: Answer, request: web.BaseRequest, audit_id: str, warnings: list[str], *, is_compressed: bool
+) -> web.Response:
     """The aiohttp response of a response, compressed if it is long and the client can read that."""
     answer = _as_preferred(answer, request)
     body = answer.body
@@ -85,7 +95,12 @@ def response(answer: Answer, request: web.BaseRequest, audit_id: str, warnings: 
         headers[name] = value
     for message in warnings:
         headers.add("Warning", warning_header(message))
-    if is_compressed and len(body) >= GZIP_FROM_BYTES and "gzip" in request.headers.get("Accept-Encoding", "") and "Content-Encoding" not in headers:
+    if (
+        is_compressed
+        and len(body) >= GZIP_FROM_BYTES
+        and "gzip" in request.headers.get("Accept-Encoding", "")
+        and "Content-Encoding" not in headers
+    ):
         packer = zlib.compressobj(GZIP_LEVEL, zlib.DEFLATED, 16 + zlib.MAX_WBITS)
         body = packer.compress(body) + packer.flush()
         headers["Content-Encoding"] = "gzip"

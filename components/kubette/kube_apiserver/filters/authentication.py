@@ -66,7 +66,11 @@ async def impersonate(authorizer: Authorizer, request: web.BaseRequest, user: Us
     if not name:
         # Upstream prints the object references that it asks authorization for.
         asked = [f"{{Group  {group}    }}" for group in groups]
-        asked += [f"{{UserExtra  {value}  authentication.k8s.io/v1  {key}}}" for key, values in extra.items() for value in values]
+        asked += [
+            f"{{UserExtra  {value}  authentication.k8s.io/v1  {key}}}"
+            for key, values in extra.items()
+            for value in values
+        ]
         asked += [f"{{UID  {uid}  authentication.k8s.io/v1  }}"] if uid else []
         if asked:
             raise status.bad_request(f"requested [{' '.join(asked)}] without impersonating a user")
@@ -90,7 +94,14 @@ async def impersonate(authorizer: Authorizer, request: web.BaseRequest, user: Us
 
 
 async def _check(
-    authorizer: Authorizer, user: UserInfo, resource: str, name: str, *, namespace: str = "", group: str = "", subresource: str = ""
+    authorizer: Authorizer,
+    user: UserInfo,
+    resource: str,
+    name: str,
+    *,
+    namespace: str = "",
+    group: str = "",
+    subresource: str = "",
 ) -> None:
     attrs = AuthzAttributes(user, "impersonate", group, "v1", resource, subresource, namespace, name)
     decision = await authorizer.authorize(attrs)
@@ -107,5 +118,7 @@ def forbidden(attrs: AuthzAttributes, reason: str) -> status.ApiError:
         return status.forbidden("", "", f"User {user} cannot {attrs.verb} path {quote(attrs.path)}{suffix}")
     resource = f"{attrs.resource}/{attrs.subresource}" if attrs.subresource else attrs.resource
     where = f"in the namespace {quote(attrs.namespace)}" if attrs.namespace else "at the cluster scope"
-    text = f"User {user} cannot {attrs.verb} resource {quote(resource)} in API group {quote(attrs.group)} {where}{suffix}"
+    text = (
+        f"User {user} cannot {attrs.verb} resource {quote(resource)} in API group {quote(attrs.group)} {where}{suffix}"
+    )
     return status.forbidden(f"{attrs.resource}.{attrs.group}" if attrs.group else attrs.resource, attrs.name, text)

@@ -1,7 +1,7 @@
 """Pure: how many requests may be worked on at once (upstream's WithMaxInFlightLimit).
 
-Reading and mutating requests are counted apart, long-running ones (watch, exec, log --follow, proxy) not at all, and the privileged group is
-never refused: an overloaded server must still take orders from its administrator.
+Reading and mutating requests are counted apart, long-running ones (watch, exec, log --follow, proxy) not at all, and
+the privileged group is never refused: an overloaded server must still take orders from its administrator.
 """
 
 from kubette.apimachinery import status

@@ -55,7 +55,9 @@ def negotiate(accept: str, transforms: bool = True, is_custom: bool = False, has
         if form is not None and not (is_custom and form.is_protobuf and not form.transform):
             return form
     if is_custom or not has_table:  # upstream's router, which refuses in its own words, is not on their way
-        raise status.ApiError(406, "NotAcceptable", f"only the following media types are accepted: {', '.join(ENCODABLE)}")
+        raise status.ApiError(
+            406, "NotAcceptable", f"only the following media types are accepted: {', '.join(ENCODABLE)}"
+        )
     raise status.not_acceptable(ENCODABLE)
 
 
@@ -75,7 +77,12 @@ def _form(media: str, values: dict[str, str], transforms: bool) -> Form | None:
     wanted = values.get("as", "")
     if not wanted:
         return Form(media, stream=values.get("stream") == "watch")
-    if not transforms or wanted not in TRANSFORMS or values.get("g") != META or values.get("v") not in ("v1", "v1beta1"):
+    if (
+        not transforms
+        or wanted not in TRANSFORMS
+        or values.get("g") != META
+        or values.get("v") not in ("v1", "v1beta1")
+    ):
         return None
     if wanted == "Table" and media == PROTOBUF:
         return None

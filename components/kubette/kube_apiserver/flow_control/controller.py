@@ -42,12 +42,16 @@ async def reconcile(core: Core, gate: Gate | None) -> None:
         gate.configure(schemas, levels)
     names = set(map(meta.name, levels))
     for schema in schemas:
-        wanted = defaults.dangling(schema, core.now(), is_found=schema["spec"]["priorityLevelConfiguration"]["name"] in names)
+        wanted = defaults.dangling(
+            schema, core.now(), is_found=schema["spec"]["priorityLevelConfiguration"]["name"] in names
+        )
         conditions = get_in(schema, "status", "conditions") or []
         if not any(each.get("message") == wanted["message"] for each in conditions):
             others = [each for each in conditions if each.get("type") != wanted["type"]]
             try:
-                await Loopback(core).update(GROUP, RESOURCES[0], {**schema, "status": {"conditions": [*others, wanted]}}, "status")
+                await Loopback(core).update(
+                    GROUP, RESOURCES[0], {**schema, "status": {"conditions": [*others, wanted]}}, "status"
+                )
             except ApiError as error:
                 if error.code not in (404, 409):  # those changes bring us here again
                     raise

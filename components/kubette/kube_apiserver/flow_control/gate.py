@@ -36,12 +36,22 @@ class Gate:
         self._has_turn_coming = False
         prefix = "apiserver_flowcontrol_"
         by = ("flow_schema", "priority_level")
-        self._dispatched = registry.counter(prefix + "dispatched_requests_total", "[BETA] Number of requests that got a seat.", by)
-        self._rejected = registry.counter(prefix + "rejected_requests_total", "[BETA] Number of requests that were refused.", (*by, "reason"))
-        self._executing = registry.gauge(prefix + "current_executing_requests", "[BETA] Number of requests that have a seat.", by)
-        self._waiting = registry.gauge(prefix + "current_inqueue_requests", "[BETA] Number of requests that wait for a seat.", by)
+        self._dispatched = registry.counter(
+            prefix + "dispatched_requests_total", "[BETA] Number of requests that got a seat.", by
+        )
+        self._rejected = registry.counter(
+            prefix + "rejected_requests_total", "[BETA] Number of requests that were refused.", (*by, "reason")
+        )
+        self._executing = registry.gauge(
+            prefix + "current_executing_requests", "[BETA] Number of requests that have a seat.", by
+        )
+        self._waiting = registry.gauge(
+            prefix + "current_inqueue_requests", "[BETA] Number of requests that wait for a seat.", by
+        )
         self._nominal = registry.gauge(prefix + "nominal_limit_seats", "[BETA] Seats of each priority level.", by[1:])
-        self._waited = registry.histogram(prefix + "request_wait_duration_seconds", "[BETA] Time spent in a queue.", ("execute", *by), _WAIT_BUCKETS)
+        self._waited = registry.histogram(
+            prefix + "request_wait_duration_seconds", "[BETA] Time spent in a queue.", ("execute", *by), _WAIT_BUCKETS
+        )
         self.configure(defaults.flow_schemas(), defaults.priority_levels())
 
     def configure(self, schemas: Sequence[Object], levels: Sequence[Object]) -> None:
@@ -55,7 +65,10 @@ class Gate:
         for schema in sorted(_with_mandatory(schemas, defaults.flow_schemas()).values(), key=matching.precedence):
             if (name := schema["spec"]["priorityLevelConfiguration"]["name"]) in named:
                 level = self._seats.levels[name]
-                headers = {"X-Kubernetes-Pf-Flowschema-Uid": schema["metadata"].get("uid", ""), "X-Kubernetes-Pf-Prioritylevel-Uid": level.uid}
+                headers = {
+                    "X-Kubernetes-Pf-Flowschema-Uid": schema["metadata"].get("uid", ""),
+                    "X-Kubernetes-Pf-Prioritylevel-Uid": level.uid,
+                }
                 self._classes.append(Class(schema, level, (meta.name(schema), name), headers))
         self._rules: dict[tuple[str, ...], list[tuple[Object, Class]]] = {}
 
@@ -64,7 +77,9 @@ class Gate:
         if who not in self._rules:
             if len(self._rules) >= USERS_MAX:
                 self._rules.clear()
-            self._rules[who] = [(rule, each) for each in self._classes for rule in matching.rules_for(each.schema, asked.user)]
+            self._rules[who] = [
+                (rule, each) for each in self._classes for rule in matching.rules_for(each.schema, asked.user)
+            ]
         for rule, found in self._rules[who]:
             if matching.covers(rule, asked):
                 return found

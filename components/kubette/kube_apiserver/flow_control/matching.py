@@ -13,7 +13,9 @@ def precedence(schema: Object) -> tuple[int, str]:
 
 
 def rules_for(schema: Object, user: UserInfo) -> list[Object]:
-    return [rule for rule in schema["spec"].get("rules") or () if any(_is(user, subject) for subject in rule["subjects"])]
+    return [
+        rule for rule in schema["spec"].get("rules") or () if any(_is(user, subject) for subject in rule["subjects"])
+    ]
 
 
 def covers(rule: Object, asked: AuthzAttributes) -> bool:
@@ -24,7 +26,10 @@ def covers(rule: Object, asked: AuthzAttributes) -> bool:
 
 def flow(schema: Object, asked: AuthzAttributes) -> str:
     method = get_in(schema["spec"], "distinguisherMethod", "type")
-    return f"{schema['metadata']['name']}/{asked.user.name if method == 'ByUser' else asked.namespace if method == 'ByNamespace' else ''}"
+    return (
+        f"{schema['metadata']['name']}/"
+        f"{asked.user.name if method == 'ByUser' else asked.namespace if method == 'ByNamespace' else ''}"
+    )
 
 
 def _is(user: UserInfo, subject: Object) -> bool:
@@ -43,12 +48,17 @@ def _has(listed: Sequence[str], value: str) -> bool:
 
 def _covers_resource(rule: Object, asked: AuthzAttributes) -> bool:
     resource = f"{asked.resource}/{asked.subresource}" if asked.subresource else asked.resource
-    if not (_has(rule["resources"], resource) and _has(rule["verbs"], asked.verb) and _has(rule["apiGroups"], asked.group)):
+    if not (
+        _has(rule["resources"], resource) and _has(rule["verbs"], asked.verb) and _has(rule["apiGroups"], asked.group)
+    ):
         return False
     return _has(rule.get("namespaces") or (), asked.namespace) if asked.namespace else bool(rule.get("clusterScope"))
 
 
 def _covers_path(rule: Object, asked: AuthzAttributes) -> bool:
     """A path stands for all below it too."""
-    below = (url in ("*", asked.path) or asked.path.startswith(url.removesuffix("*").rstrip("/") + "/") for url in rule["nonResourceURLs"])
+    below = (
+        url in ("*", asked.path) or asked.path.startswith(url.removesuffix("*").rstrip("/") + "/")
+        for url in rule["nonResourceURLs"]
+    )
     return _has(rule["verbs"], asked.verb) and any(below)

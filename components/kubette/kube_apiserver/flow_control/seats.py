@@ -1,11 +1,13 @@
 """Pure: which request may be worked on now, which waits, and which is refused.
 
-Each priority level has its share of the server's seats, and borrows what others may lend and do not use. A flow waits in the shortest queue of a hand
-that its name deals it (shuffle sharding), and queues take turns: one greedy client fills its own hand only.
+Each priority level has its share of the server's seats, and borrows what others may lend and do not use. A flow waits
+in the shortest queue of a hand that its name deals it (shuffle sharding), and queues take turns: one greedy client
+fills its own hand only.
 
-Seats alone would not protect a server of one thread, where a request that never waits holds no seat while the next one arrives. So a level that has queues
-begins only a few requests in each turn of the event loop, and the other levels get theirs in between. A request needs five turns or so, and longer turns
-do more for the same time: they are long while one level is alone, and short while another has work too.
+Seats alone would not protect a server of one thread, where a request that never waits holds no seat while the next one
+arrives. So a level that has queues begins only a few requests in each turn of the event loop, and the other levels get
+theirs in between. A request needs five turns or so, and longer turns do more for the same time: they are long while one
+level is alone, and short while another has work too.
 """
 
 import functools
@@ -40,13 +42,17 @@ class Level:
     queuing: Object | None = None
     executing: int = 0
     begun: int = 0  # in this turn
-    queues: dict[int, deque[Any]] = field(default_factory=dict)  # those in which somebody waits; whose turn it is comes first
+    # those in which somebody waits; whose turn it is comes first
+    queues: dict[int, deque[Any]] = field(default_factory=dict)
 
     def enqueue(self, flow: str, ticket: Any) -> int:
         """Returns the number of the queue. Raises Rejected."""
         if self.queuing is None:
             raise Rejected("concurrency-limit")
-        number = min(_hand(flow, self.queuing["queues"], self.queuing["handSize"]), key=lambda each: len(self.queues.get(each, ())))
+        number = min(
+            _hand(flow, self.queuing["queues"], self.queuing["handSize"]),
+            key=lambda each: len(self.queues.get(each, ())),
+        )
         if len(self.queues.get(number, ())) >= self.queuing["queueLengthLimit"]:
             raise Rejected("queue-full")
         self.queues.setdefault(number, deque()).append(ticket)
@@ -75,10 +81,15 @@ class Seats:
 
     def configure(self, configurations: Iterable[Object]) -> None:
         """Requests under way keep their seats; a level that is gone stays while some are."""
-        wanted = [(each["metadata"], each["spec"], each["spec"].get("limited") or each["spec"].get("exempt") or {}) for each in configurations]
+        wanted = [
+            (each["metadata"], each["spec"], each["spec"].get("limited") or each["spec"].get("exempt") or {})
+            for each in configurations
+        ]
         all_shares = sum(terms.get("nominalConcurrencyShares", 0) for _, _, terms in wanted) or 1
         names = {metadata["name"] for metadata, _, _ in wanted}
-        self.levels = {name: level for name, level in self.levels.items() if name in names or level.executing or level.queues}
+        self.levels = {
+            name: level for name, level in self.levels.items() if name in names or level.executing or level.queues
+        }
         for metadata, spec, terms in wanted:
             level = self.levels.setdefault(metadata["name"], Level(metadata["name"]))
             level.uid, level.is_exempt = metadata.get("uid", ""), spec["type"] == "Exempt"
@@ -108,7 +119,11 @@ class Seats:
         if level.queuing is not None and level.begun >= self._begun_max:
             return False
         # As upstream, a level without any share still works on one request at a time.
-        if not level.is_exempt and level.executing >= max(level.nominal, 1) and (level.executing >= level.seats_max or self._spare() <= 0):
+        if (
+            not level.is_exempt
+            and level.executing >= max(level.nominal, 1)
+            and (level.executing >= level.seats_max or self._spare() <= 0)
+        ):
             return False
         level.executing += 1
         level.begun += 1

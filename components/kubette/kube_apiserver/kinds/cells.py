@@ -19,7 +19,13 @@ class Column(NamedTuple):
     def definition(self) -> Object:
         """As it stands in `columnDefinitions`."""
         form = "name" if self.name == "Name" else ""
-        return {"name": self.name, "type": self.type, "format": form, "description": self.description, "priority": self.priority}
+        return {
+            "name": self.name,
+            "type": self.type,
+            "format": form,
+            "description": self.description,
+            "priority": self.priority,
+        }
 
 
 def columns(*names: str) -> tuple[Column, ...]:
@@ -83,7 +89,9 @@ _CLASS_ANNOTATION = "volume.beta.kubernetes.io/storage-class"
 def load_balancer(obj: Object) -> str:
     """Addresses of `status.loadBalancer`."""
     ingress = get_in(status(obj), "loadBalancer", "ingress") or []
-    return ",".join(sorted({str(one.get("ip") or one.get("hostname")) for one in ingress if one.get("ip") or one.get("hostname")}))
+    return ",".join(
+        sorted({str(one.get("ip") or one.get("hostname")) for one in ingress if one.get("ip") or one.get("hostname")})
+    )
 
 
 def selector(found: dict[str, Any] | None) -> str:

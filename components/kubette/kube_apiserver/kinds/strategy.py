@@ -1,7 +1,8 @@
 """Pure: the common behaviour of every resource (upstream's `rest.RESTCreateStrategy` and `RESTUpdateStrategy` in one).
 
-A write goes: decode → `default` → `prepare_for_create` or `prepare_for_update` → admission → `validate` or `validate_update` → store.
-Objects come in the version they are stored in (`api.conversions` does the rest). All methods change only the object they are given first.
+A write goes: decode → `default` → `prepare_for_create` or `prepare_for_update` → admission → `validate` or
+`validate_update` → store. Objects come in the version they are stored in (`api.conversions` does the rest). All methods
+change only the object they are given first.
 """
 
 from collections.abc import Callable, Sequence
@@ -83,7 +84,9 @@ class Strategy:
         if self.kind.has_status() and self.initial_status is not None:
             obj["status"] = copy(self.initial_status)
 
-    def prepare_for_update(self, obj: Object, old: Object, subresource: str = "", context: Context | None = None) -> None:
+    def prepare_for_update(
+        self, obj: Object, old: Object, subresource: str = "", context: Context | None = None
+    ) -> None:
         """Takes from the old object what this write may not touch, and counts generations."""
         if context is not None:
             gated_fields.drop_disabled(self.gated, obj, old, context.features)
@@ -135,7 +138,10 @@ class Strategy:
         return errors + self.validate_change(obj, old) + self.new_violations(obj, old)
 
     def validate_ratcheted(self, obj: Object) -> list[FieldError]:
-        """Rules that a stored object may break, because another release accepted it. An update may keep such a violation but not add one."""
+        """Rules that a stored object may break, because another release accepted it.
+
+        An update may keep such a violation but not add one.
+        """
         return []
 
     def new_violations(self, obj: Object, old: Object) -> list[FieldError]:
@@ -174,7 +180,9 @@ class Strategy:
         return []
 
     def reset_fields(self, subresource: str = "") -> tuple[tuple[str, ...], ...]:
-        """Paths this endpoint never writes, so that nobody comes to manage them through it (for `apimachinery.apply`)."""
+        """Paths this endpoint never writes, so that nobody comes to manage them through it
+        (for `apimachinery.apply`).
+        """
         if subresource == "status":
             return (("spec",), ("metadata", "labels")) if self.status_keeps_labels else (("spec",),)
         return (("status",),) if self.kind.has_status() and not subresource else ()
@@ -204,7 +212,9 @@ class Strategy:
         return {"cells": self.cells(obj, now)}
 
     def table(self, objects: Sequence[Object], now: float) -> tuple[list[dict[str, Any]], list[dict[str, Any]]]:
-        """Column definitions and rows (`{"cells": […]}`, pods with `conditions` where upstream has them), as `kubectl get` prints."""
+        """Column definitions and rows (`{"cells": […]}`, pods with `conditions` where upstream has them), as
+        `kubectl get` prints.
+        """
         return self.columns(), [self.row(obj, now) for obj in objects]
 
 

@@ -1,4 +1,6 @@
-"""Pure: where a pod's or node's kubelet is, and which of its paths a subresource means (upstream's pod and node strategies)."""
+"""Pure: where a pod's or node's kubelet is, and which of its paths a subresource means (upstream's pod and node
+strategies).
+"""
 
 import ipaddress
 from collections.abc import Mapping, Sequence
@@ -26,10 +28,15 @@ class Location:
 
 
 def is_proxyable(address: str) -> bool:
-    """Go's IsGlobalUnicast. Who may write a node's or a pod's status must not reach the server's own loopback, or a cloud's metadata."""
+    """Go's IsGlobalUnicast.
+
+    Who may write a node's or a pod's status must not reach the server's own loopback, or a cloud's metadata.
+    """
     parsed = ipaddress.ip_address(address)
     ip = getattr(parsed, "ipv4_mapped", None) or parsed
-    return not (ip.is_loopback or ip.is_link_local or ip.is_multicast or ip.is_unspecified or str(ip) == "255.255.255.255")
+    return not (
+        ip.is_loopback or ip.is_link_local or ip.is_multicast or ip.is_unspecified or str(ip) == "255.255.255.255"
+    )
 
 
 def node_address(node: Object, preferred: Sequence[str]) -> str:
@@ -77,7 +84,11 @@ def log_target(pod: Object, query: Mapping[str, str]) -> str:
     """`/containerLogs/<namespace>/<pod>/<container>?…`."""
     container = container_of(pod, query.get("container", ""))
     flags = [(name, "true") for name in ("follow", "previous", "timestamps") if is_true(query.get(name))]
-    values = [(name, query[name]) for name in ("sinceSeconds", "sinceTime", "tailLines", "limitBytes", "stream") if query.get(name)]
+    values = [
+        (name, query[name])
+        for name in ("sinceSeconds", "sinceTime", "tailLines", "limitBytes", "stream")
+        if query.get(name)
+    ]
     given = urlencode(flags + values)
     return f"/containerLogs/{meta.namespace(pod)}/{meta.name(pod)}/{container}" + (f"?{given}" if given else "")
 

@@ -1,7 +1,8 @@
-"""Connections to kubelets, pods and services on behalf of a client: whole answers streamed, upgraded connections passed through as bytes.
+"""Connections to kubelets, pods and services on behalf of a client: whole answers streamed, upgraded connections passed
+through as bytes.
 
-An upgrade (exec, attach, port-forward; WebSocket and SPDY alike) is authorized, admitted and located here, and from then on is two sockets joined:
-whatever client and kubelet agree on works.
+An upgrade (exec, attach, port-forward; WebSocket and SPDY alike) is authorized, admitted and located here, and from
+then on is two sockets joined: whatever client and kubelet agree on works.
 """
 
 import asyncio
@@ -32,11 +33,23 @@ IDLE_TIMEOUT_S = 4 * 3600.0  # upstream's streaming-connection-idle-timeout
 REFUSAL_BYTES_MAX = 64 * 1024
 PAGE_BYTES_MAX = 8 << 20  # a web page whose links are to be rewritten is held whole
 HOP_BY_HOP = frozenset(
-    {"connection", "keep-alive", "proxy-authenticate", "proxy-authorization", "te", "trailer", "transfer-encoding", "upgrade", "proxy-connection"}
+    {
+        "connection",
+        "keep-alive",
+        "proxy-authenticate",
+        "proxy-authorization",
+        "te",
+        "trailer",
+        "transfer-encoding",
+        "upgrade",
+        "proxy-connection",
+    }
 )
 Headers = Sequence[tuple[str, str]]
 # Credentials are for this server, never for what is behind it.
-PRIVATE = frozenset({"authorization", "impersonate-user", "impersonate-group", "impersonate-uid", "host", "accept-encoding"})
+PRIVATE = frozenset(
+    {"authorization", "impersonate-user", "impersonate-group", "impersonate-uid", "host", "accept-encoding"}
+)
 
 
 class Dialer:
@@ -52,7 +65,9 @@ class Dialer:
         if kubelet:
             if self._kubelet is None:
                 ca = options.kubelet_certificate_authority
-                self._kubelet = tls.client_context(ca, options.kubelet_client_certificate, options.kubelet_client_key, verify=bool(ca))
+                self._kubelet = tls.client_context(
+                    ca, options.kubelet_client_certificate, options.kubelet_client_key, verify=bool(ca)
+                )
             return self._kubelet
         if self._plain is None:
             self._plain = tls.client_context(verify=False)
@@ -61,7 +76,9 @@ class Dialer:
     async def open(self, location: Location, kubelet: bool) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:
         """Raises ServiceUnavailable-like errors in Go's words."""
         context = self._context(kubelet) if location.scheme == "https" else None
-        return await connect(location, context, location.host, float(self._options.kubelet_timeout) if kubelet else DIAL_TIMEOUT_S)
+        return await connect(
+            location, context, location.host, float(self._options.kubelet_timeout) if kubelet else DIAL_TIMEOUT_S
+        )
 
 
 class Opener(Protocol):
@@ -77,7 +94,10 @@ async def connect(
     try:
         async with asyncio.timeout(timeout_s):
             return await asyncio.open_connection(
-                location.address or location.host, location.port, ssl=context, server_hostname=server_name if context else None
+                location.address or location.host,
+                location.port,
+                ssl=context,
+                server_hostname=server_name if context else None,
             )
     except TimeoutError:
         raise _cannot_dial(location, "i/o timeout") from None
@@ -88,7 +108,10 @@ async def connect(
 
 
 async def checked(location: Location) -> Location:
-    """With the address that is dialled, so that a name cannot mean another by then. Raises BadRequest where a proxy may not lead."""
+    """With the address that is dialled, so that a name cannot mean another by then.
+
+    Raises BadRequest where a proxy may not lead.
+    """
     try:
         addresses = [str(ipaddress.ip_address(location.host))]
     except ValueError:
@@ -124,7 +147,13 @@ def _passed_on(request: web.BaseRequest, upgrade: bool) -> Iterator[tuple[str, s
 
 
 async def _ask(
-    backend: http1.Asking, request: web.BaseRequest, location: Location, extra: Headers, *, upgrade: bool, method: str = ""
+    backend: http1.Asking,
+    request: web.BaseRequest,
+    location: Location,
+    extra: Headers,
+    *,
+    upgrade: bool,
+    method: str = "",
 ) -> http1.AnswerHead:
     """Pass the request on, and wait for the beginning of the response."""
     headers = [("Host", f"{location.host}:{location.port}"), *_passed_on(request, upgrade), *extra]
@@ -157,8 +186,8 @@ async def stream(
 ) -> Answer | web.StreamResponse:
     """Forward the request and stream the response (logs, proxies).
 
-    When `checked`, a refusal becomes a Status (upstream's GenericHttpResponseChecker). With a `page_prefix`, the path here of what is the root there,
-    redirections and the links of web pages lead where the client can follow them.
+    When `checked`, a refusal becomes a Status (upstream's GenericHttpResponseChecker). With a `page_prefix`, the path
+    here of what is the root there, redirections and the links of web pages lead where the client can follow them.
     """
     from kubette.kube_apiserver.proxying import proxied_links
 
@@ -169,7 +198,11 @@ async def stream(
         if checked and not 200 <= code <= 206:
             return _refusal(code, await backend.read_beginning(REFUSAL_BYTES_MAX))
         if rejects_redirects and 300 <= code < 400 and any(name.lower() == "location" for name, _ in head.headers):
-            return Answer(b"the backend attempted to redirect this request, which is not permitted", 502, "text/plain; charset=utf-8")
+            return Answer(
+                b"the backend attempted to redirect this request, which is not permitted",
+                502,
+                "text/plain; charset=utf-8",
+            )
         response = web.StreamResponse(status=code)
         host_port = f"{location.host}:{location.port}"
         for name, value in head.headers:
@@ -200,7 +233,9 @@ async def stream(
         backend.writer.close()
 
 
-async def log_over_websocket(dialer: Opener, request: web.BaseRequest, location: Location) -> Answer | web.StreamResponse:
+async def log_over_websocket(
+    dialer: Opener, request: web.BaseRequest, location: Location
+) -> Answer | web.StreamResponse:
     """Ask the kubelet for a log. The client's connection is upgraded only when the kubelet has agreed."""
     backend = http1.Asking(*await dialer.open(location, True))
     try:
@@ -212,8 +247,13 @@ async def log_over_websocket(dialer: Opener, request: web.BaseRequest, location:
         backend.writer.close()
 
 
-async def upgrade(dialer: Opener, request: web.BaseRequest, location: Location, *, kubelet: bool, extra: Headers = ()) -> Answer | web.StreamResponse:
-    """Join the client's connection with one to `location`. Returns a response only when the backend refuses the upgrade."""
+async def upgrade(
+    dialer: Opener, request: web.BaseRequest, location: Location, *, kubelet: bool, extra: Headers = ()
+) -> Answer | web.StreamResponse:
+    """Join the client's connection with one to `location`.
+
+    Returns a response only when the backend refuses the upgrade.
+    """
     backend = http1.Asking(*await dialer.open(location, kubelet))
     try:
         head = await _ask(backend, request, location, extra, upgrade=True)

@@ -1,7 +1,8 @@
-"""Pure: what a web page says of its own place, said again for the place where a client finds it (apimachinery's proxy.Transport).
+"""Pure: what a web page says of its own place, said again for the place where a client finds it (apimachinery's
+proxy.Transport).
 
-Behind `/api/v1/namespaces/default/services/web/proxy/` a page that links to `/style.css` means `…/proxy/style.css`. Only addresses that begin at the
-root of the same server are changed; the rest of the page stays as it is, to the byte.
+Behind `/api/v1/namespaces/default/services/web/proxy/` a page that links to `/style.css` means `…/proxy/style.css`.
+Only addresses that begin at the root of the same server are changed; the rest of the page stays as it is, to the byte.
 """
 
 import html
@@ -42,12 +43,20 @@ _ATTRIBUTE = re.compile(r"""([^\s=/>"']+)(\s*=\s*)("[^"]*"|'[^']*'|[^\s>"']+)"""
 
 
 def moved(address: str, host: str, prefix: str) -> str:
-    """An address of the page as the client must ask for it. `host` is the server's own, `prefix` the path before the page's root."""
+    """An address of the page as the client must ask for it.
+
+    `host` is the server's own, `prefix` the path before the page's root.
+    """
     try:
         scheme, netloc, path, query, fragment = urlsplit(address)
     except ValueError:
         return address
-    if (netloc and netloc != host) or not path.startswith("/") or scheme not in ("", "http", "https") or path.startswith(prefix + "/"):
+    if (
+        (netloc and netloc != host)
+        or not path.startswith("/")
+        or scheme not in ("", "http", "https")
+        or path.startswith(prefix + "/")
+    ):
         return address
     return urlunsplit(("", "", prefix + path, query, fragment))
 

@@ -16,11 +16,17 @@ PROTOCOLS = ("binary.k8s.io", BASE64)
 
 
 def is_wanted(request: web.BaseRequest) -> bool:
-    return request.headers.get("Upgrade", "").lower() == "websocket" and "upgrade" in request.headers.get("Connection", "").lower()
+    return (
+        request.headers.get("Upgrade", "").lower() == "websocket"
+        and "upgrade" in request.headers.get("Connection", "").lower()
+    )
 
 
 async def send(request: web.BaseRequest, backend: http1.Asking) -> web.StreamResponse:
-    """Send the rest of the backend's response until it ends or the client closes. Raises Forbidden for an unknown subprotocol."""
+    """Send the rest of the backend's response until it ends or the client closes.
+
+    Raises Forbidden for an unknown subprotocol.
+    """
     offered = list(authenticators.without_token(request.headers.get("Sec-WebSocket-Protocol", "")))
     if any(offered) and not set(offered) & set(PROTOCOLS):
         why = f"requested protocol(s) are not supported: [{' '.join(offered)}]; supports [{' '.join(PROTOCOLS)}]"

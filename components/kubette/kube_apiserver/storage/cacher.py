@@ -1,11 +1,12 @@
 """The watch cache of one resource: a snapshot, and the ordered log of what changed it lately.
 
-Counterpart of upstream's cacher and watch cache. A watcher is a position in the log, not a queue: it costs nothing while it
-waits, cannot hold memory, and one that is slower than the log is long has simply lost its place and is dropped. The log remembers
-at least --default-watch-cache-size events and, while changes come fast, those of the last 75 s (up to a limit).
+Counterpart of upstream's cacher and watch cache. A watcher is a position in the log, not a queue: it costs nothing
+while it waits, cannot hold memory, and one that is slower than the log is long has simply lost its place and is
+dropped. The log remembers at least --default-watch-cache-size events and, while changes come fast, those of the last 75
+s (up to a limit).
 
-Invariants: `items` is exactly the resource at revision `feed.revision` whenever no code of this class runs; the log holds every event
-after `floor`, in order; records are immutable.
+Invariants: `items` is exactly the resource at revision `feed.revision` whenever no code of this class runs; the log
+holds every event after `floor`, in order; records are immutable.
 """
 
 import asyncio
@@ -31,7 +32,9 @@ PAGE = 5000  # objects a request while listing from etcd
 
 
 class Event:
-    """One change. `previous` is None for ADDED; `current` of DELETED is the last state under the deletion's revision."""
+    """One change. `previous` is None for ADDED; `current` of DELETED is the last state under the
+    deletion's revision.
+    """
 
     __slots__ = ("at", "current", "frames", "previous", "revision", "type")
 
@@ -55,7 +58,16 @@ class HistoryGone(Exception):
 class Cacher:
     """Starts when it is first needed; `wait_ready` before use."""
 
-    def __init__(self, kind: Kind, etcd_prefix: str, values: Values, feed: Feed, clock: Clock, capacity: int, sealed: Sealed | None = None) -> None:
+    def __init__(
+        self,
+        kind: Kind,
+        etcd_prefix: str,
+        values: Values,
+        feed: Feed,
+        clock: Clock,
+        capacity: int,
+        sealed: Sealed | None = None,
+    ) -> None:
         self.kind = kind
         self.prefix = keys.resource_prefix(etcd_prefix, kind)
         self.head = record.head_of(kind.api_version, kind.kind)
@@ -76,7 +88,8 @@ class Cacher:
         self.ready = False
         self.incarnation = 0
 
-    # --- life -----------------------------------------------------------------------------------------------------------------
+    # --- life
+    # -----------------------------------------------------------------------------------------------------------------
 
     async def wait_ready(self) -> None:
         """List from etcd if that has not been done. Concurrent callers share one list. Raises EtcdError."""
@@ -105,7 +118,8 @@ class Cacher:
             for event in pending:
                 if event.kv.mod_revision > revision:
                     self.apply(event)
-            # The list may be newer than the stream: then what the stream still brings up to `floor` is skipped by `apply`.
+            # The list may be newer than the stream: then what the stream still brings up to `floor` is skipped by
+            # `apply`.
             await self._feed.wait_for(revision, 10.0)
             if self.incarnation != incarnation:
                 return  # reset meanwhile
@@ -137,14 +151,17 @@ class Cacher:
             start = answer.kvs[-1].key + b"\0"
 
     def reset(self) -> None:
-        """History has a gap, or is another one: everything is listed again, and every watcher is told to do the same."""
+        """History has a gap, or is another one: everything is listed again,
+        and every watcher is told to do the same.
+        """
         self.ready = False
         self._pending = None
         self._feed.unsubscribe(self)
         self.incarnation += 1
         self.wake()
 
-    # --- changes --------------------------------------------------------------------------------------------------------------
+    # --- changes
+    # --------------------------------------------------------------------------------------------------------------
 
     def apply(self, event: kv_pb2.Event) -> None:
         """One event of the stream."""
@@ -195,7 +212,8 @@ class Cacher:
             if not future.done():
                 future.set_result(None)
 
-    # --- reading --------------------------------------------------------------------------------------------------------------
+    # --- reading
+    # --------------------------------------------------------------------------------------------------------------
 
     @property
     def revision(self) -> int:
@@ -249,7 +267,12 @@ class Cacher:
         return self.revision
 
     def statistics(self) -> dict[str, int]:
-        return {"objects": len(self.items), "log": len(self._log), "capacity": self._capacity, "watchers": len(self._waiters)}
+        return {
+            "objects": len(self.items),
+            "log": len(self._log),
+            "capacity": self._capacity,
+            "watchers": len(self._waiters),
+        }
 
 
 def _expire(future: "asyncio.Future[None]") -> None:

@@ -1,16 +1,18 @@
 """The one stream of changes from etcd, and what "now" means.
 
-One watch covers the whole key space, foreign keys included. That costs little and buys something simple: every revision of
-etcd shows up on the stream, so "have I seen everything up to revision R" is a comparison of two numbers and needs no progress
-notices (whose order etcd got wrong for years, #15220). A consistent read is therefore: ask etcd which revision it is at
-(`probe`, shared by all requests that wait), wait until the stream has reached it, answer from memory (KEP-2340).
+One watch covers the whole key space, foreign keys included. That costs little and buys something simple: every revision
+of etcd shows up on the stream, so "have I seen everything up to revision R" is a comparison of two numbers and needs no
+progress notices (whose order etcd got wrong for years, #15220). A consistent read is therefore: ask etcd which revision
+it is at (`probe`, shared by all requests that wait), wait until the stream has reached it, answer from memory
+(KEP-2340).
 
 Several events of one revision arrive in one response; subscribers are woken once a response.
 
 The stream cannot stay behind: when it is, writers wait for it (`keep_pace`), and a read waits for as long as it moves.
 
-An etcd that was restored from a backup has another history. Whenever the watch is opened anew, the last events are looked up again (`history_fingerprint`) before
-anything that follows is believed. If they are not there, every subscriber lists again and its watchers are told 410: what they know did not happen.
+An etcd that was restored from a backup has another history. Whenever the watch is opened anew, the last events are
+looked up again (`history_fingerprint`) before anything that follows is believed. If they are not there, every
+subscriber lists again and its watchers are told 410: what they know did not happen.
 """
 
 import asyncio
@@ -36,7 +38,10 @@ LAG_REVISIONS_MAX = 32
 
 
 class Rewound(EtcdError):
-    """etcd answers from another history than the one that was followed: it was restored from a backup. The watch sees it too, and then caches are filled anew."""
+    """etcd answers from another history than the one that was followed: it was restored from a backup.
+
+    The watch sees it too, and then caches are filled anew.
+    """
 
     def __init__(self, message: str) -> None:
         super().__init__(Code.DATA_LOSS, f"etcd was restored from a backup: {message}", definite=True)
@@ -100,7 +105,9 @@ class Feed:
     async def run(self) -> None:
         """Follow etcd for ever. History that is gone, or another one, resets every subscriber: they list again."""
         while True:
-            self._watcher = watcher = self._client.watch(b"\0", b"\0", start_revision=self.revision + 1, on_created=self._created)
+            self._watcher = watcher = self._client.watch(
+                b"\0", b"\0", start_revision=self.revision + 1, on_created=self._created
+            )
             try:
                 async with watcher:
                     async for response in watcher:
@@ -114,25 +121,37 @@ class Feed:
                 log.warning("Restarted the watch: history is another one", err=error, revision=self.revision)
                 await self._restart()
             except CompactedError as error:
-                log.warning("Restarted the watch: history was compacted", revision=self.revision, compacted=error.compact_revision)
+                log.warning(
+                    "Restarted the watch: history was compacted",
+                    revision=self.revision,
+                    compacted=error.compact_revision,
+                )
                 await self._restart()
             except EtcdError as error:
                 log.error("Failed to watch etcd", err=error)
                 await asyncio.sleep(1)
 
     async def _created(self, response: pb.WatchResponse) -> None:
-        """The watch was opened, for the first time or again. Raises Rewound when the server has another history than the one followed so far."""
+        """The watch was opened, for the first time or again.
+
+        Raises Rewound when the server has another history than the one followed so far.
+        """
         self._check_cluster(response.header.cluster_id)
         for question in self._fingerprint.questions():
             try:
                 answer = await self._client.range(question.key, revision=question.revision)
             except EtcdError as error:
                 if error.message == FUTURE_REV[1]:
-                    raise Rewound(f"etcd has not reached revision {question.revision}, which was seen before") from error
+                    raise Rewound(
+                        f"etcd has not reached revision {question.revision}, which was seen before"
+                    ) from error
                 raise
             self._check_cluster(answer.header.cluster_id)
             if not question.is_ours(answer.kvs):
-                raise Rewound(f"etcd has another {question.key.decode(errors='replace')} at revision {question.revision} than was seen before")
+                raise Rewound(
+                    f"etcd has another {question.key.decode(errors='replace')} at revision {question.revision} "
+                    "than was seen before"
+                )
         self._resumed.set()
 
     def _check_cluster(self, cluster_id: int) -> None:
@@ -217,7 +236,10 @@ class Feed:
             raise TooLarge(self.revision) from None
 
     async def keep_pace(self, written: int) -> None:
-        """Holds up the response to a write that is far ahead of the stream. The write has happened: a stream that stands still does not fail it."""
+        """Holds up the response to a write that is far ahead of the stream.
+
+        The write has happened: a stream that stands still does not fail it.
+        """
         if written - self.revision > LAG_REVISIONS_MAX and self._watcher is not None and self._watcher.is_open:
             with contextlib.suppress(TooLarge):
                 await self._catch_up(written)
@@ -232,7 +254,10 @@ class Feed:
                     raise
 
     async def wait_for_seen(self, revision: int) -> None:
-        """As `wait_for`, for a revision that a client says it has seen. When etcd itself has not come that far the client saw another history: TooLarge at once."""
+        """As `wait_for`, for a revision that a client says it has seen.
+
+        When etcd itself has not come that far the client saw another history: TooLarge at once.
+        """
         if revision <= self.revision:
             return
         with contextlib.suppress(EtcdError):
@@ -241,7 +266,10 @@ class Feed:
         await self.wait_for(revision)
 
     async def probe(self) -> int:
-        """etcd's revision at some moment after this call (a linearizable read). Calls that overlap share one request."""
+        """etcd's revision at some moment after this call (a linearizable read).
+
+        Calls that overlap share one request.
+        """
         while True:
             try:
                 return await self._probe()
@@ -286,10 +314,13 @@ class Feed:
                 self._probe_sent = None
 
     async def consistent(self) -> int:
-        """Wait until everything acknowledged before this call has been delivered; returns the revision that proves it."""
+        """Wait until everything acknowledged before this call has been delivered;
+        returns the revision that proves it.
+        """
         revision = await self.probe()
         if self._watcher is None or not self._watcher.is_open:
-            # etcd is back before the watch is: until its history has been recognised its revision says nothing about what is in the caches.
+            # etcd is back before the watch is: until its history has been recognised its revision says nothing about
+            # what is in the caches.
             await self._wait_resumed()
         await self._catch_up(revision)
         return revision

@@ -1,8 +1,10 @@
-"""Pure: what is remembered of etcd's history, to tell later whether a server goes on with that history or with another one.
+"""Pure: what is remembered of etcd's history, to tell later whether a server goes on with that history or with another
+one.
 
-An etcd restored from a snapshot begins again at the snapshot's revision. Once it is past what was seen, its revisions alone look like progress, and
-its cluster and member ids are those of before when the names, addresses and token are. But no two histories have the same record at one revision:
-so the last events are kept, and are looked up again as of their revisions.
+An etcd restored from a snapshot begins again at the snapshot's revision. Once it is past what was seen, its revisions
+alone look like progress, and its cluster and member ids are those of before when the names, addresses and token are.
+But no two histories have the same record at one revision: so the last events are kept, and are looked up again as of
+their revisions.
 """
 
 from collections.abc import Callable, Sequence

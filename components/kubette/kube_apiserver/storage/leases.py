@@ -1,4 +1,5 @@
-"""etcd leases for objects that expire (events): one lease is shared by all objects written within a minute, as upstream does.
+"""etcd leases for objects that expire (events): one lease is shared by all objects written within a minute, as upstream
+does.
 
 An object lives at least its TTL and at most a minute longer; etcd keeps a few dozen leases instead of one an event.
 """
@@ -19,7 +20,8 @@ class Leases:
         self._client = client
         self._clock = clock
         self._current: dict[int, tuple[int, float, int]] = {}  # TTL → lease, when it was granted, objects attached
-        # No lock: that lets one waiter through in a turn of the loop, and on a busy server the queue at it would never end.
+        # No lock: that lets one waiter through in a turn of the loop, and on a busy server the queue at it would never
+        # end.
         self._no_grant = asyncio.Event()
         self._no_grant.set()
 

@@ -1,8 +1,9 @@
 """Pure: one stored object at one revision, encoded once.
 
-What lies in etcd has no `resourceVersion`: the revision is only known once etcd has written it. Every value this server writes
-begins with the same bytes, `{"kind":K,"apiVersion":V,"metadata":{`, so reading is splicing the revision in behind them; no JSON is parsed.
-The bytes are shared by all lists and watchers; `object()` parses a fresh dict that its caller may change.
+What lies in etcd has no `resourceVersion`: the revision is only known once etcd has written it. Every value this server
+writes begins with the same bytes, `{"kind":K,"apiVersion":V,"metadata":{`, so reading is splicing the revision in
+behind them; no JSON is parsed. The bytes are shared by all lists and watchers; `object()` parses a fresh dict that its
+caller may change.
 """
 
 from typing import Any
@@ -58,7 +59,9 @@ def with_revision(head: bytes, value: bytes, revision: int) -> bytes:
 
 
 def _as_upstream_reads(obj: Object, head: bytes) -> Object:
-    """It keeps some kinds in an older version than it serves them in, and fills in some defaults only when it reads (the phase of a new claim)."""
+    """It keeps some kinds in an older version than it serves them in, and fills in some defaults only when it reads
+    (the phase of a new claim).
+    """
     kind = next((one for one in KINDS if one.kind == obj["kind"] and head_of(one.api_version, one.kind) == head), None)
     if kind is None:
         raise Unreadable(f"converting ({obj['apiVersion']}, Kind={obj['kind']}): unknown conversion")
@@ -78,7 +81,9 @@ def decode(value: bytes) -> Object:
     except codec.CodecError as error:
         raise Unreadable(f"couldn't get version/kind; json parse error: {error}") from error
     if not isinstance(obj, dict):
-        raise Unreadable("couldn't get version/kind; json parse error: json: cannot unmarshal into Go value of type struct")
+        raise Unreadable(
+            "couldn't get version/kind; json parse error: json: cannot unmarshal into Go value of type struct"
+        )
     return obj
 
 

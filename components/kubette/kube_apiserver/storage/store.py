@@ -1,8 +1,8 @@
 """The write path, and reads that must not be old: one `Store` a stored kind.
 
-Every write is a transaction that compares the key's mod_revision. `update` takes the function that makes the new object from
-the current one and calls it again when somebody else was faster; the first guess at "current" comes from the watch cache, and
-a refusal based on that guess is not believed before etcd has confirmed it (upstream's GuaranteedUpdate).
+Every write is a transaction that compares the key's mod_revision. `update` takes the function that makes the new object
+from the current one and calls it again when somebody else was faster; the first guess at "current" comes from the watch
+cache, and a refusal based on that guess is not believed before etcd has confirmed it (upstream's GuaranteedUpdate).
 """
 
 from collections.abc import Awaitable, Callable
@@ -55,7 +55,10 @@ def translate(error: EtcdError) -> ApiError:
 
 
 class Store:
-    """One stored kind. All objects are in the stored version. `sealed` is given, instead of etcd itself, where they are encrypted."""
+    """One stored kind.
+
+    All objects are in the stored version. `sealed` is given, instead of etcd itself, where they are encrypted.
+    """
 
     def __init__(
         self,
@@ -83,7 +86,9 @@ class Store:
 
     def _record(self, kv: Any) -> Record:
         revision = int(kv.mod_revision)
-        return Record(kv.key.decode()[len(self._prefix) :], revision, record.with_revision(self._head, kv.value, revision))
+        return Record(
+            kv.key.decode()[len(self._prefix) :], revision, record.with_revision(self._head, kv.value, revision)
+        )
 
     async def find(self, namespace: str, name: str) -> Record | None:
         """The object as of now, or None."""
@@ -142,7 +147,9 @@ class Store:
 
     async def _written(self, namespace: str, name: str, value: bytes, revision: int) -> Record:
         await self._feed.keep_pace(revision)
-        return Record(keys.relative_key(self.kind, namespace, name), revision, record.with_revision(self._head, value, revision))
+        return Record(
+            keys.relative_key(self.kind, namespace, name), revision, record.with_revision(self._head, value, revision)
+        )
 
     async def update(self, namespace: str, name: str, change: Update, ttl_s: int = 0, create: bool = False) -> Record:
         """Replace the object by what `change` makes of it. A change that changes nothing is not written.
@@ -187,8 +194,12 @@ class Store:
             return None
         raise status.not_found(self.kind.group_resource, name)
 
-    async def _swap(self, namespace: str, name: str, current: Record | None, new: Object | Remove, ttl_s: int) -> Record | tuple[Record] | None:
-        """Write if nobody else has: the record written; else the one that is there (in a tuple), or None if it is gone."""
+    async def _swap(
+        self, namespace: str, name: str, current: Record | None, new: Object | Remove, ttl_s: int
+    ) -> Record | tuple[Record] | None:
+        """Write if nobody else has: the record written; else the one that is there
+        (in a tuple), or None if it is gone.
+        """
         key = self._key(namespace, name)
         revision = current.revision if current is not None else 0
         try:
@@ -211,7 +222,10 @@ class Store:
         return (self._record(found[0]),) if found else None
 
     async def erase_unreadable(self, namespace: str, name: str, dry_run: bool = False) -> bool:
-        """Remove an object that cannot be read, as it lies in etcd. False for one that can: nothing is done to it. Raises NotFound."""
+        """Remove an object that cannot be read, as it lies in etcd.
+
+        False for one that can: nothing is done to it. Raises NotFound.
+        """
         try:
             await self._current(namespace, name, create=False)
             return False
@@ -227,7 +241,9 @@ class Store:
         return True
 
     async def list_at(self, namespace: str, revision: int, start: str, limit: int) -> tuple[list[Record], bool, int]:
-        """A page of the objects as they were at a revision, from etcd: (records, whether there are more, how many there are from `start` on)."""
+        """A page of the objects as they were at a revision, from etcd: (records, whether there are more, how many there
+        are from `start` on).
+        """
         low, high = keys.namespace_range(namespace)
         begin = (self._prefix + (start or low)).encode()
         end = (self._prefix + high).encode() if high else keys.prefix_end(self._prefix.encode())

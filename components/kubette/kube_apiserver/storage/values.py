@@ -1,4 +1,8 @@
-"""What stores ask of etcd. `etcd_client.Client` answers it with values as they lie there, `encryption.sealed_values` with values that are encrypted there."""
+"""What stores ask of etcd.
+
+`etcd_client.Client` answers it with values as they lie there, `encryption.sealed_values` with values that are encrypted
+there.
+"""
 
 from typing import Protocol
 
@@ -9,7 +13,9 @@ from kubette.etcd_api import rpc_pb2 as pb
 class Values(Protocol):
     """Raises EtcdError."""
 
-    async def range(self, key: bytes, range_end: bytes = b"", *, limit: int = 0, revision: int = 0) -> pb.RangeResponse: ...
+    async def range(
+        self, key: bytes, range_end: bytes = b"", *, limit: int = 0, revision: int = 0
+    ) -> pb.RangeResponse: ...
 
     async def put_if(self, key: bytes, value: bytes, mod_revision: int, *, lease: int = 0) -> pb.TxnResponse: ...
 

@@ -1,1 +1,3 @@
-"""Subresources and kinds that are only answered: one table, `(resource, subresource, verb) → handler`, built by `table`."""
+"""Subresources and kinds that are only answered: one table, `(resource, subresource, verb) → handler`, built by
+`table`.
+"""

@@ -56,14 +56,18 @@ async def bind(call: Call, binding: Object, dry_run: bool) -> None:
     async def change(pod: Object) -> Object | Remove:
         name = meta.name(pod)
         if uid and uid != meta.uid(pod):
-            raise status.conflict("pods", name, f"Precondition failed: UID in precondition: {uid}, UID in object meta: {meta.uid(pod)}")
+            raise status.conflict(
+                "pods", name, f"Precondition failed: UID in precondition: {uid}, UID in object meta: {meta.uid(pod)}"
+            )
         if version and version != meta.resource_version(pod):
             raise status.conflict("pods", name)
         if meta.is_being_deleted(pod):
             raise status.conflict("pods/binding", name, f"pod {name} is being deleted, cannot be assigned to a host")
         spec = pod["spec"]
         if spec.get("nodeName"):
-            raise status.conflict("pods/binding", name, f"pod {name} is already assigned to node {_quoted(spec['nodeName'])}")
+            raise status.conflict(
+                "pods/binding", name, f"pod {name} is already assigned to node {_quoted(spec['nodeName'])}"
+            )
         if spec.get("schedulingGates"):
             raise status.conflict("pods/binding", name, f"pod {name} has non-empty .spec.schedulingGates")
         spec["nodeName"] = target["name"]

@@ -1,4 +1,6 @@
-"""`componentstatuses` (deprecated, still what `kubectl get cs` asks for): scheduler, controller manager and etcd, asked when asked."""
+"""`componentstatuses` (deprecated, still what `kubectl get cs` asks for): scheduler, controller manager and etcd, asked
+when asked.
+"""
 
 import asyncio
 import re

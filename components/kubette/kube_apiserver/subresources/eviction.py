@@ -34,7 +34,9 @@ async def create(call: Call) -> Answer:
     if not can_ignore_budget(pod):
         budgets = await _budgets_of(call, pod)
         if len(budgets) > 1:
-            raise status.internal("This pod has more than one PodDisruptionBudget, which the eviction subresource does not support.")
+            raise status.internal(
+                "This pod has more than one PodDisruptionBudget, which the eviction subresource does not support."
+            )
         if budgets:
             await _spend(call, budgets[0], pod, deleting.dry_run)
     if not deleting.dry_run:
@@ -44,7 +46,10 @@ async def create(call: Call) -> Answer:
 
 
 async def _mark(call: Call, deleting: delete.DeleteOptions) -> delete.DeleteOptions:
-    """Say in the pod why it goes: a Job's failure policy reads that. Returns the options, whose precondition this write must not break."""
+    """Say in the pod why it goes: a Job's failure policy reads that.
+
+    Returns the options, whose precondition this write must not break.
+    """
     store = call.resource.store
     assert store is not None
 
@@ -55,7 +60,9 @@ async def _mark(call: Call, deleting: delete.DeleteOptions) -> delete.DeleteOpti
         new = {"type": "DisruptionTarget", "status": "True", "lastProbeTime": None, "lastTransitionTime": since}
         new |= {"reason": "EvictionByEvictionAPI", "message": "Eviction API: evicting"}
         conditions = pod.setdefault("status", {}).get("conditions") or []
-        pod["status"]["conditions"] = [new if each is old else each for each in conditions] if old else [*conditions, new]
+        pod["status"]["conditions"] = (
+            [new if each is old else each for each in conditions] if old else [*conditions, new]
+        )
         return pod
 
     marked = (await store.update(call.info.namespace, call.info.name, change)).object()
@@ -69,7 +76,9 @@ def can_ignore_budget(pod: Object) -> bool:
 
 async def _budgets_of(call: Call, pod: Object) -> list[Object]:
     found = await call.core.lister.list("policy", "poddisruptionbudgets", meta.namespace(pod))
-    return [one for one in found if selectors.from_label_selector(get_in(one, "spec", "selector")).matches(meta.labels(pod))]
+    return [
+        one for one in found if selectors.from_label_selector(get_in(one, "spec", "selector")).matches(meta.labels(pod))
+    ]
 
 
 def is_ready(pod: Object) -> bool:
@@ -89,12 +98,15 @@ async def _spend(call: Call, budget: Object, pod: Object, dry_run: bool) -> None
         healthy = current.get("currentHealthy", 0)
         desired = current.get("desiredHealthy", 0)
         if not is_ready(pod):
-            # An unhealthy pod protects nothing: it may go when the policy says so, or while the budget is met without it.
+            # An unhealthy pod protects nothing: it may go when the policy says so, or while the budget is met without
+            # it.
             policy = get_in(pdb, "spec", "unhealthyPodEvictionPolicy", default="IfHealthyBudget")
             if policy == "AlwaysAllow" or (healthy >= desired and desired > 0):
                 return pdb
         if current.get("observedGeneration", 0) < meta.generation(pdb):
-            raise status.too_many_requests(f"Cannot evict pod as it would violate the pod's disruption budget: {name} is still being processed", 10)
+            raise status.too_many_requests(
+                f"Cannot evict pod as it would violate the pod's disruption budget: {name} is still being processed", 10
+            )
         if current.get("disruptionsAllowed", 0) < 0:
             raise status.forbidden("poddisruptionbudgets.policy", name, "pdb disruptions allowed is negative")
         if current.get("disruptionsAllowed", 0) == 0:
@@ -102,7 +114,9 @@ async def _spend(call: Call, budget: Object, pod: Object, dry_run: bool) -> None
         disrupted = current.setdefault("disruptedPods", {})
         if len(disrupted) > DISRUPTED_PODS_MAX:
             raise status.forbidden(
-                "poddisruptionbudgets.policy", name, "DisruptedPods map too big - too many evictions not confirmed by PDB controller"
+                "poddisruptionbudgets.policy",
+                name,
+                "DisruptedPods map too big - too many evictions not confirmed by PDB controller",
             )
         current["disruptionsAllowed"] -= 1
         disrupted[meta.name(pod)] = call.core.now()

@@ -1,4 +1,6 @@
-"""`namespaces/finalize`: the namespace controller takes its finalizer out of the spec; with the last one the namespace goes."""
+"""`namespaces/finalize`: the namespace controller takes its finalizer out of the spec; with the last one the namespace
+goes.
+"""
 
 from kubette.apimachinery import meta
 from kubette.apimachinery.objects import Object

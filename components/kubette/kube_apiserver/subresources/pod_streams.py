@@ -48,7 +48,10 @@ async def _admit(call: Call) -> None:
         given["ports"] = [_port(port) for ports in query.getall("ports", []) for port in ports.split(",")]
     else:
         given |= {name: is_true(query.get(name)) for name in ("stdin", "stdout", "stderr", "tty")}
-        given |= {"container": query.get("container"), "command": query.getall("command", None) if subresource == "exec" else None}
+        given |= {
+            "container": query.get("container"),
+            "command": query.getall("command", None) if subresource == "exec" else None,
+        }
     await write.admit_body(call, Operation.connect, {name: value for name, value in given.items() if value})
 
 
@@ -140,7 +143,9 @@ async def proxy_pod(call: Call) -> Streamed:
 
 
 async def proxy_service(call: Call) -> Streamed:
-    """A service is proxied to one of its ready endpoints, not through its address: the API server need not have kube-proxy."""
+    """A service is proxied to one of its ready endpoints, not through its address: the API server need not have
+    kube-proxy.
+    """
     await _admit(call)
     scheme, name, wanted = split_name(call.info.name)
     store = call.resource.store
@@ -148,7 +153,9 @@ async def proxy_service(call: Call) -> Streamed:
     service = (await store.get(call.info.namespace, name)).object()
     ports = get_in(service, "spec", "ports") or []
     chosen = (
-        next((one for one in ports if wanted in (one.get("name"), str(one.get("port")))), None) if wanted else (ports[0] if len(ports) == 1 else None)
+        next((one for one in ports if wanted in (one.get("name"), str(one.get("port")))), None)
+        if wanted
+        else (ports[0] if len(ports) == 1 else None)
     )
     if chosen is None:
         raise status.service_unavailable(f"no service port {wanted!r} found for service {name!r}")
@@ -156,9 +163,13 @@ async def proxy_service(call: Call) -> Streamed:
     for one in slices:
         if meta.labels(one).get("kubernetes.io/service-name") != name:
             continue
-        number = next((p.get("port") for p in one.get("ports") or [] if (p.get("name") or "") == (chosen.get("name") or "")), None)
+        number = next(
+            (p.get("port") for p in one.get("ports") or [] if (p.get("name") or "") == (chosen.get("name") or "")), None
+        )
         ready = [e for e in one.get("endpoints") or [] if get_in(e, "conditions", "ready", default=True)]
         if number and ready:
             endpoint = call.core.rng.choice(ready)
-            return await _forward(call, Location(scheme, endpoint["addresses"][0], int(number), _target(call)), kubelet=False)
+            return await _forward(
+                call, Location(scheme, endpoint["addresses"][0], int(number), _target(call)), kubelet=False
+            )
     raise status.service_unavailable(f'no endpoints available for service "{name}"')

@@ -52,5 +52,7 @@ async def create_token(call: Call) -> Answer:
     meta.metadata(obj).setdefault("name", call.info.name)
     meta.metadata(obj).setdefault("namespace", call.info.namespace)
     obj = await write.admit_body(call, Operation.create, obj)
-    made = await token_request.create(obj, call.info.namespace, call.info.name, identity.issuer, call.core.lister, identity.audiences)
+    made = await token_request.create(
+        obj, call.info.namespace, call.info.name, identity.issuer, call.core.lister, identity.audiences
+    )
     return render.plain(call, made, 201)

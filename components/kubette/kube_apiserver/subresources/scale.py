@@ -49,7 +49,11 @@ def scale_of(call: Call, obj: Object) -> Object:
     out: Object = {
         "kind": "Scale",
         "apiVersion": API_VERSION,
-        "metadata": {key: metadata[key] for key in ("name", "namespace", "uid", "resourceVersion", "creationTimestamp") if key in metadata},
+        "metadata": {
+            key: metadata[key]
+            for key in ("name", "namespace", "uid", "resourceVersion", "creationTimestamp")
+            if key in metadata
+        },
         "spec": {},
         "status": {"replicas": _at(obj, paths.status, int) or 0},
     }
@@ -94,7 +98,9 @@ async def change(call: Call) -> Answer:
         apply.check(config, schema)
         return await _write(call, lambda current: {**current, **config}, opts)
     change = await patch.read(call, opts.validation)
-    return await _write(call, lambda current: change.applied_to(call, current, schema, API_VERSION, "Scale", opts.validation), opts)
+    return await _write(
+        call, lambda current: change.applied_to(call, current, schema, API_VERSION, "Scale", opts.validation), opts
+    )
 
 
 async def _write(call: Call, make: Callable[[Object], Object], opts: options.WriteOptions) -> Answer:
@@ -102,7 +108,9 @@ async def _write(call: Call, make: Callable[[Object], Object], opts: options.Wri
         wanted = make(scale_of(call, old) | ({"spec": {"replicas": _UNSET}} if _lacks_replicas(call, old) else {}))
         given = meta.name(wanted)
         if given and given != meta.name(old):
-            raise status.bad_request(f"the name of the object ({given}) does not match the name on the URL ({meta.name(old)})")
+            raise status.bad_request(
+                f"the name of the object ({given}) does not match the name on the URL ({meta.name(old)})"
+            )
         version = meta.resource_version(wanted)
         uid = meta.uid(wanted)
         if version and version != meta.resource_version(old):

@@ -3,7 +3,16 @@
 from collections.abc import Awaitable, Callable
 from typing import Any
 
-from kubette.kube_apiserver.subresources import binding, component_statuses, eviction, namespace_finalize, object_views, pod_streams, reviews, scale
+from kubette.kube_apiserver.subresources import (
+    binding,
+    component_statuses,
+    eviction,
+    namespace_finalize,
+    object_views,
+    pod_streams,
+    reviews,
+    scale,
+)
 
 Table = dict[tuple[str, str, str], Callable[[Any], Awaitable[Any]]]
 

@@ -1,1 +1,4 @@
-"""One module a verb. Each is `async handle(call) -> Answer | StreamResponse`; what they share is in the modules named by nouns."""
+"""One module a verb.
+
+Each is `async handle(call) -> Answer | StreamResponse`; what they share is in the modules named by nouns.
+"""

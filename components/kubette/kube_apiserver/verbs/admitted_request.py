@@ -12,7 +12,10 @@ from kubette.kube_apiserver.core import Call
 
 @dataclass(slots=True)
 class AdmittedRequest:
-    """`admission.interfaces.Request`. `body_kind` is that of a subresource which has its own: Scale, Eviction, PodExecOptions."""
+    """`admission.interfaces.Request`.
+
+    `body_kind` is that of a subresource which has its own: Scale, Eviction, PodExecOptions.
+    """
 
     call: Call
     operation: Operation
@@ -41,7 +44,11 @@ class AdmittedRequest:
         return Version(path, self.body_kind or GroupVersionKind(kind.group, kind.version, kind.kind))
 
     def _resource_of(self, version: Version) -> Definition:
-        return self.call.resource if version == self.asked else next(one for one in self._resources() if self._version_of(one) == version)
+        return (
+            self.call.resource
+            if version == self.asked
+            else next(one for one in self._resources() if self._version_of(one) == version)
+        )
 
     def options(self) -> Object | None:
         if self.operation is Operation.connect:
@@ -49,7 +56,11 @@ class AdmittedRequest:
         head = {"kind": f"{self.operation.capitalize()}Options", "apiVersion": "meta.k8s.io/v1"}
         if self.operation is Operation.delete:
             return self.delete_options | head
-        given = {name: value for name in ("dryRun", "fieldManager", "fieldValidation") if (value := self.call.query.get(name))}
+        given = {
+            name: value
+            for name in ("dryRun", "fieldManager", "fieldValidation")
+            if (value := self.call.query.get(name))
+        }
         return head | {name: [value] if name == "dryRun" else value for name, value in given.items()}
 
     async def shown(self, obj: Object | None, version: Version) -> Object | None:

@@ -1,4 +1,7 @@
-"""Where a write takes things that exist once in the cluster: Service addresses and node ports. Other kinds pass through."""
+"""Where a write takes things that exist once in the cluster: Service addresses and node ports.
+
+Other kinds pass through.
+"""
 
 from collections.abc import Awaitable, Callable
 

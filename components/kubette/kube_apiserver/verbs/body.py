@@ -1,4 +1,6 @@
-"""A request's body as an object of the kind its path names, typed and pruned, with what the client wants to be told about its fields."""
+"""A request's body as an object of the kind its path names, typed and pruned, with what the client wants to be told
+about its fields.
+"""
 
 from collections.abc import Callable, Collection
 from typing import Any
@@ -28,12 +30,16 @@ async def read_object(call: Call, api_version: str, kind: str, schema: Schema | 
         check_names(decoded.obj)
     except (codec.CodecError, protobuf.ProtobufError) as error:
         why = unreadable(error)
-        raise status.bad_request(f"the object provided is unrecognized (must be of type {kind}): {why} ({_summary(raw)})") from None
+        raise status.bad_request(
+            f"the object provided is unrecognized (must be of type {kind}): {why} ({_summary(raw)})"
+        ) from None
     obj = decoded.obj
     if call.resource.kind.is_custom and schema is call.resource.schema:
         if not obj.get("kind"):
             why = f"Object 'Kind' is missing in '{raw.decode(errors='replace')}'"
-            raise status.bad_request(f"the object provided is unrecognized (must be of type {kind}): {why} ({_summary(raw)})")
+            raise status.bad_request(
+                f"the object provided is unrecognized (must be of type {kind}): {why} ({_summary(raw)})"
+            )
         type_meta.check_sent(obj, call.resource.kind)
     check_kind(call, obj, api_version, kind)
     conform(call, obj, schema, field_validation, decoded.duplicates, raw=raw if media_type == codec.JSON else b"")
@@ -43,7 +49,9 @@ async def read_object(call: Call, api_version: str, kind: str, schema: Schema | 
     return obj
 
 
-def decode(call: Call, raw: bytes, media_type: str, api_version: str, kind: str, find_duplicates: bool = False) -> codec.Decoded:
+def decode(
+    call: Call, raw: bytes, media_type: str, api_version: str, kind: str, find_duplicates: bool = False
+) -> codec.Decoded:
     """One object in any of the formats. Raises CodecError or ProtobufError."""
     if media_type == bodies.PROTOBUF:
         return codec.Decoded(call.core.protobuf.decode(raw, api_version, kind))
@@ -54,14 +62,20 @@ def check_names(obj: Object) -> None:
     """Raises CodecError for a version or kind that cannot be one."""
     for name in ("apiVersion", "kind"):
         if not isinstance(obj.get(name, ""), str | None):
-            raise codec.CodecError(f"json: cannot unmarshal {go_values.kind(obj[name])} into Go struct field .{name} of type string")
+            raise codec.CodecError(
+                f"json: cannot unmarshal {go_values.kind(obj[name])} into Go struct field .{name} of type string"
+            )
     if (obj.get("apiVersion") or "").count("/") > 1:
         raise codec.CodecError(f"unexpected GroupVersion string: {obj['apiVersion']}")
 
 
 def unreadable(error: ValueError) -> str:
     why = str(error).removeprefix("error converting YAML to JSON: ")
-    return why if why.startswith(("yaml:", "proto:", "unexpected GroupVersion")) else f"couldn't get version/kind; json parse error: {why}"
+    return (
+        why
+        if why.startswith(("yaml:", "proto:", "unexpected GroupVersion"))
+        else f"couldn't get version/kind; json parse error: {why}"
+    )
 
 
 def _summary(raw: bytes) -> str:
@@ -78,7 +92,9 @@ def check_kind(call: Call, obj: Object, api_version: str, kind: str) -> None:
     given_version = obj.get("apiVersion") or api_version
     given_kind = obj.get("kind") or kind
     if (given_version, given_kind) != (api_version, kind):
-        raise status.bad_request(_cannot(kind, given_kind, given_version, _why_not(call, given_version, given_kind, kind)))
+        raise status.bad_request(
+            _cannot(kind, given_kind, given_version, _why_not(call, given_version, given_kind, kind))
+        )
     obj["apiVersion"], obj["kind"] = api_version, kind
 
 
@@ -91,7 +107,10 @@ def _why_not(call: Call, api_version: str, kind: str, wanted: str) -> str:
 
 
 def not_registered(api_version: str, kind: str) -> str:
-    return f'no kind {go_values.quoted(kind)} is registered for version {go_values.quoted(api_version)} in scheme "{SCHEME}"'
+    return (
+        f"no kind {go_values.quoted(kind)} is registered for version {go_values.quoted(api_version)} in "
+        f'scheme "{SCHEME}"'
+    )
 
 
 def conform(
@@ -104,7 +123,8 @@ def conform(
     sound: Collection[str] = (),
     raw: bytes = b"",
 ) -> None:
-    """Type the object by its schema; report unknown and repeated fields as asked (fieldValidation). `refusal` makes the error of a text.
+    """Type the object by its schema; report unknown and repeated fields as asked (fieldValidation). `refusal` makes the
+    error of a text.
 
     `raw` is the JSON text of the object, which gives the order of the report.
     """
@@ -158,11 +178,16 @@ def check_depth(call: Call, document: Object | list[Any]) -> None:
         for name, part in document.items() if isinstance(document, dict) else [("", document)]:
             # Managed fields repeat the object a few levels further down.
             if _depth(part) > FREE_DEPTH_MAX + (10 if name == "metadata" else 0):
-                raise status.bad_request(f"exceeded max depth: a {kind.kind} may be nested {FREE_DEPTH_MAX} levels deep")
+                raise status.bad_request(
+                    f"exceeded max depth: a {kind.kind} may be nested {FREE_DEPTH_MAX} levels deep"
+                )
 
 
 def check_containers(call: Call, document: Any) -> None:
-    """A body has room for 100 000, and the server would stand still for seconds before etcd refuses them. Raises RequestEntityTooLarge."""
+    """A body has room for 100 000, and the server would stand still for seconds before etcd refuses them.
+
+    Raises RequestEntityTooLarge.
+    """
     while isinstance(document, dict) and not call.resource.kind.is_custom:
         for field in ("containers", "initContainers", "ephemeralContainers"):
             if isinstance(found := document.get(field), list) and len(found) > CONTAINERS_MAX:
@@ -171,7 +196,9 @@ def check_containers(call: Call, document: Any) -> None:
 
 
 def _may_be_deep(document: Any) -> bool:
-    """Asks the encoder, which is many times faster than a walk: whether it ends in this document when it begins far down."""
+    """Asks the encoder, which is many times faster than a walk: whether it ends in this document when it begins far
+    down.
+    """
     try:
         text = codec.encode(document)
         if text.count(b"{") - text.count(b"{}") + text.count(b"[") < FREE_DEPTH_MAX:

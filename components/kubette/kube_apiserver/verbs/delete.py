@@ -1,8 +1,8 @@
 """DELETE of one object: at once, or in two steps.
 
-An object is marked (`deletionTimestamp`) instead of removed while it has finalizers, or, for pods, until its kubelet has stopped it and
-deletes again with a grace period of 0. The propagation policy becomes a finalizer that the garbage collector works off (upstream's
-rest.BeforeDelete and registry.Store.Delete).
+An object is marked (`deletionTimestamp`) instead of removed while it has finalizers, or, for pods, until its kubelet
+has stopped it and deletes again with a grace period of 0. The propagation policy becomes a finalizer that the garbage
+collector works off (upstream's rest.BeforeDelete and registry.Store.Delete).
 """
 
 from dataclasses import dataclass, field
@@ -79,7 +79,11 @@ async def read_options(call: Call) -> DeleteOptions:
     if raw:
         call.trail.sent(given)
     opts = parse_options(given)
-    if (call.resource.stored.group, call.resource.stored.kind) == ("batch", "Job") and not opts.policy and opts.orphan_dependents is None:
+    if (
+        (call.resource.stored.group, call.resource.stored.kind) == ("batch", "Job")
+        and not opts.policy
+        and opts.orphan_dependents is None
+    ):
         call.warn(JOB_WARNING)
     return opts
 
@@ -90,7 +94,9 @@ def _decode(call: Call, raw: bytes) -> Object:
     except (codec.CodecError, protobuf.ProtobufError) as error:
         raise status.bad_request(f"couldn't get version/kind; json parse error: {error}") from None
     if given.get("kind", "DeleteOptions") not in ("DeleteOptions", "", None):
-        raise status.bad_request(body.not_registered(str(given.get("apiVersion") or "meta.k8s.io/v1"), str(given["kind"])))
+        raise status.bad_request(
+            body.not_registered(str(given.get("apiVersion") or "meta.k8s.io/v1"), str(given["kind"]))
+        )
     schema = call.core.resources.schemas.for_gvk("", "v1", "DeleteOptions")
     if schema is not None:
         try:
@@ -112,7 +118,11 @@ def parse_options(given: Object) -> DeleteOptions:
     if policy is not None and policy not in POLICIES:
         errors.append(field_errors.not_supported("propagationPolicy", policy, (*POLICIES, "nil")))
     if policy is not None and orphan is not None:
-        errors.append(field_errors.invalid("propagationPolicy", policy, "orphanDependents and deletionPropagation cannot be both set"))
+        errors.append(
+            field_errors.invalid(
+                "propagationPolicy", policy, "orphanDependents and deletionPropagation cannot be both set"
+            )
+        )
     if errors:
         raise status.invalid("DeleteOptions.meta.k8s.io", "", errors)
     grace = given.get("gracePeriodSeconds")
@@ -146,7 +156,9 @@ async def handle(call: Call) -> Answer:
 
 
 async def _erase(call: Call, opts: DeleteOptions) -> Answer:
-    """Remove an object that nobody can read, for instance because its key is lost: without preconditions, finalizers and admission (KEP-3926)."""
+    """Remove an object that nobody can read, for instance because its key is lost: without preconditions, finalizers
+    and admission (KEP-3926).
+    """
     store = call.resource.store
     info = call.info
     kind = call.resource.kind
@@ -154,7 +166,9 @@ async def _erase(call: Call, opts: DeleteOptions) -> Answer:
     attrs = AuthzAttributes(call.user, ERASE, kind.group, kind.version, kind.resource, "", info.namespace, info.name)
     decision = await call.core.authorizer.authorize(attrs)
     if not decision.allowed:
-        raise status.forbidden(kind.group_resource, info.name, f'not permitted to do "{ERASE}", reason: {decision.reason}')
+        raise status.forbidden(
+            kind.group_resource, info.name, f'not permitted to do "{ERASE}", reason: {decision.reason}'
+        )
     if not await store.erase_unreadable(info.namespace, info.name, opts.dry_run):
         why = "is exclusively used to delete corrupt object(s), try again by removing this option"
         raise status.invalid(kind.group_resource, info.name, [field_errors.invalid(IGNORE_READ_ERROR, True, why)])
@@ -189,14 +203,20 @@ def check_preconditions(call: Call, old: Object, opts: DeleteOptions) -> None:
 
 
 def _mismatch(call: Call, old: Object, what: str, wanted: str, found: str, happened: str) -> status.ApiError:
-    why = f"the {what} in the precondition ({wanted}) does not match the {what} in record ({found}). The object might have been {happened}"
+    why = (
+        f"the {what} in the precondition ({wanted}) does not match the {what} in record ({found}). The object might "
+        f"have been {happened}"
+    )
     kind = call.resource.stored
     return status.conflict(f"{kind.kind}.{kind.group}" if kind.group else kind.kind, meta.name(old), why)
 
 
 def plan_delete(call: Call, old: Object, opts: DeleteOptions) -> Object | Remove:
     """What a delete makes of the object: the object marked, or its removal. `old` is changed."""
-    if call.resource.stored.group_resource == "customresourcedefinitions.apiextensions.k8s.io" and not meta.is_being_deleted(old):
+    if (
+        call.resource.stored.group_resource == "customresourcedefinitions.apiextensions.k8s.io"
+        and not meta.is_being_deleted(old)
+    ):
         conditions.begin_deletion(old, call.core.now())
         return old
     metadata = meta.metadata(old)
@@ -235,7 +255,11 @@ def graceful_period(call: Call, old: Object, opts: DeleteOptions) -> int:
     current = old["metadata"].get("deletionGracePeriodSeconds")
     if meta.is_being_deleted(old) and opts.grace_s is None:
         return int(current or 0)
-    grace = opts.grace_s if opts.grace_s is not None else int(spec.get("terminationGracePeriodSeconds", DEFAULT_POD_GRACE_S))
+    grace = (
+        opts.grace_s
+        if opts.grace_s is not None
+        else int(spec.get("terminationGracePeriodSeconds", DEFAULT_POD_GRACE_S))
+    )
     if grace < 0:
         grace = 1
     if not spec.get("nodeName") or get_in(old, "status", "phase") in ("Failed", "Succeeded"):

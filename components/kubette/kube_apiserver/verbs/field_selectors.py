@@ -9,7 +9,8 @@ NAMESPACE = "metadata.namespace"
 
 
 def stored(fields: FieldSelector, kind: Kind, own: tuple[str, ...]) -> FieldSelector:
-    """The selector in the words of the stored version. `own` are the fields beside name and namespace. Raises BadRequest for one that is not known.
+    """The selector in the words of the stored version. `own` are the fields beside name and namespace. Raises
+    BadRequest for one that is not known.
 
     A kind without fields of its own knows both, even if it has no namespaces.
     """

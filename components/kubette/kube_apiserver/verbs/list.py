@@ -27,10 +27,10 @@ from kubette.kube_apiserver.verbs.selection import Selection
 
 INCONSISTENT = -1
 EXPIRED_TOKEN = (
-    "The provided continue parameter is too old to display a consistent list result. You can start a new list without the continue "
-    "parameter, or use the continue token in this response to retrieve the remainder of the results. Continuing with the provided token "
-    "results in an inconsistent list - objects that were created, modified, or deleted between the time the first chunk was returned and "
-    "now may show up in the list."
+    "The provided continue parameter is too old to display a consistent list result. You can start a new list without "
+    "the continue parameter, or use the continue token in this response to retrieve the remainder of the results. "
+    "Continuing with the provided token results in an inconsistent list - objects that were created, modified, or "
+    "deleted between the time the first chunk was returned and now may show up in the list."
 )
 SCAN_PAGE = 500  # objects read from etcd at a time while a selector looks for `limit` matches
 
@@ -63,7 +63,9 @@ class ExpiredContinue(ApiError):
 class Page:
     """What a list answers."""
 
-    def __init__(self, records: list[Record], revision: int, next_start: str = "", remaining: int | None = None) -> None:
+    def __init__(
+        self, records: list[Record], revision: int, next_start: str = "", remaining: int | None = None
+    ) -> None:
         self.records = records
         self.revision = revision
         self.next_start = next_start
@@ -103,7 +105,10 @@ async def select(call: Call, opts: options.ListOptions) -> Page:
 
 
 async def _cached(call: Call, store: Store, selection: Selection, start: str, limit: int) -> Page:
-    """A page of the cache as it is now. Records and revision are taken before the first await: the page is one moment's."""
+    """A page of the cache as it is now.
+
+    Records and revision are taken before the first await: the page is one moment's.
+    """
     items = store.cacher.items
     revision = store.cacher.revision
     names: Sequence[str]
@@ -117,7 +122,9 @@ async def _cached(call: Call, store: Store, selection: Selection, start: str, li
     if selection.everything:
         remaining = len(names) - limit if limit > 0 else 0
         page = await call.resource.read([items[name] for name in (names[:limit] if remaining > 0 else names)])
-        return Page(page, revision, _relative(selection, page[-1]), remaining) if remaining > 0 else Page(page, revision)
+        return (
+            Page(page, revision, _relative(selection, page[-1]), remaining) if remaining > 0 else Page(page, revision)
+        )
     records: list[Record] = []
     for found in selection.candidates(await call.resource.read([items[name] for name in names])):
         if selection.matches(found):

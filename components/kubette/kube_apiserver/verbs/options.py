@@ -89,13 +89,27 @@ def _check_list(options: ListOptions) -> list[FieldError]:
     errors = []
     if options.match:
         if not options.resource_version:
-            errors.append(field_errors.forbidden("resourceVersionMatch", "resourceVersionMatch is forbidden unless resourceVersion is provided"))
+            errors.append(
+                field_errors.forbidden(
+                    "resourceVersionMatch", "resourceVersionMatch is forbidden unless resourceVersion is provided"
+                )
+            )
         if options.continue_token:
-            errors.append(field_errors.forbidden("resourceVersionMatch", "resourceVersionMatch is forbidden when continue is provided"))
+            errors.append(
+                field_errors.forbidden(
+                    "resourceVersionMatch", "resourceVersionMatch is forbidden when continue is provided"
+                )
+            )
         if options.match not in (EXACT, NOT_OLDER_THAN):
-            errors.append(field_errors.not_supported("resourceVersionMatch", options.match, (EXACT, NOT_OLDER_THAN, "")))
+            errors.append(
+                field_errors.not_supported("resourceVersionMatch", options.match, (EXACT, NOT_OLDER_THAN, ""))
+            )
         if options.match == EXACT and options.resource_version == "0":
-            errors.append(field_errors.forbidden("resourceVersionMatch", 'resourceVersionMatch "exact" is forbidden for resourceVersion "0"'))
+            errors.append(
+                field_errors.forbidden(
+                    "resourceVersionMatch", 'resourceVersionMatch "exact" is forbidden for resourceVersion "0"'
+                )
+            )
     if options.send_initial_events is not None:
         errors.append(field_errors.forbidden("sendInitialEvents", "sendInitialEvents is forbidden for list"))
     return errors
@@ -105,7 +119,11 @@ def _check_watch(options: ListOptions, has_watch_list: bool) -> list[FieldError]
     errors = []
     if options.send_initial_events is not None:
         if not options.match:
-            errors.append(field_errors.forbidden("resourceVersionMatch", "sendInitialEvents requires setting resourceVersionMatch to NotOlderThan"))
+            errors.append(
+                field_errors.forbidden(
+                    "resourceVersionMatch", "sendInitialEvents requires setting resourceVersionMatch to NotOlderThan"
+                )
+            )
         elif options.match != NOT_OLDER_THAN:
             text = "sendInitialEvents requires setting resourceVersionMatch to NotOlderThan"
             errors.append(field_errors.forbidden("resourceVersionMatch", text))
@@ -115,10 +133,17 @@ def _check_watch(options: ListOptions, has_watch_list: bool) -> list[FieldError]
             errors.append(field_errors.forbidden("sendInitialEvents", text))
     elif options.match:
         errors.append(
-            field_errors.forbidden("resourceVersionMatch", "resourceVersionMatch is forbidden for watch unless sendInitialEvents is provided")
+            field_errors.forbidden(
+                "resourceVersionMatch",
+                "resourceVersionMatch is forbidden for watch unless sendInitialEvents is provided",
+            )
         )
     if options.continue_token:
-        errors.append(field_errors.forbidden("resourceVersionMatch", "resourceVersionMatch is forbidden when continue is provided"))
+        errors.append(
+            field_errors.forbidden(
+                "resourceVersionMatch", "resourceVersionMatch is forbidden when continue is provided"
+            )
+        )
     return errors
 
 
@@ -178,7 +203,12 @@ def write_options(query: Mapping[str, str], user_agent: str, kind: str = "Create
         raise status.invalid(f"{kind}.meta.k8s.io", "", errors)
     # The name of a client that does not say one is its program: the user agent up to the slash.
     default = "".join(c for c in user_agent.partition("/")[0] if c.isprintable())[:MANAGER_LENGTH_MAX]
-    return WriteOptions("dryRun" in query and bool(query["dryRun"]), manager or default or "unknown", validation, is_true(query.get("force")))
+    return WriteOptions(
+        "dryRun" in query and bool(query["dryRun"]),
+        manager or default or "unknown",
+        validation,
+        is_true(query.get("force")),
+    )
 
 
 def dry_run_errors(query: Mapping[str, str]) -> list[FieldError]:

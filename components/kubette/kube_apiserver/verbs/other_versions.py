@@ -1,7 +1,7 @@
 """Managed fields of a resource whose versions differ: autoscalers, and custom resources that a webhook converts.
 
-A manager's fields are named as in the version that it wrote. Which of them a write in another version touches is seen only by converting the object,
-before and after, to that version.
+A manager's fields are named as in the version that it wrote. Which of them a write in another version touches is seen
+only by converting the object, before and after, to that version.
 """
 
 import contextlib
@@ -22,7 +22,9 @@ def _managed_in(call: Call, obj: Object) -> Iterator[Definition]:
     codec = call.resource.codec
     if codec is not None and not codec.has_webhook:
         return
-    for api_version in sorted({entry.get("apiVersion", "") for entry in meta.metadata(obj).get("managedFields") or ()} - {kind.api_version}):
+    for api_version in sorted(
+        {entry.get("apiVersion", "") for entry in meta.metadata(obj).get("managedFields") or ()} - {kind.api_version}
+    ):
         group, _, version = api_version.rpartition("/")
         found = call.core.resources.find(group, version, kind.resource)
         if found is not None and group == kind.group:
@@ -35,7 +37,9 @@ async def take_changed(call: Call, old: Object, new: Object, force: bool) -> Non
     for other in _managed_in(call, new):
         before = await call.resource.convert(old, other.kind)
         after = await call.resource.convert(new, other.kind)
-        apply.take_in_version(new, other.kind.api_version, typed.compare(before, after, other.schema or ANY), force, ignored)
+        apply.take_in_version(
+            new, other.kind.api_version, typed.compare(before, after, other.schema or ANY), force, ignored
+        )
 
 
 async def track_update(call: Call, old: Object, new: Object) -> None:
@@ -45,7 +49,8 @@ async def track_update(call: Call, old: Object, new: Object) -> None:
 
 
 async def renamed_fields(call: Call, live: Object, applier: apply.Manager) -> dict[apply.Manager, Trie]:
-    """What managers of other versions own, as this version calls it: what is missing here when it is taken away there. Raises ApiError.
+    """What managers of other versions own, as this version calls it: what is missing here when it is taken away there.
+    Raises ApiError.
 
     It decides what goes when an applier ceases to name it, so it is not asked for one that never applied.
     """
@@ -59,6 +64,8 @@ async def renamed_fields(call: Call, live: Object, applier: apply.Manager) -> di
             if manager.api_version == other.kind.api_version:
                 # Who made a struct does not own all that is in it.
                 owned = field_set.intersection(entry.fields, typed.field_set_of(there, other.schema or ANY))
-                without = await call.resource.convert(typed.remove(there, owned, other.schema or ANY), call.resource.kind)
+                without = await call.resource.convert(
+                    typed.remove(there, owned, other.schema or ANY), call.resource.kind
+                )
                 found[manager] = typed.compare(live, without, call.resource.schema or ANY).removed
     return found

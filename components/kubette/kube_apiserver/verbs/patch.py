@@ -1,7 +1,7 @@
 """PATCH: JSON patch, merge patch, strategic merge patch and server-side apply.
 
-A patch is applied to the object as it is; when somebody else was faster it is applied again to what they left. Only a patch
-that names a resourceVersion can conflict.
+A patch is applied to the object as it is; when somebody else was faster it is applied again to what they left. Only a
+patch that names a resourceVersion can conflict.
 """
 
 from dataclasses import dataclass
@@ -24,7 +24,11 @@ STRATEGIC = "application/strategic-merge-patch+json"
 APPLY = "application/apply-patch+yaml"
 TYPES = (JSON_PATCH, MERGE_PATCH, STRATEGIC, APPLY)
 CUSTOM_TYPES = (JSON_PATCH, MERGE_PATCH, APPLY)  # merge keys are marks on structs of Go
-DECODERS_TYPE = {JSON_PATCH: "[]handlers.jsonPatchOp", MERGE_PATCH: "map[string]interface {}", STRATEGIC: "map[string]interface {}"}
+DECODERS_TYPE = {
+    JSON_PATCH: "[]handlers.jsonPatchOp",
+    MERGE_PATCH: "map[string]interface {}",
+    STRATEGIC: "map[string]interface {}",
+}
 REJECTED = "the server rejected our request due to an error in our request"
 
 
@@ -36,7 +40,9 @@ class Change:
     document: Any
     duplicates: tuple[str, ...]
 
-    def applied_to(self, call: Call, current: Object, schema: Schema | None, api_version: str, kind: str, field_validation: str) -> Object:
+    def applied_to(
+        self, call: Call, current: Object, schema: Schema | None, api_version: str, kind: str, field_validation: str
+    ) -> Object:
         """A new object, typed by the schema. Raises BadRequest or Invalid."""
         try:
             if self.type == JSON_PATCH:
@@ -44,7 +50,9 @@ class Change:
             elif self.type == MERGE_PATCH:
                 patched = patch.merge_patch(codec.clone(current), self.document)
             else:
-                patched = patch.strategic_merge_patch(codec.clone(current), validation.overflowed(self.document, schema), schema)
+                patched = patch.strategic_merge_patch(
+                    codec.clone(current), validation.overflowed(self.document, schema), schema
+                )
         except patch.PatchError as error:
             if self.type == JSON_PATCH:
                 raise ApiError(422, "Invalid", REJECTED) from None  # upstream keeps the cause to itself
@@ -77,7 +85,11 @@ class Change:
 
     def _untouched(self, call: Call) -> list[str]:
         """The large parts of the object that are still as they were stored."""
-        if self.type == JSON_PATCH or not call.resource.is_stored_version or any(name.startswith("$") for name in self.document):
+        if (
+            self.type == JSON_PATCH
+            or not call.resource.is_stored_version
+            or any(name.startswith("$") for name in self.document)
+        ):
             return []
         return [name for name in ("spec", "status") if name not in self.document]
 
@@ -93,14 +105,18 @@ async def read(call: Call, field_validation: str) -> Change:
         if patch_type == JSON_PATCH:
             patch.check_operations(document)
         elif not isinstance(document, dict):
-            raise codec.CodecError(f"json: cannot unmarshal {go_values.kind(document)} into Go value of type {DECODERS_TYPE[patch_type]}")
+            raise codec.CodecError(
+                f"json: cannot unmarshal {go_values.kind(document)} into Go value of type {DECODERS_TYPE[patch_type]}"
+            )
     except patch.PatchTooLarge as error:
         raise status.request_entity_too_large(str(error)) from None
     except (codec.CodecError, patch.PatchError) as error:
         raise status.bad_request(f"{prefix}{error}") from None
     body.check_depth(call, document)
     body.check_containers(call, document)
-    repeated = codec.duplicate_keys(raw) if field_validation != validation.IGNORE and codec.may_repeat(raw, document) else ()
+    repeated = (
+        codec.duplicate_keys(raw) if field_validation != validation.IGNORE and codec.may_repeat(raw, document) else ()
+    )
     words = "json patch duplicate field" if patch_type == JSON_PATCH else "duplicate field"
     return Change(patch_type, document, tuple(f'{words} "{path}"' for path in repeated))
 
@@ -148,7 +164,9 @@ def check_options(call: Call, patch_type: str) -> None:
         raise status.invalid("PatchOptions.meta.k8s.io", "", errors)
 
 
-async def _finish(call: Call, patched: Object, old: Object, opts: options.WriteOptions, subresource: str, tracked: bool) -> Object | Remove:
+async def _finish(
+    call: Call, patched: Object, old: Object, opts: options.WriteOptions, subresource: str, tracked: bool
+) -> Object | Remove:
     write.settle_metadata(call, patched)
     new = call.resource.to_stored(patched)
     return await write.prepare_update(call, new, old, opts, subresource, tracked)
@@ -170,7 +188,9 @@ async def read_configuration(call: Call, api_version: str, kind: str, field_vali
         raise status.bad_request(f"error decoding YAML: error unmarshaling JSON: while decoding JSON: {why}")
     if repeated and field_validation == validation.STRICT:
         lines = "".join(f"\n  {one}" for one in repeated)
-        raise status.bad_request(f"error strict decoding YAML: error converting YAML to JSON: yaml: unmarshal errors:{lines}")
+        raise status.bad_request(
+            f"error strict decoding YAML: error converting YAML to JSON: yaml: unmarshal errors:{lines}"
+        )
     if (config.get("apiVersion"), config.get("kind")) != (api_version, kind):
         given = _text(config.get("apiVersion"))
         named = _text(config.get("kind"))
@@ -211,8 +231,12 @@ async def _apply(call: Call, opts: options.WriteOptions, subresource: str) -> An
         created = not old
         live = call.resource.to_served(old) if old else None
         manager = call.query["fieldManager"]
-        renamed = await other_versions.renamed_fields(call, live or {}, apply.Manager(manager, apply.APPLY, kind.api_version, subresource))
-        merged = apply.apply(live, config, manager, opts.force, kind.api_version, call.core.now(), schema, subresource, ignored, renamed)
+        renamed = await other_versions.renamed_fields(
+            call, live or {}, apply.Manager(manager, apply.APPLY, kind.api_version, subresource)
+        )
+        merged = apply.apply(
+            live, config, manager, opts.force, kind.api_version, call.core.now(), schema, subresource, ignored, renamed
+        )
         merged = validation.copy(merged)
         if live is not None and call.resource.strategy.verbatim:
             await verbatim.note_applied(call, merged, live)
@@ -222,7 +246,9 @@ async def _apply(call: Call, opts: options.WriteOptions, subresource: str) -> An
             await other_versions.take_changed(call, old, merged, opts.force)
             return await _finish(call, merged, old, opts, subresource, tracked=True)
         if meta.uid(merged):
-            why = f"uid mismatch: the provided object specified uid {meta.uid(merged)}, and no existing object was found"
+            why = (
+                f"uid mismatch: the provided object specified uid {meta.uid(merged)}, and no existing object was found"
+            )
             raise status.conflict(kind.group_resource, meta.name(merged), why)
         meta.metadata(merged).pop("resourceVersion", None)
         write.settle_metadata(call, merged)

@@ -16,7 +16,11 @@ from kubette.kube_apiserver.verbs import allocating, verbatim
 
 def ttl_of(call: Call) -> int:
     """Events expire; nothing else does."""
-    return int(call.core.config.options.event_ttl) if call.resource.stored.resource == "events" and not call.resource.stored.group else 0
+    return (
+        int(call.core.config.options.event_ttl)
+        if call.resource.stored.resource == "events" and not call.resource.stored.group
+        else 0
+    )
 
 
 def dry_record(store: Store, obj: Object) -> Record:
@@ -97,11 +101,16 @@ async def _update(call: Call, change: Update, dry_run: bool, create: bool) -> Re
 
 
 def _check_defined(call: Call, name: str) -> None:
-    """Asked of the newest snapshot, and last: an object that is made while its definition goes would stay behind. Raises Forbidden."""
+    """Asked of the newest snapshot, and last: an object that is made while its definition goes would stay behind.
+
+    Raises Forbidden.
+    """
     kind = call.resource.kind
     current = call.core.resources.by_group(kind.group, kind.resource)
     if current is None or current.kind.is_terminating:
-        raise status.forbidden(kind.group_resource, name, "create not allowed while custom resource definition is terminating")
+        raise status.forbidden(
+            kind.group_resource, name, "create not allowed while custom resource definition is terminating"
+        )
 
 
 def _spelling(call: Call, change: Update) -> Update:

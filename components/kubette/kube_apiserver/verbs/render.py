@@ -1,4 +1,6 @@
-"""Objects in the form the client asked for: as they are, as rows of a Table, as metadata only; in JSON, YAML or Protobuf."""
+"""Objects in the form the client asked for: as they are, as rows of a Table, as metadata only; in JSON, YAML or
+Protobuf.
+"""
 
 from collections.abc import Sequence
 

@@ -1,7 +1,8 @@
 """Which records a list or watch shows: a namespace, a label selector, a field selector.
 
-The name and the namespace are read off the key; labels and other fields are parsed once a record, and only when a selector asks.
-A list first passes over the records in whose bytes a wanted value does not even occur: `kubectl describe` looks for a few among all events.
+The name and the namespace are read off the key; labels and other fields are parsed once a record, and only when a
+selector asks. A list first passes over the records in whose bytes a wanted value does not even occur:
+`kubectl describe` looks for a few among all events.
 """
 
 import re
@@ -35,8 +36,16 @@ class Selection:
         self._fields = None if fields.empty else fields
         self._read = read_fields
         self._by_key = all(term.field in KEY_FIELDS for term in fields.terms)
-        wanted = [term.value for term in fields.terms if term.operator == selectors.EQUALS and term.value not in _OF_ABSENT_FIELDS]
-        wanted += [one.values[0] for one in labels.requirements if one.operator in (selectors.EQUALS, selectors.IN) and len(one.values) == 1]
+        wanted = [
+            term.value
+            for term in fields.terms
+            if term.operator == selectors.EQUALS and term.value not in _OF_ABSENT_FIELDS
+        ]
+        wanted += [
+            one.values[0]
+            for one in labels.requirements
+            if one.operator in (selectors.EQUALS, selectors.IN) and len(one.values) == 1
+        ]
         self._telltale = max(filter(_SPELT_AS_IT_IS.fullmatch, wanted), key=len, default="").encode()
 
     def candidates(self, records: Sequence[Record]) -> list[Record]:

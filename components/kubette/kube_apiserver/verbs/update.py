@@ -43,6 +43,10 @@ def check_name(call: Call, obj: Object) -> None:
     """The name in the object is the name in the path. Raises BadRequest."""
     given = meta.name(obj)
     if given and given != call.info.name:
-        raise status.bad_request(f"the name of the object ({given}) does not match the name on the URL ({call.info.name})")
+        raise status.bad_request(
+            f"the name of the object ({given}) does not match the name on the URL ({call.info.name})"
+        )
     if not given:
-        raise status.bad_request(f"the name of the object ({call.info.name} based on URL) was undeterminable: name must be provided")
+        raise status.bad_request(
+            f"the name of the object ({call.info.name} based on URL) was undeterminable: name must be provided"
+        )

@@ -1,8 +1,9 @@
 """A field that upstream keeps as the client's bytes and compares byte by byte: the `data` of a ControllerRevision.
 
-Go's clients and kubectl write JSON without blanks, and so does every patch when it encodes its result. So a revision that was sent with blanks (Python's
-`json.dumps` has them) can be replaced by the same bytes, and never be patched. Only blanks are told apart here: what earlier releases of this server
-have stored has none, but may have its keys in any order, and has to remain patchable.
+Go's clients and kubectl write JSON without blanks, and so does every patch when it encodes its result. So a revision
+that was sent with blanks (Python's `json.dumps` has them) can be replaced by the same bytes, and never be patched. Only
+blanks are told apart here: what earlier releases of this server have stored has none, but may have its keys in any
+order, and has to remain patchable.
 """
 
 import json
@@ -22,7 +23,10 @@ _ONE_LINE = str.maketrans("\t\r\n", "   ")  # a watch sends an object a line
 
 
 def with_blanks(document: bytes, name: str) -> str:
-    """A member of a JSON object as it is written there, if it has blanks outside its strings; else nothing. Also nothing for what is no JSON."""
+    """A member of a JSON object as it is written there, if it has blanks outside its strings; else nothing.
+
+    Also nothing for what is no JSON.
+    """
     found = ""
     at = 0
     text = document.decode(errors="replace")
@@ -48,12 +52,18 @@ def _unmanaged(obj: Object) -> Object:
 
 
 async def note_applied(call: Call, merged: Object, live: Object) -> None:
-    """An apply that changes nothing encodes nothing, so the stored spelling stays. Even an empty list counts as a change here."""
+    """An apply that changes nothing encodes nothing, so the stored spelling stays.
+
+    Even an empty list counts as a change here.
+    """
     call.spelling = await _stored(call) if _unmanaged(merged) == _unmanaged(live) else ""
 
 
 async def errors(call: Call, obj: Object, old: Object) -> list[FieldError]:
-    """Of an update that leaves the meaning as it is: another is the strategy's to refuse. Protobuf is answered without blanks, so it may come back so."""
+    """Of an update that leaves the meaning as it is: another is the strategy's to refuse.
+
+    Protobuf is answered without blanks, so it may come back so.
+    """
     name = call.resource.strategy.verbatim
     sent_as = call.request.headers.get("Content-Type", "")
     if obj.get(name) != old.get(name) or sent_as.startswith(bodies.PROTOBUF) or call.spelling == await _stored(call):

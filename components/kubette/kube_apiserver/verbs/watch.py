@@ -1,8 +1,10 @@
-"""Watch: the current state or a revision, then every change, as lines of JSON, frames of Protobuf or WebSocket messages.
+"""Watch: the current state or a revision, then every change, as lines of JSON, frames of Protobuf or WebSocket
+messages.
 
-The watcher is a position in the cache's log (see `storage.cacher`). Per wake-up it takes all that is new, filters, and writes the frames in
-few pieces; the frames are encoded once for all watchers that see an event alike. A client too slow for the log loses its place and is cut
-off: it lists again. What goes wrong once the stream has begun is an ERROR event, as upstream has it.
+The watcher is a position in the cache's log (see `storage.cacher`). Per wake-up it takes all that is new, filters, and
+writes the frames in few pieces; the frames are encoded once for all watchers that see an event alike. A client too slow
+for the log loses its place and is cut off: it lists again. What goes wrong once the stream has begun is an ERROR event,
+as upstream has it.
 """
 
 import asyncio
@@ -30,7 +32,8 @@ from kubette.kube_apiserver.verbs.selection import Selection
 BOOKMARK_S = 60.0  # "about every minute" (API concepts)
 CHUNK_BYTES = 256 * 1024  # written at once, but for the last frame: what a watcher that does not read can hold
 WRITE_TIMEOUT_S = 60.0  # a peer that takes nothing for this long is gone
-# A busy server lets changes collect for this long after each write to a watcher. Each is a system call, and wakes a client that competes for the core.
+# A busy server lets changes collect for this long after each write to a watcher. Each is a system call, and wakes a
+# client that competes for the core.
 COLLECT_S = 0.05
 BUSY_FROM_REQUESTS = 16
 
@@ -43,7 +46,10 @@ class Sink(Protocol):
 
 @contextlib.asynccontextmanager
 async def _patience(connection: web.RequestHandler) -> AsyncIterator[None]:
-    """For a write that waits. Raises ConnectionResetError: a polite end would wait behind all that the peer has not taken."""
+    """For a write that waits.
+
+    Raises ConnectionResetError: a polite end would wait behind all that the peer has not taken.
+    """
     try:
         async with asyncio.timeout(WRITE_TIMEOUT_S):
             yield
@@ -117,7 +123,9 @@ async def handle(call: Call) -> Answer | web.StreamResponse:
         await socket.close()
         return socket
     content_type = f"{call.form.media_type};stream=watch" if call.form.is_protobuf else "application/json"
-    response = web.StreamResponse(headers={"Content-Type": content_type, "Cache-Control": "no-cache, private", "Audit-Id": call.audit_id})
+    response = web.StreamResponse(
+        headers={"Content-Type": content_type, "Cache-Control": "no-cache, private", "Audit-Id": call.audit_id}
+    )
     for message in call.warnings:
         response.headers.add("Warning", warning_header(message))
     response.enable_chunked_encoding()
@@ -204,7 +212,9 @@ class Watcher:
         cacher = self._cacher
         core = self._call.core
         revision = options.resource_version(opts.resource_version)
-        wants_state = opts.send_initial_events if opts.send_initial_events is not None else opts.resource_version in ("", "0")
+        wants_state = (
+            opts.send_initial_events if opts.send_initial_events is not None else opts.resource_version in ("", "0")
+        )
         if revision > cacher.revision:
             try:
                 await core.feed.wait_for_seen(revision)
@@ -250,12 +260,19 @@ class Watcher:
         """The events of a custom resource in the version that is watched. What was before concerns selectors alone."""
         read = self._call.resource.read
         current = await read([event.current for event in events])
-        stored = [] if self._selection.everything else [event.previous for event in events if event.previous is not None]
+        stored = (
+            [] if self._selection.everything else [event.previous for event in events if event.previous is not None]
+        )
         previous: dict[Record | None, Record] = dict(zip(stored, await read(stored), strict=True))
-        return [Event(event.type, event.revision, now, previous.get(event.previous), event.at) for event, now in zip(events, current, strict=True)]
+        return [
+            Event(event.type, event.revision, now, previous.get(event.previous), event.at)
+            for event, now in zip(events, current, strict=True)
+        ]
 
     def _frame(self, event: Event) -> bytes | None:
-        """The event as this watcher sees it: entering or leaving the selection turns a change into an addition or deletion."""
+        """The event as this watcher sees it: entering or leaving the selection turns a change into an addition or
+        deletion.
+        """
         selection = self._selection
         if selection.everything:
             if selection.prefix and not event.current.key.startswith(selection.prefix):
@@ -282,7 +299,9 @@ class Watcher:
     def _encode(self, type: str, found: Record) -> bytes:
         if not self._first_table and self._call.form.transform == "Table":
             # Only the first Table of a watch has the columns.
-            encoded = orjson.dumps(render.table(self._call, [found], {"resourceVersion": str(found.revision)}, with_columns=False))
+            encoded = orjson.dumps(
+                render.table(self._call, [found], {"resourceVersion": str(found.revision)}, with_columns=False)
+            )
         else:
             encoded = render.one_bytes(self._call, found)
             self._first_table = False

@@ -1,8 +1,8 @@
 """What create, update, patch and the writing subresources share: admission, strategy, managed fields, metadata rules.
 
-The order is upstream's: defaults, managed fields of a new object, mutating admission, allocation, preparation, managed fields of an old one, validation, validating
-admission, storage. A function given to `Store.update` runs again when somebody else was faster, so everything here starts from the object it is given and
-keeps nothing.
+The order is upstream's: defaults, managed fields of a new object, mutating admission, allocation, preparation, managed
+fields of an old one, validation, validating admission, storage. A function given to `Store.update` runs again when
+somebody else was faster, so everything here starts from the object it is given and keeps nothing.
 """
 
 from collections.abc import Awaitable
@@ -24,7 +24,13 @@ T = TypeVar("T")
 
 
 def attributes(
-    call: Call, operation: Operation, obj: Object | None, old: Object | None, dry_run: bool, options: Object | None = None, name: str = ""
+    call: Call,
+    operation: Operation,
+    obj: Object | None,
+    old: Object | None,
+    dry_run: bool,
+    options: Object | None = None,
+    name: str = "",
 ) -> AdmissionAttributes:
     """What admission is told; the object is in the stored version."""
     stored = call.resource.stored
@@ -58,7 +64,8 @@ def stored_schema(call: Call) -> Schema:
 
 
 def settle_metadata(call: Call, obj: Object) -> None:
-    """The namespace of the path is the object's; objects of the cluster have none, whatever they say. Raises BadRequest when the object says another.
+    """The namespace of the path is the object's; objects of the cluster have none, whatever they say. Raises BadRequest
+    when the object says another.
 
     Each owner is named once.
     """
@@ -69,7 +76,9 @@ def settle_metadata(call: Call, obj: Object) -> None:
         return
     given = metadata.get("namespace")
     if given and given != call.info.namespace:
-        raise status.bad_request("the namespace of the provided object does not match the namespace sent on the request")
+        raise status.bad_request(
+            "the namespace of the provided object does not match the namespace sent on the request"
+        )
     metadata["namespace"] = call.info.namespace
 
 
@@ -89,8 +98,9 @@ def _drop_repeated_owners(call: Call, metadata: Object) -> None:
         metadata["ownerReferences"] = list(kept.values())
         when = " after mutating admission happens" if call.info.verb == "patch" else ""
         call.warn(
-            f".metadata.ownerReferences contains duplicate entries{when}; API server dedups owner references in 1.20+, and may reject such requests as early "
-            f"as 1.24; please fix your requests; duplicate UID(s) observed: {', '.join(dict.fromkeys(repeated))}"
+            f".metadata.ownerReferences contains duplicate entries{when}; API server dedups owner references in 1.20+, "
+            "and may reject such requests as early as 1.24; please fix your requests; duplicate UID(s) observed: "
+            f"{', '.join(dict.fromkeys(repeated))}"
         )
 
 
@@ -103,7 +113,9 @@ async def _measured(call: Call, work: Awaitable[T]) -> T:
 
 
 def track_create(call: Call, obj: Object, options: WriteOptions) -> None:
-    """Defaults and managed fields: its author owns what he said and the defaults; what allocators, admission and strategies add is nobody's."""
+    """Defaults and managed fields: its author owns what he said and the defaults; what allocators, admission and
+    strategies add is nobody's.
+    """
     resource = call.resource
     resource.strategy.default(obj)
     if resource.strategy.initial_status is not None and resource.kind.has_status():
@@ -111,12 +123,16 @@ def track_create(call: Call, obj: Object, options: WriteOptions) -> None:
     _track_as_served(call, None, obj, options.manager, call.core.now())
 
 
-def _track_as_served(call: Call, old: Object | None, new: Object, manager: str, time: str, subresource: str = "") -> None:
+def _track_as_served(
+    call: Call, old: Object | None, new: Object, manager: str, time: str, subresource: str = ""
+) -> None:
     """A manager's fields are named as in the version that it wrote. Both objects are given in the stored version."""
     resource = call.resource
     old_served = None if old is None else resource.to_served(old)
     new_served = resource.to_served(new)
-    apply.track_update(old_served, new_served, manager, resource.kind.api_version, time, resource.schema or ANY, subresource)
+    apply.track_update(
+        old_served, new_served, manager, resource.kind.api_version, time, resource.schema or ANY, subresource
+    )
     restore(new["metadata"], new_served["metadata"], "managedFields")
 
 
@@ -127,14 +143,23 @@ def admit_create(call: Call, obj: Object, options: WriteOptions) -> Awaitable[Ob
 
 async def _admit_create(call: Call, obj: Object, options: WriteOptions) -> Object:
     metadata = meta.metadata(obj)
-    for name in ("deletionTimestamp", "deletionGracePeriodSeconds", "selfLink", "uid", "creationTimestamp", "generation"):
+    for name in (
+        "deletionTimestamp",
+        "deletionGracePeriodSeconds",
+        "selfLink",
+        "uid",
+        "creationTimestamp",
+        "generation",
+    ):
         metadata.pop(name, None)
     call.resource.strategy.default(obj)  # again, for the status that was taken away: webhooks see its defaults
     return await _mutated(call, attributes(call, Operation.create, obj, None, options.dry_run))
 
 
 async def _mutated(call: Call, attrs: AdmissionAttributes) -> Object:
-    """Plugins change the object in place; after a webhook or a policy it is another, which is trusted no more than a client's."""
+    """Plugins change the object in place; after a webhook or a policy it is another, which is trusted no more than a
+    client's.
+    """
     given = attrs.object
     await call.core.chain.admit(attrs)
     assert attrs.object is not None
@@ -143,8 +168,12 @@ async def _mutated(call: Call, attrs: AdmissionAttributes) -> Object:
     return attrs.object
 
 
-async def admit_body(call: Call, operation: Operation, obj: Object, old: Object | None = None, dry_run: bool = False) -> Object:
-    """Both rounds of admission for what is not stored as it is: a Scale, an Eviction, a review, the options of a connection."""
+async def admit_body(
+    call: Call, operation: Operation, obj: Object, old: Object | None = None, dry_run: bool = False
+) -> Object:
+    """Both rounds of admission for what is not stored as it is: a Scale, an Eviction, a review, the options of a
+    connection.
+    """
     attrs = attributes(call, operation, obj, old, dry_run)
     await call.core.chain.admit(attrs)
     await call.core.chain.validate(attrs)
@@ -156,7 +185,9 @@ async def create_in_update(call: Call, obj: Object, options: WriteOptions) -> Ob
     """A PUT or an apply of what is not there: the object has the name of the path, whatever admission says."""
     obj = await admit_create(call, obj, options)
     if meta.name(obj) != call.info.name:
-        raise status.bad_request(f"the name of the object ({meta.name(obj)}) does not match the name on the URL ({call.info.name})")
+        raise status.bad_request(
+            f"the name of the object ({meta.name(obj)}) does not match the name on the URL ({call.info.name})"
+        )
     await allocating.fill_in(call, obj, None)
     return await prepare_create(call, obj, options)
 
@@ -178,7 +209,9 @@ async def _prepare_create(call: Call, obj: Object, options: WriteOptions) -> Obj
     errors = strategy.validate(obj) + _policy_errors(call, obj)
     if errors:
         raise status.invalid(
-            resource.stored.group_kind, meta.name(obj) or metadata.get("generateName", ""), strategy.worded(errors, obj, call.context().minor)
+            resource.stored.group_kind,
+            meta.name(obj) or metadata.get("generateName", ""),
+            strategy.worded(errors, obj, call.context().minor),
         )
     for text in strategy.warnings(obj):
         call.warn(text)
@@ -209,7 +242,8 @@ def check_update(call: Call, obj: Object, old: Object) -> None:
         raise precondition_failed(call, name, "UID", uid, old_metadata.get("uid", ""))
     for field in ("uid", "creationTimestamp", "deletionTimestamp", "deletionGracePeriodSeconds", "generation"):
         if field in old_metadata:
-            # An absent field is not a removal: what the server wrote stays; so do its times. Another grace period is refused by validation.
+            # An absent field is not a removal: what the server wrote stays; so do its times. Another grace period is
+            # refused by validation.
             if field in ("generation", "creationTimestamp", "deletionTimestamp") or field not in metadata:
                 metadata[field] = old_metadata[field]
         elif field == "generation":
@@ -233,7 +267,9 @@ def prepare_update(
     return _measured(call, _prepare_update(call, obj, old, options, subresource, tracked))
 
 
-async def _prepare_update(call: Call, obj: Object, old: Object, options: WriteOptions, subresource: str, tracked: bool) -> Object | Remove:
+async def _prepare_update(
+    call: Call, obj: Object, old: Object, options: WriteOptions, subresource: str, tracked: bool
+) -> Object | Remove:
     check_update(call, obj, old)
     if not call.resource.kind.is_custom:
         zero_values.layout_of(stored_schema(call), call.resource.minor).drop_added(obj, old)
@@ -267,15 +303,25 @@ def _track_update(call: Call, said: Object, mutated: Object, old: Object, manage
 def _validate_update(call: Call, obj: Object, old: Object, subresource: str, known: list[FieldError]) -> None:
     resource = call.resource
     strategy = resource.strategy
-    errors = strategy.validate_update(obj, old, subresource) + ([] if subresource == "status" else _policy_errors(call, obj)) + known
+    errors = (
+        strategy.validate_update(obj, old, subresource)
+        + ([] if subresource == "status" else _policy_errors(call, obj))
+        + known
+    )
     if errors:
-        raise status.invalid(resource.stored.group_kind, meta.name(old), strategy.worded(errors, obj, call.context().minor))
+        raise status.invalid(
+            resource.stored.group_kind, meta.name(old), strategy.worded(errors, obj, call.context().minor)
+        )
     for text in strategy.warnings(obj, old):
         call.warn(text)
 
 
 def _policy_errors(call: Call, obj: Object) -> list[FieldError]:
-    return [] if call.core.config.options.allow_privileged or call.resource.kind.is_custom else cluster_policy.privileged_errors(obj)
+    return (
+        []
+        if call.core.config.options.allow_privileged or call.resource.kind.is_custom
+        else cluster_policy.privileged_errors(obj)
+    )
 
 
 def is_finished(call: Call, obj: Object, old: Object) -> bool:

@@ -1,4 +1,6 @@
-"""Checks each generation of a ValidatingAdmissionPolicy once, against the schemas that the server publishes at that time."""
+"""Checks each generation of a ValidatingAdmissionPolicy once, against the schemas that the server publishes at that
+time.
+"""
 
 from kubette.apimachinery import gvk, meta, status
 from kubette.apimachinery.gvk import GroupVersionKind, GroupVersionResource
@@ -8,7 +10,9 @@ from kubette.client.resources import Resource
 from kubette.kube_controller_manager.context import Context
 from kubette.stdx.mappings import get_in
 
-_POLICIES = Resource("admissionregistration.k8s.io", "v1", "validatingadmissionpolicies", "ValidatingAdmissionPolicy", namespaced=False)
+_POLICIES = Resource(
+    "admissionregistration.k8s.io", "v1", "validatingadmissionpolicies", "ValidatingAdmissionPolicy", namespaced=False
+)
 _NAME = "validatingadmissionpolicy-status"
 _KINDS_MAX = 10
 
@@ -28,8 +32,17 @@ class PolicyStatusController:
         if policy is None or get_in(policy, "status", "observedGeneration", default=0) >= meta.generation(policy):
             return DONE
         warnings = await self._warnings(policy["spec"])
-        found = {"observedGeneration": meta.generation(policy), "typeChecking": {"expressionWarnings": warnings} if warnings else {}}
-        await self._client.apply(_POLICIES, {"metadata": {"name": name}, "status": found}, field_manager=_NAME, force=True, subresource="status")
+        found = {
+            "observedGeneration": meta.generation(policy),
+            "typeChecking": {"expressionWarnings": warnings} if warnings else {},
+        }
+        await self._client.apply(
+            _POLICIES,
+            {"metadata": {"name": name}, "status": found},
+            field_manager=_NAME,
+            force=True,
+            subresource="status",
+        )
         return DONE
 
     async def _warnings(self, spec: Object) -> list[Object]:
@@ -42,7 +55,11 @@ class PolicyStatusController:
             for served in (await self._page("", resource, pages)).get("resources") or ()
             if served["name"] == resource.resource
         ]
-        types = {kind: found for kind in kinds[:_KINDS_MAX] if (found := plan.type_in(await self._page("/openapi/v3", kind, pages), kind))}
+        types = {
+            kind: found
+            for kind in kinds[:_KINDS_MAX]
+            if (found := plan.type_in(await self._page("/openapi/v3", kind, pages), kind))
+        }
         param_kind = gvk.of(spec["paramKind"]) if "paramKind" in spec else None
         params = plan.type_in(await self._page("/openapi/v3", param_kind, pages), param_kind) if param_kind else None
         return plan.compute_warnings(spec, types, params)

@@ -1,4 +1,7 @@
-"""Pure: the warnings of `status.typeChecking`. When a policy is written `object` may be anything; here it is each kind that the rules name."""
+"""Pure: the warnings of `status.typeChecking`.
+
+When a policy is written `object` may be anything; here it is each kind that the rules name.
+"""
 
 from collections.abc import Mapping
 from itertools import product
@@ -30,11 +33,17 @@ def type_in(document: Object, kind: GroupVersionKind) -> Type | None:
 def _without_references(schema: Object, definitions: Object, within: tuple[str, ...]) -> Object:
     if reference := next((one["$ref"] for one in (schema, *schema.get("allOf", ())) if "$ref" in one), ""):
         name = reference.rpartition("/")[2]
-        return {"type": "object"} if name in within else _without_references(definitions.get(name, {}), definitions, (*within, name))
+        return (
+            {"type": "object"}
+            if name in within
+            else _without_references(definitions.get(name, {}), definitions, (*within, name))
+        )
     if schema.get("format") == "int-or-string":
         return {"x-kubernetes-int-or-string": True}
     below = {
-        key: _without_references(schema[key], definitions, within) for key in ("items", "additionalProperties") if isinstance(schema.get(key), dict)
+        key: _without_references(schema[key], definitions, within)
+        for key in ("items", "additionalProperties")
+        if isinstance(schema.get(key), dict)
     }
     fields = {name: _without_references(one, definitions, within) for name, one in schema.get("properties", {}).items()}
     return {**schema, **below, "properties": fields}
@@ -46,8 +55,16 @@ def compute_warnings(spec: Object, kinds: Mapping[GroupVersionKind, Type], param
         compiler.define(variable["name"], variable["expression"])
     warnings = []
     for (at, validation), name in product(enumerate(spec.get("validations", ())), ("expression", "messageExpression")):
-        problems = {kind: compiler.compile(validation[name]).problem for kind, compiler in compilers.items() if name in validation}
-        texts = ["{}/{}, Kind={}: {}\n".format(*kind, problem.removeprefix("compilation failed: ")) for kind, problem in problems.items() if problem]
+        problems = {
+            kind: compiler.compile(validation[name]).problem
+            for kind, compiler in compilers.items()
+            if name in validation
+        }
+        texts = [
+            "{}/{}, Kind={}: {}\n".format(*kind, problem.removeprefix("compilation failed: "))
+            for kind, problem in problems.items()
+            if problem
+        ]
         if texts:
             warnings.append({"fieldRef": f"spec.validations[{at}].{name}", "warning": "\n".join(texts)})
     return warnings

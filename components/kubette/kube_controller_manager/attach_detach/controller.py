@@ -26,7 +26,8 @@ class AttachDetachController:
         self._attachments = context.informer(resources.VOLUMEATTACHMENTS)
         self._caches = (self._pods, self._nodes, self._claims, self._volumes, self._drivers, self._attachments)
         self._controller = context.controller("attachdetach", self.reconcile, self._caches)
-        # The attachments that a pod has needed, or that were found at the start. Any other belongs to whoever created it.
+        # The attachments that a pod has needed, or that were found at the start. Any other belongs to whoever created
+        # it.
         self._managed: set[str] = set()
         self._attachments.add_handler(Handler(on_delete=lambda one: self._managed.discard(meta.name(one))))
         self._pods.on_change(self._pod_changed)
@@ -44,11 +45,15 @@ class AttachDetachController:
 
     async def run(self) -> None:
         await wait_synced(self._caches)
-        self._managed |= {meta.name(one) for one in self._attachments.list() if plan.is_of_a_volume(one, self._volumes.get)}
+        self._managed |= {
+            meta.name(one) for one in self._attachments.list() if plan.is_of_a_volume(one, self._volumes.get)
+        }
         await self._controller.run()
 
     async def reconcile(self, node: str) -> Result:
-        wanted = plan.wanted(node, self._pods.store.by_index("node", node), self._claims.get, self._volumes.get, self._drivers.get)
+        wanted = plan.wanted(
+            node, self._pods.store.by_index("node", node), self._claims.get, self._volumes.get, self._drivers.get
+        )
         everywhere = self._attachments.list()
         held = {meta.name(one): one for one in everywhere if one["spec"]["nodeName"] == node}
         self._managed |= held.keys() & wanted.keys()
@@ -63,7 +68,12 @@ class AttachDetachController:
             users = self._pods.store.by_index("claim", "{namespace}/{name}".format_map(one.volume["spec"]["claimRef"]))
             if problem := plan.conflict(one, node, everywhere, users):
                 waits = True
-                self._tell(one, events.WARNING, "FailedAttachVolume", f'Multi-Attach error for volume "{meta.name(one.volume)}" {problem}')
+                self._tell(
+                    one,
+                    events.WARNING,
+                    "FailedAttachVolume",
+                    f'Multi-Attach error for volume "{meta.name(one.volume)}" {problem}',
+                )
             elif self._nodes.get(node) is not None:
                 await self._attach(one, node)
         return Result(RETRY_S) if waits else DONE
@@ -85,9 +95,16 @@ class AttachDetachController:
         if {entry["name"] for entry in old} == {entry["name"] for entry in now.values()}:
             return
         entries = sorted(now.values(), key=lambda entry: str(entry["name"]))
-        await self._client.patch(resources.NODES, "", name, {"status": {"volumesAttached": entries or None}}, subresource="status")
+        await self._client.patch(
+            resources.NODES, "", name, {"status": {"volumesAttached": entries or None}}, subresource="status"
+        )
         for attached in [wanted[attachment] for attachment, entry in now.items() if entry not in old]:
-            self._tell(attached, events.NORMAL, "SuccessfulAttachVolume", f'AttachVolume.Attach succeeded for volume "{meta.name(attached.volume)}" ')
+            self._tell(
+                attached,
+                events.NORMAL,
+                "SuccessfulAttachVolume",
+                f'AttachVolume.Attach succeeded for volume "{meta.name(attached.volume)}" ',
+            )
 
     def _tell(self, one: plan.Wanted, kind: str, reason: str, message: str) -> None:
         for pod in one.pods:

@@ -1,4 +1,6 @@
-"""Pure: the VolumeAttachments that the pods of one node need (upstream: pkg/controller/volume/attachdetach, pkg/volume/csi/csi_attacher.go)."""
+"""Pure: the VolumeAttachments that the pods of one node need (upstream: pkg/controller/volume/attachdetach,
+pkg/volume/csi/csi_attacher.go).
+"""
 
 import hashlib
 from collections.abc import Callable, Iterable, Sequence
@@ -34,7 +36,11 @@ def attachment(volume: Object, node: str) -> Object:
         "apiVersion": "storage.k8s.io/v1",
         "kind": "VolumeAttachment",
         "metadata": {"name": attachment_name(volume, node)},
-        "spec": {"attacher": volume["spec"]["csi"]["driver"], "nodeName": node, "source": {"persistentVolumeName": meta.name(volume)}},
+        "spec": {
+            "attacher": volume["spec"]["csi"]["driver"],
+            "nodeName": node,
+            "source": {"persistentVolumeName": meta.name(volume)},
+        },
     }
 
 
@@ -45,7 +51,11 @@ def wanted(node: str, on_node: Iterable[Object], claim_of: Get, volume_of: Get, 
         for name in () if pods.is_terminal(pod) else volumes.claims_of(pod):
             claim = claim_of(f"{meta.namespace(pod)}/{name}")
             volume = volume_of(spec(claim).get("volumeName") or "") if claim is not None else None
-            if volume is not None and "csi" in volume["spec"] and _is_attached(driver_of(volume["spec"]["csi"]["driver"])):
+            if (
+                volume is not None
+                and "csi" in volume["spec"]
+                and _is_attached(driver_of(volume["spec"]["csi"]["driver"]))
+            ):
                 found.setdefault(attachment_name(volume, node), Wanted(volume)).pods.append(pod)
     return found
 
@@ -64,9 +74,14 @@ def _is_attached(driver: Object | None) -> bool:
 
 
 def conflict(one: Wanted, node: str, attachments: Sequence[Object], users: Sequence[Object]) -> str:
-    """Why a volume for one node alone cannot come to this one; empty when it can. `users` are all pods that mount it."""
+    """Why a volume for one node alone cannot come to this one; empty when it can.
+
+    `users` are all pods that mount it.
+    """
     name = meta.name(one.volume)
-    elsewhere = any(a["spec"]["source"].get("persistentVolumeName") == name and a["spec"]["nodeName"] != node for a in attachments)
+    elsewhere = any(
+        a["spec"]["source"].get("persistentVolumeName") == name and a["spec"]["nodeName"] != node for a in attachments
+    )
     if not elsewhere or _SHARED & set(one.volume["spec"].get("accessModes") or ()):
         return ""
     others = sorted(meta.name(pod) for pod in users if spec(pod).get("nodeName") not in (None, "", node))
@@ -75,11 +90,16 @@ def conflict(one: Wanted, node: str, attachments: Sequence[Object], users: Seque
 
 
 def reported(attachments: Iterable[Object], volume_of: Get) -> dict[str, Object]:
-    """What of the attachments is carried out, as entries of the node's `status.volumesAttached`: what its kubelet may mount."""
+    """What of the attachments is carried out, as entries of the node's `status.volumesAttached`: what its kubelet may
+    mount.
+    """
     found = {}
     for one in attachments:
         volume = volume_of(one["spec"]["source"].get("persistentVolumeName") or "")
         if status(one).get("attached") and volume is not None and "csi" in volume["spec"]:
             source = volume["spec"]["csi"]
-            found[meta.name(one)] = {"name": f"kubernetes.io/csi/{source['driver']}^{source['volumeHandle']}", "devicePath": ""}
+            found[meta.name(one)] = {
+                "name": f"kubernetes.io/csi/{source['driver']}^{source['volumeHandle']}",
+                "devicePath": "",
+            }
     return found

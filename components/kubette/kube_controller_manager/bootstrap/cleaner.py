@@ -15,7 +15,9 @@ class TokenCleaner:
     def __init__(self, context: Context) -> None:
         self._client = context.client_of("token-cleaner")
         self._clock = context.clock
-        self._secrets = context.informer(resources.SECRETS, namespace=tokens.NAMESPACE, field_selector=f"type={tokens.SECRET_TYPE}")
+        self._secrets = context.informer(
+            resources.SECRETS, namespace=tokens.NAMESPACE, field_selector=f"type={tokens.SECRET_TYPE}"
+        )
         self._controller = context.controller("token_cleaner", self.reconcile, (self._secrets,), workers=1)
         enqueue = self._controller.enqueue
         self._secrets.add_handler(Handler(enqueue, lambda _, new: enqueue(new)))
@@ -34,7 +36,11 @@ class TokenCleaner:
         try:
             # The version too: a token that was prolonged meanwhile must live.
             await self._client.delete(
-                resources.SECRETS, tokens.NAMESPACE, meta.name(secret), uid=meta.uid(secret), resource_version=meta.resource_version(secret)
+                resources.SECRETS,
+                tokens.NAMESPACE,
+                meta.name(secret),
+                uid=meta.uid(secret),
+                resource_version=meta.resource_version(secret),
             )
             log.info("Deleted expired bootstrap token", secret=key)
         except status.ApiError as error:

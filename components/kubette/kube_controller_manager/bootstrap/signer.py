@@ -14,9 +14,15 @@ class BootstrapSigner:
     def __init__(self, context: Context) -> None:
         self._client = context.client_of("bootstrap-signer")
         self._clock = context.clock
-        self._config_maps = context.informer(resources.CONFIGMAPS, namespace="kube-public", field_selector="metadata.name=cluster-info")
-        self._secrets = context.informer(resources.SECRETS, namespace=tokens.NAMESPACE, field_selector=f"type={tokens.SECRET_TYPE}")
-        self._controller = context.controller("bootstrap_signer", self.reconcile, (self._config_maps, self._secrets), workers=1)
+        self._config_maps = context.informer(
+            resources.CONFIGMAPS, namespace="kube-public", field_selector="metadata.name=cluster-info"
+        )
+        self._secrets = context.informer(
+            resources.SECRETS, namespace=tokens.NAMESPACE, field_selector=f"type={tokens.SECRET_TYPE}"
+        )
+        self._controller = context.controller(
+            "bootstrap_signer", self.reconcile, (self._config_maps, self._secrets), workers=1
+        )
         for informer in (self._config_maps, self._secrets):
             informer.on_change(lambda _: self._controller.enqueue_key(CLUSTER_INFO))
 

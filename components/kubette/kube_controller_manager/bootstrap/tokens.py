@@ -1,6 +1,7 @@
 """Pure: bootstrap token secrets (`bootstrap-token-<id>` in kube-system) and the signatures made with them.
 
-A signature is a JWS (RFC 7515) over the kubeconfig in cluster-info, HS256 with the token's secret, its payload detached.
+A signature is a JWS (RFC 7515) over the kubeconfig in cluster-info, HS256 with the token's secret, its payload
+detached.
 """
 
 import base64
@@ -42,7 +43,11 @@ def signing_token(secret: Object, now: float) -> tuple[str, str] | None:
     """(id, secret) of a token that may sign cluster-info."""
     token_id = field(secret, "token-id")
     token_secret = field(secret, "token-secret")
-    if not _ID.fullmatch(token_id) or not _SECRET.fullmatch(token_secret) or meta.name(secret) != f"bootstrap-token-{token_id}":
+    if (
+        not _ID.fullmatch(token_id)
+        or not _SECRET.fullmatch(token_secret)
+        or meta.name(secret) != f"bootstrap-token-{token_id}"
+    ):
         return None
     expires = expires_at(secret)
     if expires is not None and expires <= now:

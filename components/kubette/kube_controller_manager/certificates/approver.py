@@ -1,4 +1,6 @@
-"""Approves kubelet client certificates when the asker may have them: TLS bootstrap and its renewal (upstream's csrapproving)."""
+"""Approves kubelet client certificates when the asker may have them: TLS bootstrap and its renewal (upstream's
+csrapproving).
+"""
 
 from kubette.apimachinery import meta, timestamps
 from kubette.apimachinery.objects import Object
@@ -14,7 +16,11 @@ from kubette.stdx.mappings import get_in
 log = logs.logger(__name__)
 
 _RECOGNIZERS = (
-    (requests.is_self_node_client, "selfnodeclient", "Auto approving self kubelet client certificate after SubjectAccessReview."),
+    (
+        requests.is_self_node_client,
+        "selfnodeclient",
+        "Auto approving self kubelet client certificate after SubjectAccessReview.",
+    ),
     (requests.is_node_client, "nodeclient", "Auto approving kubelet client certificate after SubjectAccessReview."),
 )
 
@@ -57,7 +63,12 @@ class CSRApprover:
 
     async def _may(self, csr: Object, subresource: str) -> bool:
         spec = csr["spec"]
-        attributes = {"group": "certificates.k8s.io", "resource": "certificatesigningrequests", "verb": "create", "subresource": subresource}
+        attributes = {
+            "group": "certificates.k8s.io",
+            "resource": "certificatesigningrequests",
+            "verb": "create",
+            "subresource": subresource,
+        }
         review: Object = {
             "user": spec.get("username", ""),
             "uid": spec.get("uid", ""),
@@ -70,6 +81,8 @@ class CSRApprover:
         return bool(get_in(answer, "status", "allowed"))
 
     async def _approve(self, csr: Object, message: str) -> None:
-        changed = requests.with_condition(csr, "Approved", "AutoApproved", message, timestamps.format_time(self._clock.wall()))
+        changed = requests.with_condition(
+            csr, "Approved", "AutoApproved", message, timestamps.format_time(self._clock.wall())
+        )
         await self._client.update(resources.CERTIFICATESIGNINGREQUESTS, changed, "approval")
         log.info("Approved certificate request", csr=meta.name(csr))

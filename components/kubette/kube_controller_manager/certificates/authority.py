@@ -1,4 +1,6 @@
-"""Issues certificates for approved requests with the cluster's CA (upstream's pkg/controller/certificates/authority)."""
+"""Issues certificates for approved requests with the cluster's CA
+(upstream's pkg/controller/certificates/authority).
+"""
 
 import datetime
 from pathlib import Path
@@ -74,7 +76,9 @@ class Authority:
             builder = builder.add_extension(x509.ExtendedKeyUsage(extended), critical=False)
         try:
             identifier = ca.extensions.get_extension_for_class(x509.SubjectKeyIdentifier).value
-            builder = builder.add_extension(x509.AuthorityKeyIdentifier.from_issuer_subject_key_identifier(identifier), critical=False)
+            builder = builder.add_extension(
+                x509.AuthorityKeyIdentifier.from_issuer_subject_key_identifier(identifier), critical=False
+            )
         except x509.ExtensionNotFound:
             pass
         try:

@@ -1,4 +1,5 @@
-"""A CertificateSigningRequest read: its conditions, and the X.509 request inside it judged by the rules of the built-in signers.
+"""A CertificateSigningRequest read: its conditions, and the X.509 request inside it judged by the rules of the built-in
+signers.
 
 cryptography is imported only when there is a request to read.
 """
@@ -41,7 +42,14 @@ class Request:
 
 def with_condition(csr: Object, type: str, reason: str, message: str, stamp: str) -> Object:
     """The request with one more condition, true from `stamp` on."""
-    condition = {"type": type, "status": "True", "reason": reason, "message": message, "lastUpdateTime": stamp, "lastTransitionTime": stamp}
+    condition = {
+        "type": type,
+        "status": "True",
+        "reason": reason,
+        "message": message,
+        "lastUpdateTime": stamp,
+        "lastTransitionTime": stamp,
+    }
     conditions = [*(objects.status(csr).get("conditions") or []), condition]
     return objects.with_status(csr, {**objects.status(csr), "conditions": conditions})
 
@@ -56,7 +64,12 @@ def is_decided(csr: Object) -> bool:
 
 def waits_for_signature(csr: Object) -> bool:
     signed = get_in(csr, "status", "certificate")
-    return has_condition(csr, "Approved") and not has_condition(csr, "Denied") and not has_condition(csr, "Failed") and not signed
+    return (
+        has_condition(csr, "Approved")
+        and not has_condition(csr, "Denied")
+        and not has_condition(csr, "Failed")
+        and not signed
+    )
 
 
 def pem_of(csr: Object) -> bytes:

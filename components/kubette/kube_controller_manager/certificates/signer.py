@@ -30,7 +30,11 @@ class CSRSigner:
 
     async def reconcile(self, name: str) -> Result:
         csr = self._requests.get(name)
-        if csr is None or csr["spec"].get("signerName") not in requests.SIGNERS or not requests.waits_for_signature(csr):
+        if (
+            csr is None
+            or csr["spec"].get("signerName") not in requests.SIGNERS
+            or not requests.waits_for_signature(csr)
+        ):
             return DONE
         try:
             certificate = self._sign(csr)
@@ -59,5 +63,7 @@ class CSRSigner:
         if csr["spec"]["signerName"] == requests.LEGACY_UNKNOWN:
             log.info("Ignored a request that cannot be signed", csr=meta.name(csr), err=message)
             return  # the legacy signer never says no
-        changed = requests.with_condition(csr, "Failed", "SignerValidationFailure", message, timestamps.format_time(self._clock.wall()))
+        changed = requests.with_condition(
+            csr, "Failed", "SignerValidationFailure", message, timestamps.format_time(self._clock.wall())
+        )
         await self._client.update(resources.CERTIFICATESIGNINGREQUESTS, changed, "status")

@@ -45,6 +45,13 @@ class ClusterRoleAggregationController:
         current = role.get("rules") or []
         if len(rules) == len(current) and all(r in current for r in rules):
             return DONE
-        body = {"apiVersion": "rbac.authorization.k8s.io/v1", "kind": "ClusterRole", "metadata": {"name": name}, "rules": rules}
-        await self._client.apply(resources.CLUSTERROLES, body, field_manager="clusterrole-aggregation-controller", force=True)
+        body = {
+            "apiVersion": "rbac.authorization.k8s.io/v1",
+            "kind": "ClusterRole",
+            "metadata": {"name": name},
+            "rules": rules,
+        }
+        await self._client.apply(
+            resources.CLUSTERROLES, body, field_manager="clusterrole-aggregation-controller", force=True
+        )
         return DONE

@@ -29,12 +29,17 @@ class CronJobController:
         self._cron_jobs = context.informer(resources.CRONJOBS)
         self._jobs = context.informer(resources.JOBS, {OWNER: by_controller_uid})
         caches = (self._cron_jobs, self._jobs)
-        self._controller = context.controller("cronjob", self.reconcile, caches, context.options.concurrent_cron_job_syncs)
+        self._controller = context.controller(
+            "cronjob", self.reconcile, caches, context.options.concurrent_cron_job_syncs
+        )
         self._cron_jobs.add_handler(Handler(self._controller.enqueue, self._updated, self._controller.enqueue))
         self._jobs.add_handler(Handler(self._job_changed, self._job_updated, self._job_changed))
 
     def _updated(self, old: Object, new: Object) -> None:
-        """A new schedule takes effect at its next time. Editing it does not start a run that the new schedule would have had earlier."""
+        """A new schedule takes effect at its next time.
+
+        Editing it does not start a run that the new schedule would have had earlier.
+        """
         if all(objects.spec(old).get(name) == objects.spec(new).get(name) for name in ("schedule", "timeZone")):
             self._controller.enqueue(new)
             return
@@ -80,7 +85,9 @@ class CronJobController:
         finally:
             shown = objects.without_zeros(new_status, "active", "lastSuccessfulTime")
             if shown != objects.status(cron_job):
-                self._own_writes.note(await self._client.update(resources.CRONJOBS, objects.with_status(cron_job, shown), "status"))
+                self._own_writes.note(
+                    await self._client.update(resources.CRONJOBS, objects.with_status(cron_job, shown), "status")
+                )
         return result
 
     async def _settle(self, cron_job: Object, jobs: list[Object]) -> Object:
@@ -93,7 +100,12 @@ class CronJobController:
             if job is None and await self._get_job(cron_job, ref) is None:
                 self._recorder.event(cron_job, events.NORMAL, "MissingJob", f"Active job went missing: {ref['name']}")
             elif job is not None and (kind := plan.finished_kind(job)):
-                self._recorder.event(cron_job, events.NORMAL, "SawCompletedJob", f"Saw completed job: {meta.name(job)}, condition: {kind}")
+                self._recorder.event(
+                    cron_job,
+                    events.NORMAL,
+                    "SawCompletedJob",
+                    f"Saw completed job: {meta.name(job)}, condition: {kind}",
+                )
             else:
                 active.append(ref)
         for job in unlisted.values():
@@ -116,7 +128,10 @@ class CronJobController:
         now = self._clock.wall()
         schedule = objects.spec(cron_job)["schedule"]
         if "TZ" in schedule:
-            message = f'CRON_TZ or TZ used in schedule "{schedule}" is not officially supported, see {CRON_JOB_DOCS} for more details'
+            message = (
+                f'CRON_TZ or TZ used in schedule "{schedule}" is not officially supported, see {CRON_JOB_DOCS} '
+                "for more details"
+            )
             self._recorder.event(cron_job, events.WARNING, "UnsupportedSchedule", message)
         try:
             due = plan.due(cron_job, now)
@@ -131,7 +146,9 @@ class CronJobController:
             self._recorder.event(cron_job, events.WARNING, "TooManyMissedTimes", message)
         if plan.is_too_late(cron_job, due.at, now):
             missed = email.utils.format_datetime(datetime.datetime.fromtimestamp(due.at, datetime.UTC))
-            self._recorder.event(cron_job, events.WARNING, "MissSchedule", f"Missed scheduled time to start a job: {missed}")
+            self._recorder.event(
+                cron_job, events.WARNING, "MissSchedule", f"Missed scheduled time to start a job: {missed}"
+            )
             return again
         name = meta.name(plan.new_job(cron_job, due.at))
         if any(ref["name"] == name for ref in new_status["active"]):
@@ -139,7 +156,10 @@ class CronJobController:
         policy = objects.spec(cron_job).get("concurrencyPolicy", "Allow")
         if policy == "Forbid" and new_status.get("active"):
             self._recorder.event(
-                cron_job, events.NORMAL, "JobAlreadyActive", "Not starting job because prior execution is running and concurrency policy is Forbid"
+                cron_job,
+                events.NORMAL,
+                "JobAlreadyActive",
+                "Not starting job because prior execution is running and concurrency policy is Forbid",
             )
             return again
         if policy == "Replace":
@@ -172,7 +192,9 @@ class CronJobController:
 
     async def _delete(self, cron_job: Object, job: Object) -> None:
         try:
-            await self._client.delete(resources.JOBS, meta.namespace(job), meta.name(job), uid=meta.uid(job), propagation_policy="Background")
+            await self._client.delete(
+                resources.JOBS, meta.namespace(job), meta.name(job), uid=meta.uid(job), propagation_policy="Background"
+            )
         except status.ApiError as error:
             if status.is_not_found(error):
                 return

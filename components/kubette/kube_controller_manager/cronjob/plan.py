@@ -119,7 +119,9 @@ def _latest(cron_job: Object, zone: datetime.tzinfo, now: float) -> float | None
     """The last start before now, when walking there from the beginning takes too long."""
     for back_s in (3600, 86400, 31 * 86400, 366 * 86400):
         latest = None
-        for count, moment in enumerate(_times(spec(cron_job)["schedule"], datetime.datetime.fromtimestamp(now - back_s, zone))):
+        for count, moment in enumerate(
+            _times(spec(cron_job)["schedule"], datetime.datetime.fromtimestamp(now - back_s, zone))
+        ):
             if moment.timestamp() > now or count > 4000:
                 break
             latest = moment.timestamp()
@@ -165,7 +167,14 @@ def _rfc3339(at: float, zone: datetime.tzinfo) -> str:
 
 def finished_kind(job: Object) -> str:
     """Complete, Failed, or empty."""
-    return next((c["type"] for c in status(job).get("conditions") or () if c["type"] in ("Complete", "Failed") and c["status"] == "True"), "")
+    return next(
+        (
+            c["type"]
+            for c in status(job).get("conditions") or ()
+            if c["type"] in ("Complete", "Failed") and c["status"] == "True"
+        ),
+        "",
+    )
 
 
 def _start_order(job: Object) -> tuple[bool, str, str]:
@@ -184,7 +193,10 @@ def last_success(cron_job: Object, jobs: Sequence[Object]) -> str | None:
 def surplus(cron_job: Object, jobs: Sequence[Object]) -> list[Object]:
     """Finished jobs beyond the history limits, the oldest."""
     found: list[Object] = []
-    for kind, field, default in (("Complete", "successfulJobsHistoryLimit", 3), ("Failed", "failedJobsHistoryLimit", 1)):
+    for kind, field, default in (
+        ("Complete", "successfulJobsHistoryLimit", 3),
+        ("Failed", "failedJobsHistoryLimit", 1),
+    ):
         limit = spec(cron_job).get(field)
         finished = [j for j in jobs if finished_kind(j) == kind]
         finished.sort(key=_start_order)

@@ -8,7 +8,15 @@ from kubette.client import events, resources
 from kubette.client.controller import DONE, Result
 from kubette.client.informer import Handler, Informer
 from kubette.client.store import by_namespace, key_of
-from kubette.kube_controller_manager import expectations, objects, owners, pod_control, pods, revision_control, revisions
+from kubette.kube_controller_manager import (
+    expectations,
+    objects,
+    owners,
+    pod_control,
+    pods,
+    revision_control,
+    revisions,
+)
 from kubette.kube_controller_manager.context import Context
 from kubette.kube_controller_manager.daemonset import nodes, plan
 from kubette.kube_controller_manager.owners import NAMESPACE, OWNER
@@ -32,14 +40,18 @@ class DaemonSetController:
         self._recorder = context.recorder("daemonset-controller", self._client)
         self._clock = context.clock
         self._expectations = expectations.Expectations()
-        self._batches = PodBatches(pod_control.PodControl(self._client, self._recorder), self._expectations, self._clock)
+        self._batches = PodBatches(
+            pod_control.PodControl(self._client, self._recorder), self._expectations, self._clock
+        )
         self._failures: dict[str, _Failures] = {}
         self._sets = context.informer(resources.DAEMONSETS, {NAMESPACE: by_namespace})
         self._pods = context.informer(resources.PODS, {OWNER: owners.by_owner})
         self._nodes = context.informer(resources.NODES)
         self._revisions = context.informer(resources.CONTROLLERREVISIONS, {OWNER: owners.by_owner})
         caches = (self._sets, self._pods, self._nodes, self._revisions)
-        self._controller = context.controller("daemonset", self.reconcile, caches, context.options.concurrent_daemonset_syncs)
+        self._controller = context.controller(
+            "daemonset", self.reconcile, caches, context.options.concurrent_daemonset_syncs
+        )
         self._sets.on_change(self._enqueue_soon)
         self._sets.add_handler(Handler(on_delete=lambda daemon_set: self._expectations.forget(key_of(daemon_set))))
         self._pods.add_handler(Handler(self._pod_added, self._pod_updated, self._pod_deleted))
@@ -158,12 +170,17 @@ class DaemonSetController:
         return outcome.error
 
     def _hold_back_failing(self, daemon_set: Object, decided: plan.Plan) -> None:
-        """A daemon that fails at once is not deleted and created again in a tight loop. A new generation starts afresh."""
+        """A daemon that fails at once is not deleted and created again in a tight loop.
+
+        A new generation starts afresh.
+        """
         if not decided.failed:
             return
         now = self._clock.monotonic()
         forgotten_before = now - FAILED_POD_BACKOFF.cap_s
-        self._failures = {key: failures for key, failures in self._failures.items() if failures.allowed_at > forgotten_before}
+        self._failures = {
+            key: failures for key, failures in self._failures.items() if failures.allowed_at > forgotten_before
+        }
         generation = objects.status(daemon_set).get("observedGeneration")
         for pod in decided.failed:
             node = nodes.node_of(pod)
@@ -182,5 +199,7 @@ class DaemonSetController:
         if not has_acted:
             found["observedGeneration"] = objects.status(daemon_set).get("observedGeneration", 0)
         if not plan.same_status(daemon_set, found):
-            shown = objects.without_zeros(found, "updatedNumberScheduled", "numberAvailable", "numberUnavailable", "observedGeneration")
+            shown = objects.without_zeros(
+                found, "updatedNumberScheduled", "numberAvailable", "numberUnavailable", "observedGeneration"
+            )
             await self._client.update(resources.DAEMONSETS, objects.with_status(daemon_set, shown), "status")

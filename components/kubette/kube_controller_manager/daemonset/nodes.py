@@ -1,4 +1,6 @@
-"""Pure: whether a DaemonSet's pod belongs on a node, and the pod itself (daemon_controller.go's Predicates, daemonset_util.go)."""
+"""Pure: whether a DaemonSet's pod belongs on a node, and the pod itself (daemon_controller.go's Predicates,
+daemonset_util.go).
+"""
 
 from kubette.apimachinery import meta, selectors
 from kubette.apimachinery.objects import Object
@@ -32,7 +34,9 @@ def _tolerated(taint: Object, found: list[Object]) -> bool:
             continue
         if toleration.get("key") and toleration["key"] != taint["key"]:
             continue
-        if toleration.get("operator", "Equal") == "Exists" or (toleration.get("value") or "") == (taint.get("value") or ""):
+        if toleration.get("operator", "Equal") == "Exists" or (toleration.get("value") or "") == (
+            taint.get("value") or ""
+        ):
             return True
     return False
 

@@ -33,7 +33,10 @@ class _NodeInUpdate:
 
 
 def by_node(owned: Sequence[Object]) -> dict[str, list[Object]]:
-    """Group pods by node, the oldest bound pod first. A pod that has ended and is being deleted no longer occupies its node."""
+    """Group pods by node, the oldest bound pod first.
+
+    A pod that has ended and is being deleted no longer occupies its node.
+    """
     found: dict[str, list[Object]] = {}
     for pod in sorted(owned, key=_seniority):
         is_gone = pods.is_terminal(pod) and meta.is_being_deleted(pod)
@@ -59,8 +62,13 @@ def template_data(daemon_set: Object) -> Object:
     return {"spec": {"template": {**objects.copy(spec(daemon_set)["template"]), "$patch": "replace"}}}
 
 
-def plan_manage(daemon_set: Object, nodes: Sequence[Object], owned: Sequence[Object], revision_hash: str = "", now: float = 0.0) -> Plan:
-    """Plan one pod on each node that should have one, and none elsewhere. The hash and the time matter only to a set that surges."""
+def plan_manage(
+    daemon_set: Object, nodes: Sequence[Object], owned: Sequence[Object], revision_hash: str = "", now: float = 0.0
+) -> Plan:
+    """Plan one pod on each node that should have one, and none elsewhere.
+
+    The hash and the time matter only to a set that surges.
+    """
     plan = Plan()
     on_nodes = by_node(owned)
     may_surge = max_surge(daemon_set, nodes) > 0
@@ -124,7 +132,9 @@ def max_unavailable(daemon_set: Object, desired: int) -> int:
     return 1 if desired > 0 and value == 0 and surge == 0 else value
 
 
-def plan_update(daemon_set: Object, nodes: Sequence[Object], owned: Sequence[Object], revision_hash: str, now: float) -> Plan:
+def plan_update(
+    daemon_set: Object, nodes: Sequence[Object], owned: Sequence[Object], revision_hash: str, now: float
+) -> Plan:
     """Plan the next step of a rolling update."""
     if not _is_rolling(daemon_set):
         return Plan()
@@ -197,7 +207,9 @@ def surplus_history(daemon_set: Object, old: Sequence[Object], owned: Sequence[O
     return unused[: max(0, len(old) - revisions.history_limit(daemon_set))]
 
 
-def new_status(daemon_set: Object, nodes: Sequence[Object], owned: Sequence[Object], revision_hash: str, now: float) -> Object:
+def new_status(
+    daemon_set: Object, nodes: Sequence[Object], owned: Sequence[Object], revision_hash: str, now: float
+) -> Object:
     on_nodes = by_node(owned)
     desired = 0
     misscheduled = 0

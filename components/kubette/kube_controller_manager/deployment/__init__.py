@@ -1,1 +1,3 @@
-"""Deployments: rolling and recreating updates of ReplicaSets, revisions, progress (upstream's deployment controller)."""
+"""Deployments: rolling and recreating updates of ReplicaSets, revisions, progress
+(upstream's deployment controller).
+"""

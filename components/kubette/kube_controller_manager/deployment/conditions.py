@@ -26,7 +26,14 @@ NO_DEADLINE = 2**31 - 1
 
 def make(type: str, value: str, reason: str, message: str, now: float) -> Object:
     stamp = timestamps.format_time(now)
-    return {"type": type, "status": value, "lastUpdateTime": stamp, "lastTransitionTime": stamp, "reason": reason, "message": message}
+    return {
+        "type": type,
+        "status": value,
+        "lastUpdateTime": stamp,
+        "lastTransitionTime": stamp,
+        "reason": reason,
+        "message": message,
+    }
 
 
 def has_deadline(deployment: Object) -> bool:
@@ -59,7 +66,9 @@ def counts(deployment: Object, new: Object | None, all_sets: Sequence[Object], n
     if available >= replicas(deployment) - max_unavailable(deployment):
         condition = make(AVAILABLE, "True", "MinimumReplicasAvailable", "Deployment has minimum availability.", now)
     else:
-        condition = make(AVAILABLE, "False", "MinimumReplicasUnavailable", "Deployment does not have minimum availability.", now)
+        condition = make(
+            AVAILABLE, "False", "MinimumReplicasUnavailable", "Deployment does not have minimum availability.", now
+        )
     found["conditions"] = objects.set_condition(list(old.get("conditions") or []), condition)
     return found
 
@@ -77,7 +86,10 @@ def is_complete(deployment: Object, new_status: Object) -> bool:
 
 def is_progressing(deployment: Object, new_status: Object) -> bool:
     """Something moved forward since the last status."""
-    old = {f: int(status(deployment).get(f) or 0) for f in ("replicas", "updatedReplicas", "readyReplicas", "availableReplicas")}
+    old = {
+        f: int(status(deployment).get(f) or 0)
+        for f in ("replicas", "updatedReplicas", "readyReplicas", "availableReplicas")
+    }
     return bool(
         new_status["updatedReplicas"] > old["updatedReplicas"]
         or new_status["replicas"] - new_status["updatedReplicas"] < old["replicas"] - old["updatedReplicas"]
@@ -89,7 +101,11 @@ def is_progressing(deployment: Object, new_status: Object) -> bool:
 def deadline_at(deployment: Object, conditions: list[Object]) -> float | None:
     """When the current rollout times out; None if it cannot."""
     condition = objects.find_condition(conditions, PROGRESSING)
-    if not has_deadline(deployment) or condition is None or condition.get("reason") in (NEW_REPLICA_SET_AVAILABLE, TIMED_OUT):
+    if (
+        not has_deadline(deployment)
+        or condition is None
+        or condition.get("reason") in (NEW_REPLICA_SET_AVAILABLE, TIMED_OUT)
+    ):
         return None
     return timestamps.parse_time(condition["lastUpdateTime"]) + int(spec(deployment)["progressDeadlineSeconds"])
 
@@ -108,7 +124,11 @@ def rollout_status(deployment: Object, new: Object | None, all_sets: Sequence[Ob
     """The whole status during a rollout."""
     found = counts(deployment, new, all_sets, now)
     current = objects.find_condition(found["conditions"], PROGRESSING)
-    settled = found["replicas"] == found["updatedReplicas"] and current is not None and current.get("reason") == NEW_REPLICA_SET_AVAILABLE
+    settled = (
+        found["replicas"] == found["updatedReplicas"]
+        and current is not None
+        and current.get("reason") == NEW_REPLICA_SET_AVAILABLE
+    )
     if not has_deadline(deployment):
         found["conditions"] = objects.without_condition(found["conditions"], PROGRESSING)
     elif not settled:
@@ -117,18 +137,25 @@ def rollout_status(deployment: Object, new: Object | None, all_sets: Sequence[Ob
     failure = next(filter(None, (meta.condition(rs, REPLICA_FAILURE) for rs in new_first)), None)
     if failure is not None:
         since = timestamps.parse_time(failure["lastTransitionTime"]) if failure.get("lastTransitionTime") else now
-        condition = make(REPLICA_FAILURE, failure["status"], failure.get("reason", ""), failure.get("message", ""), since)
+        condition = make(
+            REPLICA_FAILURE, failure["status"], failure.get("reason", ""), failure.get("message", ""), since
+        )
         found["conditions"] = objects.set_condition(found["conditions"], condition)
     else:
         found["conditions"] = objects.without_condition(found["conditions"], REPLICA_FAILURE)
     return found
 
 
-def _progress(deployment: Object, new: Object | None, found: Object, current: Object | None, now: float) -> list[Object]:
+def _progress(
+    deployment: Object, new: Object | None, found: Object, current: Object | None, now: float
+) -> list[Object]:
     subject = f'ReplicaSet "{meta.name(new)}"' if new is not None else f'Deployment "{meta.name(deployment)}"'
     conditions: list[Object] = found["conditions"]
     if is_complete(deployment, found):
-        return objects.set_condition(conditions, make(PROGRESSING, "True", NEW_REPLICA_SET_AVAILABLE, f"{subject} has successfully progressed.", now))
+        return objects.set_condition(
+            conditions,
+            make(PROGRESSING, "True", NEW_REPLICA_SET_AVAILABLE, f"{subject} has successfully progressed.", now),
+        )
     if is_progressing(deployment, found):
         condition = make(PROGRESSING, "True", REPLICA_SET_UPDATED, f"{subject} is progressing.", now)
         if current is not None and current.get("status") == "True":
@@ -136,5 +163,7 @@ def _progress(deployment: Object, new: Object | None, found: Object, current: Ob
         # Removed first: its update time must move, the deadline counts from it.
         return [*objects.without_condition(conditions, PROGRESSING), condition]
     if is_timed_out(deployment, conditions, now):
-        return objects.set_condition(conditions, make(PROGRESSING, "False", TIMED_OUT, f"{subject} has timed out progressing.", now))
+        return objects.set_condition(
+            conditions, make(PROGRESSING, "False", TIMED_OUT, f"{subject} has timed out progressing.", now)
+        )
     return conditions

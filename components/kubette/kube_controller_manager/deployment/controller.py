@@ -26,9 +26,13 @@ class DeploymentController:
         self._replica_sets = context.informer(resources.REPLICASETS, {NAMESPACE: by_namespace})
         self._pods = context.informer(resources.PODS, {PODS_BY_OWNER: by_controller_uid})
         caches = (self._deployments, self._replica_sets, self._pods)
-        self._controller = context.controller("deployment", self.reconcile, caches, context.options.concurrent_deployment_syncs)
+        self._controller = context.controller(
+            "deployment", self.reconcile, caches, context.options.concurrent_deployment_syncs
+        )
         self._deployments.on_change(self._controller.enqueue)
-        self._replica_sets.add_handler(Handler(self._replica_set_changed, self._replica_set_updated, self._replica_set_changed))
+        self._replica_sets.add_handler(
+            Handler(self._replica_set_changed, self._replica_set_updated, self._replica_set_changed)
+        )
         self._pods.on_change(self._pod_changed)
 
     async def run(self) -> None:
@@ -64,11 +68,16 @@ class DeploymentController:
         selector = selectors.from_label_selector(objects.spec(deployment).get("selector"))
         if selector.empty:
             self._recorder.event(
-                deployment, events.WARNING, "SelectingAll", "This deployment is selecting all pods. A non-empty selector is required."
+                deployment,
+                events.WARNING,
+                "SelectingAll",
+                "This deployment is selecting all pods. A non-empty selector is required.",
             )
             return DONE
         candidates = self._replica_sets.store.by_index(NAMESPACE, meta.namespace(deployment))
-        owned = await pod_control.claim(self._client, resources.REPLICASETS, resources.DEPLOYMENTS, deployment, selector, candidates)
+        owned = await pod_control.claim(
+            self._client, resources.REPLICASETS, resources.DEPLOYMENTS, deployment, selector, candidates
+        )
         undone = rollback.plan_rollback(deployment, owned)
         if undone is not None:
             await self._client.update(resources.DEPLOYMENTS, undone.deployment)
@@ -97,7 +106,11 @@ class DeploymentController:
             annotations = {**meta.annotations(deployment), replica_sets.REVISION: decided.revision}
             body = {**deployment, "metadata": {**deployment["metadata"], "annotations": annotations}}
             # By way of the status, as upstream: an annotation that is written otherwise counts as a new generation.
-            deployment = {"apiVersion": "apps/v1", "kind": "Deployment", **await self._client.update(resources.DEPLOYMENTS, body, "status")}
+            deployment = {
+                "apiVersion": "apps/v1",
+                "kind": "Deployment",
+                **await self._client.update(resources.DEPLOYMENTS, body, "status"),
+            }
         if decided.status is not None and objects.without_zeros(decided.status, *_COUNTS) != objects.status(deployment):
             await self._update_status(deployment, decided.status)
 
@@ -119,7 +132,9 @@ class DeploymentController:
                     message = f'Failed to create new replica set "{name}": {error}'
                     self._recorder.event(deployment, events.WARNING, conditions.FAILED_CREATE, message)
                     if conditions.has_deadline(deployment):
-                        failed = conditions.make(conditions.PROGRESSING, "False", conditions.FAILED_CREATE, message, now)
+                        failed = conditions.make(
+                            conditions.PROGRESSING, "False", conditions.FAILED_CREATE, message, now
+                        )
                         decided.status["conditions"] = objects.set_condition(decided.status["conditions"], failed)
                         await self._update_status(deployment, decided.status)
                 raise
@@ -127,13 +142,23 @@ class DeploymentController:
             return
         count = replica_sets.replicas(rs)
         if count > 0:
-            self._recorder.event(deployment, events.NORMAL, "ScalingReplicaSet", f"Scaled up replica set {name} from 0 to {count}")
+            self._recorder.event(
+                deployment, events.NORMAL, "ScalingReplicaSet", f"Scaled up replica set {name} from 0 to {count}"
+            )
         if conditions.has_deadline(deployment):
-            created = conditions.make(conditions.PROGRESSING, "True", conditions.NEW_REPLICA_SET_CREATED, f'Created new replica set "{name}"', now)
+            created = conditions.make(
+                conditions.PROGRESSING,
+                "True",
+                conditions.NEW_REPLICA_SET_CREATED,
+                f'Created new replica set "{name}"',
+                now,
+            )
             decided.status["conditions"] = objects.set_condition(decided.status["conditions"], created)
 
     async def _resolve_collision(self, deployment: Object, rs: Object) -> None:
-        """The name is taken: by our own earlier attempt that the cache does not show yet, or by a stranger (then another hash)."""
+        """The name is taken: by our own earlier attempt that the cache does not show yet, or by a stranger (then
+        another hash).
+        """
         existing = await self._client.get(resources.REPLICASETS, meta.namespace(rs), meta.name(rs))
         same = replica_sets.same_template(existing["spec"]["template"], deployment["spec"]["template"])
         if meta.is_controlled_by(existing, deployment) and same:
@@ -145,7 +170,11 @@ class DeploymentController:
     async def _resize(self, deployment: Object, change: plan.Resize) -> None:
         rs = change.replica_set
         before = replica_sets.replicas(rs)
-        body = {**rs, "metadata": {**rs["metadata"], "annotations": change.annotations}, "spec": {**rs["spec"], "replicas": change.replicas}}
+        body = {
+            **rs,
+            "metadata": {**rs["metadata"], "annotations": change.annotations},
+            "spec": {**rs["spec"], "replicas": change.replicas},
+        }
         if change.min_ready_s is not None:
             body["spec"]["minReadySeconds"] = change.min_ready_s
         await self._client.update(resources.REPLICASETS, body)

@@ -1,7 +1,7 @@
 """Pure: what to do next about one Deployment.
 
-A plan is one step: create the new ReplicaSet, or change annotations and sizes, or clean up; and always the status. The step's effects
-come back as events of the ReplicaSets and lead to the next plan.
+A plan is one step: create the new ReplicaSet, or change annotations and sizes, or clean up; and always the status. The
+step's effects come back as events of the ReplicaSets and lead to the next plan.
 """
 
 from collections.abc import Sequence
@@ -74,7 +74,9 @@ def _roll(plan: Plan, deployment: Object, new: Object | None, old: list[Object],
     _resize(plan, deployment, sets, sizes)
 
 
-def _recreate(plan: Plan, deployment: Object, new: Object | None, old: list[Object], owned_pods: Sequence[Object]) -> None:
+def _recreate(
+    plan: Plan, deployment: Object, new: Object | None, old: list[Object], owned_pods: Sequence[Object]
+) -> None:
     if active(old):
         _resize(plan, deployment, old, {meta.uid(rs): 0 for rs in active(old)})
         return
@@ -99,10 +101,14 @@ def _create_new(plan: Plan, deployment: Object, old: list[Object], count: int) -
 
 
 def _refresh_new(plan: Plan, deployment: Object, new: Object | None, old: list[Object]) -> None:
-    """Revision, annotations and minReadySeconds of the new ReplicaSet follow the Deployment; a rolled-back one gets a new revision."""
+    """Revision, annotations and minReadySeconds of the new ReplicaSet follow the Deployment; a rolled-back one gets a
+    new revision.
+    """
     if new is None:
         return
-    annotations = replica_sets.annotations_of_new(deployment, meta.annotations(new), replica_sets.max_revision(old) + 1, exists=True)
+    annotations = replica_sets.annotations_of_new(
+        deployment, meta.annotations(new), replica_sets.max_revision(old) + 1, exists=True
+    )
     min_ready = int(spec(deployment).get("minReadySeconds") or 0)
     if annotations != meta.annotations(new) or min_ready != int(spec(new).get("minReadySeconds") or 0):
         plan.resize.append(Resize(new, replicas(new), annotations, min_ready))
@@ -117,7 +123,10 @@ def _resize(plan: Plan, deployment: Object, sets: Sequence[Object], sizes: scali
         if uid not in sizes:
             continue
         earlier = pending.get(uid)
-        annotations = {**(earlier.annotations if earlier else meta.annotations(rs)), **replica_sets.size_annotations(deployment)}
+        annotations = {
+            **(earlier.annotations if earlier else meta.annotations(rs)),
+            **replica_sets.size_annotations(deployment),
+        }
         if sizes[uid] == replicas(rs) and annotations == meta.annotations(rs):
             continue
         pending[uid] = Resize(rs, sizes[uid], annotations, earlier.min_ready_s if earlier else None)
@@ -133,7 +142,11 @@ def _clean_up(plan: Plan, deployment: Object, old: list[Object], complete: bool)
     if surplus <= 0:
         return
     for rs in sorted(finished, key=lambda rs: (replica_sets.revision(rs), meta.creation_timestamp(rs)))[:surplus]:
-        if replicas(rs) == 0 and not status(rs).get("replicas") and meta.generation(rs) <= int(status(rs).get("observedGeneration") or 0):
+        if (
+            replicas(rs) == 0
+            and not status(rs).get("replicas")
+            and meta.generation(rs) <= int(status(rs).get("observedGeneration") or 0)
+        ):
             plan.delete.append(rs)
 
 
@@ -146,7 +159,9 @@ def _with_conditions(deployment: Object, found: list[Object]) -> Object:
 
 
 def _with_pause_condition(deployment: Object, now: float) -> Object:
-    """Pausing and resuming touch the progress condition, so that time spent paused does not count against the deadline."""
+    """Pausing and resuming touch the progress condition,
+    so that time spent paused does not count against the deadline.
+    """
     if not conditions.has_deadline(deployment):
         return deployment
     known = list(status(deployment).get("conditions") or [])
@@ -167,7 +182,14 @@ def _with_pause_condition(deployment: Object, now: float) -> Object:
 def _note_found(deployment: Object, new: Object | None, now: float) -> Object:
     """A Deployment that meets its ReplicaSet without any progress noted begins to count from here."""
     known = list(status(deployment).get("conditions") or [])
-    if new is None or not conditions.has_deadline(deployment) or objects.find_condition(known, conditions.PROGRESSING) is not None:
+    if (
+        new is None
+        or not conditions.has_deadline(deployment)
+        or objects.find_condition(known, conditions.PROGRESSING) is not None
+    ):
         return deployment
     message = f'Found new replica set "{meta.name(new)}"'
-    return _with_conditions(deployment, [*known, conditions.make(conditions.PROGRESSING, "True", conditions.FOUND_NEW_REPLICA_SET, message, now)])
+    return _with_conditions(
+        deployment,
+        [*known, conditions.make(conditions.PROGRESSING, "True", conditions.FOUND_NEW_REPLICA_SET, message, now)],
+    )

@@ -1,4 +1,6 @@
-"""Pure: a Deployment's ReplicaSets: which is new, their names, hashes, revisions and annotations (deployment_util.go)."""
+"""Pure: a Deployment's ReplicaSets: which is new, their names, hashes, revisions and annotations
+(deployment_util.go).
+"""
 
 from collections.abc import Sequence
 
@@ -77,7 +79,10 @@ def _scaled(value: int | str, total: int, round_up: bool) -> int:
 
 
 def template_hash(template: Object, collision_count: int | None) -> str:
-    """The `pod-template-hash`: FNV-1a over the template, salted when a name was taken by a stranger. Opaque, as upstream's."""
+    """The `pod-template-hash`: FNV-1a over the template, salted when a name was taken by a stranger.
+
+    Opaque, as upstream's.
+    """
     data = orjson.dumps(template, option=orjson.OPT_SORT_KEYS)
     if collision_count is not None:
         data += collision_count.to_bytes(8, "little")
@@ -107,7 +112,9 @@ def sort_oldest_first(replica_sets: Sequence[Object]) -> list[Object]:
 def find_new(deployment: Object, replica_sets: Sequence[Object]) -> Object | None:
     """The ReplicaSet of the current template; the oldest if there were ever several."""
     template = spec(deployment).get("template") or {}
-    return next((rs for rs in sort_oldest_first(replica_sets) if same_template(spec(rs).get("template") or {}, template)), None)
+    return next(
+        (rs for rs in sort_oldest_first(replica_sets) if same_template(spec(rs).get("template") or {}, template)), None
+    )
 
 
 def find_old(new: Object | None, replica_sets: Sequence[Object]) -> list[Object]:
@@ -131,7 +138,9 @@ def max_revision(replica_sets: Sequence[Object]) -> int:
 
 
 def annotations_of_new(deployment: Object, existing: dict[str, str], new_revision: int, exists: bool) -> dict[str, str]:
-    """The annotations the new ReplicaSet should have: the Deployment's, its revision, and the revisions it had before."""
+    """The annotations the new ReplicaSet should have:
+    the Deployment's, its revision, and the revisions it had before.
+    """
     found = dict(existing)
     # On an existing ReplicaSet what the Deployment lost stays; it may be a user's.
     found.update({k: v for k, v in meta.annotations(deployment).items() if k not in OWN_ANNOTATIONS})

@@ -35,7 +35,10 @@ def wanted_revision(deployment: Object) -> int | None:
 
 
 def plan_rollback(deployment: Object, sets: Sequence[Object]) -> Rollback | None:
-    """Return None if no rollback is due. It waits while the Deployment is paused or its template has no ReplicaSet yet."""
+    """Return None if no rollback is due.
+
+    It waits while the Deployment is paused or its template has no ReplicaSet yet.
+    """
     revision = wanted_revision(deployment)
     if revision is None or spec(deployment).get("paused") or meta.is_being_deleted(deployment):
         return None
@@ -54,11 +57,15 @@ def plan_rollback(deployment: Object, sets: Sequence[Object]) -> Rollback | None
         return Rollback(changed, NOT_FOUND, "Unable to find the revision to rollback to.")
     name = meta.name(deployment)
     if replica_sets.same_template(spec(target)["template"], spec(deployment)["template"]):
-        return Rollback(changed, UNCHANGED, f'The rollback revision contains the same template as current deployment "{name}"')
+        return Rollback(
+            changed, UNCHANGED, f'The rollback revision contains the same template as current deployment "{name}"'
+        )
     template = objects.copy(spec(target)["template"])
     meta.labels(template).pop(replica_sets.POD_TEMPLATE_HASH, None)
     changed["spec"]["template"] = template
     own = {key: value for key, value in annotations.items() if key in replica_sets.OWN_ANNOTATIONS}
-    restored = {key: value for key, value in meta.annotations(target).items() if key not in replica_sets.OWN_ANNOTATIONS}
+    restored = {
+        key: value for key, value in meta.annotations(target).items() if key not in replica_sets.OWN_ANNOTATIONS
+    }
     changed["metadata"]["annotations"] = own | restored
     return Rollback(changed, DONE, f'Rolled back deployment "{name}" to revision {revision}')

@@ -1,6 +1,7 @@
 """Pure: how many replicas each ReplicaSet of a Deployment gets next (rolling.go, recreate.go, and `scale` of sync.go).
 
-Every function answers the sizes that should change, `{uid: replicas}`; an empty answer means that there is nothing to do.
+Every function answers the sizes that should change, `{uid: replicas}`; an empty answer means that there is nothing to
+do.
 """
 
 from collections.abc import Sequence
@@ -110,7 +111,9 @@ def is_saturated(deployment: Object, new: Object | None) -> bool:
 
 
 def scale(deployment: Object, new: Object | None, old: Sequence[Object]) -> Sizes:
-    """Sizes after the Deployment itself was scaled (or paused): one ReplicaSet takes it all, several share in proportion."""
+    """Sizes after the Deployment itself was scaled (or paused): one ReplicaSet takes it all, several share in
+    proportion.
+    """
     wanted = replicas(deployment)
     all_sets = [*old, *([new] if new is not None else [])]
     single = _active_or_latest(new, old)

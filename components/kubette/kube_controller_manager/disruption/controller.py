@@ -70,7 +70,9 @@ class DisruptionController:
         for pod in plan.not_deleted(budget, members, now):
             # Upstream names the namespace twice.
             namespace = meta.namespace(budget)
-            self._warn_of(pod, "NotDeleted", f"Pod was expected by PDB {namespace}/{namespace} to be deleted but it wasn't")
+            self._warn_of(
+                pod, "NotDeleted", f"Pod was expected by PDB {namespace}/{namespace} to be deleted but it wasn't"
+            )
         found, recheck = plan.new_status(budget, members, scale, now)
         await self._write_status(budget, found)
         return Result(max(0.0, recheck - now)) if recheck is not None else DONE
@@ -85,8 +87,10 @@ class DisruptionController:
         scale = await self._scales.total(managed)
         if len(managed) < len(members):
             message = (
-                f"Pods selected by this PodDisruptionBudget (selector: {plan.selector_text(budget)}) were found to be unmanaged. "
-                "As a result, the status of the PDB cannot be calculated correctly, which may result in undefined behavior. "
+                f"Pods selected by this PodDisruptionBudget (selector: {plan.selector_text(budget)}) were found "
+                "to be unmanaged. "
+                "As a result, the status of the PDB cannot be calculated correctly, which may result in "
+                "undefined behavior. "
                 'To account for these pods please set ".spec.minAvailable" field of the PDB to an integer value.'
             )
             self._recorder.event(budget, events.WARNING, "UnmanagedPods", message)

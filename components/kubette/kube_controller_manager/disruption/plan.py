@@ -89,7 +89,9 @@ def new_status(budget: Object, members: Sequence[Object], scale: int, now: float
     """The status, and when to look again."""
     expected, desired = expected_and_desired(budget, members, scale)
     disrupted, recheck = still_disrupted(budget, members, now)
-    healthy = sum(1 for p in members if not meta.is_being_deleted(p) and meta.name(p) not in disrupted and pods.is_ready(p))
+    healthy = sum(
+        1 for p in members if not meta.is_being_deleted(p) and meta.name(p) not in disrupted and pods.is_ready(p)
+    )
     allowed = max(0, healthy - desired) if expected > 0 else 0
     reason = "SufficientPods" if allowed > 0 else "InsufficientPods"
     found: Object = {
@@ -113,7 +115,10 @@ def selector_text(budget: Object) -> str:
     for one in selector.get("matchExpressions") or []:
         values = " ".join(one.get("values") or [])
         expressions += f"LabelSelectorRequirement{{Key:{one['key']},Operator:{one['operator']},Values:[{values}],}},"
-    return f"&LabelSelector{{MatchLabels:map[string]string{{{labels}}},MatchExpressions:[]LabelSelectorRequirement{{{expressions}}},}}"
+    return (
+        f"&LabelSelector{{MatchLabels:map[string]string{{{labels}}},"
+        f"MatchExpressions:[]LabelSelectorRequirement{{{expressions}}},}}"
+    )
 
 
 def same(old: Object, new: Object) -> bool:

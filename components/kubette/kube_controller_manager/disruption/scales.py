@@ -19,7 +19,10 @@ class Scales:
         self._client = client
         self._kinds = context.served_kinds()
         self._deployments = context.informer(resources.DEPLOYMENTS)
-        self._direct = [context.informer(one) for one in (resources.REPLICASETS, resources.STATEFULSETS, resources.REPLICATIONCONTROLLERS)]
+        self._direct = [
+            context.informer(one)
+            for one in (resources.REPLICASETS, resources.STATEFULSETS, resources.REPLICATIONCONTROLLERS)
+        ]
         self.caches = [self._deployments, *self._direct]
 
     async def total(self, managed: Sequence[Object]) -> int:

@@ -14,7 +14,10 @@ STALE_AFTER_S = 120.0
 
 
 def stale_at(pod: Object) -> float | None:
-    """Return when the pod's condition becomes stale, or None if it never does. The kubelet ends its pods without a deletion."""
+    """Return when the pod's condition becomes stale, or None if it never does.
+
+    The kubelet ends its pods without a deletion.
+    """
     condition = meta.condition(pod, DISRUPTION_TARGET)
     if condition is None or condition["status"] != "True" or not pods.is_active(pod):
         return None
@@ -48,7 +51,11 @@ class StaleConditions:
         now = self._clock.wall()
         if due > now:
             return Result(due - now)
-        reset: Object = {"type": DISRUPTION_TARGET, "status": "False", "lastTransitionTime": timestamps.format_time(now)}
+        reset: Object = {
+            "type": DISRUPTION_TARGET,
+            "status": "False",
+            "lastTransitionTime": timestamps.format_time(now),
+        }
         if self._tracks_generation:
             reset["observedGeneration"] = meta.generation(pod)
         found = dict(objects.status(pod))

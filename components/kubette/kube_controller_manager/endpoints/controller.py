@@ -21,7 +21,9 @@ class EndpointsController:
         self._watch = ServiceWatch(context)
         self._endpoints = context.informer(resources.ENDPOINTS)
         caches = (self._watch.services, self._watch.pods, self._endpoints)
-        self._controller = context.controller("endpoint", self.reconcile, caches, context.options.concurrent_endpoint_syncs)
+        self._controller = context.controller(
+            "endpoint", self.reconcile, caches, context.options.concurrent_endpoint_syncs
+        )
         self._watch.connect(self._controller)
         self._endpoints.add_handler(Handler(on_delete=self._endpoints_deleted))
         self._own_writes = OwnWrites()
@@ -49,7 +51,9 @@ class EndpointsController:
         existing = self._endpoints.get(key)
         if existing is not None and self._own_writes.is_stale(existing):
             raise NotYetError(f"the cache does not show the last write of endpoints {key} yet")
-        members = self._watch.members(service, include_terminating=bool(service["spec"].get("publishNotReadyAddresses")))
+        members = self._watch.members(
+            service, include_terminating=bool(service["spec"].get("publishNotReadyAddresses"))
+        )
         wanted = plan.plan_endpoints(service, members, existing, managed_label=version.major_minor() >= (1, 33))
         if wanted is not None:
             await self._write(key, wanted, is_new=existing is None)
@@ -67,9 +71,16 @@ class EndpointsController:
             if status.is_conflict(error) or status.is_already_exists(error):
                 raise
             if is_new:
-                self._recorder.event(wanted, events.WARNING, "FailedToCreateEndpoint", f"Failed to create endpoint for service {key}: {error}")
+                self._recorder.event(
+                    wanted,
+                    events.WARNING,
+                    "FailedToCreateEndpoint",
+                    f"Failed to create endpoint for service {key}: {error}",
+                )
             else:
-                self._recorder.event(wanted, events.WARNING, "FailedToUpdateEndpoint", f"Failed to update endpoint {key}: {error}")
+                self._recorder.event(
+                    wanted, events.WARNING, "FailedToUpdateEndpoint", f"Failed to update endpoint {key}: {error}"
+                )
             raise
         self._own_writes.note(written)
 

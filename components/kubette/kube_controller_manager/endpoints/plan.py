@@ -14,11 +14,15 @@ _PortKey = tuple[str, int, str, str]  # name, number, protocol, appProtocol
 CAPACITY_MAX = 1000  # addresses in one Endpoints object, upstream's limit
 OVER_CAPACITY = "endpoints.kubernetes.io/over-capacity"
 MANAGED_BY = "endpoints.kubernetes.io/managed-by"
-LEADER = "control-plane.alpha.kubernetes.io/leader"  # an Endpoints object that was a lock for those who elect a leader, before there were Leases
+# an Endpoints object that was a lock for those who elect a leader, before there were Leases
+LEADER = "control-plane.alpha.kubernetes.io/leader"
 
 
 def subsets(service: Object, members: Sequence[Object]) -> list[Object]:
-    """Ports that the same pods serve share a subset (RepackSubsets). Within it, ready and not ready addresses are apart."""
+    """Ports that the same pods serve share a subset (RepackSubsets).
+
+    Within it, ready and not ready addresses are apart.
+    """
     addresses = {}
     for pod in members:
         if (address := _address(service, pod)) is not None:
@@ -34,7 +38,9 @@ def subsets(service: Object, members: Sequence[Object]) -> list[Object]:
     ports_by_pods: dict[frozenset[str], list[_PortKey]] = {}
     for key in sorted(pods_by_port):
         ports_by_pods.setdefault(frozenset(map(meta.uid, pods_by_port[key])), []).append(key)
-    return [_subset(service, pods_by_port[keys[0]], addresses) | {"ports": _ports(keys)} for keys in ports_by_pods.values()]
+    return [
+        _subset(service, pods_by_port[keys[0]], addresses) | {"ports": _ports(keys)} for keys in ports_by_pods.values()
+    ]
 
 
 def _address(service: Object, pod: Object) -> Object | None:
@@ -93,7 +99,9 @@ def truncate(found: list[Object]) -> bool:
     return True
 
 
-def plan_endpoints(service: Object, members: Sequence[Object], existing: Object | None, managed_label: bool) -> Object | None:
+def plan_endpoints(
+    service: Object, members: Sequence[Object], existing: Object | None, managed_label: bool
+) -> Object | None:
     """The Endpoints object to write; None when the existing one is right."""
     found = subsets(service, members)
     over = truncate(found)
@@ -103,10 +111,16 @@ def plan_endpoints(service: Object, members: Sequence[Object], existing: Object 
     if managed_label:
         labels[MANAGED_BY] = "endpoint-controller"
     old = existing or {}
-    annotations = {k: v for k, v in meta.annotations(old).items() if k not in (OVER_CAPACITY, service_pods.TRIGGER_TIME)}
+    annotations = {
+        k: v for k, v in meta.annotations(old).items() if k not in (OVER_CAPACITY, service_pods.TRIGGER_TIME)
+    }
     if over:
         annotations[OVER_CAPACITY] = "truncated"
-    unchanged = existing is not None and _comparable(old.get("subsets") or []) == _comparable(found) and meta.labels(old) == labels
+    unchanged = (
+        existing is not None
+        and _comparable(old.get("subsets") or []) == _comparable(found)
+        and meta.labels(old) == labels
+    )
     if unchanged and (meta.annotations(old).get(OVER_CAPACITY) == "truncated") == over:
         return None
     moment = service_pods.trigger_time(service, members)
@@ -125,7 +139,10 @@ def _comparable(found: list[Object]) -> list[Object]:
     result = []
     for subset in found:
         copy: Object = {
-            "ports": sorted((p.get("name", ""), p["port"], p.get("protocol", "TCP"), p.get("appProtocol", "")) for p in subset.get("ports") or ())
+            "ports": sorted(
+                (p.get("name", ""), p["port"], p.get("protocol", "TCP"), p.get("appProtocol", ""))
+                for p in subset.get("ports") or ()
+            )
         }
         for field in ("addresses", "notReadyAddresses"):
             copy[field] = [_without_target_version(address) for address in subset.get(field) or ()]

@@ -22,7 +22,9 @@ class EndpointSliceController:
         self._nodes = context.informer(resources.NODES)
         self._slices = ManagedSlices(context, self._client, plan.MANAGER)
         caches = (self._watch.services, self._watch.pods, self._nodes, self._slices.cache)
-        self._controller = context.controller("endpoint_slice", self.reconcile, caches, context.options.concurrent_service_endpoint_syncs)
+        self._controller = context.controller(
+            "endpoint_slice", self.reconcile, caches, context.options.concurrent_service_endpoint_syncs
+        )
         self._watch.connect(self._controller)
         self._slices.on_change(self._controller.enqueue_key)
         self._nodes.add_handler(Handler(self._capacity_changed, self._node_updated, self._capacity_changed))
@@ -53,7 +55,11 @@ class EndpointSliceController:
         if self._slices.are_behind(key):
             return Result(UNSEEN_RETRY_S)
         members = self._watch.members(service, include_terminating=True)
-        lost = [] if objects.spec(service).get("publishNotReadyAddresses") else list(filter(self._has_lost_its_node, members))
+        lost = (
+            []
+            if objects.spec(service).get("publishNotReadyAddresses")
+            else list(filter(self._has_lost_its_node, members))
+        )
         members = [pod for pod in members if pod not in lost]
         zones = {meta.name(n): zone for n in self._nodes.list() if (zone := meta.labels(n).get(ZONE))}
         zone_hints = self._zone_hints(service, members, zones)
@@ -68,7 +74,9 @@ class EndpointSliceController:
                 self._tell(service, events.WARNING, "FailedToUpdateEndpointSlices", f"{failed}: {error}")
             raise
         if lost:
-            skipped = f"skipping Pod {meta.name(lost[0])} for Service {key}: Node {lost[0]['spec']['nodeName']} Not Found"
+            skipped = (
+                f"skipping Pod {meta.name(lost[0])} for Service {key}: Node {lost[0]['spec']['nodeName']} Not Found"
+            )
             self._tell(service, events.WARNING, "FailedToUpdateEndpointSlices", f"{failed}: {skipped}")
             raise NotYetError(skipped)
         return DONE
@@ -87,7 +95,12 @@ class EndpointSliceController:
             suffix = f", addressType: {address_type}"
             if not topology.is_automatic(service):
                 if had_hints:
-                    self._tell(service, events.WARNING, "TopologyAwareHintsDisabled", f"Topology Aware Hints has been disabled{suffix}")
+                    self._tell(
+                        service,
+                        events.WARNING,
+                        "TopologyAwareHintsDisabled",
+                        f"Topology Aware Hints has been disabled{suffix}",
+                    )
                 continue
             ready = plan.ready_endpoints(service, members, address_type, zones)
             try:
@@ -97,7 +110,12 @@ class EndpointSliceController:
                 continue
             self._hinted.add(key)
             if not had_hints:
-                self._tell(service, events.NORMAL, "TopologyAwareHintsEnabled", f"Topology Aware Hints has been enabled{suffix}")
+                self._tell(
+                    service,
+                    events.NORMAL,
+                    "TopologyAwareHintsEnabled",
+                    f"Topology Aware Hints has been enabled{suffix}",
+                )
         return hints
 
     def _tell(self, service: Object, severity: str, reason: str, message: str) -> None:

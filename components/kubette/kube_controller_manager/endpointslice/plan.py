@@ -1,7 +1,7 @@
 """Pure: which EndpointSlices a service should have, with as few writes as can be (upstream's endpointslice reconciler).
 
-Slices of one address type whose endpoints share their ports form a group. Within a group endpoints stay where they are; removed ones
-leave, changed ones are replaced in place, new ones fill slices that are written anyway, then a new slice.
+Slices of one address type whose endpoints share their ports form a group. Within a group endpoints stay where they are;
+removed ones leave, changed ones are replaced in place, new ones fill slices that are written anyway, then a new slice.
 """
 
 import ipaddress
@@ -41,7 +41,11 @@ def endpoint(service: Object, pod: Object, address_type: str, zones: Mapping[str
     publish = bool(spec(service).get("publishNotReadyAddresses"))
     found: Object = {
         "addresses": addresses[:1],
-        "conditions": {"ready": publish or (serving and not terminating), "serving": serving, "terminating": terminating},
+        "conditions": {
+            "ready": publish or (serving and not terminating),
+            "serving": serving,
+            "terminating": terminating,
+        },
         "targetRef": service_pods.target_reference(pod),
     }
     node = spec(pod).get("nodeName")
@@ -58,14 +62,18 @@ def endpoint(service: Object, pod: Object, address_type: str, zones: Mapping[str
     return found
 
 
-def ready_endpoints(service: Object, members: Sequence[Object], address_type: str, zones: Mapping[str, str]) -> list[Object]:
+def ready_endpoints(
+    service: Object, members: Sequence[Object], address_type: str, zones: Mapping[str, str]
+) -> list[Object]:
     found = [endpoint(service, pod, address_type, zones) for pod in members]
     return [one for one in found if one is not None and one["conditions"]["ready"]]
 
 
 def _hints(distribution: str | None, one: Object) -> Object:
     """Whom an endpoint is for (upstream: endpointslice/trafficdist)."""
-    wanted = {"PreferClose": ("zone",), "PreferSameZone": ("zone",), "PreferSameNode": ("zone", "nodeName")}.get(distribution or "", ())
+    wanted = {"PreferClose": ("zone",), "PreferSameZone": ("zone",), "PreferSameNode": ("zone", "nodeName")}.get(
+        distribution or "", ()
+    )
     names = {"zone": "forZones", "nodeName": "forNodes"}
     return {names[field]: [{"name": one[field]}] for field in wanted if one.get(field)}
 
@@ -96,7 +104,10 @@ def plan_slices(
     per_slice_max: int,
     zone_hints: Mapping[str, str] | None = None,
 ) -> Changes:
-    """`existing` are the service's slices that we manage. `zone_hints` maps addresses to zones, as `topology.allocate` does."""
+    """`existing` are the service's slices that we manage.
+
+    `zone_hints` maps addresses to zones, as `topology.allocate` does.
+    """
     plan = Changes()
     wanted_labels = labels(service)
     moment = service_pods.trigger_time(service, members)
@@ -116,7 +127,17 @@ def plan_slices(
             if key not in groups:
                 plan.delete += stale
         for key, wanted in groups.items():
-            _fill(plan, service, address_type, group_ports[key], wanted, by_key.get(key, []), wanted_labels, moment, per_slice_max)
+            _fill(
+                plan,
+                service,
+                address_type,
+                group_ports[key],
+                wanted,
+                by_key.get(key, []),
+                wanted_labels,
+                moment,
+                per_slice_max,
+            )
         kept = [s for s in slices if not any(s is d for d in plan.delete)]
         if not kept and len(plan.create) == before:
             # An empty slice says: this service has no endpoints. No slice at all says: nobody has looked yet.
@@ -150,7 +171,11 @@ def _reuse_deleted(plan: Changes, service: Object) -> None:
 
 
 def _group(
-    service: Object, members: Sequence[Object], address_type: str, zones: Mapping[str, str], zone_hints: Mapping[str, str]
+    service: Object,
+    members: Sequence[Object],
+    address_type: str,
+    zones: Mapping[str, str],
+    zone_hints: Mapping[str, str],
 ) -> tuple[dict[bytes, list[Object]], dict[bytes, list[Object]]]:
     groups: dict[bytes, list[Object]] = {}
     group_ports: dict[bytes, list[Object]] = {}
@@ -223,11 +248,20 @@ def _updated(old: Object, endpoints: list[Object], wanted_labels: dict[str, str]
     annotations = dict(meta.annotations(old))
     if moment:
         annotations[service_pods.TRIGGER_TIME] = moment
-    return {**old, "metadata": {**old["metadata"], "labels": wanted_labels, "annotations": annotations}, "endpoints": endpoints}
+    return {
+        **old,
+        "metadata": {**old["metadata"], "labels": wanted_labels, "annotations": annotations},
+        "endpoints": endpoints,
+    }
 
 
 def _new_slice(
-    service: Object, address_type: str, endpoints: list[Object], ports: list[Object], wanted_labels: dict[str, str], moment: str
+    service: Object,
+    address_type: str,
+    endpoints: list[Object],
+    ports: list[Object],
+    wanted_labels: dict[str, str],
+    moment: str,
 ) -> Object:
     metadata: Object = {"labels": wanted_labels}
     if moment:

@@ -1,7 +1,7 @@
 """Pure: the zone hints of a Service with `service.kubernetes.io/topology-mode: Auto` (upstream's topologycache).
 
-Each zone gets a share of the ready endpoints that matches its share of the cluster's CPU. An endpoint serves its own zone, unless that
-zone has too many and another has too few.
+Each zone gets a share of the ready endpoints that matches its share of the cluster's CPU. An endpoint serves its own
+zone, unless that zone has too many and another has too few.
 """
 
 import math
@@ -24,7 +24,9 @@ class NoHintsError(Exception):
 
 def is_automatic(service: Object) -> bool:
     annotations = meta.annotations(service)
-    mode = annotations.get("service.kubernetes.io/topology-aware-hints", annotations.get("service.kubernetes.io/topology-mode"))
+    mode = annotations.get(
+        "service.kubernetes.io/topology-aware-hints", annotations.get("service.kubernetes.io/topology-mode")
+    )
     return mode in ("Auto", "auto")
 
 
@@ -70,5 +72,7 @@ def _desired(endpoints: int, shares: Mapping[str, float]) -> dict[str, float]:
         raise NoHintsError(f"Insufficient number of endpoints {numbers}")
     minimum = {zone: math.ceil(share * endpoints * (1 / (1 + OVERLOAD))) for zone, share in shares.items()}
     if sum(minimum.values()) > endpoints:
-        raise NoHintsError(f"Unable to allocate minimum required endpoints to each zone without exceeding overload threshold {numbers}")
+        raise NoHintsError(
+            f"Unable to allocate minimum required endpoints to each zone without exceeding overload threshold {numbers}"
+        )
     return {zone: max(share * endpoints, minimum[zone]) for zone, share in shares.items()}

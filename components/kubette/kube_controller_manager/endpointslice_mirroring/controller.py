@@ -1,4 +1,6 @@
-"""Keeps the EndpointSlices of services without a selector as their Endpoints are: kube-proxy and DNS read slices alone."""
+"""Keeps the EndpointSlices of services without a selector as their Endpoints are:
+kube-proxy and DNS read slices alone.
+"""
 
 from kubette.apimachinery.objects import Object
 from kubette.client import events, resources
@@ -19,7 +21,9 @@ class EndpointSliceMirroringController:
         self._endpoints = context.informer(resources.ENDPOINTS)
         self._slices = ManagedSlices(context, client, plan.MANAGER)
         caches = (self._services, self._endpoints, self._slices.cache)
-        self._controller = context.controller("endpoint_slice_mirroring", self.reconcile, caches, options.mirroring_concurrent_service_endpoint_syncs)
+        self._controller = context.controller(
+            "endpoint_slice_mirroring", self.reconcile, caches, options.mirroring_concurrent_service_endpoint_syncs
+        )
         self._services.on_change(self._controller.enqueue)
         self._endpoints.on_change(self._controller.enqueue)
         self._slices.on_change(self._controller.enqueue_key)
@@ -37,10 +41,18 @@ class EndpointSliceMirroringController:
             return Result(UNSEEN_RETRY_S)
         mirror = plan.plan_mirror(endpoints, self._slices.of(key), self._per_subset_max)
         if mirror.invalid:
-            self._warn(endpoints, "InvalidIPAddress", f"Skipped {mirror.invalid} invalid IP addresses when mirroring to EndpointSlices")
+            self._warn(
+                endpoints,
+                "InvalidIPAddress",
+                f"Skipped {mirror.invalid} invalid IP addresses when mirroring to EndpointSlices",
+            )
         if mirror.too_many:
             limit = f"A max of {self._per_subset_max} addresses can be mirrored to EndpointSlices per Endpoints subset."
-            self._warn(endpoints, "TooManyAddressesToMirror", f"{limit} {mirror.too_many + mirror.invalid} addresses were skipped")
+            self._warn(
+                endpoints,
+                "TooManyAddressesToMirror",
+                f"{limit} {mirror.too_many + mirror.invalid} addresses were skipped",
+            )
         await self._slices.write(key, mirror.changes)
         return DONE
 

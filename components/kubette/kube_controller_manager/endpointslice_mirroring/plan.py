@@ -1,4 +1,6 @@
-"""Pure: the EndpointSlices that say what an Endpoints object says (upstream's endpointslicemirroring reconciler): one per subset's ports and address type."""
+"""Pure: the EndpointSlices that say what an Endpoints object says (upstream's endpointslicemirroring reconciler): one
+per subset's ports and address type.
+"""
 
 import ipaddress
 from collections.abc import Iterator, Sequence
@@ -33,7 +35,9 @@ class _Group:
 
 
 def is_mirrored(endpoints: Object, service: Object | None) -> bool:
-    """Those of a service with a selector have slices of their own; locks of old, and what says so itself, are nobody's endpoints."""
+    """Those of a service with a selector have slices of their own; locks of old, and what says so itself, are nobody's
+    endpoints.
+    """
     if service is None or get_in(service, "spec", "selector"):
         return False
     return meta.labels(endpoints).get(SKIP) != "true" and LEADER not in meta.annotations(endpoints)
@@ -65,7 +69,9 @@ def plan_mirror(endpoints: Object, existing: Sequence[Object], per_subset_max: i
             unused.remove(held)
             mirror.changes.update.append(_rewritten(held, group, metadata))
         elif not meta.is_being_deleted(endpoints):
-            mirror.changes.create.append(new_slice(endpoints, "Endpoints", group.address_type, group.endpoints, group.ports, metadata))
+            mirror.changes.create.append(
+                new_slice(endpoints, "Endpoints", group.address_type, group.endpoints, group.ports, metadata)
+            )
     mirror.changes.delete += unused
     return mirror
 

@@ -46,7 +46,9 @@ class EphemeralVolumeController:
                 await self._provide(pod, plan.claim_for(pod, volume))
             except (NotOwned, status.ApiError) as error:
                 message = f"ephemeral volume {volume['name']}: {error}"
-                self._recorder.event({**pod, "apiVersion": "v1", "kind": "Pod"}, events.WARNING, "FailedBinding", message)
+                self._recorder.event(
+                    {**pod, "apiVersion": "v1", "kind": "Pod"}, events.WARNING, "FailedBinding", message
+                )
                 raise
         return DONE
 

@@ -1,7 +1,8 @@
-"""Watches the metadata of every kind that can be deleted, and deletes what lost its owners (upstream's garbagecollector).
+"""Watches the metadata of every kind that can be deleted, and deletes what lost its owners (upstream's
+garbagecollector).
 
-Nothing is deleted on the graph's word alone: object and owners are read from the server first, and the deletion carries the uid and
-version that were judged.
+Nothing is deleted on the graph's word alone: object and owners are read from the server first, and the deletion carries
+the uid and version that were judged.
 """
 
 import asyncio
@@ -43,15 +44,17 @@ class GarbageCollector:
         self._monitors: dict[Resource, Informer] = {}
         self._monitor_tasks: dict[Resource, asyncio.Task[Any]] = {}
         self._absent: OrderedDict[tuple[str, ...], None] = OrderedDict()
-        self._controller = context.controller("garbage_collector_attempt_to_delete", self.reconcile, (), context.options.concurrent_gc_syncs)
+        self._controller = context.controller(
+            "garbage_collector_attempt_to_delete", self.reconcile, (), context.options.concurrent_gc_syncs
+        )
 
     async def run(self) -> None:
         async with Scope() as scope:
             await self._kinds.wait_known()
             self._sync_monitors(scope)
             self._kinds.on_change(lambda: self._sync_monitors(scope))
-            # Judging before everything has been seen once would only cause questions to the server. But one kind that cannot be listed, because an object
-            # of it cannot be decrypted, does not keep the others waiting for ever.
+            # Judging before everything has been seen once would only cause questions to the server. But one kind that
+            # cannot be listed, because an object of it cannot be decrypted, does not keep the others waiting for ever.
             try:
                 async with asyncio.timeout(INITIAL_SYNC_TIMEOUT_S):
                     for informer in list(self._monitors.values()):
@@ -66,7 +69,11 @@ class GarbageCollector:
     def _sync_monitors(self, scope: Scope) -> None:
         """Follow the kinds the server has."""
         served = self._kinds.current.resources
-        wanted = {d.resource for d in served if {"delete", "list", "watch"} <= d.verbs and (d.resource.group, d.resource.resource) not in IGNORED}
+        wanted = {
+            d.resource
+            for d in served
+            if {"delete", "list", "watch"} <= d.verbs and (d.resource.group, d.resource.resource) not in IGNORED
+        }
         for resource in set(self._monitors) - wanted:
             self._stop_monitor(resource)
         for resource in sorted(wanted - set(self._monitors), key=lambda r: r.group_resource):
@@ -81,7 +88,13 @@ class GarbageCollector:
         else:
             informer = shared
         self._monitors[resource] = informer
-        informer.add_handler(Handler(lambda o: self._put(resource, o), lambda _, o: self._put(resource, o), lambda o: self._deleted(resource, o)))
+        informer.add_handler(
+            Handler(
+                lambda o: self._put(resource, o),
+                lambda _, o: self._put(resource, o),
+                lambda o: self._deleted(resource, o),
+            )
+        )
 
     def _stop_monitor(self, resource: Resource) -> None:
         informer = self._monitors.pop(resource)
@@ -140,12 +153,21 @@ class GarbageCollector:
             await self._delete(node, live, "Foreground")
         else:
             finalizers = meta.finalizers(live)
-            policy = "Orphan" if meta.ORPHAN_DEPENDENTS in finalizers else "Foreground" if meta.DELETE_DEPENDENTS in finalizers else "Background"
+            policy = (
+                "Orphan"
+                if meta.ORPHAN_DEPENDENTS in finalizers
+                else "Foreground"
+                if meta.DELETE_DEPENDENTS in finalizers
+                else "Background"
+            )
             await self._delete(node, live, policy)
         return DONE
 
     def _report_misplaced(self, node: graph.Node, owner: Object) -> None:
-        identity = f"[{owner['apiVersion']}/{owner['kind']}, namespace: {node.namespace}, name: {owner['name']}, uid: {owner['uid']}]"
+        identity = (
+            f"[{owner['apiVersion']}/{owner['kind']}, namespace: {node.namespace}, name: {owner['name']}, "
+            f"uid: {owner['uid']}]"
+        )
         metadata = {"namespace": node.namespace, "name": node.name, "uid": node.uid}
         dependent = {"apiVersion": node.resource.api_version, "kind": node.resource.kind, "metadata": metadata}
         message = f'ownerRef {identity} does not exist in namespace "{node.namespace}"'
@@ -155,7 +177,9 @@ class GarbageCollector:
         """Nothing to do as far as the graph knows: should one of the owners go, we are called again."""
         if node.foreground or node.orphaning:
             return False
-        return self._graph.knows_owners(node) and not any(owner.foreground for uid in node.owner_uids if (owner := self._graph.get(uid)))
+        return self._graph.knows_owners(node) and not any(
+            owner.foreground for uid in node.owner_uids if (owner := self._graph.get(uid))
+        )
 
     async def _read(self, resource: Resource, namespace: str, name: str) -> Object | None:
         try:
@@ -187,13 +211,22 @@ class GarbageCollector:
         if meant in self._absent:
             return None
         resource = self._kinds.current.by_kind(owner["apiVersion"], owner["kind"])
-        if resource is None and (owner["apiVersion"].rpartition("/")[0], owner["kind"], owner["name"], owner["uid"]) in self._absent:
+        if (
+            resource is None
+            and (owner["apiVersion"].rpartition("/")[0], owner["kind"], owner["name"], owner["uid"]) in self._absent
+        ):
             return None
         if resource is None:
             # An unknown kind proves nothing: its API may be down, or not installed yet.
-            raise status.ApiError(404, "NotFound", f"no matches for kind {owner['kind']!r} in version {owner['apiVersion']!r}")
+            raise status.ApiError(
+                404, "NotFound", f"no matches for kind {owner['kind']!r} in version {owner['apiVersion']!r}"
+            )
         if resource.namespaced and not node.namespace:
-            log.warning("Cluster-scoped object refers to a namespaced owner", name=node.name, owner=f"{owner['kind']}/{owner['name']}")
+            log.warning(
+                "Cluster-scoped object refers to a namespaced owner",
+                name=node.name,
+                owner=f"{owner['kind']}/{owner['name']}",
+            )
             return {"metadata": {"uid": owner["uid"]}}  # an invalid reference must never cause a deletion
         found = await self._read(resource, node.namespace if resource.namespaced else "", owner["name"])
         if found is None or meta.uid(found) != owner["uid"]:
@@ -204,10 +237,17 @@ class GarbageCollector:
     # Acting
 
     async def _delete(self, node: graph.Node, live: Object, policy: str) -> None:
-        log.v(2, "Deleting item", kind=node.resource.kind, item=f"{node.namespace}/{node.name}", propagationPolicy=policy)
+        log.v(
+            2, "Deleting item", kind=node.resource.kind, item=f"{node.namespace}/{node.name}", propagationPolicy=policy
+        )
         try:
             await self._client.delete(
-                node.resource, node.namespace, node.name, uid=node.uid, resource_version=meta.resource_version(live), propagation_policy=policy
+                node.resource,
+                node.namespace,
+                node.name,
+                uid=node.uid,
+                resource_version=meta.resource_version(live),
+                propagation_policy=policy,
             )
         except status.ApiError as error:
             if not status.is_not_found(error):

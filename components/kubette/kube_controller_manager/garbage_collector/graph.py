@@ -1,7 +1,7 @@
 """Pure: who owns whom, by uid (upstream's graph_builder).
 
-Nodes are objects seen by the monitors. An owner that was never seen is simply absent; whether it exists is then asked of the server,
-for a reference may point to what the monitors have not told yet.
+Nodes are objects seen by the monitors. An owner that was never seen is simply absent; whether it exists is then asked
+of the server, for a reference may point to what the monitors have not told yet.
 """
 
 from collections.abc import Iterable
@@ -30,10 +30,16 @@ class Node:
         return tuple(o["uid"] for o in self.owners)
 
     def is_meant_by(self, reference: Object, namespace: str) -> bool:
-        """Whether kind and name are those of the reference too: a uid alone proves nothing, it may have been copied from another object."""
+        """Whether kind and name are those of the reference too: a uid alone proves nothing, it may have been copied
+        from another object.
+        """
         group = reference["apiVersion"].rpartition("/")[0]
         there = self.namespace in ("", namespace)
-        return there and (self.resource.group, self.resource.kind, self.name) == (group, reference["kind"], reference["name"])
+        return there and (self.resource.group, self.resource.kind, self.name) == (
+            group,
+            reference["kind"],
+            reference["name"],
+        )
 
     def blocks(self, owner_uid: str) -> bool:
         """Whether the owner's foreground deletion waits for this one."""
@@ -99,7 +105,9 @@ class Graph:
     def misplaced_owners(self, node: Node) -> list[Object]:
         """Return its references to owners that exist, but in a namespace that it cannot refer to."""
         known = [(reference, self._nodes.get(reference["uid"])) for reference in node.owners]
-        return [reference for reference, owner in known if owner is not None and owner.namespace not in ("", node.namespace)]
+        return [
+            reference for reference, owner in known if owner is not None and owner.namespace not in ("", node.namespace)
+        ]
 
     def _has_foreground_owner(self, node: Node) -> bool:
         return any(uid in self._nodes and self._nodes[uid].foreground for uid in node.owner_uids)

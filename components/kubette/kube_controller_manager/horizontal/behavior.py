@@ -1,4 +1,6 @@
-"""Pure: how fast a workload may grow and shrink: stabilization windows and policies (KEP-853; upstream: horizontal.go, normalizeDesiredReplicasWithBehaviors)."""
+"""Pure: how fast a workload may grow and shrink: stabilization windows and policies (KEP-853; upstream: horizontal.go,
+normalizeDesiredReplicasWithBehaviors).
+"""
 
 import math
 from collections.abc import Sequence
@@ -15,7 +17,10 @@ _DOWN_LIMIT = ("ScaleDownLimit", "the desired replica count is decreasing faster
 _UP: Object = {
     "stabilizationWindowSeconds": 0,
     "selectPolicy": "Max",
-    "policies": [{"type": "Pods", "value": 4, "periodSeconds": 15}, {"type": "Percent", "value": 100, "periodSeconds": 15}],
+    "policies": [
+        {"type": "Pods", "value": 4, "periodSeconds": 15},
+        {"type": "Percent", "value": 100, "periodSeconds": 15},
+    ],
 }
 _DOWN: Object = {"selectPolicy": "Max", "policies": [{"type": "Percent", "value": 100, "periodSeconds": 15}]}
 
@@ -38,13 +43,16 @@ class Outcome:
     stabilized: str = ""  # "ScaleUpStabilized" and the like, when the window decided
 
 
-def normalize(hpa_spec: Object, history: History, current: int, desired: int, now: float, downscale_stabilization_s: float) -> Outcome:
+def normalize(
+    hpa_spec: Object, history: History, current: int, desired: int, now: float, downscale_stabilization_s: float
+) -> Outcome:
     """The desired count after windows and policies; remembers the recommendation."""
     low = hpa_spec.get("minReplicas", 1)
     high = hpa_spec["maxReplicas"]
     rules = hpa_spec.get("behavior")
     if rules is None:
-        # Without `behavior`, the highest recent recommendation holds, and one step at most doubles the count or raises it to four.
+        # Without `behavior`, the highest recent recommendation holds, and one step at most doubles the count or raises
+        # it to four.
         stable = _remember(history, desired, now, 0, downscale_stabilization_s)[1]
         stabilized = "" if stable == desired else "ScaleDownStabilized"
         floor = 0
@@ -69,7 +77,10 @@ def normalize(hpa_spec: Object, history: History, current: int, desired: int, no
 
 
 def _remember(history: History, desired: int, now: float, window_up: float, window_down: float) -> tuple[int, int]:
-    """Record a recommendation. Return the lowest one within the scale-up window and the highest one within the scale-down window."""
+    """Record a recommendation.
+
+    Return the lowest one within the scale-up window and the highest one within the scale-down window.
+    """
     least = desired
     most = desired
     keep = max(window_up, window_down)

@@ -1,4 +1,6 @@
-"""Every 15 s, for each autoscaler: ask for its metrics, propose, tame the change, write the target's scale, and say what was done and why."""
+"""Every 15 s, for each autoscaler: ask for its metrics, propose, tame the change, write the target's scale, and say
+what was done and why.
+"""
 
 from collections.abc import Sequence
 from dataclasses import replace
@@ -22,8 +24,12 @@ log = logs.logger(__name__)
 
 _SCALE_ATTEMPTS = 5
 _HELD = {
-    "ScaleUpStabilized": "recent recommendations were lower than current one, applying the lowest recent recommendation",
-    "ScaleDownStabilized": "recent recommendations were higher than current one, applying the highest recent recommendation",
+    "ScaleUpStabilized": (
+        "recent recommendations were lower than current one, applying the lowest recent recommendation"
+    ),
+    "ScaleDownStabilized": (
+        "recent recommendations were higher than current one, applying the highest recent recommendation"
+    ),
 }
 
 
@@ -58,7 +64,9 @@ class HorizontalController:
         self.selectors: dict[str, selectors.Selector] = {}
         self._kinds = context.served_kinds()
         caches = (self._autoscalers, self.pods)
-        self._controller = context.controller("horizontalpodautoscaler", self.reconcile, caches, options.concurrent_horizontal_pod_autoscaler_syncs)
+        self._controller = context.controller(
+            "horizontalpodautoscaler", self.reconcile, caches, options.concurrent_horizontal_pod_autoscaler_syncs
+        )
         enqueue = self._controller.enqueue
         self._autoscalers.add_handler(Handler(enqueue, self._updated, self._deleted))
 
@@ -85,7 +93,9 @@ class HorizontalController:
     async def resource_of(self, api_version: str, kind: str) -> Resource:
         """Raises NoMetrics for a kind that the server does not have."""
         # A kind may be as new as its autoscaler.
-        found = self._kinds.current.by_kind(api_version, kind) or (await discover(self.client)).by_kind(api_version, kind)
+        found = self._kinds.current.by_kind(api_version, kind) or (await discover(self.client)).by_kind(
+            api_version, kind
+        )
         if found is None:
             raise NoMetrics(f'no matches for kind "{kind}" in version "{api_version}"')
         return found
@@ -114,19 +124,32 @@ class _Round:
             scale = await of.client.get(resource, self._namespace, reference["name"], "scale")
         except (*FAILURES, NoMetrics) as error:
             self._tell("Warning", "FailedGetScale", str(error))
-            self._set("AbleToScale", "False", "FailedGetScale", f"the HPA controller was unable to get the target's current scale: {error}")
+            self._set(
+                "AbleToScale",
+                "False",
+                "FailedGetScale",
+                f"the HPA controller was unable to get the target's current scale: {error}",
+            )
             await self._store({**objects.status(self._autoscaler), "conditions": self._conditions})
             return
-        self._set("AbleToScale", "True", "SucceededGetScale", "the HPA controller was able to get the target's current scale")
+        self._set(
+            "AbleToScale", "True", "SucceededGetScale", "the HPA controller was able to get the target's current scale"
+        )
         current = int(objects.spec(scale).get("replicas") or 0)
-        # The count that is found counts as the first recommendation, so that nothing shrinks before one window has passed.
+        # The count that is found counts as the first recommendation, so that nothing shrinks before one window has
+        # passed.
         of.histories.setdefault(self._key, behavior.History(recommended=[(self._now, current)]))
         desired = current
         why = ""
         low = self._spec.get("minReplicas", 1)
         high = self._spec["maxReplicas"]
         if current == 0 and low != 0:
-            self._set("ScalingActive", "False", "ScalingDisabled", "scaling is disabled since the replica count of the target is zero")
+            self._set(
+                "ScalingActive",
+                "False",
+                "ScalingDisabled",
+                "scaling is disabled since the replica count of the target is zero",
+            )
         elif current > high:
             desired = high
             why = "Current number of replicas above Spec.MaxReplicas"
@@ -145,13 +168,27 @@ class _Round:
                 await self._rescale(resource, scale, desired)
             except FAILURES as error:
                 self._tell("Warning", "FailedRescale", f"New size: {desired}; reason: {why}; error: {error}")
-                self._set("AbleToScale", "False", "FailedUpdateScale", f"the HPA controller was unable to update the target scale: {error}")
+                self._set(
+                    "AbleToScale",
+                    "False",
+                    "FailedUpdateScale",
+                    f"the HPA controller was unable to update the target scale: {error}",
+                )
                 await self._write(current, objects.status(self._autoscaler).get("desiredReplicas") or 0)
                 return
-            self._set("AbleToScale", "True", "SucceededRescale", f"the HPA controller was able to update the target scale to {desired}")
+            self._set(
+                "AbleToScale",
+                "True",
+                "SucceededRescale",
+                f"the HPA controller was able to update the target scale to {desired}",
+            )
             self._tell("Normal", "SuccessfulRescale", f"New size: {desired}; reason: {why}")
-            self._history.changes = [(at, n) for at, n in self._history.changes if at > self._now - 3600] + [(self._now, desired - current)]
-            log.info("Successfully rescaled", HPA=self._key, currentReplicas=current, desiredReplicas=desired, reason=why)
+            self._history.changes = [(at, n) for at, n in self._history.changes if at > self._now - 3600] + [
+                (self._now, desired - current)
+            ]
+            log.info(
+                "Successfully rescaled", HPA=self._key, currentReplicas=current, desiredReplicas=desired, reason=why
+            )
         await self._write(current, desired, scaled=desired != current)
 
     async def _rescale(self, resource: Resource, scale: Object, desired: int) -> None:
@@ -172,7 +209,10 @@ class _Round:
         return self._of.histories.setdefault(self._key, behavior.History())
 
     async def _desired(self, scale: Object, current: int) -> tuple[int, str]:
-        """After all metrics, windows and policies. Raises Failed when no metric can be had, or one is missing that might forbid to shrink."""
+        """After all metrics, windows and policies.
+
+        Raises Failed when no metric can be had, or one is missing that might forbid to shrink.
+        """
         self._find_pods(scale)
         best = -1
         because = ""
@@ -192,9 +232,23 @@ class _Round:
         count = len(self._spec.get("metrics") or ())
         if failures and (best < 0 or best < current):
             first = failures[0]
-            self._set("ScalingActive", "False", first.reason, f"the HPA was unable to compute the replica count: {first.cause}")
-            raise Failed(first.reason, first.cause, f"invalid metrics ({len(failures)} invalid out of {count}), first error is: {first}")
-        self._set("ScalingActive", "True", "ValidMetricFound", f"the HPA was able to successfully calculate a replica count from {because}")
+            self._set(
+                "ScalingActive",
+                "False",
+                first.reason,
+                f"the HPA was unable to compute the replica count: {first.cause}",
+            )
+            raise Failed(
+                first.reason,
+                first.cause,
+                f"invalid metrics ({len(failures)} invalid out of {count}), first error is: {first}",
+            )
+        self._set(
+            "ScalingActive",
+            "True",
+            "ValidMetricFound",
+            f"the HPA was able to successfully calculate a replica count from {because}",
+        )
         outcome = behavior.normalize(self._spec, self._history, current, best, self._now, self._of.downscale_s)
         if outcome.stabilized:
             self._set("AbleToScale", "True", outcome.stabilized, _HELD[outcome.stabilized])
@@ -206,7 +260,9 @@ class _Round:
         return outcome.replicas, f"{because} above target" if best > current else "All metrics below target"
 
     def _find_pods(self, scale: Object) -> None:
-        """Raises Failed for a target that does not say which pods are its own, or shares them with another autoscaler."""
+        """Raises Failed for a target that does not say which pods are its own,
+        or shares them with another autoscaler.
+        """
         self._selector = objects.status(scale).get("selector") or ""
         if not self._selector:
             said = "selector is required"
@@ -220,14 +276,20 @@ class _Round:
             raise self._refusal("InvalidSelector", said) from error
         known = self._of.selectors
         known[self._key] = chosen
-        self._pods = [pod for pod in self._of.pods.list() if meta.namespace(pod) == self._namespace and chosen.matches(meta.labels(pod))]
+        self._pods = [
+            pod
+            for pod in self._of.pods.list()
+            if meta.namespace(pod) == self._namespace and chosen.matches(meta.labels(pod))
+        ]
         sharing = []
         for key, other in known.items():
             if key.startswith(f"{self._namespace}/") and any(other.matches(meta.labels(pod)) for pod in self._pods):
                 sharing.append(key)
         if len(sharing) > 1:
             names = " ".join(sorted(sharing))
-            raise self._refusal("AmbiguousSelector", f"pods by selector {self._selector} are controlled by multiple HPAs: [{names}]")
+            raise self._refusal(
+                "AmbiguousSelector", f"pods by selector {self._selector} are controlled by multiple HPAs: [{names}]"
+            )
 
     def _refusal(self, reason: str, message: str) -> Failed:
         self._tell("Warning", reason, message)
@@ -266,8 +328,13 @@ class _Round:
         prefix = f"{name} container resource" if kind == "ContainerResource" else f"{name} resource"
         shown: Object = {"name": name, **({"container": container} if container else {})}
         if target.get("averageValue") is None:
-            found = replicas.by_utilization(current, target["averageUtilization"], self._pods, values, name, self._settings, container)
-            shown["current"] = {"averageUtilization": found.utilization, "averageValue": _amount(found.average_milli, name)}
+            found = replicas.by_utilization(
+                current, target["averageUtilization"], self._pods, values, name, self._settings, container
+            )
+            shown["current"] = {
+                "averageUtilization": found.utilization,
+                "averageValue": _amount(found.average_milli, name),
+            }
             called = f"{prefix} utilization (percentage of request)"
         else:
             milli = quantity.parse(target["averageValue"]).milli_value
@@ -286,10 +353,16 @@ class _Round:
     async def _by_object(self, source: Object, current: int, scale: Object) -> tuple[Proposal, str, Object]:
         described = source["describedObject"]
         resource = await self._of.resource_of(described.get("apiVersion") or "v1", described["kind"])
-        value = await self._of.metrics.of_object(self._namespace, resource.group_resource, described["name"], source["metric"])
+        value = await self._of.metrics.of_object(
+            self._namespace, resource.group_resource, described["name"], source["metric"]
+        )
         found, now = self._by_whole(source["target"], value, current, scale)
         called = f"{described['kind']} metric {source['metric']['name']}"
-        return found, called, {"type": "Object", "object": {"metric": source["metric"], "describedObject": described, "current": now}}
+        return (
+            found,
+            called,
+            {"type": "Object", "object": {"metric": source["metric"], "describedObject": described, "current": now}},
+        )
 
     async def _by_external(self, source: Object, current: int, scale: Object) -> tuple[Proposal, str, Object]:
         value = await self._of.metrics.external(self._namespace, source["metric"])
@@ -300,9 +373,17 @@ class _Round:
     def _by_whole(self, target: Object, value: int, current: int, scale: Object) -> tuple[Proposal, Object]:
         if target.get("averageValue") is not None:
             existing = int(objects.status(scale).get("replicas") or current)
-            found = replicas.by_total_average(existing, value, quantity.parse(target["averageValue"]).milli_value, self._settings.tolerance)
+            found = replicas.by_total_average(
+                existing, value, quantity.parse(target["averageValue"]).milli_value, self._settings.tolerance
+            )
             return found, {"averageValue": _amount(found.average_milli)}
-        found = replicas.by_total(current, ready_count(self._pods), value, quantity.parse(target["value"]).milli_value, self._settings.tolerance)
+        found = replicas.by_total(
+            current,
+            ready_count(self._pods),
+            value,
+            quantity.parse(target["value"]).milli_value,
+            self._settings.tolerance,
+        )
         return found, {"value": _amount(value)}
 
     # What is said
@@ -313,7 +394,11 @@ class _Round:
         old = objects.find_condition(self._conditions, type)
         if old is not None and old.get("status") == status:
             new["lastTransitionTime"] = old.get("lastTransitionTime", stamp)
-        self._conditions = [new if one["type"] == type else one for one in self._conditions] if old is not None else [*self._conditions, new]
+        self._conditions = (
+            [new if one["type"] == type else one for one in self._conditions]
+            if old is not None
+            else [*self._conditions, new]
+        )
 
     def _tell(self, type: str, reason: str, message: str) -> None:
         body = {**self._autoscaler, "apiVersion": "autoscaling/v2", "kind": "HorizontalPodAutoscaler"}
@@ -333,11 +418,16 @@ class _Round:
 
     async def _store(self, found: Object) -> None:
         if not objects.is_same_status(found, objects.status(self._autoscaler)):
-            await self._of.client.update(resources.HORIZONTALPODAUTOSCALERS, objects.with_status(self._autoscaler, found), "status")
+            await self._of.client.update(
+                resources.HORIZONTALPODAUTOSCALERS, objects.with_status(self._autoscaler, found), "status"
+            )
 
 
 def _failure(namespace: str, kind: str, source: Object, error: str) -> Failed:
-    """Wrap the error of one metric in upstream's words. The metric's event has the inner text, and the summary has the outer one."""
+    """Wrap the error of one metric in upstream's words.
+
+    The metric's event has the inner text, and the summary has the outer one.
+    """
     is_of_the_api = "metrics API" in error
     if kind in ("Resource", "ContainerResource"):
         name = source["name"]
@@ -350,7 +440,11 @@ def _failure(namespace: str, kind: str, source: Object, error: str) -> Failed:
         selector = _go_selector(source["metric"].get("selector"))
         cause = f"unable to get external metric {namespace}/{name}/{selector}: {error}" if is_of_the_api else error
         is_average = source["target"].get("averageValue") is not None
-        wrapped = f"failed to get {name} external metric: {cause}" if is_average else f"failed to get external metric {name}: {cause}"
+        wrapped = (
+            f"failed to get {name} external metric: {cause}"
+            if is_average
+            else f"failed to get external metric {name}: {cause}"
+        )
         return Failed("FailedGetExternalMetric", cause, f"failed to get {name} external metric value: {wrapped}")
     else:
         cause = f"unable to get metric {source['metric']['name']}: {error}" if is_of_the_api else error
@@ -364,10 +458,16 @@ def _go_selector(selector: Object | None) -> str:
         return "nil"
     labels = "".join(f"{key}: {value}," for key, value in sorted((selector.get("matchLabels") or {}).items()))
     expressions = "".join(
-        f"LabelSelectorRequirement{{Key:{one['key']},Operator:{one['operator']},Values:[{' '.join(one.get('values') or ())}],}},"
+        (
+            f"LabelSelectorRequirement{{Key:{one['key']},Operator:{one['operator']},"
+            f"Values:[{' '.join(one.get('values') or ())}],}},"
+        )
         for one in selector.get("matchExpressions") or ()
     )
-    return f"&LabelSelector{{MatchLabels:map[string]string{{{labels}}},MatchExpressions:[]LabelSelectorRequirement{{{expressions}}},}}"
+    return (
+        f"&LabelSelector{{MatchLabels:map[string]string{{{labels}}},"
+        f"MatchExpressions:[]LabelSelectorRequirement{{{expressions}}},}}"
+    )
 
 
 def _shown(found: Sequence[Object | None]) -> list[Object] | None:

@@ -1,4 +1,6 @@
-"""The three APIs that metrics come from; none is built in, an APIService brings each (upstream: podautoscaler/metrics/client.go)."""
+"""The three APIs that metrics come from; none is built in, an APIService brings each (upstream:
+podautoscaler/metrics/client.go).
+"""
 
 from collections.abc import Sequence
 from typing import Any
@@ -27,7 +29,9 @@ class Metrics:
 
     async def of_pods(self, namespace: str, selector: str, resource: str, container: str = "") -> dict[str, Value]:
         """What each pod uses of a resource, in one container or in all."""
-        items = await self._items(f"/apis/{_RESOURCES}/v1beta1/namespaces/{namespace}/pods", {"labelSelector": selector}, "resource")
+        items = await self._items(
+            f"/apis/{_RESOURCES}/v1beta1/namespaces/{namespace}/pods", {"labelSelector": selector}, "resource"
+        )
         if not items:
             raise NoMetrics("no metrics returned from resource metrics API")
         found = {}
@@ -37,22 +41,31 @@ class Metrics:
             if not chosen or any(resource not in usage for usage in chosen):
                 continue  # A pod of which a part is unknown is unknown.
             total = sum(quantity.parse(usage[resource]).milli_value for usage in chosen)
-            found[item["metadata"]["name"]] = Value(total, timestamps.parse_time(item["timestamp"]), _seconds(item.get("window")))
+            found[item["metadata"]["name"]] = Value(
+                total, timestamps.parse_time(item["timestamp"]), _seconds(item.get("window"))
+            )
         return found
 
     async def of_pods_by_name(self, namespace: str, selector: str, metric: Object) -> dict[str, Value]:
         path = f"/apis/{_CUSTOM}/{_CUSTOM_VERSION}/namespaces/{namespace}/pods/*/{quote(metric['name'], safe='')}"
-        items = await self._items(path, {"labelSelector": selector, **_metric_selector(metric, "metricLabelSelector")}, "custom")
+        items = await self._items(
+            path, {"labelSelector": selector, **_metric_selector(metric, "metricLabelSelector")}, "custom"
+        )
         if not items:
             raise NoMetrics("no metrics returned from custom metrics API")
         return {
-            item["describedObject"]["name"]: Value(quantity.parse(item["value"]).milli_value, timestamps.parse_time(item["timestamp"]))
+            item["describedObject"]["name"]: Value(
+                quantity.parse(item["value"]).milli_value, timestamps.parse_time(item["timestamp"])
+            )
             for item in items
         }
 
     async def of_object(self, namespace: str, group_resource: str, name: str, metric: Object) -> int:
         """In milli-units."""
-        path = f"/apis/{_CUSTOM}/{_CUSTOM_VERSION}/namespaces/{namespace}/{group_resource}/{quote(name)}/{quote(metric['name'], safe='')}"
+        path = (
+            f"/apis/{_CUSTOM}/{_CUSTOM_VERSION}/namespaces/{namespace}/{group_resource}/{quote(name)}/"
+            f"{quote(metric['name'], safe='')}"
+        )
         items = await self._items(path, _metric_selector(metric, "metricLabelSelector"), "custom")
         if not items:
             raise NoMetrics("no metrics returned from custom metrics API")
@@ -87,4 +100,7 @@ def _seconds(window: Any) -> float:
 
 def ready_count(pods: Sequence[Object]) -> int:
     """Pure: what a metric of the whole is shared by."""
-    return sum(get_in(pod, "status", "phase") == "Running" and meta.is_condition_true(pod, "Ready") and bool(spec(pod)) for pod in pods)
+    return sum(
+        get_in(pod, "status", "phase") == "Running" and meta.is_condition_true(pod, "Ready") and bool(spec(pod))
+        for pod in pods
+    )

@@ -1,7 +1,7 @@
 """Pure: how many replicas one metric asks for (upstream: replica_calculator.go).
 
-Pods that are not ready yet, or whose value is missing, are counted against the direction of the change: nothing for a scale-up, all of it for a
-scale-down, so that no pod that is only starting moves the workload.
+Pods that are not ready yet, or whose value is missing, are counted against the direction of the change: nothing for a
+scale-up, all of it for a scale-down, so that no pod that is only starting moves the workload.
 """
 
 import math
@@ -50,7 +50,9 @@ def tolerance_of(hpa_spec: Object, default: float) -> Tolerance:
 
 @dataclass(frozen=True, slots=True)
 class Settings:
-    """What the flags --horizontal-pod-autoscaler-cpu-initialization-period, -initial-readiness-delay and -tolerance say, and now."""
+    """What the flags --horizontal-pod-autoscaler-cpu-initialization-period, -initial-readiness-delay and -tolerance
+    say, and now.
+    """
 
     now: float = 0.0
     cpu_initialization_s: float = 300.0
@@ -144,7 +146,13 @@ def _usable(pods: Sequence[Object], values: Mapping[str, Value], groups: Groups)
 
 
 def by_utilization(
-    current: int, target_percent: int, pods: Iterable[Object], values: Mapping[str, Value], resource: str, settings: Settings, container: str = ""
+    current: int,
+    target_percent: int,
+    pods: Iterable[Object],
+    values: Mapping[str, Value],
+    resource: str,
+    settings: Settings,
+    container: str = "",
 ) -> Proposal:
     """Raises NoMetrics."""
     pods = list(pods)
@@ -162,7 +170,14 @@ def by_utilization(
     return Proposal(_decide(current, ratio, adjusted, groups, len(usable), settings.tolerance), utilization, average)
 
 
-def by_average(current: int, target_milli: int, pods: Iterable[Object], values: Mapping[str, Value], resource: str, settings: Settings) -> Proposal:
+def by_average(
+    current: int,
+    target_milli: int,
+    pods: Iterable[Object],
+    values: Mapping[str, Value],
+    resource: str,
+    settings: Settings,
+) -> Proposal:
     """Raises NoMetrics."""
     pods = list(pods)
     groups = group(pods, values, resource, settings)
@@ -188,11 +203,15 @@ def by_total(current: int, ready: int, value_milli: int, target_milli: int, tole
 def by_total_average(current: int, value_milli: int, target_milli: int, tolerance: float | Tolerance) -> Proposal:
     """One value, of which each replica is to have its share."""
     share = value_milli / max(current, 1)
-    replicas = current if current and _is_close(share / target_milli, tolerance) else math.ceil(value_milli / target_milli)
+    replicas = (
+        current if current and _is_close(share / target_milli, tolerance) else math.ceil(value_milli / target_milli)
+    )
     return Proposal(replicas, average_milli=math.ceil(share))
 
 
-def _decide(current: int, ratio: float, adjusted: float, groups: Groups, count: int, tolerance: float | Tolerance) -> int:
+def _decide(
+    current: int, ratio: float, adjusted: float, groups: Groups, count: int, tolerance: float | Tolerance
+) -> int:
     if not groups.missing and not (groups.unready and ratio > 1):
         return current if _is_close(ratio, tolerance) else math.ceil(ratio * groups.ready)
     if _is_close(adjusted, tolerance) or (ratio < 1) != (adjusted < 1):

@@ -14,7 +14,10 @@ BACKOFF_CAP_S = backoff.CAP_S
 
 @dataclass(slots=True)
 class Counts:
-    """A `tracking.Counts` and its `tracking.Ledger` in one. `succeeded` and `failed` leave out the pods that are still uncounted."""
+    """A `tracking.Counts` and its `tracking.Ledger` in one.
+
+    `succeeded` and `failed` leave out the pods that are still uncounted.
+    """
 
     active: list[Object]
     succeeded: int

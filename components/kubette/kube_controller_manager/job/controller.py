@@ -29,13 +29,17 @@ class JobController:
         self._clock = context.clock
         self._clears_start_time = version.major_minor() >= (1, 36)
         self._expectations = expectations.Expectations()
-        self._batches = PodBatches(pod_control.PodControl(self._client, self._recorder), self._expectations, self._clock)
+        self._batches = PodBatches(
+            pod_control.PodControl(self._client, self._recorder), self._expectations, self._clock
+        )
         self._own_writes = OwnWrites()
         self._metrics = metrics.JobMetrics(context.registry)
         self._records: dict[str, backoff.Record] = {}
         self._jobs = context.informer(resources.JOBS, {NAMESPACE: by_namespace})
         self._pods = context.informer(resources.PODS, {OWNER: owners.by_owner})
-        self._controller = context.controller("job", self.reconcile, (self._jobs, self._pods), context.options.concurrent_job_syncs)
+        self._controller = context.controller(
+            "job", self.reconcile, (self._jobs, self._pods), context.options.concurrent_job_syncs
+        )
         self._orphans = finalizers.OrphanPods(context, self._client, self._jobs, self._pods)
         self._jobs.on_change(self._controller.enqueue)
         self._jobs.add_handler(Handler(on_delete=lambda job: self._forget(key_of(job))))
@@ -89,7 +93,9 @@ class JobController:
         is_trusted = self._expectations.satisfied(key, began)
         selector = selectors.from_label_selector(objects.spec(job).get("selector"))
         candidates = owners.candidates(self._pods, job)
-        owned = await pod_control.claim(self._client, resources.PODS, resources.JOBS, job, selector, candidates, (plan.FINALIZER,))
+        owned = await pod_control.claim(
+            self._client, resources.PODS, resources.JOBS, job, selector, candidates, (plan.FINALIZER,)
+        )
         record = self._records.get(key, backoff.Record())
         decided = plan.plan_job(job, owned, is_trusted, self._clock.wall(), record, self._clears_start_time)
         self._records[key] = decided.record
@@ -154,5 +160,8 @@ def new_pod(job: Object, index: int | None, failures: Mapping[int, tuple[int, in
         for field in ("initContainers", "containers"):
             for container in pod["spec"].get(field) or []:
                 if not any(e["name"] == "JOB_COMPLETION_INDEX" for e in container.get("env") or []):
-                    container["env"] = [*(container.get("env") or []), {"name": "JOB_COMPLETION_INDEX", "valueFrom": source}]
+                    container["env"] = [
+                        *(container.get("env") or []),
+                        {"name": "JOB_COMPLETION_INDEX", "valueFrom": source},
+                    ]
     return pod  # type: ignore[no-any-return]

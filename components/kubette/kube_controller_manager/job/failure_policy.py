@@ -55,6 +55,9 @@ def failure_message(job: Object, pod: Object) -> str:
     name = meta.key(pod)
     exit_code = _matches_exit_code(rule["onExitCodes"], pod) if "onExitCodes" in rule else None
     if exit_code is not None:
-        return f"Container {exit_code[0]} for pod {name} failed with exit code {exit_code[1]} matching FailJob rule at index {index}"
+        return (
+            f"Container {exit_code[0]} for pod {name} failed with exit code {exit_code[1]} matching FailJob rule "
+            f"at index {index}"
+        )
     matched = next(p for p in rule.get("onPodConditions") or [] if _matches_condition(p, pod))
     return f"Pod {name} has condition {matched['type']} matching FailJob rule at index {index}"

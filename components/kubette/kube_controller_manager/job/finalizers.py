@@ -1,4 +1,6 @@
-"""Removing the tracking finalizer from pods, also from those that no running Job will ever count (upstream's orphan queue)."""
+"""Removing the tracking finalizer from pods, also from those that no running Job will ever count (upstream's orphan
+queue).
+"""
 
 from kubette.apimachinery import meta, status
 from kubette.apimachinery.objects import Object
@@ -25,7 +27,9 @@ async def release(client: Client, pod: Object, if_unchanged: bool = False) -> No
     if if_unchanged:
         metadata["resourceVersion"] = meta.resource_version(pod)
     try:
-        await client.patch(resources.PODS, meta.namespace(pod), meta.name(pod), {"metadata": metadata}, PatchType.STRATEGIC)
+        await client.patch(
+            resources.PODS, meta.namespace(pod), meta.name(pod), {"metadata": metadata}, PatchType.STRATEGIC
+        )
     except status.ApiError as error:
         if not status.is_not_found(error):
             raise
@@ -38,7 +42,9 @@ class OrphanPods:
         self._client = client
         self._jobs = jobs
         self._pods = pods
-        self._controller = context.controller("job_orphan_pod", self.reconcile, (jobs, pods), context.options.concurrent_job_syncs)
+        self._controller = context.controller(
+            "job_orphan_pod", self.reconcile, (jobs, pods), context.options.concurrent_job_syncs
+        )
         pods.on_change(self._pod_changed)
         jobs.add_handler(Handler(on_update=self._job_updated, on_delete=self._job_ended))
 

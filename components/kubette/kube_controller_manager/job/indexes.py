@@ -10,7 +10,9 @@ ANNOTATION = "batch.kubernetes.io/job-completion-index"
 
 
 def parse(text: str, completions: int) -> set[int]:
-    """Indexes beyond the completions (the job was made smaller) do not count, nor does what is no index, as upstream."""
+    """Indexes beyond the completions (the job was made smaller) do not count,
+    nor does what is no index, as upstream.
+    """
     found: set[int] = set()
     for part in text.split(","):
         if span := re.fullmatch(r"([0-9]{1,18})(?:-([0-9]{1,18}))?", part):

@@ -12,11 +12,17 @@ _SYNC_BUCKETS_S = tuple(0.004 * 2**doublings for doublings in range(15))
 class JobMetrics:
     def __init__(self, registry: Registry) -> None:
         of_sync = ("action", "completion_mode", "result")
-        self._durations = registry.histogram("job_controller_job_sync_duration_seconds", "The time it took to sync a job", of_sync, _SYNC_BUCKETS_S)
+        self._durations = registry.histogram(
+            "job_controller_job_sync_duration_seconds", "The time it took to sync a job", of_sync, _SYNC_BUCKETS_S
+        )
         self._syncs = registry.counter("job_controller_job_syncs_total", "The number of job syncs", of_sync)
-        self._jobs = registry.counter("job_controller_jobs_finished_total", "The number of finished jobs", ("completion_mode", "reason", "result"))
+        self._jobs = registry.counter(
+            "job_controller_jobs_finished_total", "The number of finished jobs", ("completion_mode", "reason", "result")
+        )
         self._pods = registry.counter(
-            "job_controller_job_pods_finished_total", "The number of finished Pods that are fully tracked", ("completion_mode", "result")
+            "job_controller_job_pods_finished_total",
+            "The number of finished Pods that are fully tracked",
+            ("completion_mode", "result"),
         )
 
     def synced(self, job: Object, action: str, result: str, seconds: float) -> None:

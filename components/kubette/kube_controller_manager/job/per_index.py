@@ -1,7 +1,8 @@
-"""Pure: an Indexed job whose indexes fail each for itself (backoffLimitPerIndex; upstream: backoff_utils.go, indexed_job_utils.go).
+"""Pure: an Indexed job whose indexes fail each for itself (backoffLimitPerIndex; upstream: backoff_utils.go,
+indexed_job_utils.go).
 
-How often an index has failed stands in an annotation of its newest pod. So the last failed pod of an index keeps its finalizer until a replacement
-carries the number on: whatever crashes in between, no failure is forgotten.
+How often an index has failed stands in an annotation of its newest pod. So the last failed pod of an index keeps its
+finalizer until a replacement carries the number on: whatever crashes in between, no failure is forgotten.
 """
 
 from collections.abc import Sequence
@@ -48,7 +49,11 @@ def next_counts(job: Object, replaced: Object | None) -> tuple[int, int]:
         return 0, 0
     counted = _number(replaced, FAILURES)
     ignored = _number(replaced, IGNORED_FAILURES)
-    return (counted, ignored + 1) if failure_policy.action(job, replaced) == failure_policy.IGNORE else (counted + 1, ignored)
+    return (
+        (counted, ignored + 1)
+        if failure_policy.action(job, replaced) == failure_policy.IGNORE
+        else (counted + 1, ignored)
+    )
 
 
 def _ends_its_index(job: Object, pod: Object) -> bool:

@@ -53,7 +53,12 @@ def is_finished(job: Object) -> bool:
 
 
 def plan_job(
-    job: Object, owned: Sequence[Object], trusted: bool, now: float, record: backoff.Record | None = None, clears_start_time: bool = True
+    job: Object,
+    owned: Sequence[Object],
+    trusted: bool,
+    now: float,
+    record: backoff.Record | None = None,
+    clears_start_time: bool = True,
 ) -> Plan:
     """`trusted` says that the cache shows all pods that were created and deleted before.
 
@@ -197,9 +202,12 @@ def _finish(plan: Plan, job: Object, new: Object, decided: verdict.Verdict, now:
     if decided.outcome == verdict.FAILED:
         plan.events.append(Event("Warning", decided.reason, decided.message))
         return
-    new["completionTime"] = max(stamp, new.get("startTime", stamp))  # The clock of an earlier leader may have been ahead.
+    # The clock of an earlier leader may have been ahead.
+    new["completionTime"] = max(stamp, new.get("startTime", stamp))
     if completions is not None and new["succeeded"] > completions:
-        plan.events.append(Event("Warning", "TooManySucceededPods", "Too many succeeded pods running after completion count reached"))
+        plan.events.append(
+            Event("Warning", "TooManySucceededPods", "Too many succeeded pods running after completion count reached")
+        )
     plan.events.append(Event("Normal", "Completed", "Job completed"))
 
 

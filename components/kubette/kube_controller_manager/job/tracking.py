@@ -1,7 +1,9 @@
-"""Pure: counting the finished pods of a Job exactly once, whatever crashes in between (trackJobStatusAndRemoveFinalizers).
+"""Pure: counting the finished pods of a Job exactly once, whatever crashes in between
+(trackJobStatusAndRemoveFinalizers).
 
-Every pod carries a finalizer. The uid of a finished pod is first noted in `status.uncountedTerminatedPods`, then its finalizer is
-removed, and then the uid becomes one more in `succeeded` or `failed`. An Indexed Job notes a success in `completedIndexes` instead.
+Every pod carries a finalizer. The uid of a finished pod is first noted in `status.uncountedTerminatedPods`, then its
+finalizer is removed, and then the uid becomes one more in `succeeded` or `failed`. An Indexed Job notes a success in
+`completedIndexes` instead.
 """
 
 from collections.abc import Sequence
@@ -100,7 +102,10 @@ def count_pods(job: Object, owned: Sequence[Object]) -> Counts:
 
 
 def ledger(job: Object, owned: Sequence[Object], counts: Counts, is_ending: bool, is_failing: bool) -> Ledger:
-    """`is_ending` says that no pod is tracked any longer. `is_failing` says that those which still run count as failed."""
+    """`is_ending` says that no pod is tracked any longer.
+
+    `is_failing` says that those which still run count as failed.
+    """
     held = {meta.uid(pod): pod for pod in owned if has_finalizer(pod)}
     noted_succeeded = _noted(job, "succeeded")
     noted_failed = _noted(job, "failed")

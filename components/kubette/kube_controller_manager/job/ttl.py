@@ -15,7 +15,9 @@ def expires_at(job: Object) -> float | None:
     ttl = objects.spec(job).get("ttlSecondsAfterFinished")
     if ttl is None or not plan.is_finished(job) or meta.is_being_deleted(job):
         return None
-    finished = [c for c in objects.status(job)["conditions"] if c["type"] in ("Complete", "Failed") and c["status"] == "True"]
+    finished = [
+        c for c in objects.status(job)["conditions"] if c["type"] in ("Complete", "Failed") and c["status"] == "True"
+    ]
     stamp = finished[0].get("lastTransitionTime")
     return timestamps.parse_time(stamp) + float(ttl) if stamp else None
 

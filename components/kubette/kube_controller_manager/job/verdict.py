@@ -43,7 +43,9 @@ def early(job: Object, owned: Sequence[Object], counts: Counts, now: float) -> V
     if counts.failed_indexes:
         limit = spec(job).get("maxFailedIndexes")
         if limit is not None and len(counts.failed_indexes) > int(limit):
-            return Verdict(FAILED, "MaxFailedIndexesExceeded", "Job has exceeded the specified maximal number of failed indexes")
+            return Verdict(
+                FAILED, "MaxFailedIndexesExceeded", "Job has exceeded the specified maximal number of failed indexes"
+            )
         if len(counts.failed_indexes) + len(counts.succeeded_indexes) >= int(spec(job)["completions"]):
             return Verdict(FAILED, "FailedIndexes", "Job has failed indexes")
     if message := success_policy.met(job, counts.succeeded_indexes):
@@ -73,6 +75,9 @@ def _has_too_many_restarts(job: Object, owned: Sequence[Object]) -> bool:
     restarts = 0
     for pod in owned:
         if pods.phase(pod) in ("Pending", "Running"):
-            containers = [*(status(pod).get("initContainerStatuses") or ()), *(status(pod).get("containerStatuses") or ())]
+            containers = [
+                *(status(pod).get("initContainerStatuses") or ()),
+                *(status(pod).get("containerStatuses") or ()),
+            ]
             restarts += sum(int(container.get("restartCount") or 0) for container in containers)
     return restarts >= max(1, int(spec(job).get("backoffLimit", 6)))

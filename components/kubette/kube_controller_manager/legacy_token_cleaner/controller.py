@@ -1,4 +1,7 @@
-"""Looks once a day for tokens in Secrets that are not used any more. The API server notes their use, and since when it does."""
+"""Looks once a day for tokens in Secrets that are not used any more.
+
+The API server notes their use, and since when it does.
+"""
 
 from kubette.api.pod_references import references
 from kubette.apimachinery import meta, status
@@ -44,16 +47,22 @@ class LegacyTokenCleaner:
             return
         mounted: dict[str, set[str]] = {}
         for pod in self._pods.list():
-            mounted.setdefault(meta.namespace(pod), set()).update(name for kind, name in references(pod) if kind == "secrets")
+            mounted.setdefault(meta.namespace(pod), set()).update(
+                name for kind, name in references(pod) if kind == "secrets"
+            )
         for secret in self._secrets.list():
-            step = plan.step(secret, self._account_of(secret), mounted.get(meta.namespace(secret), ()), now, self._period_s)
+            step = plan.step(
+                secret, self._account_of(secret), mounted.get(meta.namespace(secret), ()), now, self._period_s
+            )
             if step is not plan.Step.KEEP:
                 await self._carry_out(step, secret, plan.day(now))
 
     def _account_of(self, secret: Object) -> Object | None:
         named = meta.annotations(secret)
         account = self._accounts.get(f"{meta.namespace(secret)}/{named.get('kubernetes.io/service-account.name')}")
-        is_same = account is not None and named.get("kubernetes.io/service-account.uid", meta.uid(account)) == meta.uid(account)
+        is_same = account is not None and named.get("kubernetes.io/service-account.uid", meta.uid(account)) == meta.uid(
+            account
+        )
         return account if is_same else None
 
     async def _carry_out(self, step: plan.Step, secret: Object, today: str) -> None:
@@ -62,9 +71,13 @@ class LegacyTokenCleaner:
         log.info("Cleaning up an automatic service account token", step=str(step), secret=meta.key(secret))
         try:
             if step is plan.Step.DELETE:
-                await self._client.delete(resources.SECRETS, namespace, name, resource_version=meta.resource_version(secret))
+                await self._client.delete(
+                    resources.SECRETS, namespace, name, resource_version=meta.resource_version(secret)
+                )
             else:
-                await self._client.patch(resources.SECRETS, namespace, name, {"metadata": {"labels": {plan.INVALID_SINCE: today}}})
+                await self._client.patch(
+                    resources.SECRETS, namespace, name, {"metadata": {"labels": {plan.INVALID_SINCE: today}}}
+                )
         except status.ApiError as error:
             if not status.is_conflict(error) and not status.is_not_found(error):
                 raise

@@ -1,6 +1,8 @@
-"""Pure: what is to become of a service account token in a Secret that was made for its account automatically, as until v1.24 (KEP-2799).
+"""Pure: what is to become of a service account token in a Secret that was made for its account automatically, as until
+v1.24 (KEP-2799).
 
-Unused for a whole period it is marked invalid; unused for another one it is deleted. Those that a person made are left alone.
+Unused for a whole period it is marked invalid; unused for another one it is deleted. Those that a person made are left
+alone.
 """
 
 from collections.abc import Collection
@@ -34,7 +36,9 @@ def time_of(text: str) -> float | None:
 
 
 def step(secret: Object, account: Object | None, mounted: Collection[str], now: float, period_s: float) -> Step:
-    """`mounted` are the Secrets that pods of the namespace use; `account` is the one that the Secret names, if it is still the same."""
+    """`mounted` are the Secrets that pods of the namespace use; `account` is the one that the Secret names, if it is
+    still the same.
+    """
     created = timestamps.parse_time(meta.creation_timestamp(secret))
     if secret.get("type") != TYPE or meta.is_being_deleted(secret) or created >= now - period_s:
         return Step.KEEP

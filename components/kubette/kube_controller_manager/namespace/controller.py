@@ -28,7 +28,9 @@ class NamespaceController:
         self._clock = context.clock
         self._deletes_pods_first = version.major_minor() >= (1, 33)  # upstream's OrderedNamespaceDeletion
         self._namespaces = context.informer(resources.NAMESPACES)
-        self._controller = context.controller("namespace", self.reconcile, (self._namespaces,), context.options.concurrent_namespace_syncs)
+        self._controller = context.controller(
+            "namespace", self.reconcile, (self._namespaces,), context.options.concurrent_namespace_syncs
+        )
         self._namespaces.add_handler(Handler(self._changed, lambda _, new: self._changed(new)))
         self._attempts: dict[str, int] = {}
 
@@ -50,10 +52,14 @@ class NamespaceController:
         conditions = plan.conditions(objects.status(namespace).get("conditions") or [], remains, self._clock.wall())
         new_status = {**objects.status(namespace), "phase": "Terminating", "conditions": conditions}
         if new_status != objects.status(namespace):
-            namespace = await self._client.update(resources.NAMESPACES, objects.with_status(namespace, new_status), "status")
+            namespace = await self._client.update(
+                resources.NAMESPACES, objects.with_status(namespace, new_status), "status"
+            )
         if remains.nothing:
             kept = [f for f in objects.spec(namespace)["finalizers"] if f != plan.FINALIZER]
-            await self._client.update(resources.NAMESPACES, {**namespace, "spec": {**objects.spec(namespace), "finalizers": kept}}, "finalize")
+            await self._client.update(
+                resources.NAMESPACES, {**namespace, "spec": {**objects.spec(namespace), "finalizers": kept}}, "finalize"
+            )
             log.info("Namespace has been emptied", namespace=name)
             self._attempts.pop(name, None)
             return DONE
@@ -75,7 +81,9 @@ class NamespaceController:
                 break
         return remains
 
-    async def _empty_kind(self, limit: asyncio.Semaphore, namespace: str, found: Discovered, remains: plan.Remains) -> None:
+    async def _empty_kind(
+        self, limit: asyncio.Semaphore, namespace: str, found: Discovered, remains: plan.Remains
+    ) -> None:
         async with limit:
             try:
                 await self._delete_all(namespace, found)

@@ -1,4 +1,6 @@
-"""Pure: what is said about a namespace that goes away, and in which order its content goes (pkg/controller/namespace/deletion)."""
+"""Pure: what is said about a namespace that goes away, and in which order its content goes
+(pkg/controller/namespace/deletion).
+"""
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
@@ -27,13 +29,22 @@ class Remains:
 
 
 def hindrances(failed: Mapping[str, str]) -> dict[str, str]:
-    """The group-versions that cannot be asked and may have objects. Upstream waits for the resource metrics too, of which none can be deleted."""
-    return {group_version: why for group_version, why in failed.items() if not group_version.startswith("metrics.k8s.io/")}
+    """The group-versions that cannot be asked and may have objects.
+
+    Upstream waits for the resource metrics too, of which none can be deleted.
+    """
+    return {
+        group_version: why for group_version, why in failed.items() if not group_version.startswith("metrics.k8s.io/")
+    }
 
 
 def order(found: Sequence[Discovered], pods_first: bool = True) -> list[list[Discovered]]:
     """Pods first and alone: nothing they rely on (network policies, secrets) may vanish under running pods."""
-    deletable = [d for d in found if d.resource.namespaced and "delete" in d.verbs and ("list" in d.verbs or "deletecollection" in d.verbs)]
+    deletable = [
+        d
+        for d in found
+        if d.resource.namespaced and "delete" in d.verbs and ("list" in d.verbs or "deletecollection" in d.verbs)
+    ]
     if not pods_first:
         return [deletable]
     pods = [d for d in deletable if d.resource.group == "" and d.resource.resource == "pods"]
@@ -50,11 +61,26 @@ def _problems(remains: Remains) -> list[tuple[str, str, str, str, str]]:
     errors = remains.errors
     incomplete = f"unable to retrieve the complete list of server APIs: {_listed(failed, ': ')}"
     discovery = f"Discovery failed for some groups, {len(failed)} failing: {incomplete}" if failed else ""
-    content = f"Failed to delete all resource types, {len(errors)} remaining: {', '.join(sorted(errors))}" if errors else ""
-    remaining = f"Some resources are remaining: {_listed(remains.counts, ' has ', ' resource instances')}" if remains.counts else ""
-    held = f"Some content in the namespace has finalizers remaining: {_listed(remains.finalizers, ' in ', ' resource instances')}"
+    content = (
+        f"Failed to delete all resource types, {len(errors)} remaining: {', '.join(sorted(errors))}" if errors else ""
+    )
+    remaining = (
+        f"Some resources are remaining: {_listed(remains.counts, ' has ', ' resource instances')}"
+        if remains.counts
+        else ""
+    )
+    held = (
+        "Some content in the namespace has finalizers remaining: "
+        f"{_listed(remains.finalizers, ' in ', ' resource instances')}"
+    )
     return [
-        ("NamespaceDeletionDiscoveryFailure", "DiscoveryFailed", discovery, "ResourcesDiscovered", "All resources successfully discovered"),
+        (
+            "NamespaceDeletionDiscoveryFailure",
+            "DiscoveryFailed",
+            discovery,
+            "ResourcesDiscovered",
+            "All resources successfully discovered",
+        ),
         (
             "NamespaceDeletionGroupVersionParsingFailure",
             "GroupVersionParsingFailed",
@@ -69,7 +95,13 @@ def _problems(remains: Remains) -> list[tuple[str, str, str, str, str]]:
             "ContentDeleted",
             "All content successfully deleted, may be waiting on finalization",
         ),
-        ("NamespaceContentRemaining", "SomeResourcesRemain", remaining, "ContentRemoved", "All content successfully removed"),
+        (
+            "NamespaceContentRemaining",
+            "SomeResourcesRemain",
+            remaining,
+            "ContentRemoved",
+            "All content successfully removed",
+        ),
         (
             "NamespaceFinalizersRemaining",
             "SomeFinalizersRemain",
@@ -85,10 +117,17 @@ def conditions(current: list[Object], remains: Remains, now: float) -> list[Obje
     stamp = timestamps.format_time(now)
     found = list(current)
     for name, reason, problem, fine_reason, fine in _problems(remains):
-        condition = {"type": name, "status": "True" if problem else "False", "reason": reason if problem else fine_reason, "message": problem or fine}
+        condition = {
+            "type": name,
+            "status": "True" if problem else "False",
+            "reason": reason if problem else fine_reason,
+            "message": problem or fine,
+        }
         existing = objects.find_condition(found, name)
         unchanged = existing is not None and existing["status"] == condition["status"]
-        condition["lastTransitionTime"] = existing.get("lastTransitionTime", stamp) if existing is not None and unchanged else stamp
+        condition["lastTransitionTime"] = (
+            existing.get("lastTransitionTime", stamp) if existing is not None and unchanged else stamp
+        )
         if existing is None:
             found.append(condition)
         else:

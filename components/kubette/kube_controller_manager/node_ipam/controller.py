@@ -51,11 +51,17 @@ class NodeIPAMController:
         cidrs = self._given.get(name) or plan.allocate_all(self._sets)
         if cidrs is None:
             message = f"Node {name} status is now: CIDRNotAvailable"
-            self._recorder.event({"kind": "Node", "name": name, "uid": name}, events.NORMAL, "CIDRNotAvailable", message)
-            raise plan.CIDRError("CIDR allocation failed; there are no remaining CIDRs left to allocate in the accepted range")
+            self._recorder.event(
+                {"kind": "Node", "name": name, "uid": name}, events.NORMAL, "CIDRNotAvailable", message
+            )
+            raise plan.CIDRError(
+                "CIDR allocation failed; there are no remaining CIDRs left to allocate in the accepted range"
+            )
         self._given[name] = cidrs
         try:
-            await self._client.patch(resources.NODES, "", name, {"spec": {"podCIDR": cidrs[0], "podCIDRs": cidrs}}, PatchType.STRATEGIC)
+            await self._client.patch(
+                resources.NODES, "", name, {"spec": {"podCIDR": cidrs[0], "podCIDRs": cidrs}}, PatchType.STRATEGIC
+            )
         except FAILURES as error:
             # Only a refusal is known to have had no effect; otherwise the same subnets are tried again.
             if error.definite:

@@ -14,7 +14,10 @@ class CIDRError(ValueError):
 
 
 class CIDRSet:
-    """The subnets of one range: which are taken. Allocation goes round, so that a freed subnet is not reused at once."""
+    """The subnets of one range: which are taken.
+
+    Allocation goes round, so that a freed subnet is not reused at once.
+    """
 
     def __init__(self, cluster: Network, mask_size: int) -> None:
         if mask_size < cluster.prefixlen:
@@ -73,7 +76,11 @@ def parse_ranges(text: str) -> list[Network]:
         except ValueError:
             raise CIDRError(f"invalid CIDR address: {part}") from None
     if len({n.version for n in networks}) != len(networks):
-        raise CIDRError("len of clusters is:2 > more than max allowed of 1 per family" if len(networks) > 2 else "expected one CIDR of each family")
+        raise CIDRError(
+            "len of clusters is:2 > more than max allowed of 1 per family"
+            if len(networks) > 2
+            else "expected one CIDR of each family"
+        )
     return networks
 
 

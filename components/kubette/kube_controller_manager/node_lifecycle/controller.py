@@ -1,7 +1,8 @@
 """Watches over nodes: one reconcile a node, on each change and each monitor period.
 
-Time that the cluster's clock skips while a node is silent counts towards its grace period, and towards its pods' tolerations as well: its taint
-is dated back by as much. So one step of five minutes evicts from a node that was lost just before it.
+Time that the cluster's clock skips while a node is silent counts towards its grace period, and towards its pods'
+tolerations as well: its taint is dated back by as much. So one step of five minutes evicts from a node that was lost
+just before it.
 """
 
 import asyncio
@@ -44,20 +45,31 @@ class NodeLifecycleController:
         self._unseen: set[str] = set()  # of this period's round
         self._round_began = self._round_lead_s = 0.0
         self._rounds = context.registry.histogram(
-            "node_collector_update_all_nodes_health_duration_seconds", "Duration in seconds for NodeController to update the health of all nodes."
+            "node_collector_update_all_nodes_health_duration_seconds",
+            "Duration in seconds for NodeController to update the health of all nodes.",
         )
-        self._zone_health = context.registry.gauge("node_collector_zone_health", "Gauge measuring percentage of healthy nodes per zone.", ("zone",))
-        self._zone_size = context.registry.gauge("node_collector_zone_size", "The number of registered nodes in each zone.", ("zone",))
+        self._zone_health = context.registry.gauge(
+            "node_collector_zone_health", "Gauge measuring percentage of healthy nodes per zone.", ("zone",)
+        )
+        self._zone_size = context.registry.gauge(
+            "node_collector_zone_size", "The number of registered nodes in each zone.", ("zone",)
+        )
         self._unhealthy = context.registry.gauge(
             "node_collector_unhealthy_nodes_in_zone", "The number of nodes that are not ready in each zone.", ("zone",)
         )
         self._evictions = context.registry.counter(
-            "node_collector_evictions_total", "The number of nodes that were tainted for eviction in each zone.", ("zone",)
+            "node_collector_evictions_total",
+            "The number of nodes that were tainted for eviction in each zone.",
+            ("zone",),
         )
         self._rates = plan.Rates(
-            self._options.node_eviction_rate, self._options.secondary_node_eviction_rate, self._options.large_cluster_size_threshold
+            self._options.node_eviction_rate,
+            self._options.secondary_node_eviction_rate,
+            self._options.large_cluster_size_threshold,
         )
-        self._controller = context.controller("node_lifecycle_controller", self.reconcile, (self._nodes, self._leases, self._pods), workers=8)
+        self._controller = context.controller(
+            "node_lifecycle_controller", self.reconcile, (self._nodes, self._leases, self._pods), workers=8
+        )
         self._nodes.add_handler(Handler(self._added, lambda _, new: self._controller.enqueue(new), self._deleted))
         self._leases.add_handler(Handler(on_update=lambda _, new: self._renewed(new)))
 
@@ -79,7 +91,9 @@ class NodeLifecycleController:
         self._seen.discard(name)
         self._fell_silent.discard(name)
         self._stopped.discard(name)
-        self._recorder.event(_reference(node), events.NORMAL, "RemovingNode", f"Node {name} event: Removing Node {name} from Controller")
+        self._recorder.event(
+            _reference(node), events.NORMAL, "RemovingNode", f"Node {name} event: Removing Node {name} from Controller"
+        )
 
     async def run(self) -> None:
         async with Scope() as scope:
@@ -103,13 +117,17 @@ class NodeLifecycleController:
         for node in self._nodes.list():
             if plan.EXCLUDE_DISRUPTION_LABEL in meta.labels(node):
                 continue
-            # A node that has just fallen silent counts already: else the one that makes it too many would be the last to be evicted.
-            zones.setdefault(plan.zone_of(node), []).append(plan.ready_status(node) == "True" and not self._is_silent(node))
+            # A node that has just fallen silent counts already: else the one that makes it too many would be the last
+            # to be evicted.
+            zones.setdefault(plan.zone_of(node), []).append(
+                plan.ready_status(node) == "True" and not self._is_silent(node)
+            )
         states = {zone: plan.zone_state(ready, self._options.unhealthy_zone_threshold) for zone, ready in zones.items()}
         for zone, state in states.items():
             if self._zone_states.get(zone, plan.ZoneState.NORMAL) != state:
                 log.info("Controller detected that zone is now in new state", zone=zone, newState=state.value)
-        # A cluster in which no node was ever ready is starting, not cut off; but then nothing runs that could be evicted either.
+        # A cluster in which no node was ever ready is starting, not cut off; but then nothing runs that could be
+        # evicted either.
         was_all_full = self._all_full
         self._all_full = bool(states) and all(s is plan.ZoneState.FULL for s in states.values())
         if was_all_full and not self._all_full:
@@ -152,7 +170,9 @@ class NodeLifecycleController:
         return await self._taint(node)
 
     def _is_silent(self, node: Object) -> bool:
-        """Look for signs of life; whether the last one was too long ago when the round began: of a node and of its zone the same is said."""
+        """Look for signs of life; whether the last one was too long ago when the round began: of a node and of its zone
+        the same is said.
+        """
         health = self._observe(node)
         options = self._options
         graces = options.node_monitor_grace_period, options.node_startup_grace_period
@@ -161,11 +181,15 @@ class NodeLifecycleController:
     def _observe(self, node: Object) -> plan.Health:
         name = meta.name(node)
         lease = self._leases.get(f"{LEASE_NAMESPACE}/{name}")
-        self._health[name] = plan.observe(self._health.get(name), node, lease, self._clock.monotonic(), self._clock.wall(), cluster_time.lead_s())
+        self._health[name] = plan.observe(
+            self._health.get(name), node, lease, self._clock.monotonic(), self._clock.wall(), cluster_time.lead_s()
+        )
         return self._health[name]
 
     def _skipped_s(self, health: plan.Health) -> float:
-        """What the cluster's clock has gained since the last sign of life; nothing while the next one may still be on its way."""
+        """What the cluster's clock has gained since the last sign of life; nothing while the next one may still be on
+        its way.
+        """
         has_missed_heartbeat = self._round_began - health.probed_at > cluster_time.SILENCE_S_MIN
         return max(0.0, self._round_lead_s - health.lead_s) if has_missed_heartbeat else 0.0
 
@@ -175,16 +199,23 @@ class NodeLifecycleController:
         if all(c in current for c in conditions):
             return node
         log.info("Node was silent for its grace period, its conditions became Unknown", node=meta.name(node))
-        return await self._client.update(resources.NODES, objects.with_status(node, {**objects.status(node), "conditions": conditions}), "status")
+        return await self._client.update(
+            resources.NODES, objects.with_status(node, {**objects.status(node), "conditions": conditions}), "status"
+        )
 
     async def _note_transition(self, node: Object) -> None:
-        """A node that falls silent takes its pods out of service at once. A kubelet that reports NotReady itself still speaks for its pods."""
+        """A node that falls silent takes its pods out of service at once.
+
+        A kubelet that reports NotReady itself still speaks for its pods.
+        """
         name = meta.name(node)
         ready = plan.ready_status(node)
         if ready == "True":
             self._stopped.discard(name)
         elif name in self._fell_silent:
-            self._recorder.event(_reference(node), events.NORMAL, "NodeNotReady", f"Node {name} status is now: NodeNotReady")
+            self._recorder.event(
+                _reference(node), events.NORMAL, "NodeNotReady", f"Node {name} status is now: NodeNotReady"
+            )
             await self._mark_pods_not_ready(name)
         elif name not in self._seen and ready == "Unknown" and meta.condition(node, "Ready") is not None:
             # An earlier controller manager may have ended between marking the node and marking its pods.
@@ -200,12 +231,16 @@ class NodeLifecycleController:
             # A patch cannot conflict with another writer, which would leave the pod ready on a lost node.
             patch = {"status": {"conditions": [{"type": "Ready", "status": "False", "lastTransitionTime": stamp}]}}
             try:
-                await self._client.patch(resources.PODS, meta.namespace(pod), meta.name(pod), patch, PatchType.STRATEGIC, "status")
+                await self._client.patch(
+                    resources.PODS, meta.namespace(pod), meta.name(pod), patch, PatchType.STRATEGIC, "status"
+                )
             except status.ApiError as error:
                 if not status.is_not_found(error):
                     raise
                 continue
-            self._recorder.event({**pod, "apiVersion": "v1", "kind": "Pod"}, events.WARNING, "NodeNotReady", "Node is not ready")
+            self._recorder.event(
+                {**pod, "apiVersion": "v1", "kind": "Pod"}, events.WARNING, "NodeNotReady", "Node is not ready"
+            )
 
     def _note_stopped(self, node: Object, zone: str) -> None:
         """Say once for each outage why the pods of a node stay where they are. (Upstream says it in its log alone.)"""
@@ -214,7 +249,10 @@ class NodeLifecycleController:
             return
         self._stopped.add(name)
         state = self._zone_states.get(zone, plan.ZoneState.INITIAL)
-        message = f"Node {name} event: its pods are not evicted while its zone is in state {state.value}: too many of its nodes are not ready"
+        message = (
+            f"Node {name} event: its pods are not evicted while its zone is in state {state.value}: too many of its "
+            "nodes are not ready"
+        )
         self._recorder.event(_reference(node), events.WARNING, "NodeEvictionStopped", message)
 
     async def _taint(self, node: Object) -> Result:
@@ -234,7 +272,13 @@ class NodeLifecycleController:
         if taints is not None:
             # A merge patch guarded by the version we decided on: the list is replaced as a whole.
             metadata = {"resourceVersion": meta.resource_version(node)}
-            await self._client.patch(resources.NODES, "", meta.name(node), {"metadata": metadata, "spec": {"taints": taints}}, PatchType.MERGE)
+            await self._client.patch(
+                resources.NODES,
+                "",
+                meta.name(node),
+                {"metadata": metadata, "spec": {"taints": taints}},
+                PatchType.MERGE,
+            )
         return Result(wait_s or None)
 
 

@@ -1,4 +1,6 @@
-"""Pure: the health of nodes: when one counts as silent, which taints its conditions mean, how fast a zone may be evicted."""
+"""Pure: the health of nodes: when one counts as silent, which taints its conditions mean, how fast a zone may be
+evicted.
+"""
 
 from collections.abc import Sequence
 from dataclasses import dataclass, field
@@ -43,7 +45,9 @@ class Health:
     lead_s: float = 0.0
 
 
-def observe(health: Health | None, node: Object, lease: Object | None, now: float, wall: float, lead_s: float = 0.0) -> Health:
+def observe(
+    health: Health | None, node: Object, lease: Object | None, now: float, wall: float, lead_s: float = 0.0
+) -> Health:
     """Any change of the lease, or of what the node says of its readiness, is a sign of life. `now` is monotonic."""
     ready = meta.condition(node, "Ready")
     heartbeat = (ready.get("lastHeartbeatTime") or "") + str(ready.get("status")) if ready else ""
@@ -76,17 +80,31 @@ def silent_conditions(node: Object, wall: float) -> list[Object]:
             }
         elif found[kind].get("status") != "Unknown":
             message = "Kubelet stopped posting node status."
-            found[kind] = {**found[kind], "status": "Unknown", "reason": "NodeStatusUnknown", "message": message, "lastTransitionTime": stamp}
+            found[kind] = {
+                **found[kind],
+                "status": "Unknown",
+                "reason": "NodeStatusUnknown",
+                "message": message,
+                "lastTransitionTime": stamp,
+            }
     return list(found.values())
 
 
 def stale_beta_labels(node: Object) -> dict[str, str]:
-    """Return the beta labels for the operating system and the architecture that must be set to follow their stable counterparts."""
+    """Return the beta labels for the operating system and the architecture that must be set to follow their stable
+    counterparts.
+    """
     labels = meta.labels(node)
-    return {beta: labels[stable] for stable, beta in _BETA_LABELS.items() if stable in labels and labels.get(beta) != labels[stable]}
+    return {
+        beta: labels[stable]
+        for stable, beta in _BETA_LABELS.items()
+        if stable in labels and labels.get(beta) != labels[stable]
+    }
 
 
-def is_silent(node: Object, health: Health, grace_s: float, startup_grace_s: float, now: float, skipped_s: float = 0.0) -> bool:
+def is_silent(
+    node: Object, health: Health, grace_s: float, startup_grace_s: float, now: float, skipped_s: float = 0.0
+) -> bool:
     """`skipped_s` is time of the cluster that counts as silence too."""
     grace = grace_s if meta.condition(node, "Ready") is not None else startup_grace_s
     return now + skipped_s > health.probed_at + grace
@@ -111,7 +129,10 @@ def no_schedule_keys(node: Object) -> list[str]:
 
 
 def no_execute_key(node: Object) -> str | None:
-    """The NoExecute taint it should have. A node that has not reported yet gets none during its startup grace period."""
+    """The NoExecute taint it should have.
+
+    A node that has not reported yet gets none during its startup grace period.
+    """
     if meta.condition(node, "Ready") is None:
         return None
     return {"False": NOT_READY, "Unknown": UNREACHABLE}.get(ready_status(node))
@@ -134,7 +155,9 @@ def has_no_execute(node: Object, key: str) -> bool:
 
 def _is_ours(taint: Object) -> bool:
     effect = taint.get("effect")
-    return (effect == "NoSchedule" and taint["key"] in _NO_SCHEDULE_KEYS) or (effect == "NoExecute" and taint["key"] in _NO_EXECUTE_KEYS)
+    return (effect == "NoSchedule" and taint["key"] in _NO_SCHEDULE_KEYS) or (
+        effect == "NoExecute" and taint["key"] in _NO_EXECUTE_KEYS
+    )
 
 
 class ZoneState(StrEnum):

@@ -1,4 +1,6 @@
-"""The binder: does what `plan.py` decides, for claims and volumes by one worker, so that two claims never reach for one volume at once."""
+"""The binder: does what `plan.py` decides, for claims and volumes by one worker, so that two claims never reach for one
+volume at once.
+"""
 
 import asyncio
 import shutil
@@ -107,7 +109,9 @@ class PersistentVolumeBinder:
         return DONE if step.phase == "Lost" else Result(self._sync_period_s)
 
     async def _bind(self, claim: Object, volume: Object) -> None:
-        """In the order that survives a crash between any two writes: the volume first, which then waits for its claim."""
+        """In the order that survives a crash between any two writes:
+        the volume first, which then waits for its claim.
+        """
         if get_in(volume["spec"], "claimRef", "uid") != meta.uid(claim):
             volume = await self._client.update(resources.PERSISTENTVOLUMES, volumes.reserved_for(volume, claim))
         await self._set_volume_phase(volume, "Bound")
@@ -203,8 +207,14 @@ class PersistentVolumeBinder:
         await self._set_volume_phase(volume, "Failed", message)
 
     def _tell_wrong_mode(self, volume: Object, claim: Object) -> None:
-        to_volume = f'Cannot bind PersistentVolume to requested PersistentVolumeClaim "{meta.name(claim)}" due to incompatible volumeMode.'
-        to_claim = f'Cannot bind PersistentVolume "{meta.name(volume)}" to requested PersistentVolumeClaim due to incompatible volumeMode.'
+        to_volume = (
+            f'Cannot bind PersistentVolume to requested PersistentVolumeClaim "{meta.name(claim)}" due to '
+            "incompatible volumeMode."
+        )
+        to_claim = (
+            f'Cannot bind PersistentVolume "{meta.name(volume)}" to requested PersistentVolumeClaim due to '
+            "incompatible volumeMode."
+        )
         self._tell(volume, "PersistentVolume", plan.Told("Warning", "VolumeMismatch", to_volume))
         self._tell(claim, "PersistentVolumeClaim", plan.Told("Warning", "VolumeMismatch", to_claim))
 

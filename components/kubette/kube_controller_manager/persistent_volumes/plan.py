@@ -1,4 +1,6 @@
-"""Pure: what is to be done about one claim, and about one volume (upstream: pkg/controller/volume/persistentvolume/pv_controller.go)."""
+"""Pure: what is to be done about one claim, and about one volume (upstream:
+pkg/controller/volume/persistentvolume/pv_controller.go).
+"""
 
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
@@ -67,18 +69,29 @@ def for_claim(claim: Object, world: World) -> ClaimStep:
     if found is not None:
         return ClaimStep("Bound", found)
     if _closest_match(claim, map(_soon_available, world.volumes), waits) is not None:
-        return ClaimStep()  # Made together with the claim: its turn comes when the volume has its phase, and nothing is wrong until then.
-    if not class_of(claim) and spec(claim).get("storageClassName") is None and (default := volumes.default_class(world.classes.values())):
+        # Made together with the claim: its turn comes when the volume has its phase, and nothing is wrong until then.
+        return ClaimStep()
+    if (
+        not class_of(claim)
+        and spec(claim).get("storageClassName") is None
+        and (default := volumes.default_class(world.classes.values()))
+    ):
         return ClaimStep(storage_class=default)
     if waits and volumes.SELECTED_NODE not in meta.annotations(claim):
         return ClaimStep(told=_waiting(world.consumers))
     if not class_of(claim):
-        return ClaimStep(told=Told("Normal", "FailedBinding", "no persistent volumes available for this claim and no storage class is set"))
+        return ClaimStep(
+            told=Told(
+                "Normal", "FailedBinding", "no persistent volumes available for this claim and no storage class is set"
+            )
+        )
     return _provision(class_of(claim), storage_class)
 
 
 def _closest_match(claim: Object, candidates: Iterable[Object], waits: bool) -> Object | None:
-    """Volumes with the fewest access modes are tried first, whatever their size, so that versatile ones are left for claims that need them."""
+    """Volumes with the fewest access modes are tried first, whatever their size, so that versatile ones are left for
+    claims that need them.
+    """
     by_modes: dict[frozenset[str], list[Object]] = {}
     for volume in candidates:
         if volumes.has_access_modes_of(volume, claim):
@@ -99,12 +112,16 @@ def _waiting(consumers: Sequence[Object]) -> Told:
     if not unscheduled:
         return Told("Normal", "WaitForFirstConsumer", "waiting for first consumer to be created before binding")
     if len(unscheduled) > 1:
-        return Told("Normal", "WaitForPodScheduled", f"waiting for pods {','.join(sorted(unscheduled))} to be scheduled")
+        return Told(
+            "Normal", "WaitForPodScheduled", f"waiting for pods {','.join(sorted(unscheduled))} to be scheduled"
+        )
     return Told("Normal", "WaitForPodScheduled", f"waiting for pod {unscheduled[0]} to be scheduled")
 
 
 def _provision(name: str, storage_class: Object | None) -> ClaimStep:
-    """No provisioner is built in, as upstream's were all moved out of the tree: who has one of his own is called by an annotation."""
+    """No provisioner is built in, as upstream's were all moved out of the tree: who has one of his own is called by an
+    annotation.
+    """
     if storage_class is None:
         return ClaimStep(told=Told("Warning", "ProvisioningFailed", f'storageclass.storage.k8s.io "{name}" not found'))
     provisioner = str(storage_class.get("provisioner"))
@@ -112,7 +129,8 @@ def _provision(name: str, storage_class: Object | None) -> ClaimStep:
     if provisioner.startswith("kubernetes.io/"):
         return ClaimStep(told=Told("Warning", "ProvisioningFailed", f"no volume plugin matched name: {provisioner}"))
     waiting = (
-        f"Waiting for a volume to be created either by the external provisioner '{provisioner}' or manually by the system administrator. "
+        f"Waiting for a volume to be created either by the external provisioner '{provisioner}' or manually by the "
+        "system administrator. "
         "If volume creation is delayed, please verify that the provisioner is running and correctly registered."
     )
     return ClaimStep(told=Told("Normal", "ExternalProvisioning", waiting), provisioner=provisioner)
@@ -126,7 +144,9 @@ def _claim_that_names(claim: Object, named: str, world: World) -> ClaimStep:
     if not volume["spec"].get("claimRef"):
         wrong = volumes.shortcoming(volume, claim)
         if wrong:
-            return ClaimStep(told=Told("Warning", "VolumeMismatch", f'Cannot bind to requested volume "{named}": {wrong}'))
+            return ClaimStep(
+                told=Told("Warning", "VolumeMismatch", f'Cannot bind to requested volume "{named}": {wrong}')
+            )
         return ClaimStep("Bound", volume)
     if volumes.is_for(volume, claim):
         return ClaimStep("Bound", volume)
@@ -151,7 +171,9 @@ def _volume(name: str, world: World) -> Object | None:
 
 @dataclass(frozen=True, slots=True)
 class VolumeStep:
-    """The phase of a volume; `reclaims` when its claim is gone for good, `unreserved` when it waits for one that chose another."""
+    """The phase of a volume; `reclaims` when its claim is gone for good, `unreserved` when it waits for one that chose
+    another.
+    """
 
     phase: str
     reclaims: bool = False
@@ -178,7 +200,10 @@ def for_volume(volume: Object, claim: Object | None) -> VolumeStep:
         return VolumeStep(phase if phase != "Pending" else "Available", asks=key)
     if bound_to == meta.name(volume):
         return VolumeStep("Bound")
-    if volumes.PROVISIONED_BY in meta.annotations(volume) and spec(volume).get("persistentVolumeReclaimPolicy") == "Delete":
+    if (
+        volumes.PROVISIONED_BY in meta.annotations(volume)
+        and spec(volume).get("persistentVolumeReclaimPolicy") == "Delete"
+    ):
         # It was made for a claim that has found another volume meanwhile. Its provisioner deletes it.
         return VolumeStep("Failed" if phase == "Failed" else "Released")
     return VolumeStep("Available", unreserved=unreserved(volume))
@@ -188,7 +213,9 @@ def unreserved(volume: Object) -> Object:
     """Without the binder's own reference; somebody else's stays, for whichever claim of that name comes."""
     metadata = dict(volume["metadata"])
     if volumes.BOUND_BY_CONTROLLER in meta.annotations(volume):
-        metadata["annotations"] = {k: v for k, v in meta.annotations(volume).items() if k != volumes.BOUND_BY_CONTROLLER}
+        metadata["annotations"] = {
+            k: v for k, v in meta.annotations(volume).items() if k != volumes.BOUND_BY_CONTROLLER
+        }
         return {**volume, "metadata": metadata, "spec": {k: v for k, v in volume["spec"].items() if k != "claimRef"}}
     reference = {k: v for k, v in volume["spec"]["claimRef"].items() if k not in ("uid", "resourceVersion")}
     return {**volume, "metadata": metadata, "spec": {**volume["spec"], "claimRef": reference}}
@@ -234,7 +261,9 @@ def disposal(volume: Object) -> str:
     """The directory that `Delete` removes. Raises ValueError, in upstream's words, where no plugin of ours can."""
     source = spec(volume).get("hostPath")
     if source is None:
-        raise ValueError(f'error getting deleter volume plugin for volume "{meta.name(volume)}": no deletable volume plugin matched')
+        raise ValueError(
+            f'error getting deleter volume plugin for volume "{meta.name(volume)}": no deletable volume plugin matched'
+        )
     path = str(source.get("path"))
     if not path.startswith("/tmp/") or path == "/tmp/" or ".." in path.split("/"):
         raise ValueError(f"host_path deleter only supports /tmp/.+ but received provided {path}")

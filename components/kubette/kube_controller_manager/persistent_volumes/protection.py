@@ -1,4 +1,6 @@
-"""A claim in use by a pod, and a volume bound to a claim, are deleted only after that: their finalizer is taken away here (KEP-498, KEP-499)."""
+"""A claim in use by a pod, and a volume bound to a claim, are deleted only after that: their finalizer is taken away
+here (KEP-498, KEP-499).
+"""
 
 from kubette.api import volumes
 from kubette.apimachinery import meta
@@ -23,7 +25,8 @@ def with_finalizer(obj: Object, finalizer: str, wanted: bool) -> Object:
 def keeps(pod: Object, claim: Object) -> bool:
     """Pure: whether a pod keeps a claim from being deleted.
 
-    A pod that has shut down lets go of its ephemeral claims. Otherwise its deletion in the foreground would wait for a claim that waits for the pod.
+    A pod that has shut down lets go of its ephemeral claims. Otherwise its deletion in the foreground would wait for a
+    claim that waits for the pod.
     """
     name = meta.name(claim)
     if not objects.spec(pod).get("nodeName") or name not in volumes.claims_of(pod):
@@ -65,13 +68,18 @@ class ClaimProtection:
         protected = CLAIM_FINALIZER in meta.finalizers(claim)
         if meta.is_being_deleted(claim):
             if protected and not await self._is_used(claim):
-                await self._client.update(resources.PERSISTENTVOLUMECLAIMS, with_finalizer(claim, CLAIM_FINALIZER, False))
+                await self._client.update(
+                    resources.PERSISTENTVOLUMECLAIMS, with_finalizer(claim, CLAIM_FINALIZER, False)
+                )
         elif not protected:
             await self._client.update(resources.PERSISTENTVOLUMECLAIMS, with_finalizer(claim, CLAIM_FINALIZER, True))
         return DONE
 
     async def _is_used(self, claim: Object) -> bool:
-        """By a pod that has a node: no kubelet starts one with a claim that is going. The server is asked when the cache knows of none."""
+        """By a pod that has a node: no kubelet starts one with a claim that is going.
+
+        The server is asked when the cache knows of none.
+        """
         key = meta.key(claim)
         if any(keeps(pod, claim) for pod in self._pods.store.by_index("claim", key)):
             return True

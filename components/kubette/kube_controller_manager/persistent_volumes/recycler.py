@@ -1,4 +1,6 @@
-"""The reclaim policy `Recycle`: a pod that empties the volume (upstream: pkg/volume/util/recyclerclient; deprecated there, and still what it does)."""
+"""The reclaim policy `Recycle`: a pod that empties the volume (upstream: pkg/volume/util/recyclerclient; deprecated
+there, and still what it does).
+"""
 
 from kubette.apimachinery import meta, status
 from kubette.apimachinery.objects import Object
@@ -59,4 +61,8 @@ async def step(client: Client, volume: Object) -> str:
     if phase not in ("Succeeded", "Failed"):
         return RUNNING
     await client.delete(resources.PODS, NAMESPACE, name, uid=meta.uid(pod))
-    return DONE if phase == "Succeeded" else f"Recycle failed: recycler pod failed: {objects.status(pod).get('message') or 'Pod failed'}"
+    return (
+        DONE
+        if phase == "Succeeded"
+        else f"Recycle failed: recycler pod failed: {objects.status(pod).get('message') or 'Pod failed'}"
+    )

@@ -27,10 +27,14 @@ class PodGCController:
         self._tracks_generation = context.features["PodObservedGenerationTracking"]
         labels = ("namespace", "reason")
         self._deletions = context.registry.counter(
-            "pod_gc_collector_force_delete_pods_total", "The number of pods that the pod garbage collector has force deleted.", labels
+            "pod_gc_collector_force_delete_pods_total",
+            "The number of pods that the pod garbage collector has force deleted.",
+            labels,
         )
         self._errors = context.registry.counter(
-            "pod_gc_collector_force_delete_pod_errors_total", "The number of errors that the pod garbage collector met when deleting pods.", labels
+            "pod_gc_collector_force_delete_pod_errors_total",
+            "The number of errors that the pod garbage collector met when deleting pods.",
+            labels,
         )
         self._missing_since: dict[str, float] = {}
 
@@ -87,4 +91,6 @@ class PodGCController:
             condition = pod_conditions.disruption_target(removal.reason, removal.message)
             change["conditions"] = [pod_conditions.stamped(pod, condition, self._clock.wall(), self._tracks_generation)]
         patch = {"metadata": {"uid": meta.uid(pod)}, "status": change}
-        await self._client.patch(resources.PODS, meta.namespace(pod), meta.name(pod), patch, PatchType.STRATEGIC, "status")
+        await self._client.patch(
+            resources.PODS, meta.namespace(pod), meta.name(pod), patch, PatchType.STRATEGIC, "status"
+        )

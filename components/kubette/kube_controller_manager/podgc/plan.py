@@ -29,12 +29,17 @@ class Removal:
 
 
 def surplus_terminated(all_pods: Sequence[Object], threshold: int) -> list[Removal]:
-    """The finished pods beyond the threshold: evicted ones first, then the oldest. A threshold of 0 or less keeps all."""
+    """The finished pods beyond the threshold: evicted ones first, then the oldest.
+
+    A threshold of 0 or less keeps all.
+    """
     finished = [p for p in all_pods if pods.is_terminal(p)]
     surplus = len(finished) - threshold
     if threshold <= 0 or surplus <= 0:
         return []
-    oldest = sorted(finished, key=lambda p: (status(p).get("reason") != "Evicted", meta.creation_timestamp(p), meta.name(p)))[:surplus]
+    oldest = sorted(
+        finished, key=lambda p: (status(p).get("reason") != "Evicted", meta.creation_timestamp(p), meta.name(p))
+    )[:surplus]
     return [Removal(p, "terminated") for p in oldest]
 
 
@@ -54,13 +59,19 @@ def orphaned(pod: Object) -> Removal:
 
 def unscheduled_terminating(all_pods: Sequence[Object]) -> list[Removal]:
     """Deleted before any kubelet had them: no one will confirm their end."""
-    return [Removal(p, "terminating and unscheduled") for p in all_pods if meta.is_being_deleted(p) and not spec(p).get("nodeName")]
+    return [
+        Removal(p, "terminating and unscheduled")
+        for p in all_pods
+        if meta.is_being_deleted(p) and not spec(p).get("nodeName")
+    ]
 
 
 def on_out_of_service_nodes(all_pods: Sequence[Object], nodes: Sequence[Object]) -> list[Removal]:
     """An administrator vouches (by taint) that these nodes are down: their terminating pods are over."""
     down = {meta.name(node) for node in nodes if _is_out_of_service(node)}
-    return [Removal(p, "out of service") for p in all_pods if meta.is_being_deleted(p) and spec(p).get("nodeName") in down]
+    return [
+        Removal(p, "out of service") for p in all_pods if meta.is_being_deleted(p) and spec(p).get("nodeName") in down
+    ]
 
 
 def _is_out_of_service(node: Object) -> bool:

@@ -29,7 +29,9 @@ class ReplicaSetController:
         self._batches = PodBatches(control, self._expectations, self._clock)
         self._sets = context.informer(self.resource, {NAMESPACE: by_namespace})
         self._pods = context.informer(resources.PODS, {OWNER: owners.by_owner})
-        self._controller = context.controller(self.name, self.reconcile, (self._sets, self._pods), self._workers(context.options))
+        self._controller = context.controller(
+            self.name, self.reconcile, (self._sets, self._pods), self._workers(context.options)
+        )
         self._sets.add_handler(Handler(self._controller.enqueue, self._set_updated, self._set_deleted))
         self._pods.add_handler(Handler(self._pod_added, self._pod_updated, self._pod_deleted))
 
@@ -89,7 +91,9 @@ class ReplicaSetController:
 
     def _pods_changed(self, key: str) -> None:
         rs = self._sets.get(key) or {}
-        self._controller.enqueue_after(key, pod_control.settling_s(max(plan.replicas(rs), objects.status(rs).get("replicas", 0))))
+        self._controller.enqueue_after(
+            key, pod_control.settling_s(max(plan.replicas(rs), objects.status(rs).get("replicas", 0)))
+        )
 
     def _enqueue_matching(self, pod: Object) -> None:
         if not meta.labels(pod):
@@ -113,7 +117,9 @@ class ReplicaSetController:
         failure: tuple[str, str] | None = None
         error: BaseException | None = None
         if trusted and not meta.is_being_deleted(rs):
-            decided = plan.plan_replicas(rs, active, self._related(rs) if len(active) > plan.replicas(rs) else (), self._clock.wall())
+            decided = plan.plan_replicas(
+                rs, active, self._related(rs) if len(active) > plan.replicas(rs) else (), self._clock.wall()
+            )
             failure, error = await self._carry_out(rs, decided)
         now = self._clock.wall()
         found = plan.new_status(rs, active, failure, now, self._terminating(rs, siblings))

@@ -1,4 +1,6 @@
-"""Pure: how many pods a ReplicaSet creates or which it deletes, and its status (replica_set.go, replica_set_utils.go)."""
+"""Pure: how many pods a ReplicaSet creates or which it deletes, and its status
+(replica_set.go, replica_set_utils.go).
+"""
 
 from collections import Counter
 from collections.abc import Sequence
@@ -26,7 +28,9 @@ def replicas(rs: Object) -> int:
 
 
 def plan_replicas(rs: Object, active: Sequence[Object], related: Sequence[Object], now: float) -> Plan:
-    """`active` are the pods it owns, `related` all pods of its siblings (same Deployment): crowded nodes are relieved first."""
+    """`active` are the pods it owns, `related` all pods of its siblings (same Deployment): crowded nodes are relieved
+    first.
+    """
     difference = len(active) - replicas(rs)
     if difference < 0:
         return Plan(create=min(-difference, BURST_REPLICAS))
@@ -38,8 +42,12 @@ def plan_replicas(rs: Object, active: Sequence[Object], related: Sequence[Object
     return Plan(delete=ranked[:difference])
 
 
-def new_status(rs: Object, active: Sequence[Object], failure: tuple[str, str] | None, now: float, terminating: int | None = None) -> Object:
-    """`failure` is (reason, message) of an attempt to create or delete that failed just now; `terminating` how many pods are on their way out."""
+def new_status(
+    rs: Object, active: Sequence[Object], failure: tuple[str, str] | None, now: float, terminating: int | None = None
+) -> Object:
+    """`failure` is (reason, message) of an attempt to create or delete that failed just now; `terminating` how many
+    pods are on their way out.
+    """
     template_labels = get_in(spec(rs), "template", "metadata", "labels") or {}
     template = Selector(tuple(Requirement(k, EQUALS, (v,)) for k, v in template_labels.items()))
     min_ready_s = int(spec(rs).get("minReadySeconds") or 0)
@@ -76,7 +84,9 @@ def same_status(rs: Object, found: Object) -> bool:
     numbers = ("replicas", "fullyLabeledReplicas", "readyReplicas", "availableReplicas", "observedGeneration")
     if old.get("terminatingReplicas") != found.get("terminatingReplicas"):
         return False
-    return all(int(old.get(f) or 0) == found[f] for f in numbers) and (old.get("conditions") or []) == (found.get("conditions") or [])
+    return all(int(old.get(f) or 0) == found[f] for f in numbers) and (old.get("conditions") or []) == (
+        found.get("conditions") or []
+    )
 
 
 def next_availability_check_s(rs: Object, active: Sequence[Object], now: float) -> float | None:

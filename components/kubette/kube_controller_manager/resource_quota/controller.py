@@ -1,4 +1,5 @@
-"""Recomputes what namespaces use of their quotas: when a quota changes, when something that it counts comes or goes, and every --resource-quota-sync-period.
+"""Recomputes what namespaces use of their quotas: when a quota changes, when something that it counts comes or goes,
+and every --resource-quota-sync-period.
 
 Admission has counted an object before it is stored; this controller repairs the sum and gives back what went away.
 """
@@ -30,7 +31,10 @@ class ResourceQuotaController:
         self._period_s = context.options.resource_quota_sync_period
         self._quotas = context.informer(resources.RESOURCEQUOTAS, {NAMESPACE: by_namespace})
         self._controller = context.controller(
-            "resource_quota_controller_resource_changes", self.reconcile, (self._quotas,), context.options.concurrent_resource_quota_syncs
+            "resource_quota_controller_resource_changes",
+            self.reconcile,
+            (self._quotas,),
+            context.options.concurrent_resource_quota_syncs,
         )
         self._quotas.add_handler(Handler(self._controller.enqueue, self._quota_updated))
         self._caches: dict[str, Informer] = {}  # of the kinds that some quota counts, by group-resource
@@ -49,7 +53,9 @@ class ResourceQuotaController:
 
     def _updated(self, old: Object, new: Object) -> None:
         # Metadata alone counts nothing: heartbeats of a thousand objects would be a thousand sums.
-        if self._quotas.store.by_index(NAMESPACE, meta.namespace(new)) and usage.counted_part(old) != usage.counted_part(new):
+        if self._quotas.store.by_index(NAMESPACE, meta.namespace(new)) and usage.counted_part(
+            old
+        ) != usage.counted_part(new):
             self._changed(new)
 
     async def run(self) -> None:
@@ -77,7 +83,11 @@ class ResourceQuotaController:
         filled = {name: cache for name, cache in caches.items() if cache is not None and cache.has_synced}
         contents = {name: cache.store.by_index(NAMESPACE, meta.namespace(quota)) for name, cache in filled.items()}
         # A kind that never existed has no usage. One that has been removed has no objects left.
-        unknown = [name for name, cache in caches.items() if name not in filled and (cache is not None or name not in self._removed)]
+        unknown = [
+            name
+            for name, cache in caches.items()
+            if name not in filled and (cache is not None or name not in self._removed)
+        ]
         found = {"hard": hard, "used": usage.used(quota, contents, unknown, self._context.clock.wall())}
         if found != {"hard": objects.status(quota).get("hard") or {}, "used": objects.status(quota).get("used") or {}}:
             await self._client.update(resources.RESOURCEQUOTAS, objects.with_status(quota, found), "status")
@@ -90,10 +100,14 @@ class ResourceQuotaController:
             return None
         cache = self._context.informers.find(resource)
         is_own = cache is None
-        cache = self._caches[group_resource] = cache or Informer(self._client, resource, metadata_only=group_resource not in usage.WHOLE)
+        cache = self._caches[group_resource] = cache or Informer(
+            self._client, resource, metadata_only=group_resource not in usage.WHOLE
+        )
         cache.store.add_index(NAMESPACE, by_namespace)
         cache.add_handler(Handler(self._changed, self._updated, self._changed))
-        self._monitors[group_resource] = self._context.scope.start(self._monitor(cache, is_own), f"quota {group_resource}")
+        self._monitors[group_resource] = self._context.scope.start(
+            self._monitor(cache, is_own), f"quota {group_resource}"
+        )
         return cache
 
     async def _monitor(self, cache: Informer, is_own: bool) -> None:

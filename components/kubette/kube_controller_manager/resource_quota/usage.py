@@ -1,4 +1,6 @@
-"""Pure: what a quota's `status.used` is, summed over a namespace (pkg/quota/v1; each object counts as `api.quota` says, in admission too)."""
+"""Pure: what a quota's `status.used` is, summed over a namespace (pkg/quota/v1; each object counts as `api.quota` says,
+in admission too).
+"""
 
 from collections.abc import Iterable, Mapping, Sequence
 
@@ -48,7 +50,10 @@ def needed_resources(hard: Iterable[str]) -> set[str]:
 
 
 def is_counted(name: str) -> bool:
-    """Whether any kind counts towards a limit of this name. A limit such as `limits.example.com/gpu` is valid, but nothing does."""
+    """Whether any kind counts towards a limit of this name.
+
+    A limit such as `limits.example.com/gpu` is valid, but nothing does.
+    """
     if needed_resources([name]) != {"pods"} or name in _OF_PODS:
         return True
     if name.startswith(("hugepages-", "requests.hugepages-", "requests.deviceclass.resource.kubernetes.io/")):
@@ -56,8 +61,13 @@ def is_counted(name: str) -> bool:
     return name.startswith("requests.") and "/" in name and "kubernetes.io/" not in name
 
 
-def used(quota: Object, contents: Mapping[str, Sequence[Object]], unknown: Sequence[str] = (), now: float | None = None) -> dict[str, str]:
-    """The `status.used` of a quota; `contents` are the namespace's objects by group-resource. Of `unknown` kinds it says what it said."""
+def used(
+    quota: Object, contents: Mapping[str, Sequence[Object]], unknown: Sequence[str] = (), now: float | None = None
+) -> dict[str, str]:
+    """The `status.used` of a quota; `contents` are the namespace's objects by group-resource.
+
+    Of `unknown` kinds it says what it said.
+    """
     total = {name: quantity.zero() for name in spec(quota).get("hard") or {} if is_counted(name)}
     for group_resource, found in contents.items():
         for obj in found:
@@ -66,4 +76,6 @@ def used(quota: Object, contents: Mapping[str, Sequence[Object]], unknown: Seque
                     if name in total:
                         total[name] = total[name] + amount
     before = {name: amount for name, amount in (status(quota).get("used") or {}).items() if name in total}
-    return before | {name: str(amount) for name, amount in total.items() if needed_resources([name]).isdisjoint(unknown)}
+    return before | {
+        name: str(amount) for name, amount in total.items() if needed_resources([name]).isdisjoint(unknown)
+    }

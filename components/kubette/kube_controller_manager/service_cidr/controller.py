@@ -1,4 +1,7 @@
-"""Makes a new range usable, and keeps one that is being deleted until no Service needs it. The API server takes addresses from ranges that are Ready."""
+"""Makes a new range usable, and keeps one that is being deleted until no Service needs it.
+
+The API server takes addresses from ranges that are Ready.
+"""
 
 from kubette.apimachinery import meta, timestamps
 from kubette.apimachinery.objects import Object
@@ -63,4 +66,6 @@ class ServiceCIDRController:
             return
         condition = {**wanted, "lastTransitionTime": timestamps.format_time(self._clock.wall())}
         body = {"metadata": {"name": meta.name(one)}, "status": {"conditions": [condition]}}
-        await self._client.apply(resources.SERVICECIDRS, body, field_manager="service-cidr-controller", force=True, subresource="status")
+        await self._client.apply(
+            resources.SERVICECIDRS, body, field_manager="service-cidr-controller", force=True, subresource="status"
+        )

@@ -15,7 +15,9 @@ TERMINATING = {
     "type": "Ready",
     "status": "False",
     "reason": "Terminating",
-    "message": "There are still IPAddresses referencing the ServiceCIDR, please remove them or create a new ServiceCIDR",
+    "message": (
+        "There are still IPAddresses referencing the ServiceCIDR, please remove them or create a new ServiceCIDR"
+    ),
 }
 MANAGED_BY = ("ipaddress.kubernetes.io/managed-by", "ipallocator.k8s.io")
 

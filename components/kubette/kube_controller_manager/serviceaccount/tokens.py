@@ -1,7 +1,8 @@
-"""Fills Secrets of type kubernetes.io/service-account-token with a token that does not expire (upstream's serviceaccount-token controller).
+"""Fills Secrets of type kubernetes.io/service-account-token with a token that does not expire (upstream's
+serviceaccount-token controller).
 
-Nothing creates such Secrets by itself any more; a user who wants one makes it, naming the account in an annotation. Its token is signed
-with --service-account-private-key-file. A Secret whose account is gone is deleted.
+Nothing creates such Secrets by itself any more; a user who wants one makes it, naming the account in an annotation. Its
+token is signed with --service-account-private-key-file. A Secret whose account is gone is deleted.
 """
 
 import base64
@@ -48,10 +49,16 @@ class Signer:
         try:
             self._key: Any = private_keys.load(Path(key_file).read_bytes())
         except ValueError as error:
-            raise StartupError(f"error reading key for service account token controller: {key_file}: {error}") from error
+            raise StartupError(
+                f"error reading key for service account token controller: {key_file}: {error}"
+            ) from error
         curves = {256: "ES256", 384: "ES384", 521: "ES512"}
-        self._algorithm = curves[self._key.curve.key_size] if isinstance(self._key, ec.EllipticCurvePrivateKey) else "RS256"
-        public = self._key.public_key().public_bytes(serialization.Encoding.DER, serialization.PublicFormat.SubjectPublicKeyInfo)
+        self._algorithm = (
+            curves[self._key.curve.key_size] if isinstance(self._key, ec.EllipticCurvePrivateKey) else "RS256"
+        )
+        public = self._key.public_key().public_bytes(
+            serialization.Encoding.DER, serialization.PublicFormat.SubjectPublicKeyInfo
+        )
         digest = hashes.Hash(hashes.SHA256())
         digest.update(public)
         self._key_id = base64.urlsafe_b64encode(digest.finalize()).rstrip(b"=").decode()
@@ -71,7 +78,9 @@ class TokensController:
         self._ca = Path(options.root_ca_file).read_bytes() if options.root_ca_file else b""
         self._accounts = context.informer(resources.SERVICEACCOUNTS)
         self._secrets = context.informer(resources.SECRETS, field_selector=f"type={TYPE}")
-        self._controller = context.controller("serviceaccount_tokens_secret", self.reconcile, (self._accounts, self._secrets))
+        self._controller = context.controller(
+            "serviceaccount_tokens_secret", self.reconcile, (self._accounts, self._secrets)
+        )
         self._deleted: dict[str, Object] = {}  # Secrets that their accounts may still list
         enqueue = self._controller.enqueue
         self._secrets.add_handler(Handler(enqueue, lambda _, new: enqueue(new), self._secret_deleted))
@@ -83,7 +92,9 @@ class TokensController:
 
     def _account_changed(self, account: Object) -> None:
         for secret in self._secrets.list():
-            if meta.namespace(secret) == meta.namespace(account) and meta.annotations(secret).get(ACCOUNT_NAME) == meta.name(account):
+            if meta.namespace(secret) == meta.namespace(account) and meta.annotations(secret).get(
+                ACCOUNT_NAME
+            ) == meta.name(account):
                 self._controller.enqueue(secret)
 
     async def run(self) -> None:
@@ -139,7 +150,9 @@ class TokensController:
 
     async def _delete(self, secret: Object) -> None:
         try:
-            await self._client.delete(resources.SECRETS, meta.namespace(secret), meta.name(secret), uid=meta.uid(secret))
+            await self._client.delete(
+                resources.SECRETS, meta.namespace(secret), meta.name(secret), uid=meta.uid(secret)
+            )
         except status.ApiError as error:
             if not status.is_not_found(error):
                 raise

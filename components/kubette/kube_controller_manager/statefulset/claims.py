@@ -1,6 +1,8 @@
-"""Pure: whom the claims of a StatefulSet go with: `persistentVolumeClaimRetentionPolicy` as owner references (KEP-1847).
+"""Pure: whom the claims of a StatefulSet go with: `persistentVolumeClaimRetentionPolicy` as owner references
+(KEP-1847).
 
-A claim that is to go with the set is the set's; one of a pod that is scaled away is that pod's, and the garbage collector takes it once the pod is gone.
+A claim that is to go with the set is the set's; one of a pod that is scaled away is that pod's, and the garbage
+collector takes it once the pod is gone.
 """
 
 from kubette.apimachinery import meta
@@ -30,7 +32,8 @@ def has_other_controller(claim: Object, stateful_set: Object, pod: Object) -> bo
         return False
     ours = (meta.uid(stateful_set), meta.uid(pod))
     return any(
-        ref["uid"] not in ours and (ref.get("controller") or _names(ref, _SET, meta.name(stateful_set)) or _names(ref, _POD, meta.name(pod)))
+        ref["uid"] not in ours
+        and (ref.get("controller") or _names(ref, _SET, meta.name(stateful_set)) or _names(ref, _POD, meta.name(pod)))
         for ref in meta.owner_references(claim)
     )
 

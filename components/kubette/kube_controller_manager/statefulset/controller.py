@@ -26,7 +26,9 @@ class StatefulSetController:
         claims = context.informer(resources.PERSISTENTVOLUMECLAIMS)
         self._writer = PodWriter(self._client, context.recorder("statefulset-controller", self._client), claims)
         caches = (self._sets, self._pods, self._revisions, claims)
-        self._controller = context.controller("statefulset", self.reconcile, caches, context.options.concurrent_statefulset_syncs)
+        self._controller = context.controller(
+            "statefulset", self.reconcile, caches, context.options.concurrent_statefulset_syncs
+        )
         self._sets.on_change(self._controller.enqueue)
         self._pods.add_handler(Handler(self._pod_changed, self._pod_updated, self._pod_changed))
         claims.add_handler(Handler(on_delete=self._claim_gone))
@@ -59,13 +61,19 @@ class StatefulSetController:
         stateful_set = {"apiVersion": "apps/v1", "kind": "StatefulSet", **stateful_set}
         selector = selectors.from_label_selector(objects.spec(stateful_set).get("selector"))
         history = owners.candidates(self._revisions, stateful_set)
-        known = await pod_control.claim(self._client, resources.CONTROLLERREVISIONS, resources.STATEFULSETS, stateful_set, selector, history)
+        known = await pod_control.claim(
+            self._client, resources.CONTROLLERREVISIONS, resources.STATEFULSETS, stateful_set, selector, history
+        )
         members = [pod for pod in owners.candidates(self._pods, stateful_set) if pods_of.is_member(stateful_set, pod)]
-        owned = await pod_control.claim(self._client, resources.PODS, resources.STATEFULSETS, stateful_set, selector, members)
+        owned = await pod_control.claim(
+            self._client, resources.PODS, resources.STATEFULSETS, stateful_set, selector, members
+        )
         data = plan.template_data(stateful_set)
         if meta.is_being_deleted(stateful_set) and not revisions.find_equal(known, data):
             return DONE  # The garbage collector has orphaned or deleted the revision. It must not come back.
-        update = await revision_control.current_revision(self._client, resources.STATEFULSETS, stateful_set, data, known)
+        update = await revision_control.current_revision(
+            self._client, resources.STATEFULSETS, stateful_set, data, known
+        )
         current_name = objects.status(stateful_set).get("currentRevision")
         current = next((revision for revision in known if meta.name(revision) == current_name), update)
         room = plan.max_unavailable(stateful_set) if self._features["MaxUnavailableStatefulSet"] else None
@@ -73,15 +81,21 @@ class StatefulSetController:
         error = await self._run_stages(stateful_set, decided, current, update)
         await self._write_status(stateful_set, decided.status or {})
         live = {meta.name(current), meta.name(update), *map(pods_of.revision_of, owned)}
-        await revision_control.forget(self._client, revisions.surplus(known, live, revisions.history_limit(stateful_set)))
+        await revision_control.forget(
+            self._client, revisions.surplus(known, live, revisions.history_limit(stateful_set))
+        )
         if error is not None:
             raise error
         return Result(decided.check_after_s)
 
-    async def _run_stages(self, stateful_set: Object, decided: plan.Plan, current: Object, update: Object) -> BaseException | None:
+    async def _run_stages(
+        self, stateful_set: Object, decided: plan.Plan, current: Object, update: Object
+    ) -> BaseException | None:
         """Return the error that ended the sync early. The status is written all the same."""
         for stage in decided.stages:
-            for result in await pod_control.gather(self._run_step(stateful_set, step, current, update) for step in stage):
+            for result in await pod_control.gather(
+                self._run_step(stateful_set, step, current, update) for step in stage
+            ):
                 if isinstance(result, BaseException):
                     return result
         return None
@@ -97,5 +111,7 @@ class StatefulSetController:
     async def _write_status(self, stateful_set: Object, found: Object) -> None:
         shown = objects.without_zeros(found, "readyReplicas", "currentReplicas", "updatedReplicas")
         if shown != objects.status(stateful_set):
-            written = await self._client.update(resources.STATEFULSETS, objects.with_status(stateful_set, shown), "status")
+            written = await self._client.update(
+                resources.STATEFULSETS, objects.with_status(stateful_set, shown), "status"
+            )
             self._own_writes.note(written)

@@ -1,8 +1,9 @@
 """Pure: what to do next about one StatefulSet (stateful_set_control.go).
 
-A sync has three parts: the pods that the set should have, from the lowest ordinal; the pods that it should not have, from the highest;
-and the rolling update. With OrderedReady, the first pod that is not available ends the sync. With Parallel, only an error does.
-A name is never reused before its pod object is gone, so a pod on a lost node is waited for and not replaced.
+A sync has three parts: the pods that the set should have, from the lowest ordinal; the pods that it should not have,
+from the highest; and the rolling update. With OrderedReady, the first pod that is not available ends the sync. With
+Parallel, only an error does. A name is never reused before its pod object is gone, so a pod on a lost node is waited
+for and not replaced.
 """
 
 from collections.abc import Sequence
@@ -49,7 +50,11 @@ class Plan:
     check_after_s: float | None
 
     def __init__(
-        self, create: Sequence[tuple[int, bool]] = (), delete: Sequence[Object] = (), status: Object | None = None, check_after_s: float | None = None
+        self,
+        create: Sequence[tuple[int, bool]] = (),
+        delete: Sequence[Object] = (),
+        status: Object | None = None,
+        check_after_s: float | None = None,
     ) -> None:
         """The creations and deletions that are given make up the first stage."""
         first: list[Step] = [Create(*one) for one in create]
@@ -126,10 +131,13 @@ def max_unavailable(stateful_set: Object) -> int:
     return max(1, int(value.rstrip("%")) * pods_of.replicas(stateful_set) // 100)
 
 
-def plan_set(stateful_set: Object, owned: Sequence[Object], current: str, update: str, now: float, room: int | None = None) -> Plan:
+def plan_set(
+    stateful_set: Object, owned: Sequence[Object], current: str, update: str, now: float, room: int | None = None
+) -> Plan:
     """`current` and `update` are the names of the two revisions.
 
-    `room` is how many pods an update may leave unavailable. It is None where the feature MaxUnavailableStatefulSet is off.
+    `room` is how many pods an update may leave unavailable. It is None where the feature MaxUnavailableStatefulSet is
+    off.
     """
     by_ordinal = {pods_of.ordinal(pod): pod for pod in owned if pods_of.is_member(stateful_set, pod)}
     members = _Members(stateful_set, by_ordinal, now)

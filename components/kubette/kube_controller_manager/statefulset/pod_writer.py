@@ -83,7 +83,9 @@ class PodWriter:
         except FAILURES as error:
             if status.is_already_exists(error):
                 return
-            self._recorder.event(stateful_set, events.WARNING, "FailedCreate", f"{action} for {where} failed error: {error}")
+            self._recorder.event(
+                stateful_set, events.WARNING, "FailedCreate", f"{action} for {where} failed error: {error}"
+            )
             raise
         self._recorder.event(stateful_set, events.NORMAL, "SuccessfulCreate", f"{action} {where} success")
 
@@ -95,7 +97,8 @@ class PodWriter:
             is_news = has_changed or pods.phase(pod) == "Pending"
             if is_news and claims.has_other_controller(claim, stateful_set, pod):
                 message = (
-                    f"PersistentVolumeClaim {meta.name(claim)} has a conflicting OwnerReference that acts as a manging controller, "
+                    f"PersistentVolumeClaim {meta.name(claim)} has a conflicting OwnerReference that acts as a "
+                    "manging controller, "
                     "the retention policy is ignored for this claim"
                 )
                 self._recorder.event(stateful_set, events.WARNING, "ConflictingController", message)
@@ -111,4 +114,6 @@ class PodWriter:
         if error is None:
             self._recorder.event(stateful_set, events.NORMAL, f"Successful{verb.title()}", f"{action} successful")
         else:
-            self._recorder.event(stateful_set, events.WARNING, f"Failed{verb.title()}", f"{action} failed error: {error}")
+            self._recorder.event(
+                stateful_set, events.WARNING, f"Failed{verb.title()}", f"{action} failed error: {error}"
+            )

@@ -47,7 +47,9 @@ def is_claim_of(stateful_set: Object, claim: Object) -> bool:
     """Judged by the name alone: a claim has no other mark of its set."""
     base, _, number = meta.name(claim).rpartition("-")
     templates = spec(stateful_set).get("volumeClaimTemplates") or []
-    return number.isdecimal() and any(base == f"{meta.name(template)}-{meta.name(stateful_set)}" for template in templates)
+    return number.isdecimal() and any(
+        base == f"{meta.name(template)}-{meta.name(stateful_set)}" for template in templates
+    )
 
 
 def claims(stateful_set: Object, number: int) -> list[Object]:

@@ -27,7 +27,8 @@ class TaintEvictionController:
         self._timeout_s = context.options.pod_eviction_timeout
         self._tracks_generation = context.features["PodObservedGenerationTracking"]
         self._deletions = context.registry.counter(
-            "taint_eviction_controller_pod_deletions_total", "The number of pods that the taint eviction controller has deleted."
+            "taint_eviction_controller_pod_deletions_total",
+            "The number of pods that the taint eviction controller has deleted.",
         )
         self._nodes = context.informer(resources.NODES)
         self._pods = context.informer(resources.PODS, {"node": by_node})
@@ -52,7 +53,9 @@ class TaintEvictionController:
             self._enqueue_pods(node)
 
     def _node_updated(self, old: Object, new: Object) -> None:
-        if plan.no_execute(objects.spec(old).get("taints") or []) != plan.no_execute(objects.spec(new).get("taints") or []):
+        if plan.no_execute(objects.spec(old).get("taints") or []) != plan.no_execute(
+            objects.spec(new).get("taints") or []
+        ):
             self._enqueue_pods(new)
 
     def _enqueue_pods(self, node: Object) -> None:
@@ -71,12 +74,15 @@ class TaintEvictionController:
         reference = {**pod, "apiVersion": "v1", "kind": "Pod"}
         if stay_s is None:
             if self._since.pop(key, None) is not None:
-                self._recorder.event(reference, events.NORMAL, "TaintManagerEviction", f"Cancelling deletion of Pod {key}")
+                self._recorder.event(
+                    reference, events.NORMAL, "TaintManagerEviction", f"Cancelling deletion of Pod {key}"
+                )
             return DONE
         now = self._clock.monotonic()
         uid, since = self._since.get(key, ("", now))
         if uid != meta.uid(pod):
-            # Upstream counts from now. On a clock that was moved, the taint may be older than our first sight of it by a whole step.
+            # Upstream counts from now. On a clock that was moved, the taint may be older than our first sight of it by
+            # a whole step.
             wall = self._clock.wall()
             since = now - min(cluster_time.lead_s(), wall - plan.unwelcome_since(pod, taints, wall))
         self._since[key] = (meta.uid(pod), since)
@@ -91,7 +97,9 @@ class TaintEvictionController:
         namespace = meta.namespace(pod)
         name = meta.name(pod)
         log.info("Deleting pod", pod=key_of(pod))
-        condition = pod_conditions.disruption_target("DeletionByTaintManager", "Taint manager: deleting due to NoExecute taint")
+        condition = pod_conditions.disruption_target(
+            "DeletionByTaintManager", "Taint manager: deleting due to NoExecute taint"
+        )
         condition = pod_conditions.stamped(pod, condition, self._clock.wall(), self._tracks_generation)
         patch = {"metadata": {"uid": meta.uid(pod)}, "status": {"conditions": [condition]}}
         try:

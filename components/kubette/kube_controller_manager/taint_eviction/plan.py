@@ -21,7 +21,9 @@ def tolerates(toleration: Object, taint: Object) -> bool:
 
 
 def stay_s(taints: Sequence[Object], tolerations: Sequence[Object]) -> float | None:
-    """Seconds the pod may stay: 0 when a taint is not tolerated, None for ever, else the shortest tolerationSeconds used."""
+    """Seconds the pod may stay: 0 when a taint is not tolerated, None for ever, else the shortest tolerationSeconds
+    used.
+    """
     used: list[Object] = []
     for taint in taints:
         # Only the first toleration that matches counts, even if a later one is shorter.
@@ -41,7 +43,9 @@ def unwelcome_since(pod: Object, taints: Sequence[Object], wall: float) -> float
 
 
 def with_timeout(tolerations: Sequence[Object], timeout_s: float) -> Sequence[Object]:
-    """What --pod-eviction-timeout meant before pods had tolerations: how long those that say nothing themselves stay on a lost node."""
+    """What --pod-eviction-timeout meant before pods had tolerations: how long those that say nothing themselves stay on
+    a lost node.
+    """
     if timeout_s == DEFAULT_TOLERATION_S:
         return tolerations
     return [{**one, "tolerationSeconds": timeout_s} if _is_default(one) else one for one in tolerations]

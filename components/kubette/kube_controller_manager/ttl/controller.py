@@ -27,5 +27,7 @@ class TTLController:
         self._step = plan.next_step(self._step, len(self._nodes.list()))
         wanted = str(plan.STEPS[self._step][2])
         if meta.annotations(node).get(plan.ANNOTATION) != wanted:
-            await self._client.patch(resources.NODES, "", name, {"metadata": {"annotations": {plan.ANNOTATION: wanted}}})
+            await self._client.patch(
+                resources.NODES, "", name, {"metadata": {"annotations": {plan.ANNOTATION: wanted}}}
+            )
         return DONE

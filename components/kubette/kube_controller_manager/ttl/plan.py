@@ -1,4 +1,7 @@
-"""Pure: the more nodes there are, the longer each may remember. Ranges overlap, so that one node that comes and goes changes nothing."""
+"""Pure: the more nodes there are, the longer each may remember.
+
+Ranges overlap, so that one node that comes and goes changes nothing.
+"""
 
 ANNOTATION = "node.alpha.kubernetes.io/ttl"
 # (fewest nodes, most nodes, seconds)

@@ -1,4 +1,6 @@
-"""Puts a finalizer on every VolumeAttributesClass, and takes it away from one that is being deleted when nobody names it any more."""
+"""Puts a finalizer on every VolumeAttributesClass, and takes it away from one that is being deleted when nobody names
+it any more.
+"""
 
 from kubette.apimachinery import meta
 from kubette.apimachinery.objects import Object
@@ -16,7 +18,10 @@ class VolumeAttributesClassProtection:
     def __init__(self, context: Context) -> None:
         self._client = context.client_of("volumeattributesclass-protection-controller")
         self._classes = context.informer(resources.VOLUMEATTRIBUTESCLASSES)
-        self._users = [context.informer(one, {INDEX: plan.classes_of}) for one in (resources.PERSISTENTVOLUMECLAIMS, resources.PERSISTENTVOLUMES)]
+        self._users = [
+            context.informer(one, {INDEX: plan.classes_of})
+            for one in (resources.PERSISTENTVOLUMECLAIMS, resources.PERSISTENTVOLUMES)
+        ]
         self._controller = context.controller("vacprotection", self.reconcile, (self._classes, *self._users))
         self._classes.add_handler(Handler(self._controller.enqueue, lambda _, new: self._controller.enqueue(new)))
         for users in self._users:

@@ -1,4 +1,7 @@
-"""Says whose turn it is when a claim grows. No volume plugin that could expand one is left in upstream's tree: a driver's resizer does it."""
+"""Says whose turn it is when a claim grows.
+
+No volume plugin that could expand one is left in upstream's tree: a driver's resizer does it.
+"""
 
 from kubette.apimachinery.objects import Object
 from kubette.client import events, resources

@@ -19,7 +19,9 @@ def tolerations(pod: Object) -> str:
     return repr(pod["spec"].get("tolerations"))
 
 
-def _remembered(table: Table, question: Hashable, answer: Callable[[NodeInfo], Rejection | None], reads_pods: bool = False) -> Refusals:
+def _remembered(
+    table: Table, question: Hashable, answer: Callable[[NodeInfo], Rejection | None], reads_pods: bool = False
+) -> Refusals:
     answers, codes = table.coded(question, answer, reads_pods=reads_pods)
     return ((answers == code, rejection) for rejection, code in codes.items() if rejection is not None)
 
@@ -27,7 +29,9 @@ def _remembered(table: Table, question: Hashable, answer: Callable[[NodeInfo], R
 def filter_by_state(plugin: Plugin, cycle: Cycle) -> Refusals:
     """For a plugin whose state is all that it reads of the pod."""
     if (state := plugin.pre_filter(cycle.pod, cycle.snapshot)) is not SKIP:
-        yield from _remembered(cycle.table, (plugin, state), lambda node: plugin.filter(state, cycle.pod, node), reads_pods=True)
+        yield from _remembered(
+            cycle.table, (plugin, state), lambda node: plugin.filter(state, cycle.pod, node), reads_pods=True
+        )
 
 
 def filter_taints(plugin: Plugin, cycle: Cycle) -> Refusals:
@@ -35,7 +39,11 @@ def filter_taints(plugin: Plugin, cycle: Cycle) -> Refusals:
 
 
 def score_taints(plugin: Plugin, cycle: Cycle, rows: Array) -> Array:
-    return MAX_SCORE - _scaled(cycle.table.numbers(("soft taints", tolerations(cycle.pod)), lambda node: plugin.score(None, cycle.pod, node))[rows])
+    return MAX_SCORE - _scaled(
+        cycle.table.numbers(("soft taints", tolerations(cycle.pod)), lambda node: plugin.score(None, cycle.pod, node))[
+            rows
+        ]
+    )
 
 
 def filter_affinity(plugin: NodeAffinity, cycle: Cycle) -> Refusals:
@@ -65,7 +73,10 @@ def _matching(term: Object, table: Table) -> Array:
     mask = table.everywhere(bool(expressions or fields))
     if expressions:
         mask &= (
-            table.numbers(("term", repr(expressions)), lambda node: node_selectors.term_matches({"matchExpressions": expressions}, node.labels, ""))
+            table.numbers(
+                ("term", repr(expressions)),
+                lambda node: node_selectors.term_matches({"matchExpressions": expressions}, node.labels, ""),
+            )
             > 0
         )
     # Each pod of a DaemonSet names another node: that is not worth a column.

@@ -1,4 +1,7 @@
-"""Pure: a profile that answers from the table. A plugin without an array form (volumes, a user's own) is asked about the nodes that are left."""
+"""Pure: a profile that answers from the table.
+
+A plugin without an array form (volumes, a user's own) is asked about the nodes that are left.
+"""
 
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
@@ -10,7 +13,16 @@ from kubette.apimachinery.objects import Object
 from kubette.kube_scheduler.arrays import placement, resources, topology
 from kubette.kube_scheduler.arrays.cycle import Cycle, Refusals
 from kubette.kube_scheduler.arrays.table import Array, Table
-from kubette.kube_scheduler.framework import SKIP, FitError, Plugin, Profile, Rejection, Snapshot, refused_everywhere, scores_of
+from kubette.kube_scheduler.framework import (
+    SKIP,
+    FitError,
+    Plugin,
+    Profile,
+    Rejection,
+    Snapshot,
+    refused_everywhere,
+    scores_of,
+)
 from kubette.kube_scheduler.node_info import NodeInfo
 
 _FILTERS: dict[str, Callable[[Any, Cycle], Refusals]] = {

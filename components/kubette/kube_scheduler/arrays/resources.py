@@ -6,7 +6,12 @@ from kubette.kube_scheduler.arrays.cycle import Cycle, Refusals
 from kubette.kube_scheduler.arrays.table import Array, Table
 from kubette.kube_scheduler.framework import MAX_SCORE, SKIP
 from kubette.kube_scheduler.node_info import Amounts
-from kubette.kube_scheduler.plugins.node_resources import LEAST, RATIO, NodeResourcesBalancedAllocation, NodeResourcesFit
+from kubette.kube_scheduler.plugins.node_resources import (
+    LEAST,
+    RATIO,
+    NodeResourcesBalancedAllocation,
+    NodeResourcesFit,
+)
 
 
 def filter_fit(plugin: NodeResourcesFit, cycle: Cycle) -> Refusals:

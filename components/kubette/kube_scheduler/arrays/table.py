@@ -1,7 +1,8 @@
 """Pure: the cluster as a table: a row for each node, and a column for each question that pods have asked of all nodes.
 
-A column is named by its question ("CPU requested", "refuses these tolerations", "pods with these labels"), so equal pods share it. Each row knows when it
-last changed, and a column that is asked for again computes only the rows that have changed since: after a binding, one.
+A column is named by its question ("CPU requested", "refuses these tolerations", "pods with these labels"), so equal
+pods share it. Each row knows when it last changed, and a column that is asked for again computes only the rows that
+have changed since: after a binding, one.
 """
 
 from collections import OrderedDict
@@ -86,10 +87,15 @@ class Table:
         return np.full(len(self.nodes), value)
 
     def numbers(self, question: Hashable, answer: Callable[[NodeInfo], int], *, reads_pods: bool = False) -> Array:
-        """`answer` of every node. It may depend on nothing but `question` and the node, and on the node's pods if it says so."""
+        """`answer` of every node.
+
+        It may depend on nothing but `question` and the node, and on the node's pods if it says so.
+        """
         return self._fill(self._column(question), answer, reads_pods)
 
-    def coded(self, question: Hashable, answer: Callable[[NodeInfo], Hashable], *, reads_pods: bool = False) -> tuple[Array, dict[Any, int]]:
+    def coded(
+        self, question: Hashable, answer: Callable[[NodeInfo], Hashable], *, reads_pods: bool = False
+    ) -> tuple[Array, dict[Any, int]]:
         """The same for answers that are no numbers: a code for each node, and the code of each answer."""
         column = self._column(question)
         if len(column.codes) > 2 * len(self.nodes):  # most are of nodes that are gone
@@ -120,10 +126,14 @@ class Table:
         return self.numbers(("allocatable", resource), lambda node: node.allocatable.get(resource, 0))
 
     def requested(self, resource: str) -> Array:
-        return self.numbers(("requested", resource), lambda node: min(node.requested.get(resource, 0), AMOUNT_MAX), reads_pods=True)
+        return self.numbers(
+            ("requested", resource), lambda node: min(node.requested.get(resource, 0), AMOUNT_MAX), reads_pods=True
+        )
 
     def ranked(self, resource: str) -> Array:
-        return self.numbers(("ranked", resource), lambda node: min(node.ranked.get(resource, 0), AMOUNT_MAX), reads_pods=True)
+        return self.numbers(
+            ("ranked", resource), lambda node: min(node.ranked.get(resource, 0), AMOUNT_MAX), reads_pods=True
+        )
 
     def has_label(self, key: str) -> Array:
         return self.numbers(("has label", key), lambda node: key in node.labels) > 0
@@ -145,12 +155,18 @@ class Table:
         return np.bincount(domains, counts).astype(np.int64).take(domains)
 
     def pod_counts(self, question: Hashable, selector: selectors.Selector, count: Callable[[NodeInfo], int]) -> Array:
-        """`count` of every node, which counts only pods that `selector` matches: nodes without its rarest label are not asked."""
+        """`count` of every node, which counts only pods that `selector` matches: nodes without its rarest label are not
+        asked.
+        """
         needed = [
-            (one.key, one.values[0]) for one in selector.requirements if one.operator in (selectors.EQUALS, selectors.IN) and len(one.values) == 1
+            (one.key, one.values[0])
+            for one in selector.requirements
+            if one.operator in (selectors.EQUALS, selectors.IN) and len(one.values) == 1
         ]
         holders = min([self._labelled.get(label, {}) for label in needed], key=len) if needed else None
-        return self.numbers(question, lambda node: count(node) if holders is None or node in holders else 0, reads_pods=True)
+        return self.numbers(
+            question, lambda node: count(node) if holders is None or node in holders else 0, reads_pods=True
+        )
 
 
 def _index(index: dict[Any, dict[NodeInfo, int]], key: Hashable, node: NodeInfo, sign: int) -> None:

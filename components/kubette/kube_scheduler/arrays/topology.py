@@ -11,7 +11,14 @@ from kubette.kube_scheduler.arrays.cycle import Cycle, Refusals
 from kubette.kube_scheduler.arrays.table import Array, Table
 from kubette.kube_scheduler.framework import MAX_SCORE
 from kubette.kube_scheduler.plugins import pod_topology_spread as spread
-from kubette.kube_scheduler.plugins.inter_pod_affinity import NOT_FAR, NOT_NEAR, NOT_WELCOME, InterPodAffinity, Term, Wishes
+from kubette.kube_scheduler.plugins.inter_pod_affinity import (
+    NOT_FAR,
+    NOT_NEAR,
+    NOT_WELCOME,
+    InterPodAffinity,
+    Term,
+    Wishes,
+)
 
 
 def filter_spread(plugin: spread.PodTopologySpread, cycle: Cycle) -> Refusals:
@@ -63,14 +70,18 @@ def _honored(constraint: spread.Constraint, cycle: Cycle) -> Array:
     pod, _, table = cycle
     mask = placement.selected(pod, table) if constraint.honors_affinity else table.everywhere(True)
     if constraint.honors_taints:
-        mask &= table.numbers(("tolerated", placement.tolerations(pod)), lambda node: spread.tolerates_node(pod, node)) > 0
+        mask &= (
+            table.numbers(("tolerated", placement.tolerations(pod)), lambda node: spread.tolerates_node(pod, node)) > 0
+        )
     return mask
 
 
 def _siblings(constraint: spread.Constraint, cycle: Cycle) -> Array:
     selector = constraint.selector
     namespace = meta.namespace(cycle.pod)
-    return cycle.table.pod_counts(("siblings", selector, namespace), selector, lambda node: spread.matching_pods(selector, namespace, node))
+    return cycle.table.pod_counts(
+        ("siblings", selector, namespace), selector, lambda node: spread.matching_pods(selector, namespace, node)
+    )
 
 
 def filter_affinity(plugin: InterPodAffinity, cycle: Cycle) -> Refusals:
@@ -96,7 +107,9 @@ def score_affinity(plugin: InterPodAffinity, cycle: Cycle, rows: Array) -> Array
     pulls = [weight * _around(term, _matched((term,), cycle), table) for term, weight in own.preferred]
     for theirs in table.wishing:
         pulls += [
-            weight * _around(term, _wishing(theirs, table), table) for term, weight in plugin.attractions(theirs) if term.matches(pod, snapshot)
+            weight * _around(term, _wishing(theirs, table), table)
+            for term, weight in plugin.attractions(theirs)
+            if term.matches(pod, snapshot)
         ]
     if not any(pull.any() for pull in pulls):
         return None
@@ -121,7 +134,9 @@ def _matched(terms: tuple[Term, ...], cycle: Cycle) -> Array:
         if (selector := term.namespace_selector) is not None
     )
     return table.pod_counts(
-        (terms, scopes), terms[0].selector, lambda node: sum(all(term.matches(other, snapshot) for term in terms) for other in node.pods.values())
+        (terms, scopes),
+        terms[0].selector,
+        lambda node: sum(all(term.matches(other, snapshot) for term in terms) for other in node.pods.values()),
     )
 
 

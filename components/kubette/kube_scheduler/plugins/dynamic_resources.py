@@ -1,4 +1,6 @@
-"""Pure: DynamicResources, as far as there is anything to decide: no device is allocated here, so a pod that claims one waits for it."""
+"""Pure: DynamicResources, as far as there is anything to decide: no device is allocated here, so a pod that claims one
+waits for it.
+"""
 
 from typing import Any
 
@@ -14,6 +16,9 @@ class DynamicResources(Plugin):
     def pre_filter(self, pod: Object, snapshot: Snapshot) -> Any:
         for claim in pod["spec"].get("resourceClaims") or ():
             if claim.get("resourceClaimName"):
-                return unresolvable(f'resourceclaim "{claim["resourceClaimName"]}" cannot be allocated: this scheduler allocates no devices')
+                return unresolvable(
+                    f'resourceclaim "{claim["resourceClaimName"]}" cannot be allocated: this scheduler '
+                    "allocates no devices"
+                )
             return unresolvable(f'pod "{meta.key(pod)}": ResourceClaim not created yet')
         return SKIP

@@ -19,7 +19,10 @@ def images_of(pod: Object) -> list[str]:
 class ImageLocality(Plugin):
     def pre_score(self, pod: Object, snapshot: Snapshot, nodes: Sequence[NodeInfo]) -> list[tuple[str, float]]:
         """Each image with the share of nodes that have it: a rare one must not draw all pods to one node."""
-        return [(image, sum(image in node.images for node in snapshot.nodes) / len(snapshot.nodes)) for image in images_of(pod)]
+        return [
+            (image, sum(image in node.images for node in snapshot.nodes) / len(snapshot.nodes))
+            for image in images_of(pod)
+        ]
 
     def score(self, state: list[tuple[str, float]], pod: Object, node: NodeInfo) -> int:
         total = sum(int(node.images.get(image, 0) * share) for image, share in state)

@@ -33,23 +33,36 @@ class Term:
     @classmethod
     def of(cls, owner: Object, term: Object) -> "Term":
         names = frozenset(term.get("namespaces") or ())
-        namespace_selector = selectors.from_label_selector(term["namespaceSelector"]) if term.get("namespaceSelector") is not None else None
+        namespace_selector = (
+            selectors.from_label_selector(term["namespaceSelector"])
+            if term.get("namespaceSelector") is not None
+            else None
+        )
         if not names and namespace_selector is None:
             names = frozenset((owner["metadata"].get("namespace", ""),))
         selector = dict(term.get("labelSelector") or {})
         labels = owner["metadata"].get("labels") or {}
         expressions = list(selector.get("matchExpressions") or ())
-        expressions += [{"key": k, "operator": "In", "values": [labels[k]]} for k in term.get("matchLabelKeys") or () if k in labels]
-        expressions += [{"key": k, "operator": "NotIn", "values": [labels[k]]} for k in term.get("mismatchLabelKeys") or () if k in labels]
+        expressions += [
+            {"key": k, "operator": "In", "values": [labels[k]]} for k in term.get("matchLabelKeys") or () if k in labels
+        ]
+        expressions += [
+            {"key": k, "operator": "NotIn", "values": [labels[k]]}
+            for k in term.get("mismatchLabelKeys") or ()
+            if k in labels
+        ]
         if expressions:
             selector["matchExpressions"] = expressions
-        matcher = selectors.from_label_selector(selector) if term.get("labelSelector") is not None else selectors.NOTHING
+        matcher = (
+            selectors.from_label_selector(selector) if term.get("labelSelector") is not None else selectors.NOTHING
+        )
         return cls(term["topologyKey"], matcher, names, namespace_selector)
 
     def matches(self, pod: Object, snapshot: Snapshot) -> bool:
         namespace = meta.namespace(pod)
         in_scope = namespace in self.namespaces or (
-            self.namespace_selector is not None and self.namespace_selector.matches(snapshot.namespace_labels.get(namespace, {}))
+            self.namespace_selector is not None
+            and self.namespace_selector.matches(snapshot.namespace_labels.get(namespace, {}))
         )
         return in_scope and self.selector.matches(meta.labels(pod))
 
@@ -100,7 +113,9 @@ class InterPodAffinity(Plugin):
                     state.near.update(_domains(own.near, node))
                 state.far.update(_domains((term for term in own.far if term.matches(other, snapshot)), node))
             for other in node.pods_with_affinity.values():
-                state.refused.update(_domains((term for term in Wishes.of(other).far if term.matches(pod, snapshot)), node))
+                state.refused.update(
+                    _domains((term for term in Wishes.of(other).far if term.matches(pod, snapshot)), node)
+                )
         # The first pod of a group that wants to be near itself may go anywhere.
         state.first_of_group = not state.near and all(term.matches(pod, snapshot) for term in own.near)
         return state
@@ -129,7 +144,11 @@ class InterPodAffinity(Plugin):
         weights: dict[Domain, int] = {}
         for node in snapshot.nodes:
             asked = [(term, weight, other) for term, weight in own.preferred for other in node.pods.values()]
-            asked += [(term, weight, pod) for other in node.pods_with_affinity.values() for term, weight in self.attractions(Wishes.of(other))]
+            asked += [
+                (term, weight, pod)
+                for other in node.pods_with_affinity.values()
+                for term, weight in self.attractions(Wishes.of(other))
+            ]
             for term, weight, subject in asked:
                 if term.matches(subject, snapshot):
                     for domain in _domains([term], node):

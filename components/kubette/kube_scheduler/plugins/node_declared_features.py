@@ -1,4 +1,6 @@
-"""Pure: NodeDeclaredFeatures: a pod that needs a newer kubelet feature goes to a node that declares it (upstream: plugins/nodedeclaredfeatures)."""
+"""Pure: NodeDeclaredFeatures: a pod that needs a newer kubelet feature goes to a node that declares it (upstream:
+plugins/nodedeclaredfeatures).
+"""
 
 from typing import Any
 

@@ -50,12 +50,16 @@ class NodePorts(Plugin):
 class NodeAffinity(Plugin):
     def enforce(self, node: NodeInfo) -> Rejection | None:
         """What the profile asks of the nodes of all its pods."""
-        if node_selectors.required_matches({"spec": {"affinity": {"nodeAffinity": self.args.get("addedAffinity")}}}, node.labels, node.name):
+        if node_selectors.required_matches(
+            {"spec": {"affinity": {"nodeAffinity": self.args.get("addedAffinity")}}}, node.labels, node.name
+        ):
             return None
         return unresolvable("node(s) didn't match scheduler-enforced node affinity")
 
     def filter(self, state: None, pod: Object, node: NodeInfo) -> Rejection | None:
-        return self.enforce(node) or (None if node_selectors.required_matches(pod, node.labels, node.name) else NOT_SELECTED)
+        return self.enforce(node) or (
+            None if node_selectors.required_matches(pod, node.labels, node.name) else NOT_SELECTED
+        )
 
     def preferences(self, pod: Object) -> list[Object]:
         affinities = get_in(pod["spec"], "affinity", "nodeAffinity"), self.args.get("addedAffinity")
@@ -65,7 +69,9 @@ class NodeAffinity(Plugin):
         return self.preferences(pod) or SKIP
 
     def score(self, state: list[Object], pod: Object, node: NodeInfo) -> int:
-        return sum(term["weight"] for term in state if node_selectors.term_matches(term["preference"], node.labels, node.name))
+        return sum(
+            term["weight"] for term in state if node_selectors.term_matches(term["preference"], node.labels, node.name)
+        )
 
     def normalize(self, state: Any, scores: dict[str, int]) -> dict[str, int]:
         return scaled(scores)

@@ -22,7 +22,9 @@ def _weights(configured: list[Object] | None, wanted: Amounts) -> dict[str, int]
 
 
 def _on_shape(shape: list[Object], percent: int) -> int:
-    points: list[tuple[int, int]] = [(one.get("utilization", 0), one.get("score", 0) * MAX_SCORE // SHAPE_SCORE_MAX) for one in shape]
+    points: list[tuple[int, int]] = [
+        (one.get("utilization", 0), one.get("score", 0) * MAX_SCORE // SHAPE_SCORE_MAX) for one in shape
+    ]
     for (left, low), (right, high) in itertools.pairwise(points):
         if left < percent <= right:
             return low + int((high - low) * (percent - left) / (right - left))
@@ -35,27 +37,42 @@ class NodeResourcesFit(Plugin):
         self._scoring = self.args.get("scoringStrategy") or {}
         self.strategy = self._scoring.get("type") or LEAST
         shape = get_in(self._scoring, "requestedToCapacityRatio", "shape") or []
-        self.score_by_percent = [_on_shape(shape, percent) if self.strategy == RATIO else percent for percent in range(101)]
+        self.score_by_percent = [
+            _on_shape(shape, percent) if self.strategy == RATIO else percent for percent in range(101)
+        ]
 
     def pre_filter(self, pod: Object, snapshot: Snapshot) -> Amounts:
         return {name: wanted for name, wanted in requests(pod).items() if wanted and not self._is_ignored(name)}
 
     def _is_ignored(self, name: str) -> bool:
         group, is_extended, _ = name.partition("/")
-        return bool(is_extended) and (name in self.args.get("ignoredResources", ()) or group in self.args.get("ignoredResourceGroups", ()))
+        return bool(is_extended) and (
+            name in self.args.get("ignoredResources", ()) or group in self.args.get("ignoredResourceGroups", ())
+        )
 
     def filter(self, state: Amounts, pod: Object, node: NodeInfo) -> Rejection | None:
         short = ["Too many pods"] if len(node.pods) >= node.allocatable.get("pods", 0) else []
-        short += [f"Insufficient {name}" for name, wanted in state.items() if wanted > node.allocatable.get(name, 0) - node.requested.get(name, 0)]
+        short += [
+            f"Insufficient {name}"
+            for name, wanted in state.items()
+            if wanted > node.allocatable.get(name, 0) - node.requested.get(name, 0)
+        ]
         if not short:
             return None
         # Evicting others cannot help when the node is too small altogether.
-        return unresolvable(*short) if any(wanted > node.allocatable.get(name, 0) for name, wanted in state.items()) else unschedulable(*short)
+        return (
+            unresolvable(*short)
+            if any(wanted > node.allocatable.get(name, 0) for name, wanted in state.items())
+            else unschedulable(*short)
+        )
 
     def pre_score(self, pod: Object, snapshot: Snapshot, nodes: Sequence[NodeInfo]) -> list[tuple[str, int, int]]:
         """Resource, what the pod wants of it, weight."""
         wanted = ranked_requests(pod)
-        return [(name, wanted.get(name, 0), weight) for name, weight in _weights(self._scoring.get("resources"), wanted).items()]
+        return [
+            (name, wanted.get(name, 0), weight)
+            for name, weight in _weights(self._scoring.get("resources"), wanted).items()
+        ]
 
     def score(self, state: list[tuple[str, int, int]], pod: Object, node: NodeInfo) -> int:
         """The weighted mean over the resources that the node has."""
@@ -74,7 +91,10 @@ class NodeResourcesFit(Plugin):
 
 class NodeResourcesBalancedAllocation(Plugin):
     def __init__(self, args: Object | None = None, scores_the_change: bool = False) -> None:
-        """Since 1.36 the score says how much the pod improves a node's balance. Before, it said how balanced the node is with the pod."""
+        """Since 1.36 the score says how much the pod improves a node's balance.
+
+        Before, it said how balanced the node is with the pod.
+        """
         super().__init__(args)
         self.scores_the_change = scores_the_change
 
@@ -94,7 +114,11 @@ class NodeResourcesBalancedAllocation(Plugin):
 
 def _balance(added: Amounts, node: NodeInfo) -> int:
     """One less the standard deviation of the shares that would be used."""
-    shares = [min(1.0, (node.requested.get(name, 0) + wanted) / have) for name, wanted in added.items() if (have := node.allocatable.get(name))]
+    shares = [
+        min(1.0, (node.requested.get(name, 0) + wanted) / have)
+        for name, wanted in added.items()
+        if (have := node.allocatable.get(name))
+    ]
     deviation = 0.0
     if len(shares) == 2:
         deviation = abs(shares[0] - shares[1]) / 2

@@ -39,7 +39,8 @@ def matching_pods(selector: Selector, namespace: str, node: NodeInfo) -> int:
     if selector.empty:
         return 0
     return sum(
-        meta.namespace(one) == namespace and not meta.is_being_deleted(one) and selector.matches(meta.labels(one)) for one in node.pods.values()
+        meta.namespace(one) == namespace and not meta.is_being_deleted(one) and selector.matches(meta.labels(one))
+        for one in node.pods.values()
     )
 
 
@@ -64,12 +65,16 @@ class PodTopologySpread(Plugin):
     def __init__(self, args: Object | None = None, has_match_label_keys: bool = True) -> None:
         super().__init__(args)
         self._has_match_label_keys = has_match_label_keys
-        self._defaults = self.args.get("defaultConstraints", []) if self.args.get("defaultingType") == "List" else _SYSTEM_DEFAULTS
+        self._defaults = (
+            self.args.get("defaultConstraints", []) if self.args.get("defaultingType") == "List" else _SYSTEM_DEFAULTS
+        )
 
     def constraints(self, pod: Object, snapshot: Snapshot, action: str) -> list[Constraint]:
         """The pod's own, or else the profile's, for the pods of its services and its controller."""
         own = pod["spec"].get("topologySpreadConstraints")
-        given: list[Object] = [each for each in own or self._defaults if (each.get("whenUnsatisfiable") or HARD) == action]
+        given: list[Object] = [
+            each for each in own or self._defaults if (each.get("whenUnsatisfiable") or HARD) == action
+        ]
         siblings = snapshot.default_selector(pod) if given and not own else None
         if siblings is not None and siblings.empty:
             return []
@@ -92,7 +97,10 @@ class PodTopologySpread(Plugin):
         return Selector(selector.requirements + alike, selector.matches_nothing)
 
     def needed_keys(self, pod: Object, constraints: list[Constraint]) -> set[str]:
-        """A node without one of these labels takes no part. The system's defaults need none: a cluster without zones is spread over too."""
+        """A node without one of these labels takes no part.
+
+        The system's defaults need none: a cluster without zones is spread over too.
+        """
         is_system = self._defaults is _SYSTEM_DEFAULTS and not pod["spec"].get("topologySpreadConstraints")
         return set() if is_system else {each.topology_key for each in constraints}
 
@@ -104,7 +112,9 @@ class PodTopologySpread(Plugin):
             state.append((constraint, pods, 0 if len(pods) < constraint.min_domains else min(pods.values())))
         return state or SKIP
 
-    def filter(self, state: list[tuple[Constraint, dict[str, int], int]], pod: Object, node: NodeInfo) -> Rejection | None:
+    def filter(
+        self, state: list[tuple[Constraint, dict[str, int], int]], pod: Object, node: NodeInfo
+    ) -> Rejection | None:
         for constraint, pods, fewest in state:
             domain = node.labels.get(constraint.topology_key)
             if domain is None:
@@ -114,7 +124,10 @@ class PodTopologySpread(Plugin):
         return None
 
     def pre_score(self, pod: Object, snapshot: Snapshot, nodes: Sequence[NodeInfo]) -> Any:
-        """By node: matching pods in its domains, which weigh more where there are many domains. The fewer the better."""
+        """By node: matching pods in its domains, which weigh more where there are many domains.
+
+        The fewer the better.
+        """
         constraints = self.constraints(pod, snapshot, SOFT)
         needed = self.needed_keys(pod, constraints)
         crowding = {node: 0.0 for node in nodes if needed <= node.labels.keys()}
@@ -140,5 +153,6 @@ class PodTopologySpread(Plugin):
         lowest = min(scored.values(), default=0)
         highest = max(scored.values(), default=0)
         return dict.fromkeys(scores, 0) | {
-            name: MAX_SCORE * (highest + lowest - score) // highest if highest else MAX_SCORE for name, score in scored.items()
+            name: MAX_SCORE * (highest + lowest - score) // highest if highest else MAX_SCORE
+            for name, score in scored.items()
         }

@@ -1,7 +1,8 @@
 """Pure: VolumeBinding: a pod goes where its volumes are, or can be (upstream: plugins/volumebinding).
 
-Claims that are bound decide by their volume's node affinity. A claim whose class waits for its first consumer is matched here with a
-volume that the node can reach; `choice` says which, and `volume_binder.py` writes it down before the pod is bound.
+Claims that are bound decide by their volume's node affinity. A claim whose class waits for its first consumer is
+matched here with a volume that the node can reach; `choice` says which, and `volume_binder.py` writes it down before
+the pod is bound.
 """
 
 from dataclasses import dataclass, field
@@ -49,7 +50,9 @@ class VolumeBinding(Plugin):
         for name in volumes.claims_of(pod):
             claim = storage.claims.get(f"{meta.namespace(pod)}/{name}")
             if claim is None and name in made_for_pod:
-                return unresolvable(f'waiting for ephemeral volume controller to create the persistentvolumeclaim "{name}"')
+                return unresolvable(
+                    f'waiting for ephemeral volume controller to create the persistentvolumeclaim "{name}"'
+                )
             if claim is None:
                 return unresolvable(f'persistentvolumeclaim "{name}" not found')
             if name in made_for_pod and (foreign := volumes.not_made_for(pod, claim)):
@@ -58,11 +61,14 @@ class VolumeBinding(Plugin):
                 return unresolvable(f'persistentvolumeclaim "{name}" is being deleted')
             if get_in(claim, "status", "phase") == "Lost":
                 return unresolvable(
-                    f'persistentvolumeclaim "{name}" bound to non-existent persistentvolume "{claim["spec"].get("volumeName") or ""}"'
+                    f'persistentvolumeclaim "{name}" bound to non-existent persistentvolume '
+                    f'"{claim["spec"].get("volumeName") or ""}"'
                 )
             if claim["spec"].get("volumeName") and volumes.BIND_COMPLETED in meta.annotations(claim):
                 bound.append(claim)
-            elif claim["spec"].get("volumeName") or not volumes.waits_for_consumer(storage.classes.get(volumes.class_of(claim))):
+            elif claim["spec"].get("volumeName") or not volumes.waits_for_consumer(
+                storage.classes.get(volumes.class_of(claim))
+            ):
                 immediate = True
             else:
                 waiting.append(claim)
@@ -91,11 +97,16 @@ def reaches(node: NodeInfo, volume: Object) -> bool:
     required: Any = get_in(volume["spec"], "nodeAffinity", "required")
     if not required:
         return True
-    return any(node_selectors.term_matches(term, node.labels, node.name) for term in required.get("nodeSelectorTerms") or ())
+    return any(
+        node_selectors.term_matches(term, node.labels, node.name) for term in required.get("nodeSelectorTerms") or ()
+    )
 
 
 def choice(state: Wanted, node: NodeInfo) -> Choice | None:
-    """None when a claim finds nothing on this node. The smallest wish goes first, so that it does not take what only a larger one needs."""
+    """None when a claim finds nothing on this node.
+
+    The smallest wish goes first, so that it does not take what only a larger one needs.
+    """
     reserve: list[tuple[Object, Object]] = []
     provision = []
     for claim in sorted(state.waiting, key=volumes.requested):
@@ -106,7 +117,9 @@ def choice(state: Wanted, node: NodeInfo) -> Choice | None:
         taken = [meta.name(volume) for _, volume in reserve]
         volume = None
         if not chosen_before:
-            volume = volumes.best_match(claim, state.storage.volumes.values(), lambda one: reaches(node, one), taken=taken)
+            volume = volumes.best_match(
+                claim, state.storage.volumes.values(), lambda one: reaches(node, one), taken=taken
+            )
         if volume is not None:
             reserve.append((claim, volume))
         elif can_provision(state.storage.classes.get(volumes.class_of(claim)), node):

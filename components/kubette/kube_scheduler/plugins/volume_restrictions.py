@@ -1,4 +1,5 @@
-"""Pure: VolumeRestrictions: a claim that is `ReadWriteOncePod` is for one pod of the whole cluster (upstream: plugins/volumerestrictions).
+"""Pure: VolumeRestrictions: a claim that is `ReadWriteOncePod` is for one pod of the whole cluster (upstream:
+plugins/volumerestrictions).
 
 Its other half, about disks of clouds that one node may attach, has no meaning here: no machine can attach one.
 """
@@ -11,7 +12,9 @@ from kubette.apimachinery.objects import Object
 from kubette.kube_scheduler.framework import SKIP, Plugin, Rejection, Snapshot, unschedulable
 from kubette.kube_scheduler.node_info import NodeInfo
 
-IN_USE = "node(s) unavailable due to PersistentVolumeClaim with ReadWriteOncePod access mode already in-use by another pod"
+IN_USE = (
+    "node(s) unavailable due to PersistentVolumeClaim with ReadWriteOncePod access mode already in-use by another pod"
+)
 
 
 class VolumeRestrictions(Plugin):

@@ -20,9 +20,13 @@ class VolumeZone(Plugin):
     def pre_filter(self, pod: Object, snapshot: Snapshot) -> Any:
         claims = (snapshot.storage.claims.get(f"{meta.namespace(pod)}/{name}") for name in volumes.claims_of(pod))
         bound = (snapshot.storage.volumes.get(claim["spec"].get("volumeName"), {}) for claim in claims if claim)
-        return [(key, value.split("__")) for volume in bound for key, value in meta.labels(volume).items() if key in _LABELS] or SKIP
+        return [
+            (key, value.split("__")) for volume in bound for key, value in meta.labels(volume).items() if key in _LABELS
+        ] or SKIP
 
     def filter(self, state: list[tuple[str, list[str]]], pod: Object, node: NodeInfo) -> Rejection | None:
-        if _LABELS.keys().isdisjoint(node.labels) or all(node.labels.get(key, node.labels.get(_LABELS[key])) in places for key, places in state):
+        if _LABELS.keys().isdisjoint(node.labels) or all(
+            node.labels.get(key, node.labels.get(_LABELS[key])) in places for key, places in state
+        ):
             return None
         return unresolvable("node(s) had no available volume zone")

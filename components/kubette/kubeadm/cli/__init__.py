@@ -1,4 +1,6 @@
-"""kubeadm's command line: the table of its commands; each is a function of one of the modules here, imported when it is asked for."""
+"""kubeadm's command line: the table of its commands; each is a function of one of the modules here, imported when it is
+asked for.
+"""
 
 import contextlib
 import functools
@@ -40,35 +42,70 @@ _COMMANDS = {
     "config migrate": (
         "config",
         "migrate",
-        "Read an older version of the kubeadm configuration API types from a file, and output the similar config object for the newer version",
+        (
+            "Read an older version of the kubeadm configuration API types from a file, and output the similar config "
+            "object for the newer version"
+        ),
     ),
-    "config print init-defaults": ("config", "print_init_defaults", "Print default init configuration, that can be used for 'kubeadm init'"),
-    "config print join-defaults": ("config", "print_join_defaults", "Print default join configuration, that can be used for 'kubeadm join'"),
-    "config print reset-defaults": ("config", "print_reset_defaults", "Print default reset configuration, that can be used for 'kubeadm reset'"),
+    "config print init-defaults": (
+        "config",
+        "print_init_defaults",
+        "Print default init configuration, that can be used for 'kubeadm init'",
+    ),
+    "config print join-defaults": (
+        "config",
+        "print_join_defaults",
+        "Print default join configuration, that can be used for 'kubeadm join'",
+    ),
+    "config print reset-defaults": (
+        "config",
+        "print_reset_defaults",
+        "Print default reset configuration, that can be used for 'kubeadm reset'",
+    ),
     "config print upgrade-defaults": (
         "config",
         "print_upgrade_defaults",
         "Print default upgrade configuration, that can be used for 'kubeadm upgrade'",
     ),
-    "config validate": ("config", "validate", "Read a file containing the kubeadm configuration API and report any validation problems"),
+    "config validate": (
+        "config",
+        "validate",
+        "Read a file containing the kubeadm configuration API and report any validation problems",
+    ),
     "init": ("init_join", "init", "Run this command in order to set up the Kubernetes control plane"),
     "init phase": ("init_join", "init_phase", 'Use this command to invoke single phase of the "init" workflow'),
     "join": ("init_join", "join", "Run this on any machine you wish to join an existing cluster"),
     "join phase": ("init_join", "join_phase", 'Use this command to invoke single phase of the "join" workflow'),
     "kubeconfig user": ("certs", "kubeconfig_user", "Output a kubeconfig file for an additional user"),
-    "reset": ("reset", "reset", "Performs a best effort revert of changes made to this host by 'kubeadm init' or 'kubeadm join'"),
+    "reset": (
+        "reset",
+        "reset",
+        "Performs a best effort revert of changes made to this host by 'kubeadm init' or 'kubeadm join'",
+    ),
     "reset phase": ("reset", "reset_phase", 'Use this command to invoke single phase of the "reset" workflow'),
     "token create": ("token", "create", "Create bootstrap tokens on the server"),
     "token delete": ("token", "delete", "Delete bootstrap tokens on the server"),
     "token generate": ("token", "generate", "Generate and print a bootstrap token, but do not create it on the server"),
     "token list": ("token", "list_all", "List bootstrap tokens on the server"),
     "upgrade apply": ("upgrade", "apply", "Upgrade your Kubernetes cluster to the specified version"),
-    "upgrade apply phase": ("upgrade", "apply_phase", 'Use this command to invoke single phase of the "apply" workflow'),
+    "upgrade apply phase": (
+        "upgrade",
+        "apply_phase",
+        'Use this command to invoke single phase of the "apply" workflow',
+    ),
     "upgrade diff": ("upgrade", "diff", "Show what differences would be applied to existing static pod manifests."),
     "upgrade node": ("upgrade", "node", "Upgrade commands for a node in the cluster"),
     "upgrade node phase": ("upgrade", "node_phase", 'Use this command to invoke single phase of the "node" workflow'),
-    "upgrade node config": ("upgrade", "node_config", "Download the kubelet configuration from the cluster ConfigMap kubelet-config"),
-    "upgrade plan": ("upgrade", "plan", "Check which versions are available to upgrade to and validate whether your current cluster is upgradeable."),
+    "upgrade node config": (
+        "upgrade",
+        "node_config",
+        "Download the kubelet configuration from the cluster ConfigMap kubelet-config",
+    ),
+    "upgrade plan": (
+        "upgrade",
+        "plan",
+        "Check which versions are available to upgrade to and validate whether your current cluster is upgradeable.",
+    ),
     "version": ("version", "show", "Print the version of kubeadm"),
 }
 _TRACE_HINT = "To see the stack trace of this error execute with --v=5 or higher"
@@ -128,7 +165,10 @@ def _find(words: list[str]) -> str | None:
 
 
 def _group(words: list[str]) -> int:
-    """A group of commands shows what it has; alone it fails, as upstream's does. Raises FlagError for a word that is none of them."""
+    """A group of commands shows what it has; alone it fails, as upstream's does.
+
+    Raises FlagError for a word that is none of them.
+    """
     from kubette.kubeadm.cli import command_tree
 
     node, rest = command_tree.find(_tree(), words)
@@ -139,7 +179,9 @@ def _group(words: list[str]) -> int:
     if rest and rest[0] not in ("-h", "--help"):
         if rest[0].startswith("-"):
             raise FlagError(f"unknown flag: {rest[0]}")
-        raise FlagError(f"invalid subcommand {json.dumps(' '.join(rest))}\nSee '{' '.join(node.path)} -h' for help and examples")
+        raise FlagError(
+            f"invalid subcommand {json.dumps(' '.join(rest))}\nSee '{' '.join(node.path)} -h' for help and examples"
+        )
     print(node.show(*_flags(node)))
     return 0 if rest else 1
 
@@ -166,7 +208,10 @@ def _tree() -> "command_tree.Node":
 
     tree = command_tree.tree(_GROUPS, _COMMANDS)
     renew = tree.children["certs"].children["renew"]
-    for name, text in (("all", "Renew all available certificates"), *((one.name, f"Renew the {one.long_name}") for one in expiration.MANAGED)):
+    for name, text in (
+        ("all", "Renew all available certificates"),
+        *((one.name, f"Renew the {one.long_name}") for one in expiration.MANAGED),
+    ):
         renew.children[name] = command_tree.Node((*renew.path, name), text, runs=True)
     renew.runs = False
     return tree

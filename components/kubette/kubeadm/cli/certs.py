@@ -12,8 +12,8 @@ from kubette.kubeadm.config import Cluster, ConfigError
 from kubette.stdx.mappings import get_in
 
 _RESTART = (
-    "\nDone renewing certificates. You must restart the kube-apiserver, kube-controller-manager, kube-scheduler and etcd, "
-    "so that they can use the new certificates."
+    "\nDone renewing certificates. You must restart the kube-apiserver, kube-controller-manager, kube-scheduler and "
+    "etcd, so that they can use the new certificates."
 )
 
 
@@ -25,10 +25,14 @@ def _flags(flag_set: FlagSet) -> None:
 
 def _cluster(options: Options, prefix: str, quiet: bool = False) -> Cluster:
     if options.config:
-        return documents.load(command_line.read_text(options.config), path=options.config).cluster(command_line.own_release())
+        return documents.load(command_line.read_text(options.config), path=options.config).cluster(
+            command_line.own_release()
+        )
     from kubette.kubeadm import cluster_config
 
-    return command_line.run(cluster_config.fetch_or_default(Path(options.kubeconfig), prefix, (lambda _: None) if quiet else say))
+    return command_line.run(
+        cluster_config.fetch_or_default(Path(options.kubeconfig), prefix, (lambda _: None) if quiet else say)
+    )
 
 
 def _directory(options: Options, cluster: Cluster) -> Path:
@@ -44,7 +48,9 @@ def check_expiration(flag_set: FlagSet, words: list[str]) -> int:
     cluster = _cluster(options, "check-expiration", quiet=not text)
     from kubette.kubeadm import expiration, renewal
 
-    leaves, authorities = renewal.findings(renewal.Place(_directory(options, cluster), Path(config.KUBERNETES_DIR)), not cluster.etcd_external)
+    leaves, authorities = renewal.findings(
+        renewal.Place(_directory(options, cluster), Path(config.KUBERNETES_DIR)), not cluster.etcd_external
+    )
     if text:
         say(expiration.report(leaves, authorities, command_line.now()))
     else:
@@ -74,15 +80,30 @@ def renew(flag_set: FlagSet, words: list[str]) -> int:
 
 def kubeconfig_user(flag_set: FlagSet, words: list[str]) -> int:
     command_line.admin_flags(flag_set)
-    flag_set.string("client-name", "", "The name of user. It will be used as the CN if client certificates are created.")
+    flag_set.string(
+        "client-name", "", "The name of user. It will be used as the CN if client certificates are created."
+    )
     flag_set.string("config", "", "Path to a kubeadm configuration file.")
-    flag_set.strings("org", (), "The organizations of the client certificate. It will be used as the O if client certificates are created.")
-    flag_set.string("token", "", "The token that should be used as the authentication mechanism for this kubeconfig, instead of client certificates.")
+    flag_set.strings(
+        "org",
+        (),
+        "The organizations of the client certificate. It will be used as the O if client certificates are created.",
+    )
+    flag_set.string(
+        "token",
+        "",
+        (
+            "The token that should be used as the authentication mechanism for this kubeconfig, instead of "
+            "client certificates."
+        ),
+    )
     flag_set.duration("validity-period", 8760 * 3600.0, "The validity period of the client certificate.")
     options = command_line.parse(flag_set, words)
     command_line.required(options, "client-name")
     if options.validity_period <= 0:
-        raise ConfigError(f"the validity period of a client certificate must be positive, not {options.validity_period:g}s")
+        raise ConfigError(
+            f"the validity period of a client certificate must be positive, not {options.validity_period:g}s"
+        )
     cluster = _cluster(options, "kubeconfig", quiet=True)
     from kubette.kubeadm import kubeconfigs, local_address, pki
     from kubette.stdx import go_yaml
@@ -98,7 +119,9 @@ def kubeconfig_user(flag_set: FlagSet, words: list[str]) -> int:
         authority = pki.load_authority(directory, "ca")
         (key,) = pki.new_keys(1, cluster.key_algorithm)
         leaf = pki.Leaf("", "ca", name, tuple(options.org), client=True)
-        certificate = pki.sign(leaf, key, authority, command_line.now(), datetime.timedelta(seconds=options.validity_period))
+        certificate = pki.sign(
+            leaf, key, authority, command_line.now(), datetime.timedelta(seconds=options.validity_period)
+        )
         document = kubeconfigs.with_certificate(
             server, cluster.cluster_name, name, pki.pem(authority.certificate), pki.pem(certificate), pki.key_pem(key)
         )

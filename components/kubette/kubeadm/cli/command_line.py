@@ -24,10 +24,13 @@ log = logs.logger(__name__)
 
 
 CRI_SOCKET = (
-    "Path to the CRI socket to connect. If empty kubeadm will try to auto-detect this value; use this option only if you have more than one CRI installed "
-    "or if you have non-standard CRI socket."
+    "Path to the CRI socket to connect. If empty kubeadm will try to auto-detect this value; use this option only if "
+    "you have more than one CRI installed or if you have non-standard CRI socket."
 )
-IGNORED = "A list of checks whose errors will be shown as warnings. Example: 'IsPrivilegedUser,Swap'. Value 'all' ignores errors from all checks."
+IGNORED = (
+    "A list of checks whose errors will be shown as warnings. Example: 'IsPrivilegedUser,Swap'. Value 'all' ignores "
+    "errors from all checks."
+)
 
 
 def say(line: str) -> None:
@@ -45,7 +48,11 @@ def now() -> datetime.datetime:
 def global_flags(flag_set: FlagSet) -> None:
     """Those of every command."""
     flag_set.int("v", 0, "number for the log level verbosity", shorthand="v")
-    flag_set.string("rootfs", "", "The path to the 'real' host root filesystem. This will cause kubeadm to chroot into the provided path.")
+    flag_set.string(
+        "rootfs",
+        "",
+        "The path to the 'real' host root filesystem. This will cause kubeadm to chroot into the provided path.",
+    )
 
 
 def parse(flag_set: FlagSet, words: list[str], arguments: int = 0) -> Options:
@@ -75,7 +82,9 @@ def ignored_checks(flags: Sequence[str], configured: Sequence[str] | None) -> fr
     found = frozenset(check.lower() for check in (*flags, *(configured or ())))
     if "all" in found and len(found) > 1:
         shown = ",".join(sorted(found))
-        raise ConfigError(f"ignore-preflight-errors: Invalid value: \"{shown}\": don't specify individual checks if 'all' is used")
+        raise ConfigError(
+            f"ignore-preflight-errors: Invalid value: \"{shown}\": don't specify individual checks if 'all' is used"
+        )
     return found
 
 
@@ -87,16 +96,26 @@ def required(options: Options, *names: str) -> None:
 
 
 def admin_flags(flag_set: FlagSet) -> None:
-    flag_set.string("kubeconfig", f"{config.KUBERNETES_DIR}/admin.conf", "The kubeconfig file to use when talking to the cluster.")
+    flag_set.string(
+        "kubeconfig", f"{config.KUBERNETES_DIR}/admin.conf", "The kubeconfig file to use when talking to the cluster."
+    )
 
 
 def feature_gates_flag(flag_set: FlagSet) -> None:
     minor = version.major_minor()[1]
-    flag_set.custom("feature-gates", {}, lambda text: feature_gates.parse(text, minor), feature_gates.explained(minor), kind="string")
+    flag_set.custom(
+        "feature-gates",
+        {},
+        lambda text: feature_gates.parse(text, minor),
+        feature_gates.explained(minor),
+        kind="string",
+    )
 
 
 def version_flag(flag_set: FlagSet) -> None:
-    flag_set.string("kubernetes-version", documents.DEFAULT_VERSION, "Choose a specific Kubernetes version for the control plane.")
+    flag_set.string(
+        "kubernetes-version", documents.DEFAULT_VERSION, "Choose a specific Kubernetes version for the control plane."
+    )
 
 
 def own_release() -> Release:
@@ -113,11 +132,23 @@ def chosen_version(text: str) -> str:
     return chosen
 
 
-_TEMPLATES = ("go-template", "go-template-file", "template", "templatefile", "jsonpath", "jsonpath-as-json", "jsonpath-file")
+_TEMPLATES = (
+    "go-template",
+    "go-template-file",
+    "template",
+    "templatefile",
+    "jsonpath",
+    "jsonpath-as-json",
+    "jsonpath-file",
+)
 
 
 def forms() -> tuple[str, ...]:
-    """What -o may be. KYAML came with v1.34 for those who ask for it by KUBECTL_KYAML, with v1.35 for those who do not refuse it, with v1.37 for all."""
+    """What -o may be.
+
+    KYAML came with v1.34 for those who ask for it by KUBECTL_KYAML, with v1.35 for those who do not refuse it, with
+    v1.37 for all.
+    """
     minor = version.major_minor()[1]
     wish = os.environ.get("KUBECTL_KYAML", "").lower()
     has_kyaml = minor >= 37 or (minor >= 35 and wish != "false") or (minor == 34 and wish == "true")
@@ -154,7 +185,10 @@ def formatted(document: dict[str, Any], form: str) -> str:
     """A document as -o wants it. Raises ConfigError for what is no form, or no template."""
     kind, _, template = form.partition("=")
     if kind not in forms():
-        raise ConfigError(f'unable to match a printer suitable for the output format "{form}", allowed formats are: {",".join(sorted(forms()))}')
+        raise ConfigError(
+            f'unable to match a printer suitable for the output format "{form}", allowed formats are: '
+            f"{','.join(sorted(forms()))}"
+        )
     match kind:
         case "text":
             return ""
@@ -184,4 +218,6 @@ def read_text(path: str) -> str:
     try:
         return config_file.read_text(path)
     except ConfigFileError as error:
-        raise ConfigError(f'unable to read config from "{path}": {error if error.is_unreadable else error.cause}') from error
+        raise ConfigError(
+            f'unable to read config from "{path}": {error if error.is_unreadable else error.cause}'
+        ) from error

@@ -1,6 +1,7 @@
 """What `kubeadm help`, `--help` and `completion` show of the tree of commands, in cobra's layout and upstream's words.
 
-A command declares its flags and then parses; asked for help it ends there. That is how its flags are learnt here, once, when somebody asks.
+A command declares its flags and then parses; asked for help it ends there. That is how its flags are learnt here, once,
+when somebody asks.
 """
 
 from collections.abc import Callable, Sequence
@@ -46,7 +47,10 @@ _WORKFLOWS = {"init": "init", "join": "join", "reset": "reset", "upgrade apply":
 
 @dataclass(slots=True)
 class Node:
-    """A command: what it is called (with its parents), what is said of it, what is below it. `runs` when it does something by itself."""
+    """A command: what it is called (with its parents), what is said of it, what is below it.
+
+    `runs` when it does something by itself.
+    """
 
     path: tuple[str, ...]
     short: str
@@ -64,7 +68,10 @@ class Node:
             lines.append(f"  {name}{f' {self.arguments}' if self.arguments else ''} [flags]")
         if self.children:
             lines.append(f"  {name} [command]")
-            listed = {**{key: node.short for key, node in self.children.items()}, **({"help": HELP} if len(self.path) == 1 else {})}
+            listed = {
+                **{key: node.short for key, node in self.children.items()},
+                **({"help": HELP} if len(self.path) == 1 else {}),
+            }
             width = max(11, *map(len, listed))
             lines += ["", "Available Commands:", *(f"  {key.ljust(width)} {listed[key]}" for key in sorted(listed))]
         lines += ["", "Flags:", *flags.lines(f"help for {self.path[-1]}")]
@@ -86,7 +93,9 @@ def tree(groups: dict[str, str], commands: dict[str, tuple[str, str, str]]) -> N
         above = root
         for word in words[:-1]:
             above = above.children[word]
-        node = above.children[words[-1]] = Node(("kubeadm", *words), text, arguments=_ARGUMENTS.get(name, ""), runs=name in commands)
+        node = above.children[words[-1]] = Node(
+            ("kubeadm", *words), text, arguments=_ARGUMENTS.get(name, ""), runs=name in commands
+        )
         workflow = name.removesuffix(" phase")
         if workflow in _WORKFLOWS:
             phases = _phases(workflow)
@@ -95,7 +104,8 @@ def tree(groups: dict[str, str], commands: dict[str, tuple[str, str, str]]) -> N
                 _add_phases(node, phases)
             else:
                 node.long = (
-                    f'{text}\n\nThe "{phase_words.USES[workflow]}" command executes the following phases:\n```\n{_list(workflow, phases)}\n```\n'
+                    f'{text}\n\nThe "{phase_words.USES[workflow]}" command executes the following phases:\n```\n'
+                    f"{_list(workflow, phases)}\n```\n"
                 )
     return root
 
@@ -134,7 +144,8 @@ def _list(workflow: str, phases: Sequence[Phase[object]]) -> str:
     rows = []
     for phase in phases:
         rows.append(("", phase.name, phase.short))
-        rows += [("  ", f"/{child}", phase_words.child(phase.name, child)) for child in phase.children]  # indented, text and all
+        # indented, text and all
+        rows += [("  ", f"/{child}", phase_words.child(phase.name, child)) for child in phase.children]
     width = max(len(name) for _, name, _ in rows)
     return "\n".join(f"{indent}{name.ljust(width)}  {text}" for indent, name, text in rows)
 
@@ -161,7 +172,9 @@ def resembles(typed: str, name: str) -> bool:
     return costs[-1] <= 2
 
 
-def candidates(root: Node, words: Sequence[str], begun: str, flags_of: Callable[[Node], FlagSet]) -> list[tuple[str, str]]:
+def candidates(
+    root: Node, words: Sequence[str], begun: str, flags_of: Callable[[Node], FlagSet]
+) -> list[tuple[str, str]]:
     """What the word that is begun could become, with what is said of each."""
     node, rest = find(root, words)
     if begun.startswith("-"):
@@ -171,5 +184,8 @@ def candidates(root: Node, words: Sequence[str], begun: str, flags_of: Callable[
         return []
     if node.path == ("kubeadm", "completion"):
         return [(shell, "") for shell in ("bash", "zsh") if shell.startswith(begun)]
-    listed = {**{name: below.short for name, below in node.children.items()}, **({"help": HELP} if node is root else {})}
+    listed = {
+        **{name: below.short for name, below in node.children.items()},
+        **({"help": HELP} if node is root else {}),
+    }
     return sorted((name, text) for name, text in listed.items() if name.startswith(begun))

@@ -22,7 +22,9 @@ def _images(flag_set: FlagSet, words: list[str]) -> tuple[list[str], str, Any]:
     """(the images of the release that was asked for, the CRI socket, all options)."""
     flag_set.string("config", "", "Path to a kubeadm configuration file.")
     command_line.version_flag(flag_set)
-    flag_set.string("image-repository", images.REPOSITORY, "Choose a container registry to pull control plane images from")
+    flag_set.string(
+        "image-repository", images.REPOSITORY, "Choose a container registry to pull control plane images from"
+    )
     command_line.feature_gates_flag(flag_set)
     command_line.admin_flags(flag_set)
     if flag_set.program.endswith("pull"):
@@ -35,7 +37,9 @@ def _images(flag_set: FlagSet, words: list[str]) -> tuple[list[str], str, Any]:
         socket = get_in(init, "nodeRegistration", "criSocket", default="")
     else:
         cluster = Cluster(
-            command_line.chosen_version(options.kubernetes_version), image_repository=options.image_repository, feature_gates=options.feature_gates
+            command_line.chosen_version(options.kubernetes_version),
+            image_repository=options.image_repository,
+            feature_gates=options.feature_gates,
         ).settled()
         socket = getattr(options, "cri_socket", "")
     return cluster.required_images(), socket or config.CRI_SOCKET, options
@@ -55,7 +59,10 @@ def load(path: str, allow_experimental: bool = False) -> documents.Documents:
 
 
 def load_beside(options: Options, allowed: Collection[str], kind: str = "") -> documents.Documents | None:
-    """The file of --config, if there is one. Raises ConfigError for a flag beside it that is not `allowed` there, or a file without `kind`."""
+    """The file of --config, if there is one.
+
+    Raises ConfigError for a flag beside it that is not `allowed` there, or a file without `kind`.
+    """
     if not options.config:
         return None
     mixed = sorted(options.changed - {"rootfs", "v", *allowed})
@@ -89,7 +96,11 @@ def images_pull(flag_set: FlagSet, words: list[str]) -> int:
 
 def print_init_defaults(flag_set: FlagSet, words: list[str]) -> int:
     command_line.admin_flags(flag_set)
-    flag_set.strings("component-configs", (), "A comma-separated list for component config API objects to print the default values for.")
+    flag_set.strings(
+        "component-configs",
+        (),
+        "A comma-separated list for component config API objects to print the default values for.",
+    )
     options = command_line.parse(flag_set, words)
     found = documents.init_defaults(version.git_version())
     for kind in options.component_configs:
@@ -109,7 +120,9 @@ def _component_default(kind: str) -> dict[str, object]:
             from kubette.kubeadm import addons
 
             return addons.proxy_configuration(cluster)
-    raise config.ConfigError(f'--component-configs needs to contain some of ["KubeProxyConfiguration" "KubeletConfiguration"], not "{kind}"')
+    raise config.ConfigError(
+        f'--component-configs needs to contain some of ["KubeProxyConfiguration" "KubeletConfiguration"], not "{kind}"'
+    )
 
 
 def print_join_defaults(flag_set: FlagSet, words: list[str]) -> int:
@@ -143,7 +156,11 @@ def _complete(path: str, flag: str, allow_experimental: bool) -> list[dict[str, 
         loaded = documents.load(command_line.read_text(path), _version(allow_experimental), path)
     else:
         loaded = load(path, allow_experimental)
-    return migration.complete(loaded, command_line.own_release(), migration.Machine(socket.gethostname().lower(), local_address.chosen, tokens.new))
+    return migration.complete(
+        loaded,
+        command_line.own_release(),
+        migration.Machine(socket.gethostname().lower(), local_address.chosen, tokens.new),
+    )
 
 
 def validate(flag_set: FlagSet, words: list[str]) -> int:
@@ -159,9 +176,16 @@ def validate(flag_set: FlagSet, words: list[str]) -> int:
 def migrate(flag_set: FlagSet, words: list[str]) -> int:
     command_line.admin_flags(flag_set)
     flag_set.bool("allow-experimental-api", False, "Allow experimental, unreleased APIs.")  # v1.30 has one: v1beta4
-    flag_set.string("old-config", "", "Path to the kubeadm config file that is using an old API version and should be converted.")
     flag_set.string(
-        "new-config", "", "Path to the resulting equivalent kubeadm config file using the new API version. If not specified, stdout is used."
+        "old-config", "", "Path to the kubeadm config file that is using an old API version and should be converted."
+    )
+    flag_set.string(
+        "new-config",
+        "",
+        (
+            "Path to the resulting equivalent kubeadm config file using the new API version. If not "
+            "specified, stdout is used."
+        ),
     )
     options = command_line.parse(flag_set, words)
     allowed = options.allow_experimental_api

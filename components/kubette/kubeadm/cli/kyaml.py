@@ -1,4 +1,5 @@
-"""Pure: `-o kyaml`: YAML that hangs on no white space, with every text in quotes (upstream: KEP-5295, sigs.k8s.io/yaml/kyaml).
+"""Pure: `-o kyaml`: YAML that hangs on no white space, with every text in quotes (upstream: KEP-5295,
+sigs.k8s.io/yaml/kyaml).
 
 For kubeadm's own documents, whose keys are names of fields: those need no quotes.
 """
@@ -7,8 +8,8 @@ import json
 from typing import Any
 
 _ESCAPES = {
-    '"': '\\"', "\\": "\\\\", "\0": "\\0", "\a": "\\a", "\b": "\\b", "\t": "\t", "\v": "\\v", "\f": "\\f", "\r": "\\r", "\x1b": "\\e",
-    "\x85": "\\N", "\xa0": "\\_", "\u2028": "\\L", "\u2029": "\\P",
+    '"': '\\"', "\\": "\\\\", "\0": "\\0", "\a": "\\a", "\b": "\\b", "\t": "\t", "\v": "\\v", "\f": "\\f", "\r": "\\r",
+    "\x1b": "\\e", "\x85": "\\N", "\xa0": "\\_", "\u2028": "\\L", "\u2029": "\\P",
 }  # fmt: skip
 
 
@@ -21,7 +22,12 @@ def _node(value: Any, level: int) -> str:
     here = "  " * level
     match value:
         case dict() if value:
-            return "{\n" + "".join(f"{inside}{name}: {_node(each, level + 1)},\n" for name, each in value.items()) + here + "}"
+            return (
+                "{\n"
+                + "".join(f"{inside}{name}: {_node(each, level + 1)},\n" for name, each in value.items())
+                + here
+                + "}"
+            )
         case list() if value and all(isinstance(each, dict | list) for each in value):
             return "[" + ", ".join(_node(each, level) for each in value) + "]"
         case list() if value:
@@ -33,7 +39,9 @@ def _node(value: Any, level: int) -> str:
 
 
 def _text(value: str, indent: str) -> str:
-    """Of several lines each gets its own, one column further in; a space that begins one is escaped, or it would be lost."""
+    """Of several lines each gets its own, one column further in; a space that begins one is escaped, or it would be
+    lost.
+    """
     if "\n" not in value:
         return f'"{_escaped(value)}"'
     *lines, last = value.split("\n")
@@ -46,4 +54,7 @@ def _line(text: str, indent: str) -> str:
 
 
 def _escaped(text: str) -> str:
-    return "".join(_ESCAPES.get(c) or (c if c.isprintable() else f"\\x{ord(c):02x}" if c < "\x80" else f"\\u{ord(c):04x}") for c in text)
+    return "".join(
+        _ESCAPES.get(c) or (c if c.isprintable() else f"\\x{ord(c):02x}" if c < "\x80" else f"\\u{ord(c):04x}")
+        for c in text
+    )

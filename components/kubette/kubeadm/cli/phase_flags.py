@@ -6,13 +6,16 @@ A phase of phases has a row of its own for each of them, `all` included; a row t
 from collections.abc import Sequence
 
 _DISCOVERY = (
-    "config discovery-file discovery-token discovery-token-ca-cert-hash discovery-token-unsafe-skip-ca-verification dry-run tls-bootstrap-token token"
+    "config discovery-file discovery-token discovery-token-ca-cert-hash discovery-token-unsafe-skip-ca-verification "
+    "dry-run tls-bootstrap-token token"
 )
 _API_SERVER = "apiserver-advertise-address apiserver-bind-port control-plane-endpoint"
 _ADDON = "config dry-run image-repository kubeconfig kubernetes-version"
 _MANIFEST = "cert-dir config dry-run image-repository kubernetes-version patches"
 _KUBECONFIG = f"{_API_SERVER} cert-dir config dry-run kubeconfig-dir kubernetes-version"
-_SERVING = "apiserver-advertise-address apiserver-cert-extra-sans control-plane-endpoint service-cidr service-dns-domain"
+_SERVING = (
+    "apiserver-advertise-address apiserver-cert-extra-sans control-plane-endpoint service-cidr service-dns-domain"
+)
 _MEMBER = "apiserver-advertise-address config control-plane dry-run node-name patches"
 _UPGRADE = "config dry-run kubeconfig"
 
@@ -42,12 +45,19 @@ _INIT = {
     "show-join-command": "",
 }
 _JOIN = {
-    "preflight": f"{_DISCOVERY} apiserver-advertise-address apiserver-bind-port certificate-key control-plane cri-socket ignore-preflight-errors node-name",
-    "control-plane-prepare all": f"{_DISCOVERY} apiserver-advertise-address apiserver-bind-port certificate-key control-plane node-name patches",
+    "preflight": (
+        f"{_DISCOVERY} apiserver-advertise-address apiserver-bind-port certificate-key control-plane cri-socket "
+        "ignore-preflight-errors node-name"
+    ),
+    "control-plane-prepare all": (
+        f"{_DISCOVERY} apiserver-advertise-address apiserver-bind-port certificate-key control-plane node-name patches"
+    ),
     "control-plane-prepare download-certs": f"{_DISCOVERY} certificate-key control-plane",
     "control-plane-prepare certs": f"{_DISCOVERY} apiserver-advertise-address control-plane node-name",
     "control-plane-prepare kubeconfig": f"{_DISCOVERY} certificate-key control-plane",
-    "control-plane-prepare control-plane": "apiserver-advertise-address apiserver-bind-port config control-plane dry-run patches",
+    "control-plane-prepare control-plane": (
+        "apiserver-advertise-address apiserver-bind-port config control-plane dry-run patches"
+    ),
     "kubelet-start": f"{_DISCOVERY} cri-socket node-name patches",
     "etcd-join": _MEMBER,
     "kubelet-wait-bootstrap": "config cri-socket dry-run",
@@ -73,7 +83,11 @@ _OF = {
     "join": _JOIN,
     "reset": _RESET,
     "upgrade apply": _UPGRADE_PHASES
-    | {"preflight": f"{_UPGRADE} allow-experimental-upgrades allow-release-candidate-upgrades force ignore-preflight-errors yes"},
+    | {
+        "preflight": (
+            f"{_UPGRADE} allow-experimental-upgrades allow-release-candidate-upgrades force ignore-preflight-errors yes"
+        )
+    },
     "upgrade node": _UPGRADE_PHASES | {"preflight": "config ignore-preflight-errors"},
 }
 

@@ -1,6 +1,12 @@
 """Pure: what upstream says of the parts of each phase (kubeadm's reference, `kubeadm init phase … --help`)."""
 
-USES = {"init": "init", "join": "join [api-server-endpoint]", "reset": "reset", "upgrade apply": "apply [version]", "upgrade node": "node"}
+USES = {
+    "init": "init",
+    "join": "join [api-server-endpoint]",
+    "reset": "reset",
+    "upgrade apply": "apply [version]",
+    "upgrade node": "node",
+}
 
 _ALL = {
     "certs": "Generate all certificates",
@@ -39,7 +45,9 @@ _CHILDREN = {
     "kubelet-finalize/enable-client-cert-rotation": "Enable kubelet client certificate rotation",
     "addon/coredns": "Install the CoreDNS addon to a Kubernetes cluster",
     "addon/kube-proxy": "Install the kube-proxy addon to a Kubernetes cluster",
-    "control-plane-prepare/download-certs": "Download certificates shared among control-plane nodes from the kubeadm-certs Secret",
+    "control-plane-prepare/download-certs": (
+        "Download certificates shared among control-plane nodes from the kubeadm-certs Secret"
+    ),
     "control-plane-prepare/certs": "Generate the certificates for the new control plane components",
     "control-plane-prepare/kubeconfig": "Generate the kubeconfig for the new control plane components",
     "control-plane-prepare/control-plane": "Generate the manifests for the new control plane components",

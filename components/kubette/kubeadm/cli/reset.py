@@ -43,7 +43,11 @@ def reset_phase(flag_set: FlagSet, words: list[str]) -> int:
 
 def _options(flag_set: FlagSet, words: list[str], phase: Sequence[str] = ()) -> "tuple[Reset, Any]":
     command_line.admin_flags(flag_set)
-    flag_set.string("cert-dir", config.PKI_DIR, "The path to the directory where the certificates are stored. If specified, clean this directory.")
+    flag_set.string(
+        "cert-dir",
+        config.PKI_DIR,
+        "The path to the directory where the certificates are stored. If specified, clean this directory.",
+    )
     flag_set.bool("cleanup-tmp-dir", False, f'Cleanup the "{config.KUBERNETES_DIR}/tmp" directory')
     flag_set.string("config", "", "Path to a kubeadm configuration file.")
     flag_set.string("cri-socket", "", command_line.CRI_SOCKET)

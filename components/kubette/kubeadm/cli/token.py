@@ -31,7 +31,9 @@ def _kubeconfig(options: Options) -> Path:
     """The flag's; else the first that is there of kubectl's and the administrator's."""
     if "kubeconfig" in options.changed:
         return Path(options.kubeconfig)
-    usual = [Path(name) for name in os.environ.get("KUBECONFIG", "").split(":") if name] or [Path.home() / ".kube" / "config"]
+    usual = [Path(name) for name in os.environ.get("KUBECONFIG", "").split(":") if name] or [
+        Path.home() / ".kube" / "config"
+    ]
     candidates = [*usual, Path(config.KUBERNETES_DIR) / "admin.conf"]
     return next((candidate for candidate in candidates if candidate.exists()), candidates[0])
 
@@ -39,17 +41,27 @@ def _kubeconfig(options: Options) -> Path:
 def create(flag_set: FlagSet, words: list[str]) -> int:
     _flags(flag_set)
     flag_set.duration(
-        "ttl", config.DEFAULT_TOKEN_TTL_S, "The duration before the token is automatically deleted. If set to '0', the token will never expire."
+        "ttl",
+        config.DEFAULT_TOKEN_TTL_S,
+        "The duration before the token is automatically deleted. If set to '0', the token will never expire.",
     )
     flag_set.strings(
-        "groups", (rbac.BOOTSTRAP_GROUP,), f'Extra groups that this token will authenticate as when used for authentication. Must match "{_GROUP}"'
+        "groups",
+        (rbac.BOOTSTRAP_GROUP,),
+        f'Extra groups that this token will authenticate as when used for authentication. Must match "{_GROUP}"',
     )
     flag_set.strings("usages", tokens.USAGES, "Describes the ways in which this token can be used.")
     flag_set.string("config", "", "Path to a kubeadm configuration file.")
     flag_set.string("description", "", "A human friendly description of how this token is used.")
-    flag_set.bool("print-join-command", False, "Instead of printing only the token, print the full 'kubeadm join' flag needed to join the cluster.")
+    flag_set.bool(
+        "print-join-command",
+        False,
+        "Instead of printing only the token, print the full 'kubeadm join' flag needed to join the cluster.",
+    )
     flag_set.string(
-        "certificate-key", "", "When used together with '--print-join-command', print the full 'kubeadm join' flag for a control-plane node."
+        "certificate-key",
+        "",
+        "When used together with '--print-join-command', print the full 'kubeadm join' flag for a control-plane node.",
     )
     options = command_line.parse(flag_set, words, arguments=1)
     if options.certificate_key and not options.print_join_command:
@@ -64,7 +76,9 @@ def create(flag_set: FlagSet, words: list[str]) -> int:
             for body in bodies:
                 await tokens.create(client, body)
             token = wishes[0]["token"]
-            say(await join_command.text(client, token, options.certificate_key) if options.print_join_command else token)
+            say(
+                await join_command.text(client, token, options.certificate_key) if options.print_join_command else token
+            )
 
     command_line.run(run())
     return 0
@@ -72,7 +86,9 @@ def create(flag_set: FlagSet, words: list[str]) -> int:
 
 def _wishes(options: Options) -> list[dict[str, Any]]:
     """The tokens of --config's InitConfiguration, or the one of the flags. Raises ConfigError."""
-    loaded = config_commands.load_beside(options, {"config", "dry-run", "kubeconfig", "print-join-command"}, "InitConfiguration")
+    loaded = config_commands.load_beside(
+        options, {"config", "dry-run", "kubeconfig", "print-join-command"}, "InitConfiguration"
+    )
     if loaded is not None:
         found = [dict(wish) for wish in loaded.by_kind["InitConfiguration"].get("bootstrapTokens") or [{}]]
         for wish in found:
@@ -80,10 +96,14 @@ def _wishes(options: Options) -> list[dict[str, Any]]:
         return found
     for group in options.groups:
         if not re.fullmatch(_GROUP, group):
-            raise ConfigError(f'groups: Invalid value: "{group}": bootstrap group "{group}" is invalid (must match {_GROUP})')
+            raise ConfigError(
+                f'groups: Invalid value: "{group}": bootstrap group "{group}" is invalid (must match {_GROUP})'
+            )
     for usage in options.usages:
         if usage not in tokens.USAGES:
-            raise ConfigError(f'usages: Invalid value: "{usage}": valid bootstrap token usages: [{" ".join(tokens.USAGES)}]')
+            raise ConfigError(
+                f'usages: Invalid value: "{usage}": valid bootstrap token usages: [{" ".join(tokens.USAGES)}]'
+            )
     token = options.args[0] if options.args else tokens.new()
     config.parse_token(token)
     return [{"token": token, "description": options.description, "groups": options.groups, "usages": options.usages}]
@@ -111,7 +131,9 @@ def list_all(flag_set: FlagSet, words: list[str]) -> int:
 
 
 def table(found: Sequence[tokens.Token], now: datetime.datetime) -> str:
-    """A row a token, each set for itself: so upstream's columns have least widths, and a longer text moves its own row only."""
+    """A row a token, each set for itself: so upstream's columns have least widths, and a longer text moves its own row
+    only.
+    """
     rows = []
     for each in found:
         ttl = tables.short_duration((each.expires - now).total_seconds()) if each.expires else "<forever>"

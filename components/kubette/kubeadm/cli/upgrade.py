@@ -34,8 +34,16 @@ def _common_flags(flag_set: FlagSet) -> None:
 
 
 def _policy_flags(flag_set: FlagSet) -> None:
-    flag_set.bool("allow-experimental-upgrades", False, "Show unstable versions of Kubernetes as an upgrade alternative and allow upgrading to them.")
-    flag_set.bool("allow-release-candidate-upgrades", False, "Show release candidate versions as an upgrade alternative and allow upgrading to them.")
+    flag_set.bool(
+        "allow-experimental-upgrades",
+        False,
+        "Show unstable versions of Kubernetes as an upgrade alternative and allow upgrading to them.",
+    )
+    flag_set.bool(
+        "allow-release-candidate-upgrades",
+        False,
+        "Show release candidate versions as an upgrade alternative and allow upgrading to them.",
+    )
 
 
 def _config_flag(flag_set: FlagSet) -> None:
@@ -43,8 +51,12 @@ def _config_flag(flag_set: FlagSet) -> None:
 
 
 def _work_flags(flag_set: FlagSet) -> None:
-    flag_set.string("patches", "", 'Path to a directory that contains files named "target[suffix][+patchtype].extension".')
-    flag_set.bool("certificate-renewal", True, "Perform the renewal of certificates used by component changed during upgrades.")
+    flag_set.string(
+        "patches", "", 'Path to a directory that contains files named "target[suffix][+patchtype].extension".'
+    )
+    flag_set.bool(
+        "certificate-renewal", True, "Perform the renewal of certificates used by component changed during upgrades."
+    )
     flag_set.bool("dry-run", False, "Do not change any state, just output what actions would be performed.")
     flag_set.bool("etcd-upgrade", True, "Perform the upgrade of etcd.")
     if not flag_set.program.endswith("phase"):
@@ -68,7 +80,10 @@ _FIELDS = {
 
 
 def _configure(options: Options, part: str) -> None:
-    """Put the file of --config where the flags would be: its part for this command and its timeouts. Raises ConfigError."""
+    """Put the file of --config where the flags would be: its part for this command and its timeouts.
+
+    Raises ConfigError.
+    """
     from kubette.kubeadm import timeouts
 
     options.timeouts = timeouts.seconds()
@@ -108,14 +123,20 @@ def _version(text: str) -> Release:
     try:
         return releases.parse(documents.resolve_version(text))
     except ValueError:
-        raise ConfigError(f'version "{text}" doesn\'t match patterns for neither semantic version nor labels (stable, latest, ...)') from None
+        raise ConfigError(
+            f'version "{text}" doesn\'t match patterns for neither semantic version nor labels (stable, latest, ...)'
+        ) from None
 
 
 def plan(flag_set: FlagSet, words: list[str]) -> int:
     _common_flags(flag_set)
     _policy_flags(flag_set)
     _config_flag(flag_set)
-    flag_set.bool("print-config", False, "Specifies whether the configuration file that will be used in the upgrade should be printed or not.")
+    flag_set.bool(
+        "print-config",
+        False,
+        "Specifies whether the configuration file that will be used in the upgrade should be printed or not.",
+    )
     flag_set.bool("etcd-upgrade", True, "Perform the upgrade of etcd.")
     command_line.output_flag(flag_set)
     options = command_line.parse(flag_set, words, arguments=1)
@@ -146,7 +167,9 @@ async def _plan(wanted: Release | None, options: Options) -> None:
         tell(f"[upgrade/versions] Cluster version: {str(state.cluster)[1:]}")
         tell(f"[upgrade/versions] kubeadm version: {state.kubeadm}")
         if wanted is None and target != newest:
-            log.line("I", f"remote version is much newer: {newest}; falling back to: stable-{target.line.removeprefix('v')}")
+            log.line(
+                "I", f"remote version is much newer: {newest}; falling back to: stable-{target.line.removeprefix('v')}"
+            )
         target = wanted or target
         tell(f"[upgrade/versions] Target version: {target}")
         # Whoever names a version is taken to know what there is, as a machine without a network has to.
@@ -201,10 +224,19 @@ def _apply_options(flag_set: FlagSet, words: list[str], phase: Sequence[str] = (
     _policy_flags(flag_set)
     _config_flag(flag_set)
     _work_flags(flag_set)
-    flag_set.bool("print-config", False, "Specifies whether the configuration file that will be used in the upgrade should be printed or not.")
-    flag_set.bool("yes", False, "Perform the upgrade and do not prompt for confirmation (non-interactive mode).", shorthand="y")
     flag_set.bool(
-        "force", False, "Force upgrading although some requirements might not be met. This also implies non-interactive mode.", shorthand="f"
+        "print-config",
+        False,
+        "Specifies whether the configuration file that will be used in the upgrade should be printed or not.",
+    )
+    flag_set.bool(
+        "yes", False, "Perform the upgrade and do not prompt for confirmation (non-interactive mode).", shorthand="y"
+    )
+    flag_set.bool(
+        "force",
+        False,
+        "Force upgrading although some requirements might not be met. This also implies non-interactive mode.",
+        shorthand="f",
     )
     command_line.only_of_phase(flag_set, "upgrade apply", phase)
     options = command_line.parse(flag_set, words, arguments=1)
@@ -220,7 +252,9 @@ def _apply(options: Options, text: str, work: "Callable[[Upgrade], Awaitable[Non
         raise FlagError("missing one or more required arguments. Required arguments: [version]")
     wanted = str(_version(text))
     minor = version.major_minor()[1]
-    chosen = upgrade.Options(_allowed(options), options.force, options.certificate_renewal, options.etcd_upgrade, _ignored(options))
+    chosen = upgrade.Options(
+        _allowed(options), options.force, options.certificate_renewal, options.etcd_upgrade, _ignored(options)
+    )
 
     async def run() -> None:
         words = release_words.of(minor)
@@ -245,7 +279,9 @@ def _equip(context: "Context", options: Options) -> None:
 
     context.dry_run = options.dry_run
     context.timeouts = options.timeouts
-    context.local = replace(context.local, image_pull_policy=options.image_pull_policy, image_pull_serial=options.image_pull_serial)
+    context.local = replace(
+        context.local, image_pull_policy=options.image_pull_policy, image_pull_serial=options.image_pull_serial
+    )
     context.patches = patches.load(options.patches, say)
 
 
@@ -253,7 +289,10 @@ def _print_config(cluster: Cluster, options: Options) -> None:
     if options.print_config:
         from kubette.kubeadm import cluster_config
 
-        say("[upgrade/config] Configuration used:\n" + textwrap.indent(cluster_config.stored(cluster, options.timeouts).rstrip("\n"), "\t"))
+        say(
+            "[upgrade/config] Configuration used:\n"
+            + textwrap.indent(cluster_config.stored(cluster, options.timeouts).rstrip("\n"), "\t")
+        )
 
 
 async def _fetch(client: "Client", prefix: str, tell: Callable[[str], None] = say) -> Cluster:
@@ -340,7 +379,9 @@ def _node(options: Options, work: "Callable[[Upgrade], Awaitable[None]]", kubele
     if not kubeconfig.exists():
         reason = f"failed to load admin kubeconfig: open {kubeconfig}: no such file or directory"
         raise ConfigError(f'couldn\'t create a Kubernetes client from file "{kubeconfig}": {reason}')
-    chosen = upgrade.Options(renew=options.certificate_renewal, with_etcd=options.etcd_upgrade, ignored=_ignored(options))
+    chosen = upgrade.Options(
+        renew=options.certificate_renewal, with_etcd=options.etcd_upgrade, ignored=_ignored(options)
+    )
 
     async def run() -> None:
         preflight.judge(preflight.root(), chosen.ignored)

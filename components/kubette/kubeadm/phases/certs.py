@@ -40,7 +40,10 @@ def run(context: Context, now: datetime.datetime, chosen: Sequence[str] = tuple(
     for name in (name for name in STEMS if name in chosen):
         stem = STEMS[name]
         if stem in skipped:
-            say(f"[certs] External etcd mode: Skipping {stem} certificate {'authority ' if stem in pki.AUTHORITIES else ''}generation")
+            say(
+                f"[certs] External etcd mode: Skipping {stem} certificate "
+                f"{'authority ' if stem in pki.AUTHORITIES else ''}generation"
+            )
         elif stem == "sa":
             _service_account(directory, next(keys) if stem in missing else None, say)
         elif stem in pki.AUTHORITIES:
@@ -62,7 +65,10 @@ def run(context: Context, now: datetime.datetime, chosen: Sequence[str] = tuple(
             if leaf.sans:
                 names = [s for s in leaf.sans if not _is_address(s)]
                 addresses = [s for s in leaf.sans if _is_address(s)]
-                say(f"[certs] {stem} serving cert is signed for DNS names [{' '.join(names)}] and IPs [{' '.join(addresses)}]")
+                say(
+                    f"[certs] {stem} serving cert is signed for DNS names [{' '.join(names)}] and IPs "
+                    f"[{' '.join(addresses)}]"
+                )
 
 
 def _service_account(directory: Path, key: pki.Key | None, say: Callable[[str], None]) -> None:

@@ -16,7 +16,8 @@ T = TypeVar("T")
 
 
 class PhaseError(Exception):
-    """A phase failed. `phase` is its name, the text the reason; `findings` are those of preflight, which newer releases print before the error.
+    """A phase failed. `phase` is its name, the text the reason; `findings` are those of preflight, which newer releases
+    print before the error.
 
     `named`: whether the text says which phase it was; an upgrade before v1.32 had none.
     """
@@ -50,7 +51,8 @@ class Context:
     dry_run_directory: Path | None = None  # where a dry run of init or join puts its files
     timeouts: dict[str, float] = field(default_factory=timeouts.seconds)
     patches: Patches = field(default_factory=Patches)
-    bootstrap_tokens: list[dict[str, Any]] = field(default_factory=list)  # of --config; the first is the one that init prints
+    # of --config; the first is the one that init prints
+    bootstrap_tokens: list[dict[str, Any]] = field(default_factory=list)
     discovery: Discovery | None = None  # for a machine that joins
     # For a machine that joins: the cluster's own. For init: what --config wants to be different from the defaults.
     kubelet_configuration: dict[str, Any] = field(default_factory=dict)

@@ -1,4 +1,6 @@
-"""Check ExternalEtcdVersion: an etcd that kubeadm did not make has to answer, and to be new enough (upstream: app/preflight/checks.go)."""
+"""Check ExternalEtcdVersion: an etcd that kubeadm did not make has to answer, and to be new enough (upstream:
+app/preflight/checks.go).
+"""
 
 import re
 from collections.abc import AsyncIterator
@@ -31,7 +33,9 @@ async def problems(cluster: Cluster) -> AsyncIterator[str]:
     oldest = "3.5.11-0" if images.minor_of(cluster.kubernetes_version) > 30 else "3.4.13-4"
     for endpoint in cluster.etcd_external["endpoints"]:
         try:
-            async with cluster_api.connect(ClientConfig(endpoint.rstrip("/"), ca_file=ca, cert_file=cert, key_file=key)) as client:
+            async with cluster_api.connect(
+                ClientConfig(endpoint.rstrip("/"), ca_file=ca, cert_file=cert, key_file=key)
+            ) as client:
                 found = str((await cluster_api.reachable(client, _PATIENCE_S)).get("etcdserver"))
         except FAILURES as error:
             yield str(error)

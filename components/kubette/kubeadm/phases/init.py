@@ -9,7 +9,15 @@ from kubette.client import kubeconfig as kubeconfig_file
 from kubette.client.kubeconfig import ClientConfig
 from kubette.client.rest import Client
 from kubette.kubeadm import cluster_api, config, dry_run, pki, rbac
-from kubette.kubeadm.phases import certs, control_plane, kubeconfig, kubelet_start, preflight, upload, wait_control_plane
+from kubette.kubeadm.phases import (
+    certs,
+    control_plane,
+    kubeconfig,
+    kubelet_start,
+    preflight,
+    upload,
+    wait_control_plane,
+)
 from kubette.kubeadm.phases.context import Context
 from kubette.kubeadm.phases.workflow import Phase
 from kubette.stdx.clock import utc_now
@@ -68,7 +76,9 @@ async def _show_join_command(context: Context, _: Sequence[str]) -> None:
     context.say(epilogue(context))
 
 
-def _as_admin(work: Callable[[Context, Client, Sequence[str]], Awaitable[None]]) -> Callable[[Context, Sequence[str]], Awaitable[None]]:
+def _as_admin(
+    work: Callable[[Context, Client, Sequence[str]], Awaitable[None]],
+) -> Callable[[Context, Sequence[str]], Awaitable[None]]:
     async def run(context: Context, chosen: Sequence[str]) -> None:
         settings = context.admin_conf if context.kubeconfig else _here(context, context.admin_conf)
         async with cluster_api.connect(settings, context.told, offline=True) as client:
@@ -95,17 +105,40 @@ PHASES = (
     ),
     Phase("kubelet-start", "Write kubelet settings and (re)start the kubelet", _kubelet_start),
     Phase("wait-control-plane", "Wait for the control plane to start", _wait),
-    Phase("upload-config", "Upload the kubeadm and kubelet configuration to a ConfigMap", _as_admin(upload.upload_config), tuple(upload.CONFIG_MAPS)),
-    Phase("upload-certs", "Upload certificates to kubeadm-certs", _as_admin(lambda context, client, _: upload.upload_certs(context, client))),
-    Phase("mark-control-plane", "Mark a node as a control-plane", _as_admin(lambda context, client, _: upload.mark_control_plane(context, client))),
+    Phase(
+        "upload-config",
+        "Upload the kubeadm and kubelet configuration to a ConfigMap",
+        _as_admin(upload.upload_config),
+        tuple(upload.CONFIG_MAPS),
+    ),
+    Phase(
+        "upload-certs",
+        "Upload certificates to kubeadm-certs",
+        _as_admin(lambda context, client, _: upload.upload_certs(context, client)),
+    ),
+    Phase(
+        "mark-control-plane",
+        "Mark a node as a control-plane",
+        _as_admin(lambda context, client, _: upload.mark_control_plane(context, client)),
+    ),
     Phase(
         "bootstrap-token",
         "Generates bootstrap tokens used to join a node to a cluster",
         _as_admin(lambda context, client, _: upload.bootstrap_token(context, client)),
         beside=True,
     ),
-    Phase("kubelet-finalize", "Updates settings relevant to the kubelet after TLS bootstrap", _finalize, ("enable-client-cert-rotation",)),
-    Phase("addon", "Install required addons for passing conformance tests", _as_admin(upload.apply_addons), tuple(upload.ADDONS)),
+    Phase(
+        "kubelet-finalize",
+        "Updates settings relevant to the kubelet after TLS bootstrap",
+        _finalize,
+        ("enable-client-cert-rotation",),
+    ),
+    Phase(
+        "addon",
+        "Install required addons for passing conformance tests",
+        _as_admin(upload.apply_addons),
+        tuple(upload.ADDONS),
+    ),
     Phase("show-join-command", "Show the join command for control-plane and worker node", _show_join_command),
 )
 
@@ -114,7 +147,10 @@ def epilogue(context: Context) -> str:
     """What init prints last: how to use the cluster, how others join."""
     endpoint = context.local.endpoint(context.cluster)
     pin = pki.public_key_hash(pki.load_certificate(context.pki / "ca.crt"))
-    worker = f"kubeadm join {endpoint} --token {context.token if not context.skip_token_print else '<value withheld>'} \\\n\t--discovery-token-ca-cert-hash {pin}"
+    worker = (
+        f"kubeadm join {endpoint} --token {context.token if not context.skip_token_print else '<value withheld>'} \\\n"
+        f"\t--discovery-token-ca-cert-hash {pin}"
+    )
     text = f"""
 Your Kubernetes control-plane has initialized successfully!
 

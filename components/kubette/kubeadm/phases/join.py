@@ -1,4 +1,6 @@
-"""`kubeadm join`: discovery, TLS bootstrap of the kubelet, and for a control plane its certificates, etcd member and static Pods."""
+"""`kubeadm join`: discovery, TLS bootstrap of the kubelet, and for a control plane its certificates, etcd member and
+static Pods.
+"""
 
 import asyncio
 import base64
@@ -23,7 +25,15 @@ from kubette.kubeadm import (
     shared_certs,
 )
 from kubette.kubeadm.config import Cluster, ConfigError
-from kubette.kubeadm.phases import certs, control_plane, kubeconfig, kubelet_start, preflight, upload, wait_control_plane
+from kubette.kubeadm.phases import (
+    certs,
+    control_plane,
+    kubeconfig,
+    kubelet_start,
+    preflight,
+    upload,
+    wait_control_plane,
+)
 from kubette.kubeadm.phases.context import Context, PhaseError, write_yaml
 from kubette.kubeadm.phases.workflow import Phase
 from kubette.stdx import files, go_yaml, patience
@@ -40,8 +50,12 @@ async def _discover(context: Context) -> dict[str, Any]:
         if wanted.file:
             context.bootstrap = discovery.from_file(wanted.file, context.token)
         else:
-            server, ca = await discovery.discover(wanted.endpoint, wanted.token, list(wanted.pins), context.timeouts["discovery"])
-            context.bootstrap = kubeconfigs.with_token(server, "kubernetes", "tls-bootstrap-token-user", ca, context.token)
+            server, ca = await discovery.discover(
+                wanted.endpoint, wanted.token, list(wanted.pins), context.timeouts["discovery"]
+            )
+            context.bootstrap = kubeconfigs.with_token(
+                server, "kubernetes", "tls-bootstrap-token-user", ca, context.token
+            )
         async with cluster_api.connect(context.bootstrap) as client:
             await _read_configuration(context, client)
     return context.bootstrap
@@ -68,8 +82,13 @@ async def _preflight(context: Context, _: Sequence[str]) -> None:
 def _against_control_plane(context: Context) -> str:
     """Why this machine cannot be a further control plane of its cluster, if so."""
     if not context.cluster.control_plane_endpoint:
-        return "unable to add a new control plane instance to a cluster that doesn't have a stable controlPlaneEndpoint address"
-    return "" if context.certificate_key else shared_certs.missing(context.cluster, Path(context.cluster.certificates_dir))
+        return (
+            "unable to add a new control plane instance to a cluster that doesn't have a stable "
+            "controlPlaneEndpoint address"
+        )
+    return (
+        "" if context.certificate_key else shared_certs.missing(context.cluster, Path(context.cluster.certificates_dir))
+    )
 
 
 async def _prepare(context: Context, chosen: Sequence[str]) -> None:
@@ -93,7 +112,9 @@ async def _prepare(context: Context, chosen: Sequence[str]) -> None:
 
 
 async def _download_certs(context: Context, bootstrap: dict[str, Any]) -> None:
-    context.say('[download-certs] Downloading the certificates in Secret "kubeadm-certs" in the "kube-system" Namespace')
+    context.say(
+        '[download-certs] Downloading the certificates in Secret "kubeadm-certs" in the "kube-system" Namespace'
+    )
     context.say(f'[download-certs] Saving the certificates to the folder: "{context.pki}"')
     async with cluster_api.connect(bootstrap) as client:
 
@@ -104,13 +125,17 @@ async def _download_certs(context: Context, bootstrap: dict[str, Any]) -> None:
                 if error.code != 404:
                     raise
                 raise ConfigError(
-                    'error downloading certs: error downloading the secret: Secret "kubeadm-certs" was not found in the "kube-system" Namespace. '
-                    "This Secret might have expired. Please, run `kubeadm init phase upload-certs --upload-certs` on a control plane to generate a new one"
+                    'error downloading certs: error downloading the secret: Secret "kubeadm-certs" was not found in '
+                    'the "kube-system" Namespace. '
+                    "This Secret might have expired. Please, run `kubeadm init phase upload-certs --upload-certs` on a "
+                    "control plane to generate a new one"
                 ) from None
             data: dict[str, str] = found["data"]
             return data
 
-        shared_certs.decrypt(shared_certs.files_of(context.cluster, context.pki), context.certificate_key, await context.retried(read))
+        shared_certs.decrypt(
+            shared_certs.files_of(context.cluster, context.pki), context.certificate_key, await context.retried(read)
+        )
 
 
 async def _check_etcd(context: Context, _: Sequence[str]) -> None:
@@ -169,7 +194,9 @@ async def _wait(context: Context, _: Sequence[str]) -> None:
 
 
 async def _control_plane_join(context: Context, chosen: Sequence[str]) -> None:
-    """Its phase `etcd` is the older place of etcd-join, for who runs it alone: a member that is there is left as it is."""
+    """Its phase `etcd` is the older place of etcd-join, for who runs it alone:
+    a member that is there is left as it is.
+    """
     if "etcd" in chosen and not (context.manifests_dir / "etcd.yaml").exists():
         await _etcd_join(context, chosen)
     if context.control_plane and "mark-control-plane" in chosen:
@@ -189,7 +216,12 @@ PHASES = (
     Phase("kubelet-start", "Write kubelet settings, certificates and (re)start the kubelet", _kubelet_start),
     Phase("kubelet-wait-bootstrap", "Wait for the kubelet to bootstrap itself", _kubelet_wait_bootstrap),
     Phase("etcd-join", "Join etcd for control plane nodes", _etcd_join),
-    Phase("control-plane-join", "Join a machine as a control plane instance", _control_plane_join, ("etcd", "mark-control-plane")),
+    Phase(
+        "control-plane-join",
+        "Join a machine as a control plane instance",
+        _control_plane_join,
+        ("etcd", "mark-control-plane"),
+    ),
     Phase("wait-control-plane", "Wait for the control plane to start", _wait),
 )
 
@@ -204,7 +236,8 @@ async def _read_configuration(context: Context, client: Client) -> None:
         kubelet = await client.get(resources.CONFIGMAPS, "kube-system", "kubelet-config")
         return cluster["data"], kubelet["data"]
 
-    # A machine may join while init is still uploading: the rights of the token and the two ConfigMaps arrive within moments.
+    # A machine may join while init is still uploading: the rights of the token and the two ConfigMaps arrive within
+    # moments.
     cluster, kubelet = await context.retried(read)
     context.cluster = Cluster.from_dict(go_yaml.load(cluster["ClusterConfiguration"]))
     cluster_config.check_age(context.cluster)
@@ -222,7 +255,8 @@ async def _check_name_is_free(context: Context, client: Client) -> None:
     ready = any(c["type"] == "Ready" and c["status"] == "True" for c in node.get("status", {}).get("conditions", ()))
     if ready:
         reason = (
-            f'a Node with name "{name}" and status "Ready" already exists in the cluster. You must delete the existing Node '
+            f'a Node with name "{name}" and status "Ready" already exists in the cluster. You must delete '
+            "the existing Node "
             "or change the name of this new joining Node"
         )
         raise PhaseError("kubelet-start", reason)
@@ -237,7 +271,9 @@ async def _wait_bootstrap(context: Context) -> None:
                 await asyncio.sleep(_PAUSE_S)
     except TimeoutError:
         context.say(wait_control_plane.KUBELET_HELP)
-        raise PhaseError("kubelet-wait-bootstrap", "failed while waiting for TLS bootstrap: context deadline exceeded") from None
+        raise PhaseError(
+            "kubelet-wait-bootstrap", "failed while waiting for TLS bootstrap: context deadline exceeded"
+        ) from None
     (context.kubernetes_dir / "bootstrap-kubelet.conf").unlink(missing_ok=True)
 
 
@@ -246,7 +282,9 @@ async def stable_address(endpoint: str) -> str:
     host, _, port = endpoint.rpartition(":")
     loop = asyncio.get_running_loop()
     try:
-        transport, _protocol = await loop.create_datagram_endpoint(asyncio.DatagramProtocol, remote_addr=(host, int(port)))
+        transport, _protocol = await loop.create_datagram_endpoint(
+            asyncio.DatagramProtocol, remote_addr=(host, int(port))
+        )
     except OSError:  # discovery will say what is wrong with the endpoint
         return local_address.default()
     try:

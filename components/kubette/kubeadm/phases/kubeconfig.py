@@ -27,14 +27,18 @@ JOINING = ("admin", "controller-manager", "scheduler")
 
 
 def server_of(context: Context, name: str) -> str:
-    is_local = name in _LOCAL or (name == "kubelet.conf" and context.control_plane and context.cluster.has_local_kubelets)
+    is_local = name in _LOCAL or (
+        name == "kubelet.conf" and context.control_plane and context.cluster.has_local_kubelets
+    )
     return f"https://{context.local.local_endpoint() if is_local else context.local.endpoint(context.cluster)}"
 
 
 def leaf(name: str, node_name: str) -> pki.Leaf:
     """The client certificate inside a file."""
     common_name, organization = _FILES[name]
-    return pki.Leaf(Path(name).stem, "ca", common_name.format(node=node_name), (organization,) if organization else (), client=True)
+    return pki.Leaf(
+        Path(name).stem, "ca", common_name.format(node=node_name), (organization,) if organization else (), client=True
+    )
 
 
 def run(context: Context, now: datetime.datetime, chosen: Sequence[str] = tuple(PHASES)) -> None:
@@ -42,7 +46,10 @@ def run(context: Context, now: datetime.datetime, chosen: Sequence[str] = tuple(
     directory = context.kubeconfig_dir or context.kubernetes_dir
     context.say(f'[kubeconfig] Using kubeconfig folder "{directory}"')
     if context.local.endpoint(context.cluster).rpartition(":")[2] != str(context.local.bind_port):
-        log.line("W", "[endpoint] WARNING: port specified in controlPlaneEndpoint overrides bindPort in the controlplane address")
+        log.line(
+            "W",
+            "[endpoint] WARNING: port specified in controlPlaneEndpoint overrides bindPort in the controlplane address",
+        )
     names = [PHASES[name] for name in chosen]
     missing = [name for name in names if not (directory / name).exists()]
     # With an external CA whoever has its key has made the files: then its key is not asked for.

@@ -21,7 +21,11 @@ def write(context: Context) -> None:
     directory.mkdir(parents=True, exist_ok=True)
     minor = version.major_minor()[1]
     flags = kubelet_config.kubeadm_flags_env(
-        context.cluster, context.local, minor, hostname=socket.gethostname().lower(), control_plane=context.control_plane
+        context.cluster,
+        context.local,
+        minor,
+        hostname=socket.gethostname().lower(),
+        control_plane=context.control_plane,
     )
     write_flags(context, flags)
     if context.has_instance_config:
@@ -50,15 +54,21 @@ def write_instance(context: Context) -> None:
 
 async def systemctl(verb: str, unit: str) -> None:
     """Raises PhaseError with what systemctl printed."""
-    process = await asyncio.create_subprocess_exec("systemctl", verb, unit, stdout=asyncio.subprocess.PIPE, stderr=asyncio.subprocess.STDOUT)
+    process = await asyncio.create_subprocess_exec(
+        "systemctl", verb, unit, stdout=asyncio.subprocess.PIPE, stderr=asyncio.subprocess.STDOUT
+    )
     async with asyncio.timeout(_SYSTEMCTL_TIMEOUT_S):
         output, _ = await process.communicate()
     if process.returncode:
-        raise PhaseError("kubelet-start", f"couldn't {verb} the {unit} service: {output.decode(errors='replace').strip()}")
+        raise PhaseError(
+            "kubelet-start", f"couldn't {verb} the {unit} service: {output.decode(errors='replace').strip()}"
+        )
 
 
 async def move_to_its_server(context: Context) -> None:
-    """The kubelet of a machine that has become a control plane, or one of a release that has this, leaves the cluster's endpoint for the API server beside it."""
+    """The kubelet of a machine that has become a control plane, or one of a release that has this, leaves the cluster's
+    endpoint for the API server beside it.
+    """
     path = context.kubernetes_dir / "kubelet.conf"
     document = go_yaml.load(path.read_bytes())
     found = document["clusters"][0]["cluster"]

@@ -1,4 +1,6 @@
-"""Phase preflight: what would make the rest fail is said before anything is written (upstream: cmd/kubeadm/app/preflight)."""
+"""Phase preflight: what would make the rest fail is said before anything is written (upstream:
+cmd/kubeadm/app/preflight).
+"""
 
 import errno
 import os
@@ -59,12 +61,17 @@ def _machine_checks(context: Context) -> Iterator[tuple[str, str]]:
     if not socket_path.is_socket():
         yield (
             "CRI",
-            "could not connect to the container runtime: failed to create new CRI runtime service: validate service connection: "
-            f'validate CRI v1 runtime API for endpoint "{context.local.cri_socket}": dial unix {socket_path}: connect: no such file or directory',
+            "could not connect to the container runtime: failed to create new CRI runtime service: validate "
+            "service connection: "
+            f'validate CRI v1 runtime API for endpoint "{context.local.cri_socket}": dial unix {socket_path}: connect: '
+            "no such file or directory",
         )
     # kubeadm deploys no kubelet: it has to be there.
     if shutil.which("kubelet") is None:
-        yield "KubeletVersion", "couldn't get kubelet version: cannot execute 'kubelet --version': executable file not found in $PATH"
+        yield (
+            "KubeletVersion",
+            "couldn't get kubelet version: cannot execute 'kubelet --version': executable file not found in $PATH",
+        )
     if not os.path.lexists(_KUBELET_ENABLED):
         _warn("Service-Kubelet", "kubelet service is not enabled, please run 'systemctl enable kubelet.service'")
     yield from _port_checks((_KUBELET_PORT,))
@@ -82,11 +89,15 @@ def _kubelet_version(context: Context) -> Iterator[tuple[str, str]]:
     kubelet = releases.parse(version.installed("kubelet"))
     control_plane = releases.parse(context.cluster.kubernetes_version)
     if kubelet < releases.oldest_kubelet(control_plane):
-        yield "KubeletVersion", f'Kubelet version "{str(kubelet)[1:]}" is lower than kubeadm can support. Please upgrade kubelet'
+        yield (
+            "KubeletVersion",
+            f'Kubelet version "{str(kubelet)[1:]}" is lower than kubeadm can support. Please upgrade kubelet',
+        )
     if releases.is_newer_line(kubelet, control_plane):
         yield (
             "KubeletVersion",
-            "the kubelet version is higher than the control plane version. This is not a supported version skew and may lead to a malfunctional "
+            "the kubelet version is higher than the control plane version. This is not a supported version skew and "
+            "may lead to a malfunctional "
             f'cluster. Kubelet version: "{str(kubelet)[1:]}" Control plane version: "{str(control_plane)[1:]}"',
         )
 
@@ -178,5 +189,10 @@ def judge(findings: list[tuple[str, str]], ignored: frozenset[str]) -> None:
         else:
             fatal.append(f"\t[ERROR {name}]: {text}")
     if fatal:
-        hint = "[preflight] If you know what you are doing, you can make a check non-fatal with `--ignore-preflight-errors=...`"
-        raise PhaseError("preflight", "preflight checks failed", "\n".join(["[preflight] Some fatal errors occurred:", *fatal, hint]))
+        hint = (
+            "[preflight] If you know what you are doing, you can make a check non-fatal with "
+            "`--ignore-preflight-errors=...`"
+        )
+        raise PhaseError(
+            "preflight", "preflight checks failed", "\n".join(["[preflight] Some fatal errors occurred:", *fatal, hint])
+        )

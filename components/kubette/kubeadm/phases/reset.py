@@ -1,4 +1,6 @@
-"""`kubeadm reset`: its phases undo init or join on this machine; what is not kubeadm's is left alone and named (upstream: cmd/phases/reset)."""
+"""`kubeadm reset`: its phases undo init or join on this machine; what is not kubeadm's is left alone and named
+(upstream: cmd/phases/reset).
+"""
 
 import shutil
 from collections.abc import Callable, Sequence
@@ -16,7 +18,14 @@ from kubette.kubeadm.phases.context import PhaseError
 from kubette.kubeadm.phases.workflow import Phase
 from kubette.stdx import go_yaml
 
-_CONFIGS = ("admin.conf", "super-admin.conf", "kubelet.conf", "bootstrap-kubelet.conf", "controller-manager.conf", "scheduler.conf")
+_CONFIGS = (
+    "admin.conf",
+    "super-admin.conf",
+    "kubelet.conf",
+    "bootstrap-kubelet.conf",
+    "controller-manager.conf",
+    "scheduler.conf",
+)
 
 log = logs.logger(__name__)
 
@@ -68,14 +77,19 @@ async def _remove_etcd_member(reset: Reset, _: Sequence[str]) -> None:
             await etcd_members.leave(Path(reset.certificates_dir), peer, await _members(reset))
         except Exception as error:
             # A machine that is cut off must still be resettable; the operator removes the member by hand.
-            log.line("W", f"[reset] Failed to remove etcd member: {error}, please manually remove this etcd member using etcdctl")
+            log.line(
+                "W",
+                f"[reset] Failed to remove etcd member: {error}, please manually remove this etcd member using etcdctl",
+            )
     _empty(data)
     reset.etcd_data = data
     say(f"[reset] Deleted contents of the etcd data directory: {data}")
 
 
 async def _members(reset: Reset) -> list[str]:
-    """The etcd members that the cluster knows, if it still answers: the one of this machine may be the one that does not."""
+    """The etcd members that the cluster knows, if it still answers: the one of this machine may be the one that does
+    not.
+    """
     try:
         async with cluster_api.connect(reset.kubeconfig) as client:
             return await etcd_members.endpoints(client)

@@ -1,4 +1,6 @@
-"""`kubeadm upgrade apply` and `kubeadm upgrade node` on this machine: their phases in upstream's order (upstream: cmd/phases/upgrade)."""
+"""`kubeadm upgrade apply` and `kubeadm upgrade node` on this machine: their phases in upstream's order (upstream:
+cmd/phases/upgrade).
+"""
 
 import shutil
 from collections.abc import Callable, Sequence
@@ -84,16 +86,24 @@ def _node_name() -> str:
 
 
 def _cri_socket() -> str:
-    """The one that this machine's kubelet uses: a file has it, or where a kubeadm before v1.34 was the last one, a flag."""
+    """The one that this machine's kubelet uses: a file has it, or where a kubeadm before v1.34 was the last one, a
+    flag.
+    """
     directory = Path(config.KUBELET_DIR)
     own = directory / kubelet_start.INSTANCE
     if own.exists():
         return str(go_yaml.load(own.read_bytes())["containerRuntimeEndpoint"])
-    return kubelet_config.without_flag(kubelet_start.read_flags(directory), kubelet_config.ENDPOINT)[1] or config.CRI_SOCKET
+    return (
+        kubelet_config.without_flag(kubelet_start.read_flags(directory), kubelet_config.ENDPOINT)[1]
+        or config.CRI_SOCKET
+    )
 
 
 async def context_of(client: Client, cluster: Cluster, say: Callable[[str], None]) -> Context:
-    """This machine as it is set up, with the cluster's own configuration of kubelets and proxies. Raises ConfigError, PhaseError."""
+    """This machine as it is set up, with the cluster's own configuration of kubelets and proxies.
+
+    Raises ConfigError, PhaseError.
+    """
     address = ""
     port = config.API_PORT
     if is_control_plane():
@@ -123,7 +133,9 @@ async def _apply_preflight(upgrade: Upgrade, _: Sequence[str]) -> None:
     say(upgrade.words.chosen.format(upgrade.wanted))
     say(f"[upgrade/versions] Cluster version: {state.cluster}")
     say(f"[upgrade/versions] kubeadm version: {state.kubeadm}")
-    found = upgrade_policy.objections(releases.parse(upgrade.wanted), state.cluster, state.kubeadm, state.kubelets, options.allowed)
+    found = upgrade_policy.objections(
+        releases.parse(upgrade.wanted), state.cluster, state.kubeadm, state.kubelets, options.allowed
+    )
     refusal = upgrade_policy.refusal(found, options.force)
     if refusal:
         raise PhaseError("preflight", f"{upgrade.words.refused} {refusal}", named=upgrade.words.phased)
@@ -141,7 +153,10 @@ async def _node_preflight(upgrade: Upgrade, _: Sequence[str]) -> None:
     upgrade.say(f"[{prefix}] Running pre-flight checks")
     preflight.judge(preflight.root(), upgrade.options.ignored)
     if images.minor_of(upgrade.wanted) > upgrade.kubeadm.minor:
-        reason = f"this version of kubeadm only supports deploying clusters with the control plane version <= {upgrade.kubeadm}"
+        reason = (
+            "this version of kubeadm only supports deploying clusters with the control plane version <= "
+            f"{upgrade.kubeadm}"
+        )
         raise PhaseError("preflight", f"{reason}. Current version: {upgrade.wanted}")
     if upgrade.context.control_plane:
         await _pull_images(upgrade)
@@ -149,7 +164,9 @@ async def _node_preflight(upgrade: Upgrade, _: Sequence[str]) -> None:
         upgrade.say(f"[{prefix}] Skipping prepull. Not a control plane node.")
 
 
-async def check_cluster(client: Client, cluster: Cluster, ignored: frozenset[str], say: Callable[[str], None], with_job: bool = True) -> None:
+async def check_cluster(
+    client: Client, cluster: Cluster, ignored: frozenset[str], say: Callable[[str], None], with_job: bool = True
+) -> None:
     """Raises PhaseError when the cluster is in no state to be upgraded."""
     say("[upgrade] Running cluster health checks")
     findings = await cluster_state.unhealthy(client)
@@ -260,7 +277,9 @@ async def _post_upgrade(upgrade: Upgrade, _: Sequence[str]) -> None:
     if context.dry_run:
         return
     static_pods.remove_leftovers()
-    environment, known = kubelet_config.without_flag(kubelet_start.read_flags(context.kubelet_dir), kubelet_config.PAUSE_IMAGE)
+    environment, known = kubelet_config.without_flag(
+        kubelet_start.read_flags(context.kubelet_dir), kubelet_config.PAUSE_IMAGE
+    )
     if known and upgrade.kubeadm.minor >= kubelet_config.PAUSE_IMAGE_UNTIL_MINOR:
         _back_up(context.kubelet_dir / kubelet_start.FLAGS, "env", context.say)
         kubelet_start.write_flags(context, environment)
@@ -274,7 +293,12 @@ _CONTROL_PLANE = Phase("control-plane", "Upgrade the control plane", _control_pl
 APPLY: tuple[Phase[Upgrade], ...] = (
     Phase("preflight", "Run preflight checks before upgrade", _apply_preflight),
     _CONTROL_PLANE,
-    Phase("upload-config", "Upload the kubeadm and kubelet configurations to ConfigMaps", _upload_config, tuple(upload.CONFIG_MAPS)),
+    Phase(
+        "upload-config",
+        "Upload the kubeadm and kubelet configurations to ConfigMaps",
+        _upload_config,
+        tuple(upload.CONFIG_MAPS),
+    ),
     _KUBELET,
     Phase("bootstrap-token", "Configures bootstrap token and cluster-info RBAC rules", _bootstrap_token),
     _ADDON,

@@ -1,4 +1,6 @@
-"""CoreDNS and kube-proxy in an upgrade: brought to the new release once every API server is there; what their users changed stays."""
+"""CoreDNS and kube-proxy in an upgrade: brought to the new release once every API server is there; what their users
+changed stays.
+"""
 
 from collections.abc import Sequence
 from typing import Any
@@ -22,7 +24,10 @@ async def run(context: Context, client: Client, chosen: Sequence[str]) -> None:
         return
     behind = await _behind(context, client)
     if behind:
-        context.say(f"[upgrade/addon] Skipping upgrade of addons because control plane instances [{' '.join(behind)}] have not been upgraded")
+        context.say(
+            f"[upgrade/addon] Skipping upgrade of addons because control plane instances [{' '.join(behind)}] have "
+            "not been upgraded"
+        )
         return
     for name in chosen:
         if await _config_map(client, name) is None:
@@ -39,7 +44,9 @@ async def run(context: Context, client: Client, chosen: Sequence[str]) -> None:
 async def _behind(context: Context, client: Client) -> list[str]:
     """The machines whose API server is of another release. A dry run would have upgraded this one."""
     servers = (await cluster_state.read(client)).components.get("kube-apiserver", {})
-    nodes = [node for tag, nodes in sorted(servers.items()) if tag != context.cluster.kubernetes_version for node in nodes]
+    nodes = [
+        node for tag, nodes in sorted(servers.items()) if tag != context.cluster.kubernetes_version for node in nodes
+    ]
     return [node for node in nodes if not (context.dry_run and node == context.local.node_name)]
 
 
@@ -67,7 +74,9 @@ async def _coredns(cluster: Cluster, client: Client) -> list[dict[str, Any]]:
         if body["kind"] == "ConfigMap":
             body["data"] = (await client.get(resources.CONFIGMAPS, "kube-system", body["metadata"]["name"]))["data"]
         if body["kind"] == "Deployment":
-            deployments, _ = await client.list_all(resources.DEPLOYMENTS, "kube-system", field_selector=f"metadata.name={body['metadata']['name']}")
+            deployments, _ = await client.list_all(
+                resources.DEPLOYMENTS, "kube-system", field_selector=f"metadata.name={body['metadata']['name']}"
+            )
             for current in deployments:
                 body["spec"]["replicas"] = current["spec"]["replicas"]
     return bodies

@@ -1,4 +1,6 @@
-"""Phases upload-config, upload-certs, mark-control-plane, bootstrap-token, kubelet-finalize and addon: what init writes into the cluster."""
+"""Phases upload-config, upload-certs, mark-control-plane, bootstrap-token, kubelet-finalize and addon: what init writes
+into the cluster.
+"""
 
 from collections.abc import Sequence
 from pathlib import Path
@@ -31,10 +33,16 @@ async def upload_config(context: Context, client: Client, chosen: Sequence[str] 
     """kubeadm-config and kubelet-config, readable by those who join."""
     data: dict[str, dict[str, str]] = {}
     if "kubeadm" in chosen:
-        context.say('[upload-config] Storing the configuration used in ConfigMap "kubeadm-config" in the "kube-system" Namespace')
+        context.say(
+            '[upload-config] Storing the configuration used in ConfigMap "kubeadm-config" in the '
+            '"kube-system" Namespace'
+        )
         data["kubeadm-config"] = {"ClusterConfiguration": cluster_config.stored(context.cluster, context.timeouts)}
     if "kubelet" in chosen:
-        context.say('[kubelet] Creating a ConfigMap "kubelet-config" in namespace kube-system with the configuration for the kubelets in the cluster')
+        context.say(
+            '[kubelet] Creating a ConfigMap "kubelet-config" in namespace kube-system with the configuration for the '
+            "kubelets in the cluster"
+        )
         data["kubelet-config"] = {"kubelet": go_yaml.dump(context.kubelet_document())}
     maps = [cluster_api.config_map(name, "kube-system", content) for name, content in data.items()]
     # The administrator's rights were granted a moment ago; the API server may not have seen them yet.
@@ -52,13 +60,22 @@ async def upload_certs(context: Context, client: Client) -> None:
     data = shared_certs.encrypt(shared_certs.files_of(context.cluster, context.pki), context.certificate_key)
     body = cluster_api.secret("kubeadm-certs", "kube-system", "Opaque", data)
     # The token cleaner deletes this short-lived token, and the garbage collector the certificates that it owns.
-    short_lived = tokens.body(tokens.new(), _CERTS_TTL_S, utc_now(), "Proxy for managing TTL for the kubeadm-certs secret", ())
+    short_lived = tokens.body(
+        tokens.new(), _CERTS_TTL_S, utc_now(), "Proxy for managing TTL for the kubeadm-certs secret", ()
+    )
     for usage in ("authentication", "signing"):
         del short_lived["data"][f"usage-bootstrap-{usage}"]
     owner = await client.create(resources.SECRETS, "kube-system", short_lived)
     metadata = owner["metadata"]
     body["metadata"]["ownerReferences"] = [
-        {"apiVersion": "v1", "kind": "Secret", "name": metadata["name"], "uid": metadata["uid"], "controller": True, "blockOwnerDeletion": True}
+        {
+            "apiVersion": "v1",
+            "kind": "Secret",
+            "name": metadata["name"],
+            "uid": metadata["uid"],
+            "controller": True,
+            "blockOwnerDeletion": True,
+        }
     ]
     await cluster_api.ensure_all(client, [body, *rbac.kubeadm_certs_readers()])
 
@@ -66,7 +83,9 @@ async def upload_certs(context: Context, client: Client) -> None:
 async def mark_control_plane(context: Context, client: Client) -> None:
     """Label and taint this machine's Node, as soon as its kubelet has registered it."""
     name = context.local.node_name
-    context.say(f"[mark-control-plane] Marking the node {name} as control-plane by adding the labels: [{' '.join(LABELS)}]")
+    context.say(
+        f"[mark-control-plane] Marking the node {name} as control-plane by adding the labels: [{' '.join(LABELS)}]"
+    )
     wanted = context.local.registered_taints(control_plane=True)
     if wanted:
         words = " ".join(f"{taint['key']}:{taint['effect']}" for taint in wanted)
@@ -93,7 +112,11 @@ async def bootstrap_token(context: Context, client: Client) -> None:
     bodies = []
     for wish in wishes:
         token = wish.get("token") or tokens.new()
-        bodies.append(tokens.from_wish({"description": tokens.DEFAULT_DESCRIPTION} | wish | {"token": token}, context.token_ttl_s, now))
+        bodies.append(
+            tokens.from_wish(
+                {"description": tokens.DEFAULT_DESCRIPTION} | wish | {"token": token}, context.token_ttl_s, now
+            )
+        )
         if wish is wishes[0]:
             context.token = token
         if not context.skip_token_print:
@@ -102,7 +125,9 @@ async def bootstrap_token(context: Context, client: Client) -> None:
     for line in RBAC_LINES:
         context.say(f"[bootstrap-token] Configured RBAC rules {line}")
     context.say('[bootstrap-token] Creating the "cluster-info" ConfigMap in the "kube-public" namespace')
-    public = kubeconfigs.document(f"https://{context.local.endpoint(context.cluster)}", "", "", (context.pki / "ca.crt").read_bytes(), {})
+    public = kubeconfigs.document(
+        f"https://{context.local.endpoint(context.cluster)}", "", "", (context.pki / "ca.crt").read_bytes(), {}
+    )
     public |= {"contexts": None, "current-context": "", "users": None}
     info = cluster_api.config_map("cluster-info", "kube-public", {"kubeconfig": go_yaml.dump(public)})
     await cluster_api.ensure_all(client, [*bodies, info, *rbac.bootstrap()])
@@ -113,7 +138,10 @@ ADDONS = {"coredns": "CoreDNS", "kube-proxy": "kube-proxy"}
 
 def _addons(context: Context) -> dict[str, list[dict[str, Any]]]:
     server = f"https://{context.local.endpoint(context.cluster)}"
-    return {"coredns": addons.coredns(context.cluster), "kube-proxy": addons.kube_proxy(context.cluster, server, context.proxy_configuration)}
+    return {
+        "coredns": addons.coredns(context.cluster),
+        "kube-proxy": addons.kube_proxy(context.cluster, server, context.proxy_configuration),
+    }
 
 
 def manifest(context: Context, addon: str) -> str:

@@ -1,4 +1,5 @@
-"""Phase wait-control-plane: until the kubelet, the API server, the controller manager and the scheduler answer as healthy.
+"""Phase wait-control-plane: until the kubelet, the API server, the controller manager and the scheduler answer as
+healthy.
 
 Who waits in vain is told where to look (upstream: app/util/apiclient/wait.go).
 """
@@ -49,7 +50,9 @@ def health_url(component: str, command: Sequence[str]) -> str:
     return f"https://{flags.get(address, '127.0.0.1')}:{flags.get('secure-port', port)}/{path}"
 
 
-async def _until_healthy(context: Context, prefix: str, name: str, url: str, limit_s: float, unhealthy: Callable[[str, int], str]) -> str:
+async def _until_healthy(
+    context: Context, prefix: str, name: str, url: str, limit_s: float, unhealthy: Callable[[str, int], str]
+) -> str:
     """Nothing, or why it is not; `unhealthy` has the words for an error or a status."""
     started = time.monotonic()
     reason = ""
@@ -85,7 +88,10 @@ async def wait_kubelet(context: Context, phase: str = "wait-control-plane") -> N
     context.say(f"[kubelet-check] Waiting for a healthy kubelet at {url}. This can take up to {timeouts.text(limit_s)}")
 
     def unhealthy(error: str, status: int) -> str:
-        return f"The HTTP call equal to 'curl -sSL {url}' returned {f'error: {error}' if error else f'status code: {status}'}\n"
+        return (
+            f"The HTTP call equal to 'curl -sSL {url}' returned "
+            f"{f'error: {error}' if error else f'status code: {status}'}\n"
+        )
 
     if reason := await _until_healthy(context, "kubelet-check", "The kubelet", url, limit_s, unhealthy):
         context.say(KUBELET_HELP)
@@ -95,7 +101,10 @@ async def wait_kubelet(context: Context, phase: str = "wait-control-plane") -> N
 async def wait_components(context: Context) -> None:
     """All three at once: they start at the same time. Raises PhaseError."""
     limit_s = context.timeouts["controlPlaneComponentHealthCheck"]
-    context.say(f"[control-plane-check] Waiting for healthy control plane components. This can take up to {timeouts.text(limit_s)}")
+    context.say(
+        "[control-plane-check] Waiting for healthy control plane components. This can take up to "
+        f"{timeouts.text(limit_s)}"
+    )
 
     def check(name: str) -> "asyncio.Task[str]":
         pod = go_yaml.load((context.manifests_dir / f"{name}.yaml").read_bytes())
@@ -116,6 +125,9 @@ async def wait_components(context: Context) -> None:
 
 
 async def run(context: Context) -> None:
-    context.say(f'[wait-control-plane] Waiting for the kubelet to boot up the control plane as static Pods from directory "{context.manifests_dir}"')
+    context.say(
+        "[wait-control-plane] Waiting for the kubelet to boot up the control plane as static Pods from directory "
+        f'"{context.manifests_dir}"'
+    )
     await wait_kubelet(context)
     await wait_components(context)

@@ -1,4 +1,6 @@
-"""Named phases: what `init` and `join` run in order, what `--skip-phases` leaves out, what `phase NAME` runs alone (upstream: cmd/phases/workflow)."""
+"""Named phases: what `init` and `join` run in order, what `--skip-phases` leaves out, what `phase NAME` runs alone
+(upstream: cmd/phases/workflow).
+"""
 
 import asyncio
 from collections.abc import Awaitable, Callable, Sequence
@@ -15,7 +17,8 @@ ALL = "all"  # `phase certs all`
 
 @dataclass(frozen=True, slots=True)
 class Phase(Generic[C]):
-    """`run` is given the names of the chosen children, all of them unless some are skipped; a phase without children gets none.
+    """`run` is given the names of the chosen children, all of them unless some are skipped; a phase without children
+    gets none.
 
     One without a `short` text can be skipped, and is no command.
     """
@@ -37,7 +40,10 @@ def names(phases: Sequence[Phase[Any]]) -> list[str]:
 
 
 async def run(phases: Sequence[Phase[C]], context: C, skipped: Sequence[str] = ()) -> None:
-    """All phases in order but those skipped. Raises ConfigError for a name that is none, PhaseError naming the phase that failed."""
+    """All phases in order but those skipped.
+
+    Raises ConfigError for a name that is none, PhaseError naming the phase that failed.
+    """
     for name in skipped:
         if name not in names(phases):
             raise ConfigError(f"invalid phase name: {name}")
@@ -86,7 +92,12 @@ def find(phases: Sequence[Phase[C]], words: Sequence[str]) -> tuple[Phase[C], tu
 
 def split(phases: Sequence[Phase[Any]], words: Sequence[str]) -> tuple[list[str], list[str]]:
     """(the words that name a phase, the arguments after them). Raises ConfigError."""
-    children = {child for phase in phases for child in (*phase.children, ALL) if words and phase.name == words[0] and phase.children}
+    children = {
+        child
+        for phase in phases
+        for child in (*phase.children, ALL)
+        if words and phase.name == words[0] and phase.children
+    }
     count = 2 if len(words) > 1 and words[1] in children else 1
     find(phases, words[:count])
     return list(words[:count]), list(words[count:])

@@ -1,7 +1,8 @@
 """Flags and KubeletConfiguration (v1beta1), checked once.
 
-The file is decoded as upstream does it: what the release does not know is passed over with a line in the log. A flag that stands for a field of the file
-sets that field. Every valid configuration is accepted: what it asks for that does not exist here is named in the log, once (`config_fields`).
+The file is decoded as upstream does it: what the release does not know is passed over with a line in the log. A flag
+that stands for a field of the file sets that field. Every valid configuration is accepted: what it asks for that does
+not exist here is named in the log, once (`config_fields`).
 """
 
 import os
@@ -136,15 +137,24 @@ class Options(flags.Options):
 
     config: str = option.string("", "The Kubelet will load its initial configuration from this file.")
     config_dir: str = option.string(
-        "", "Path to a directory of drop-in files (*.conf) that are merged over the configuration file in the order of their names."
+        "",
+        (
+            "Path to a directory of drop-in files (*.conf) that are merged over the configuration file in the "
+            "order of their names."
+        ),
     )
     kubeconfig: str = option.string(
-        "", "Path to a kubeconfig file, specifying how to connect to the API server. Omitting it enables standalone mode."
+        "",
+        "Path to a kubeconfig file, specifying how to connect to the API server. Omitting it enables standalone mode.",
     )
-    bootstrap_kubeconfig: str = option.string("", "Path to a kubeconfig file that will be used to get client certificate for kubelet.")
+    bootstrap_kubeconfig: str = option.string(
+        "", "Path to a kubeconfig file that will be used to get client certificate for kubelet."
+    )
     cert_dir: str = option.string("/var/lib/kubelet/pki", "The directory where the TLS certs are located.")
     root_dir: str = option.string("/var/lib/kubelet", "Directory path for managing kubelet files (volume mounts, etc).")
-    hostname_override: str = option.string("", "If non-empty, will use this string as identification instead of the actual hostname.")
+    hostname_override: str = option.string(
+        "", "If non-empty, will use this string as identification instead of the actual hostname."
+    )
     node_ip: str = option.string("", "IP address (or comma-separated dual-stack IP addresses) of the node.")
     node_labels: dict[str, str] = option.mapping(
         None, "Labels to add when registering the node in the cluster. Labels must be key=value pairs separated by ','."
@@ -161,10 +171,14 @@ def flag_set(release: tuple[int, int]) -> flags.FlagSet:
         known.deprecate(one.flag, _SET_IN_FILE)
     if release < POD_INFRA_IMAGE_UNTIL:
         text = (
-            "Specified image will not be pruned by the image garbage collector. CRI implementations have their own configuration to set this image."
+            "Specified image will not be pruned by the image garbage collector. CRI implementations have their own "
+            "configuration to set this image."
         )
         known.string("pod-infra-container-image", "registry.k8s.io/pause:3.10", text)
-        known.deprecate("pod-infra-container-image", "will be removed in 1.35. Image garbage collector will get sandbox image information from CRI.")
+        known.deprecate(
+            "pod-infra-container-image",
+            "will be removed in 1.35. Image garbage collector will get sandbox image information from CRI.",
+        )
     return known
 
 
@@ -228,23 +242,34 @@ def load(options: Options) -> Config:
     document = _with_flags(_documents(options), options)
     config = Config(hostname=hostname, node_name=hostname, raw=document)
     gates = document.get("featureGates") or {}
-    idle_gates = [name for name in gates if name in IDLE_GATES and name not in feature_gates.reached(version.git_version())]
+    idle_gates = [
+        name for name in gates if name in IDLE_GATES and name not in feature_gates.reached(version.git_version())
+    ]
     try:
-        config.features = FeatureGates(version.git_version(), {name: value for name, value in gates.items() if name not in idle_gates})
+        config.features = FeatureGates(
+            version.git_version(), {name: value for name, value in gates.items() if name not in idle_gates}
+        )
     except ValueError as error:
         raise StartupError(f"failed to set feature gates from initial flags-based config: {error}") from None
     if problems := config_validation.problems(document, config.features):
         text = problems[0] if len(problems) == 1 else f"[{', '.join(problems)}]"
-        raise StartupError(f"failed to validate kubelet configuration, error: {text}, path: &TypeMeta{{Kind:,APIVersion:,}}")
+        raise StartupError(
+            f"failed to validate kubelet configuration, error: {text}, path: &TypeMeta{{Kind:,APIVersion:,}}"
+        )
     try:
         _apply(config, document)
     except ValueError as error:
         raise StartupError(f"failed to run Kubelet: {error}") from None
     _apply_own_flags(config, options)
     _validate(config)
-    idle = config_fields.without_effect(document) | {f"featureGates.{name}": "nothing here depends on it" for name in idle_gates}
+    idle = config_fields.without_effect(document) | {
+        f"featureGates.{name}": "nothing here depends on it" for name in idle_gates
+    }
     if idle:
-        log.info("Some of the configuration has no effect on this node", fields="; ".join(f"{path}: {why}" for path, why in idle.items()))
+        log.info(
+            "Some of the configuration has no effect on this node",
+            fields="; ".join(f"{path}: {why}" for path, why in idle.items()),
+        )
     return config
 
 
@@ -267,7 +292,10 @@ def _read(path: str, what: str) -> Object:
     if not isinstance(document, dict) or not document.get("kind"):
         raise StartupError(f"{failed} decode: Object 'Kind' is missing")
     if document["kind"] != "KubeletConfiguration" or document.get("apiVersion") != CONFIG_API_VERSION:
-        raise StartupError(f'{failed} decode: no kind "{document["kind"]}" is registered for version "{document.get("apiVersion", "")}"')
+        raise StartupError(
+            f'{failed} decode: no kind "{document["kind"]}" is registered for version '
+            f'"{document.get("apiVersion", "")}"'
+        )
     try:
         decoded, unknown = config_fields.decode(document, version.major_minor()[1])
     except config_fields.WrongType as error:
@@ -285,7 +313,9 @@ def _with_flags(document: Object, options: Options) -> Object:
             continue
         value = getattr(options, one.flag.replace("-", "_"))
         for name in reversed(path):
-            value = {name: flags.format_duration(value) if one.kind == config_fields.DURATION and name == path[-1] else value}
+            value = {
+                name: flags.format_duration(value) if one.kind == config_fields.DURATION and name == path[-1] else value
+            }
         # Gates are added to those of the file, every other value takes the place of the file's.
         inner = document if one.flag == "feature-gates" else _without(document, path)
         document = mappings.merged(inner, value)
@@ -316,7 +346,9 @@ def _apply(config: Config, document: Object) -> None:
     config.webhook_authentication_ttl_s = duration(webhook.get("cacheTTL"), config.webhook_authentication_ttl_s)
     config.authorization_mode = authorization.get("mode") or "Webhook"
     config.authorized_ttl_s = duration(get_in(authorization, "webhook", "cacheAuthorizedTTL"), config.authorized_ttl_s)
-    config.unauthorized_ttl_s = duration(get_in(authorization, "webhook", "cacheUnauthorizedTTL"), config.unauthorized_ttl_s)
+    config.unauthorized_ttl_s = duration(
+        get_in(authorization, "webhook", "cacheUnauthorizedTTL"), config.unauthorized_ttl_s
+    )
     # Who sets how often the status is computed has meant how often it is reported, before there were two fields.
     config.status_report_s = duration(document.get("nodeStatusUpdateFrequency"), config.status_report_s)
     for attribute, name in _DURATIONS.items():
@@ -335,7 +367,9 @@ def _apply(config: Config, document: Object) -> None:
     parallel = document.get("maxParallelImagePulls")
     one_by_one = document.get("serializeImagePulls", parallel is None or parallel < 2)
     config.pulls_max = 1 if one_by_one else parallel or 0
-    config.cpu_quota_period_s = duration(document.get("cpuCFSQuotaPeriod"), 0.1) if document.get("cpuCFSQuota", True) else 0.0
+    config.cpu_quota_period_s = (
+        duration(document.get("cpuCFSQuotaPeriod"), 0.1) if document.get("cpuCFSQuota", True) else 0.0
+    )
     longest = get_in(document, "crashLoopBackOff", "maxContainerRestartPeriod")
     config.crash_loop_s_max = flags.parse_duration(longest) if longest else None
     config.evictions = _evictions(document)
@@ -344,7 +378,8 @@ def _apply(config: Config, document: Object) -> None:
             config.log_bytes_max = quantity.parse(document["containerLogMaxSize"]).value
         except ValueError as error:
             raise ValueError(
-                f'failed to initialize container log manager: failed to parse container log max size "{document["containerLogMaxSize"]}": {error}'
+                "failed to initialize container log manager: failed to parse container log max size "
+                f'"{document["containerLogMaxSize"]}": {error}'
             ) from None
     _apply_reservations(config, document)
     config.shutdown_periods = _shutdown_periods(document)
@@ -402,11 +437,18 @@ _PLAIN = {
     "runtime_endpoint": "containerRuntimeEndpoint",
 }
 # Fields whose 0 says nothing.
-_NONZERO = {"port": "port", "lease_duration_s": "nodeLeaseDurationSeconds", "max_pods": "maxPods", "pulls_burst": "registryBurst"}
+_NONZERO = {
+    "port": "port",
+    "lease_duration_s": "nodeLeaseDurationSeconds",
+    "max_pods": "maxPods",
+    "pulls_burst": "registryBurst",
+}
 
 
 def effective(config: Config) -> Object:
-    """The configuration as /configz shows it: the document, with the values in force where it leaves a field to its default."""
+    """The configuration as /configz shows it: the document, with the values in force where it leaves a field to its
+    default.
+    """
     document = {name: value for name, value in config.raw.items() if name not in ("apiVersion", "kind")}
     for attribute, name in _DURATIONS.items():
         document[name] = flags.format_duration(getattr(config, attribute))
@@ -427,7 +469,9 @@ def _evictions(document: Object) -> tuple[eviction.Threshold, ...]:
     is_default = not hard
     if is_default or document.get("mergeDefaultEvictionSettings"):
         hard = {**eviction.HARD_DEFAULTS, **hard}
-    tables = (document.get(name) or {} for name in ("evictionSoft", "evictionSoftGracePeriod", "evictionMinimumReclaim"))
+    tables = (
+        document.get(name) or {} for name in ("evictionSoft", "evictionSoftGracePeriod", "evictionMinimumReclaim")
+    )
     thresholds = eviction.parse_thresholds(hard, *tables)
     return tuple(map(eviction.as_default, thresholds)) if is_default else thresholds
 
@@ -444,7 +488,10 @@ def _apply_reservations(config: Config, document: Object) -> None:
                 raise ValueError(f'failed to parse quantity "{amount}" for "{name}" resource: {error}') from None
             if parsed < quantity.zero():
                 raise ValueError(f'resource quantity for "{name}" cannot be negative: {amount}')
-    config.kube_reserved, config.system_reserved = dict(document.get("kubeReserved") or {}), dict(document.get("systemReserved") or {})
+    config.kube_reserved, config.system_reserved = (
+        dict(document.get("kubeReserved") or {}),
+        dict(document.get("systemReserved") or {}),
+    )
     if processors := document.get("reservedSystemCPUs"):
         # A list of processors takes the place of both amounts.
         config.kube_reserved.pop("cpu", None)
@@ -465,7 +512,11 @@ def _processors(text: str) -> set[int]:
 def _shutdown_periods(document: Object) -> tuple[tuple[int, int], ...]:
     """How long pods have when the machine shuts down, by priority: those of the highest go last."""
     if by_priority := document.get("shutdownGracePeriodByPodPriority"):
-        return tuple(sorted(((int(one["priority"]), int(one["shutdownGracePeriodSeconds"])) for one in by_priority), reverse=True))
+        return tuple(
+            sorted(
+                ((int(one["priority"]), int(one["shutdownGracePeriodSeconds"])) for one in by_priority), reverse=True
+            )
+        )
     total = int(flags.parse_duration(document.get("shutdownGracePeriod") or "0s"))
     critical = int(flags.parse_duration(document.get("shutdownGracePeriodCriticalPods") or "0s"))
     return ((SYSTEM_CRITICAL_PRIORITY, critical), (0, total - critical)) if total else ()
@@ -486,9 +537,10 @@ def _apply_own_flags(config: Config, options: Options) -> None:
 
 
 _KUBELET_LABELS = {
-    "beta.kubernetes.io/arch", "beta.kubernetes.io/instance-type", "beta.kubernetes.io/os", "failure-domain.beta.kubernetes.io/region",
-    "failure-domain.beta.kubernetes.io/zone", "kubernetes.io/arch", "kubernetes.io/hostname", "kubernetes.io/os",
-    "node.kubernetes.io/instance-type", "topology.kubernetes.io/region", "topology.kubernetes.io/zone",
+    "beta.kubernetes.io/arch", "beta.kubernetes.io/instance-type", "beta.kubernetes.io/os",
+    "failure-domain.beta.kubernetes.io/region", "failure-domain.beta.kubernetes.io/zone", "kubernetes.io/arch",
+    "kubernetes.io/hostname", "kubernetes.io/os", "node.kubernetes.io/instance-type", "topology.kubernetes.io/region",
+    "topology.kubernetes.io/zone",
 }  # fmt: skip
 _KUBELET_LABEL_PREFIXES = ("kubelet.kubernetes.io", "node.kubernetes.io")
 
@@ -503,13 +555,17 @@ def _validate(config: Config) -> None:
             unknown.append(label)
     if unknown:
         raise StartupError(
-            f"unknown 'kubernetes.io' or 'k8s.io' labels specified with --node-labels: [{' '.join(sorted(unknown))}]\n--node-labels in the "
-            f"'kubernetes.io' namespace must begin with an allowed prefix ({', '.join(_KUBELET_LABEL_PREFIXES)}) "
-            f"or be in the specifically allowed set ({', '.join(sorted(_KUBELET_LABELS))})"
+            f"unknown 'kubernetes.io' or 'k8s.io' labels specified with --node-labels: [{' '.join(sorted(unknown))}]\n"
+            "--node-labels in the 'kubernetes.io' namespace must begin with an allowed prefix "
+            f"({', '.join(_KUBELET_LABEL_PREFIXES)}) or be in the specifically allowed set "
+            f"({', '.join(sorted(_KUBELET_LABELS))})"
         )
     if config.authorization_mode not in ("AlwaysAllow", "Webhook"):
         raise StartupError(f"unknown authorization mode {config.authorization_mode}")
     if config.bootstrap_kubeconfig and not config.kubeconfig:
         raise StartupError("--bootstrap-kubeconfig needs --kubeconfig: the obtained credentials are written there")
     if config.client_ca_file and not os.path.exists(config.client_ca_file):
-        raise StartupError(f"unable to load client CA file {config.client_ca_file}: open {config.client_ca_file}: no such file or directory")
+        raise StartupError(
+            f"unable to load client CA file {config.client_ca_file}: open {config.client_ca_file}: no such "
+            "file or directory"
+        )

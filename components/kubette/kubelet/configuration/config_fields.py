@@ -1,8 +1,10 @@
-"""Pure: the fields of KubeletConfiguration (v1beta1): their types, the release that brought them, the flag of each, and what has no effect here.
+"""Pure: the fields of KubeletConfiguration (v1beta1): their types, the release that brought them, the flag of each, and
+what has no effect here.
 
-Every valid file is accepted. A field that the release does not know is passed over, as upstream's lenient decoding does; a value of the wrong type is
-an error in the words of Go's JSON decoder. A field whose matter does not exist on a machine of ours (NUMA, swap, a registry's credentials) is taken,
-and `without_effect` names it for the log when it asks for something.
+Every valid file is accepted. A field that the release does not know is passed over, as upstream's lenient decoding
+does; a value of the wrong type is an error in the words of Go's JSON decoder. A field whose matter does not exist on a
+machine of ours (NUMA, swap, a registry's credentials) is taken, and `without_effect` names it for the log when it asks
+for something.
 """
 
 from collections.abc import Iterator, Mapping
@@ -26,7 +28,9 @@ ANY = "any"
 
 
 class Field(NamedTuple):
-    """`since` is the minor line that brought it; `idle` says why it has no effect here, `default` what it is then when nobody says anything."""
+    """`since` is the minor line that brought it; `idle` says why it has no effect here, `default` what it is then when
+    nobody says anything.
+    """
 
     kind: str | dict[str, Any]
     flag: str = ""
@@ -69,7 +73,10 @@ FIELDS: dict[str, Field] = {
         {
             "x509": Field({"clientCAFile": Field(TEXT, "client-ca-file")}),
             "webhook": Field(
-                {"enabled": Field(BOOL, "authentication-token-webhook"), "cacheTTL": Field(DURATION, "authentication-token-webhook-cache-ttl")}
+                {
+                    "enabled": Field(BOOL, "authentication-token-webhook"),
+                    "cacheTTL": Field(DURATION, "authentication-token-webhook-cache-ttl"),
+                }
             ),
             "anonymous": Field({"enabled": Field(BOOL, "anonymous-auth")}),
         }
@@ -87,7 +94,9 @@ FIELDS: dict[str, Field] = {
     ),
     "registryPullQPS": Field(INT32, "registry-qps"),
     "registryBurst": Field(INT32, "registry-burst"),
-    "imagePullCredentialsVerificationPolicy": Field(TEXT, since=33, idle=_NO_CREDENTIALS, default="NeverVerifyPreloadedImages"),
+    "imagePullCredentialsVerificationPolicy": Field(
+        TEXT, since=33, idle=_NO_CREDENTIALS, default="NeverVerifyPreloadedImages"
+    ),
     "preloadedImagesVerificationAllowlist": Field(TEXTS, since=33, idle=_NO_CREDENTIALS),
     "eventRecordQPS": Field(INT32, "event-qps", idle="events are merged before they are sent", default=50),
     "eventBurst": Field(INT32, "event-burst", idle="events are merged before they are sent", default=100),
@@ -123,7 +132,9 @@ FIELDS: dict[str, Field] = {
     "topologyManagerPolicyOptions": Field(MAP, "topology-manager-policy-options", idle=_NO_NUMA),
     "qosReserved": Field(MAP, "qos-reserved", idle=_NO_GROUPS),
     "runtimeRequestTimeout": Field(DURATION, "runtime-request-timeout"),
-    "hairpinMode": Field(TEXT, "hairpin-mode", idle="a pod always reaches itself through its Service", default="promiscuous-bridge"),
+    "hairpinMode": Field(
+        TEXT, "hairpin-mode", idle="a pod always reaches itself through its Service", default="promiscuous-bridge"
+    ),
     "maxPods": Field(INT32, "max-pods"),
     "podCIDR": Field(TEXT, "pod-cidr"),
     "podPidsLimit": Field(INT64, "pod-max-pids"),
@@ -133,7 +144,9 @@ FIELDS: dict[str, Field] = {
     "cpuCFSQuotaPeriod": Field(DURATION, "cpu-cfs-quota-period"),
     "nodeStatusMaxImages": Field(INT32, "node-status-max-images"),
     "maxOpenFiles": Field(INT64, "max-open-files", idle="the unit file sets it", default=1000000),
-    "contentType": Field(TEXT, "kube-api-content-type", idle="objects travel as JSON", default="application/vnd.kubernetes.protobuf"),
+    "contentType": Field(
+        TEXT, "kube-api-content-type", idle="objects travel as JSON", default="application/vnd.kubernetes.protobuf"
+    ),
     "kubeAPIQPS": Field(INT32, "kube-api-qps", idle=_CLIENT, default=50),
     "kubeAPIBurst": Field(INT32, "kube-api-burst", idle=_CLIENT, default=100),
     "serializeImagePulls": Field(BOOL, "serialize-image-pulls"),
@@ -160,7 +173,9 @@ FIELDS: dict[str, Field] = {
     "containerLogMaxFiles": Field(INT32, "container-log-max-files"),
     "containerLogMaxWorkers": Field(INT32, idle="logs are rotated one after the other", default=1),
     "containerLogMonitorInterval": Field(DURATION),
-    "configMapAndSecretChangeDetectionStrategy": Field(TEXT, idle="ConfigMaps and Secrets are always watched", default="Watch"),
+    "configMapAndSecretChangeDetectionStrategy": Field(
+        TEXT, idle="ConfigMaps and Secrets are always watched", default="Watch"
+    ),
     "systemReserved": Field(MAP, "system-reserved"),
     "kubeReserved": Field(MAP, "kube-reserved"),
     "reservedSystemCPUs": Field(TEXT, "reserved-cpus"),
@@ -170,11 +185,22 @@ FIELDS: dict[str, Field] = {
     "enforceNodeAllocatable": Field(TEXTS, "enforce-node-allocatable", idle=_NO_GROUPS, default=["pods"]),
     "allowedUnsafeSysctls": Field(TEXTS, "allowed-unsafe-sysctls"),
     "volumePluginDir": Field(
-        TEXT, "volume-plugin-dir", idle="there are no exec plugins for volumes", default="/usr/libexec/kubernetes/kubelet-plugins/volume/exec/"
+        TEXT,
+        "volume-plugin-dir",
+        idle="there are no exec plugins for volumes",
+        default="/usr/libexec/kubernetes/kubelet-plugins/volume/exec/",
     ),
     "providerID": Field(TEXT, "provider-id"),
     "kernelMemcgNotification": Field(BOOL, "kernel-memcg-notification", idle=_NO_GROUPS),
-    "logging": Field({"format": Field(TEXT), "flushFrequency": Field(ANY), "verbosity": Field(INT64), "vmodule": Field(ANY), "options": Field(ANY)}),
+    "logging": Field(
+        {
+            "format": Field(TEXT),
+            "flushFrequency": Field(ANY),
+            "verbosity": Field(INT64),
+            "vmodule": Field(ANY),
+            "options": Field(ANY),
+        }
+    ),
     "enableSystemLogHandler": Field(BOOL, idle="/logs/ is served with the debugging handlers", default=True),
     "enableSystemLogQuery": Field(BOOL, idle="the journal is asked with journalctl"),
     "shutdownGracePeriod": Field(DURATION),
@@ -194,7 +220,9 @@ FIELDS: dict[str, Field] = {
     "containerRuntimeEndpoint": Field(TEXT, "container-runtime-endpoint"),
     "imageServiceEndpoint": Field(TEXT, "image-service-endpoint"),
     "failCgroupV1": Field(BOOL, "fail-cgroupv1", since=31, idle=_NO_GROUPS, default=False),
-    "userNamespaces": Field({"idsPerPod": Field(INT64, idle="the container runtime maps no users", default=65536)}, since=33),
+    "userNamespaces": Field(
+        {"idsPerPod": Field(INT64, idle="the container runtime maps no users", default=65536)}, since=33
+    ),
     "podHousekeepingPeriod": Field(DURATION, since=37, idle="pods are tidied up as they end", default="2s"),
     "clientCertificateKeyAlgorithm": Field(TEXT, since=37, idle="keys are ECDSA P-256"),
     "serverCertificateKeyAlgorithm": Field(TEXT, since=37, idle="keys are ECDSA P-256"),
@@ -207,12 +235,17 @@ class WrongType(ValueError):
 
 
 def decode(document: Mapping[str, Any], minor: int) -> tuple[Object, list[str]]:
-    """The document without nulls and without what the release does not know, and the paths of the latter. Raises WrongType."""
+    """The document without nulls and without what the release does not know, and the paths of the latter.
+
+    Raises WrongType.
+    """
     unknown: list[str] = []
     return _decode_object(document, FIELDS, "", minor, unknown), sorted(unknown)
 
 
-def _decode_object(document: Mapping[str, Any], fields: Mapping[str, Field], prefix: str, minor: int, unknown: list[str]) -> Object:
+def _decode_object(
+    document: Mapping[str, Any], fields: Mapping[str, Field], prefix: str, minor: int, unknown: list[str]
+) -> Object:
     decoded: Object = {}
     for name, value in document.items():
         path = f"{prefix}{name}"
@@ -240,7 +273,9 @@ def _check(value: Any, kind: str, path: str) -> None:
         if isinstance(value, bool) or not isinstance(value, int | float):
             raise WrongType(_mismatch(value, path, kind))
         if not isinstance(value, int) or not -(1 << bits) <= value < 1 << bits:
-            raise WrongType(f"json: cannot unmarshal number {value} into Go struct field KubeletConfiguration.{path} of type {kind}")
+            raise WrongType(
+                f"json: cannot unmarshal number {value} into Go struct field KubeletConfiguration.{path} of type {kind}"
+            )
     elif kind == FLOAT:
         if isinstance(value, bool) or not isinstance(value, int | float):
             raise WrongType(_mismatch(value, path, kind))
@@ -266,12 +301,17 @@ def _check(value: Any, kind: str, path: str) -> None:
 
 
 def _mismatch(value: Any, path: str, kind: str) -> str:
-    seen = {bool: "bool", int: "number", float: "number", str: "string", list: "array", dict: "object"}.get(type(value), "value")
+    seen = {bool: "bool", int: "number", float: "number", str: "string", list: "array", dict: "object"}.get(
+        type(value), "value"
+    )
     return f"json: cannot unmarshal {seen} into Go struct field KubeletConfiguration.{path} of type {kind}"
 
 
 def without_effect(document: Mapping[str, Any]) -> dict[str, str]:
-    """Path -> why, of the fields that ask for something that does not exist here. What is nothing, or upstream's default, asks for nothing."""
+    """Path -> why, of the fields that ask for something that does not exist here.
+
+    What is nothing, or upstream's default, asks for nothing.
+    """
     return {
         path: field.idle
         for path, field, value in _leaves(document, FIELDS, "")
@@ -299,7 +339,9 @@ def flags_of(minor: int) -> Iterator[tuple[tuple[str, ...], Field]]:
     yield from _with_flags(FIELDS, (), minor)
 
 
-def _with_flags(fields: Mapping[str, Field], path: tuple[str, ...], minor: int) -> Iterator[tuple[tuple[str, ...], Field]]:
+def _with_flags(
+    fields: Mapping[str, Field], path: tuple[str, ...], minor: int
+) -> Iterator[tuple[tuple[str, ...], Field]]:
     for name, field in fields.items():
         if isinstance(field.kind, dict):
             yield from _with_flags(field.kind, (*path, name), minor)

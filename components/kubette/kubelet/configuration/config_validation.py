@@ -7,7 +7,14 @@ from kubette.component_base import flags, tls_names
 from kubette.component_base.feature_gates import FeatureGates
 from kubette.stdx.mappings import get_in
 
-_ENFORCEMENTS = ("pods", "system-reserved", "system-reserved-compressible", "kube-reserved", "kube-reserved-compressible", "none")
+_ENFORCEMENTS = (
+    "pods",
+    "system-reserved",
+    "system-reserved-compressible",
+    "kube-reserved",
+    "kube-reserved-compressible",
+    "none",
+)
 _TOPOLOGY_POLICIES = ("none", "best-effort", "restricted", "single-numa-node")
 _HAIRPIN_MODES = ("none", "hairpin-veth", "promiscuous-bridge")
 # Field, flag, lowest and highest value.
@@ -37,7 +44,14 @@ _NOT_NEGATIVE = (
 
 def problems(document: Mapping[str, Any], features: FeatureGates) -> list[str]:
     """What is wrong with a decoded configuration; empty when nothing is."""
-    found = [*_numbers(document), *_images(document), *_words(document), *_shutdown(document), *_logs(document), *_crash_loops(document, features)]
+    found = [
+        *_numbers(document),
+        *_images(document),
+        *_words(document),
+        *_shutdown(document),
+        *_logs(document),
+        *_crash_loops(document, features),
+    ]
     return [text if text.startswith("invalid taint") else f"invalid configuration: {text}" for text in found]
 
 
@@ -54,7 +68,10 @@ def _numbers(document: Mapping[str, Any]) -> Iterator[str]:
     low_percent = document.get("imageGCLowThresholdPercent", 80)
     high_percent = document.get("imageGCHighThresholdPercent", 85)
     if low_percent >= high_percent:
-        yield f"imageGCLowThresholdPercent (--image-gc-low-threshold) {low_percent} must be less than imageGCHighThresholdPercent (--image-gc-high-threshold) {high_percent}"
+        yield (
+            f"imageGCLowThresholdPercent (--image-gc-low-threshold) {low_percent} must be less than "
+            f"imageGCHighThresholdPercent (--image-gc-high-threshold) {high_percent}"
+        )
 
 
 def _images(document: Mapping[str, Any]) -> Iterator[str]:
@@ -62,11 +79,17 @@ def _images(document: Mapping[str, Any]) -> Iterator[str]:
     if parallel is not None and parallel < 1:
         yield f"maxParallelImagePulls {parallel} must be a positive number"
     if document.get("serializeImagePulls") and parallel is not None and parallel > 1:
-        yield "maxParallelImagePulls cannot be larger than 1 unless SerializeImagePulls (--serialize-image-pulls) is set to false"
+        yield (
+            "maxParallelImagePulls cannot be larger than 1 unless SerializeImagePulls "
+            "(--serialize-image-pulls) is set to false"
+        )
     youngest = _seconds(document, "imageMinimumGCAge") or 120.0
     oldest = _seconds(document, "imageMaximumGCAge")
     if oldest and oldest <= youngest:
-        yield f"imageMaximumGCAge {{{flags.format_duration(oldest)}}} must be greater than imageMinimumGCAge {{{flags.format_duration(youngest)}}}"
+        yield (
+            f"imageMaximumGCAge {{{flags.format_duration(oldest)}}} must be greater than imageMinimumGCAge "
+            f"{{{flags.format_duration(youngest)}}}"
+        )
 
 
 def _words(document: Mapping[str, Any]) -> Iterator[str]:
@@ -79,13 +102,19 @@ def _words(document: Mapping[str, Any]) -> Iterator[str]:
             yield f"invalid taint: {{{taint.get('key', '')} {taint.get('value', '')} {taint.get('effect', '')} <nil>}}"
     policy = document.get("topologyManagerPolicy") or "none"
     if policy not in _TOPOLOGY_POLICIES:
-        yield f'topologyManagerPolicy (--topology-manager-policy) "{policy}" must be one of: [{_quoted(_TOPOLOGY_POLICIES, " ")}]'
+        yield (
+            f'topologyManagerPolicy (--topology-manager-policy) "{policy}" must be one of: '
+            f"[{_quoted(_TOPOLOGY_POLICIES, ' ')}]"
+        )
     scope = document.get("topologyManagerScope") or "container"
     if scope not in ("container", "pod"):
         yield f'topologyManagerScope (--topology-manager-scope) "{scope}" must be one of: "container", or "pod"'
     mode = document.get("hairpinMode") or "promiscuous-bridge"
     if mode not in _HAIRPIN_MODES:
-        yield f'option "{mode}" specified for hairpinMode (--hairpin-mode). Valid options are "none", "hairpin-veth" or "promiscuous-bridge"'
+        yield (
+            f'option "{mode}" specified for hairpinMode (--hairpin-mode). Valid options are "none", "hairpin-veth" or '
+            '"promiscuous-bridge"'
+        )
     swap = get_in(document, "memorySwap", "swapBehavior") or ""
     if swap not in ("", "NoSwap", "LimitedSwap"):
         yield f'memorySwap.swapBehavior "{swap}" must be one of: "", "LimitedSwap" or "NoSwap"'
@@ -109,18 +138,30 @@ def _enforcements(document: Mapping[str, Any]) -> Iterator[str]:
     for name in wanted:
         if name not in _ENFORCEMENTS:
             options = f'{_quoted(_ENFORCEMENTS[:-1], ", ")} or "none"'
-            yield f'option "{name}" specified for enforceNodeAllocatable (--enforce-node-allocatable). Valid options are {options}'
+            yield (
+                f'option "{name}" specified for enforceNodeAllocatable (--enforce-node-allocatable). Valid '
+                f"options are {options}"
+            )
         elif name == "none" and len(wanted) > 1:
-            yield 'enforceNodeAllocatable (--enforce-node-allocatable) may not contain additional enforcements when "none" is specified'
+            yield (
+                "enforceNodeAllocatable (--enforce-node-allocatable) may not contain additional enforcements when "
+                '"none" is specified'
+            )
         elif name != "none" and document.get("cgroupsPerQOS") is False:
-            yield f'cgroupsPerQOS (--cgroups-per-qos) must be set to true when "{name}" contained in enforceNodeAllocatable (--enforce-node-allocatable)'
+            yield (
+                f'cgroupsPerQOS (--cgroups-per-qos) must be set to true when "{name}" contained in '
+                "enforceNodeAllocatable (--enforce-node-allocatable)"
+            )
         for side, field, flag in (
             ("system", "systemReservedCgroup", "system-reserved-cgroup"),
             ("kube", "kubeReservedCgroup", "kube-reserved-cgroup"),
         ):
             if name.startswith(f"{side}-reserved") and not document.get(field):
                 both = f'"{side}-reserved" or "{side}-reserved-compressible"'
-                yield f"{field} (--{flag}) must be specified when {both} included in enforceNodeAllocatable (--enforce-node-allocatable)"
+                yield (
+                    f"{field} (--{flag}) must be specified when {both} included in enforceNodeAllocatable "
+                    "(--enforce-node-allocatable)"
+                )
 
 
 def _shutdown(document: Mapping[str, Any]) -> Iterator[str]:
@@ -154,7 +195,10 @@ def _crash_loops(document: Mapping[str, Any], features: FeatureGates) -> Iterato
     if "maxContainerRestartPeriod" not in settings:
         return
     if not features["KubeletCrashLoopBackOffMax"]:
-        yield "FeatureGate KubeletCrashLoopBackOffMax not enabled, CrashLoopBackOff.MaxContainerRestartPeriod must not be set"
+        yield (
+            "FeatureGate KubeletCrashLoopBackOffMax not enabled, "
+            "CrashLoopBackOff.MaxContainerRestartPeriod must not be set"
+        )
         return
     longest_s = _seconds(settings, "maxContainerRestartPeriod")
     if not 1 <= longest_s <= 300:

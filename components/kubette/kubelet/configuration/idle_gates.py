@@ -1,7 +1,9 @@
-"""Pure: feature gates of upstream's kubelets that change nothing here: a configuration may set them, and the log says that they have no effect.
+"""Pure: feature gates of upstream's kubelets that change nothing here: a configuration may set them, and the log says
+that they have no effect.
 
-What a gate turns on or off either does not exist on a machine of ours, or is decided by the release alone. The gates that do something are those of
-`component_base.feature_gates`; a name that is in neither is a mistake, as upstream says it.
+What a gate turns on or off either does not exist on a machine of ours, or is decided by the release alone. The gates
+that do something are those of `component_base.feature_gates`; a name that is in neither is a mistake, as upstream says
+it.
 """
 
 IDLE_GATES = frozenset(

@@ -1,4 +1,6 @@
-"""Pure: back-off by key (client-go's flowcontrol.Backoff): 10 s, doubled at each failure up to 5 min, forgotten after twice the maximum."""
+"""Pure: back-off by key (client-go's flowcontrol.Backoff): 10 s, doubled at each failure up to 5 min, forgotten after
+twice the maximum.
+"""
 
 from collections.abc import Sequence
 from dataclasses import dataclass
@@ -70,13 +72,17 @@ class KeyedBackoff:
             del self._entries[key]
 
 
-def restart_delay_s(backoff: KeyedBackoff, key: str, attempts: Sequence[Container], now: float, lead_s: float = 0.0) -> float:
-    """How long a container has to wait still; 0 when it may start, which is counted. `attempts` are as the sync found them, newest first.
+def restart_delay_s(
+    backoff: KeyedBackoff, key: str, attempts: Sequence[Container], now: float, lead_s: float = 0.0
+) -> float:
+    """How long a container has to wait still; 0 when it may start, which is counted. `attempts` are as the sync found
+    them, newest first.
 
-    What counts is the last end known then. A container that was killed a moment ago for a failed probe still runs in `attempts`: it waits for the end
-    before its own, so that one that fails its probes backs off like one that crashes.
+    What counts is the last end known then. A container that was killed a moment ago for a failed probe still runs in
+    `attempts`: it waits for the end before its own, so that one that fails its probes backs off like one that crashes.
 
-    A runtime that is not ours stamps by the host's clock, up to `lead_s` behind: that shows in an attempt that seems older than the leave to start it.
+    A runtime that is not ours stamps by the host's clock, up to `lead_s` behind: that shows in an attempt that seems
+    older than the leave to start it.
     """
     ended = next((c for c in attempts if c.state is ContainerState.EXITED), None)
     if ended is None:

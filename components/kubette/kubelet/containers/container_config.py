@@ -1,7 +1,8 @@
-"""Pure: the CRI messages that describe a pod's sandbox and its containers (kuberuntime's generatePodSandboxConfig and generateContainerConfig).
+"""Pure: the CRI messages that describe a pod's sandbox and its containers (kuberuntime's generatePodSandboxConfig and
+generateContainerConfig).
 
-Labels and annotations on them are all that survives a kubelet's death: they must let a new kubelet recognise, count and end a
-container whose pod it has never seen.
+Labels and annotations on them are all that survives a kubelet's death: they must let a new kubelet recognise, count and
+end a container whose pod it has never seen.
 """
 
 import json
@@ -111,7 +112,9 @@ def sandbox_config(pod: Pod, attempt: int, dns: network_files.Dns, node: NodeFac
         raise ValueError("can't set `spec.hostUsers: false`, runtime does not support user namespaces")
     hostname = network_files.kernel_hostname(pod, node.cluster_domain)
     config = api_pb2.PodSandboxConfig(
-        metadata=api_pb2.PodSandboxMetadata(name=pod_spec.name(pod), namespace=pod_spec.namespace(pod), uid=pod_spec.uid(pod), attempt=attempt),
+        metadata=api_pb2.PodSandboxMetadata(
+            name=pod_spec.name(pod), namespace=pod_spec.namespace(pod), uid=pod_spec.uid(pod), attempt=attempt
+        ),
         hostname="" if pod_spec.host_network(pod) else hostname,
         log_directory=pod_log_directory(pod, node.pod_logs_dir),
         dns_config=api_pb2.DNSConfig(servers=dns.servers, searches=dns.searches, options=dns.options),
@@ -156,14 +159,20 @@ def _groups(context: Object) -> list[int]:
 
 
 def _groups_policy(pod: Pod) -> Any:
-    return api_pb2.SupplementalGroupsPolicy.Value(get_in(pod["spec"], "securityContext", "supplementalGroupsPolicy") or "Merge")
+    return api_pb2.SupplementalGroupsPolicy.Value(
+        get_in(pod["spec"], "securityContext", "supplementalGroupsPolicy") or "Merge"
+    )
 
 
 def _namespaces(pod: Pod, target_id: str = "") -> api_pb2.NamespaceOption:
     spec = pod["spec"]
     options = api_pb2.NamespaceOption(
         network=api_pb2.NODE if spec.get("hostNetwork") else api_pb2.POD,
-        pid=api_pb2.NODE if spec.get("hostPID") else api_pb2.POD if spec.get("shareProcessNamespace") else api_pb2.CONTAINER,
+        pid=api_pb2.NODE
+        if spec.get("hostPID")
+        else api_pb2.POD
+        if spec.get("shareProcessNamespace")
+        else api_pb2.CONTAINER,
         ipc=api_pb2.NODE if spec.get("hostIPC") else api_pb2.POD,
     )
     if target_id:
@@ -184,9 +193,20 @@ def _profile(profile: Object | None, directory: str = "") -> api_pb2.SecurityPro
 
 def effective_security_context(pod: Pod, container: Object) -> Object:
     """The container's security context over the pod's."""
-    shared = ("runAsUser", "runAsGroup", "runAsNonRoot", "seccompProfile", "appArmorProfile", "seLinuxOptions", "procMount")
+    shared = (
+        "runAsUser",
+        "runAsGroup",
+        "runAsNonRoot",
+        "seccompProfile",
+        "appArmorProfile",
+        "seLinuxOptions",
+        "procMount",
+    )
     pod_context = pod["spec"].get("securityContext") or {}
-    return {**{k: pod_context[k] for k in shared if pod_context.get(k) is not None}, **(container.get("securityContext") or {})}
+    return {
+        **{k: pod_context[k] for k in shared if pod_context.get(k) is not None},
+        **(container.get("securityContext") or {}),
+    }
 
 
 def without_effect(pod: Pod, container: Object) -> list[str]:
@@ -210,7 +230,8 @@ def verify_run_as_non_root(pod: Pod, container: Object, image_uid: int | None, i
         raise InvalidContainer(f"container has runAsNonRoot and image will run as root ({described})")
     if image_uid is None:
         raise InvalidContainer(
-            f"container has runAsNonRoot and image has non-numeric user ({image_user}), cannot verify user is non-root ({described})"
+            f"container has runAsNonRoot and image has non-numeric user ({image_user}), cannot verify user is "
+            f"non-root ({described})"
         )
 
 
@@ -248,7 +269,9 @@ def container_config(pod: Pod, container: Object, inputs: ContainerInputs, node:
             continue
         if mount.image_volume:
             image = inputs.volume_images[mount.image_volume]
-            config.mounts.add(container_path=mount.container_path, image=image, image_sub_path=mount.host_path, readonly=True)
+            config.mounts.add(
+                container_path=mount.container_path, image=image, image_sub_path=mount.host_path, readonly=True
+            )
             continue
         config.mounts.add(
             container_path=mount.container_path,
@@ -316,7 +339,9 @@ def linux_resources(pod: Pod, container: Object, node: NodeFacts) -> api_pb2.Lin
     )
 
 
-def _security(pod: Pod, container: Object, inputs: ContainerInputs, node: NodeFacts) -> api_pb2.LinuxContainerSecurityContext:
+def _security(
+    pod: Pod, container: Object, inputs: ContainerInputs, node: NodeFacts
+) -> api_pb2.LinuxContainerSecurityContext:
     context = effective_security_context(pod, container)
     privileged = bool(context.get("privileged"))
     default_seccomp = {"type": "RuntimeDefault"} if node.seccomp_default else None

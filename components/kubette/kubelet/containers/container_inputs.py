@@ -1,4 +1,6 @@
-"""What a container needs from the node besides its image: variables, mounts, names (kubelet_pods' GenerateRunContainerOptions)."""
+"""What a container needs from the node besides its image: variables, mounts, names (kubelet_pods'
+GenerateRunContainerOptions).
+"""
 
 import asyncio
 import os
@@ -46,7 +48,11 @@ class ContainerInputs:
     def dns_of(self, pod: Object) -> network_files.Dns:
         """The resolver configuration of the pod; a missing cluster DNS is warned about."""
         try:
-            node = network_files.parse_resolv_conf(Path(self._config.resolv_conf).read_text()) if self._config.resolv_conf else network_files.Dns()
+            node = (
+                network_files.parse_resolv_conf(Path(self._config.resolv_conf).read_text())
+                if self._config.resolv_conf
+                else network_files.Dns()
+            )
         except OSError:
             node = network_files.Dns()
         dns, warning = network_files.pod_dns(pod, node, self._config.cluster_dns, self._config.cluster_domain)
@@ -60,7 +66,8 @@ class ContainerInputs:
         """The variables. Raises InvalidEnvironment, StartError."""
         services: dict[str, str] = {}
         if self._services is not None:
-            if not pod_spec.is_static(pod):  # A static pod may be the API server, so it takes the services that are known.
+            # A static pod may be the API server, so it takes the services that are known.
+            if not pod_spec.is_static(pod):
                 await self._wait_services()
             links = pod["spec"].get("enableServiceLinks", True)
             services = environment.service_variables(self._services.list(), pod_spec.namespace(pod), bool(links))
@@ -70,7 +77,9 @@ class ContainerInputs:
         objects = {(kind, name): await self._objects.get(uid, kind, namespace, name) for kind, name in wanted}
         for volume, path in environment.needed_files(container):
             objects[f"files/{volume}", path] = self._env_file(uid, volume, path)
-        return environment.make_environment(self._with_addresses(pod, ips), container, objects, services, self._node.allocatable())
+        return environment.make_environment(
+            self._with_addresses(pod, ips), container, objects, services, self._node.allocatable()
+        )
 
     def _env_file(self, uid: str, volume: str, path: str) -> dict[str, str] | None:
         """The variables in a file of one of the pod's volumes; None if there is none. Raises InvalidEnvironment."""
@@ -80,7 +89,9 @@ class ContainerInputs:
         try:
             file = (root / path).resolve()
             if root.resolve() not in file.parents or file.stat().st_size > ENV_FILE_BYTES_MAX:
-                raise environment.InvalidEnvironment(f'couldn\'t parse env file "{path}": it is too large, or outside its volume')
+                raise environment.InvalidEnvironment(
+                    f'couldn\'t parse env file "{path}": it is too large, or outside its volume'
+                )
             return env_files.parse(file.read_text(errors="surrogateescape"))
         except FileNotFoundError:
             return None
@@ -93,7 +104,9 @@ class ContainerInputs:
             async with asyncio.timeout(SERVICES_TIMEOUT_S):
                 await self._services.wait_synced()
         except TimeoutError:
-            raise StartError("CreateContainerConfigError", "services have not yet been read at least once, cannot construct envvars") from None
+            raise StartError(
+                "CreateContainerConfigError", "services have not yet been read at least once, cannot construct envvars"
+            ) from None
 
     def _with_addresses(self, pod: Object, ips: tuple[str, ...]) -> Object:
         """The pod with the addresses of its new sandbox, for the downward API."""
@@ -108,7 +121,9 @@ class ContainerInputs:
         }
         return {**pod, "status": status}
 
-    async def mounts_of(self, pod: Object, container: Object, ips: tuple[str, ...], variables: dict[str, str], attempt: int) -> list[BindMount]:
+    async def mounts_of(
+        self, pod: Object, container: Object, ips: tuple[str, ...], variables: dict[str, str], attempt: int
+    ) -> list[BindMount]:
         """The mounts. Raises OSError, InvalidEnvironment and StartError."""
         uid = pod_spec.uid(pod)
         paths = self.volume_paths.get(uid, {})
@@ -117,9 +132,14 @@ class ContainerInputs:
         for device in container.get("volumeDevices") or []:
             name = device["name"]
             if not device["devicePath"].startswith("/"):
-                raise StartError("CreateContainerConfigError", f"error DevicePath `{device['devicePath']}` must be an absolute path")
+                raise StartError(
+                    "CreateContainerConfigError", f"error DevicePath `{device['devicePath']}` must be an absolute path"
+                )
             if name not in paths:
-                raise StartError("CreateContainerConfigError", f'cannot find volume "{name}" to pass into container "{container["name"]}"')
+                raise StartError(
+                    "CreateContainerConfigError",
+                    f'cannot find volume "{name}" to pass into container "{container["name"]}"',
+                )
             mounts.append(BindMount(str(paths[name]), device["devicePath"], name in read_only, is_device=True))
         images = {volume["name"] for volume in pod["spec"].get("volumes") or () if "image" in volume}
         for mount in container.get("volumeMounts") or []:
@@ -139,9 +159,14 @@ class ContainerInputs:
             recursion = mount.get("recursiveReadOnly")
             to_the_ground = recursion in ("Enabled", "IfPossible") and self._node.abilities.has_recursive_read_only
             if recursion == "Enabled" and not to_the_ground:
-                cause = f'volume "{mount["name"]}" requested recursive read-only mode, but it is not supported by the runtime'
+                cause = (
+                    f'volume "{mount["name"]}" requested recursive read-only mode, but it is not '
+                    "supported by the runtime"
+                )
                 raise StartError("CreateContainerConfigError", f"failed to resolve recursive read-only mode: {cause}")
-            mounts.append(BindMount(str(source), target, is_read_only, mount.get("mountPropagation") or "None", to_the_ground))
+            mounts.append(
+                BindMount(str(source), target, is_read_only, mount.get("mountPropagation") or "None", to_the_ground)
+            )
         directory = Path(self._config.root_dir) / "pods" / uid
         if not any(m.container_path.rstrip("/") == ETC_HOSTS for m in mounts):
             mounts.append(BindMount(str(self._write_hosts(pod, directory, ips)), ETC_HOSTS))
@@ -178,7 +203,8 @@ def _absolute(path: str) -> str:
 def sub_path_of(volume: Path, sub_path: str) -> str:
     """A path inside the volume, made if it does not exist; it may not lead out of it. Raises StartError.
 
-    A container that runs may put a link there before this one starts: the path is marked, so that the runtime follows none.
+    A container that runs may put a link there before this one starts: the path is marked, so that the runtime follows
+    none.
     """
     if sub_path.startswith("/") or ".." in sub_path.split("/"):
         raise StartError("CreateContainerConfigError", f"subPath must not be absolute or contain '..': {sub_path}")
@@ -186,7 +212,8 @@ def sub_path_of(volume: Path, sub_path: str) -> str:
     target = (root / sub_path).resolve()
     if target != root and root not in target.parents:
         raise StartError(
-            "CreateContainerConfigError", f'failed to prepare subPath for volumeMount: subpath "{target}" not within volume path "{root}"'
+            "CreateContainerConfigError",
+            f'failed to prepare subPath for volumeMount: subpath "{target}" not within volume path "{root}"',
         )
     marked = f"{root}{beneath.MARK}{target.relative_to(root)}"
     try:

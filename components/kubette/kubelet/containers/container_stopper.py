@@ -49,7 +49,9 @@ class ContainerStopper:
 
         await tasks.together(map(stop_in_turn, running))
 
-    async def stop(self, pod: Pod | None, kill: Kill, grace_s: int | None = None, after: Sequence[asyncio.Event] = ()) -> None:
+    async def stop(
+        self, pod: Pod | None, kill: Kill, grace_s: int | None = None, after: Sequence[asyncio.Event] = ()
+    ) -> None:
         """Stop one container. It gets its signal when the events `after` are set. Raises CriError."""
         container = kill.container
         spec = pod_spec.find_container(pod, container.name) if pod is not None else None
@@ -74,7 +76,13 @@ class ContainerStopper:
                 await asyncio.wait([hook], timeout=HOOK_END_S)
 
     async def _signal(self, container: Container, grace_s: int) -> None:
-        log.v(2, "Killing container with a grace period", containerID=container.id, container=container.name, gracePeriod=grace_s)
+        log.v(
+            2,
+            "Killing container with a grace period",
+            containerID=container.id,
+            container=container.name,
+            gracePeriod=grace_s,
+        )
         try:
             await self._cri.stop_container(container.id, grace_s)
         except CriError as error:

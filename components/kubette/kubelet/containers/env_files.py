@@ -1,6 +1,7 @@
 """Pure: the files from which `fileKeyRef` takes variables (KEP-3721): `NAME='value'` a line, as a shell reads it.
 
-Between single quotes everything is taken literally, line ends too. A value without quotes goes to the end of its line, as v1.34 has it.
+Between single quotes everything is taken literally, line ends too. A value without quotes goes to the end of its line,
+as v1.34 has it.
 """
 
 import re

@@ -1,4 +1,6 @@
-"""Pure: the texts of the kubelet's events, as the release has them (`describe pod` shows them, people search for them)."""
+"""Pure: the texts of the kubelet's events, as the release has them
+(`describe pod` shows them, people search for them).
+"""
 
 from kubette.component_base.flags import format_duration
 
@@ -16,7 +18,9 @@ def started(release: Release, container: str) -> str:
 
 
 def already_present(release: Release, image: str) -> str:
-    return f'Container image "{image}" already present on machine' + (" and can be accessed by the pod" if release >= (1, 35) else "")
+    return f'Container image "{image}" already present on machine' + (
+        " and can be accessed by the pod" if release >= (1, 35) else ""
+    )
 
 
 def pulled(release: Release, image: str, pulling_s: float, waiting_s: float, size: int) -> str:
@@ -34,7 +38,9 @@ def _rounded(seconds: float) -> str:
 
 def pull_back_off(release: Release, image: str, last_error: str) -> str:
     return (
-        f'Back-off pulling image "{image}": ErrImagePull: {last_error}' if release >= (1, 32) and last_error else f'Back-off pulling image "{image}"'
+        f'Back-off pulling image "{image}": ErrImagePull: {last_error}'
+        if release >= (1, 32) and last_error
+        else f'Back-off pulling image "{image}"'
     )
 
 

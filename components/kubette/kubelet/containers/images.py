@@ -1,4 +1,6 @@
-"""Makes sure that a container's image is on the machine (upstream's images package): policy, back-off, one pull at a time, events."""
+"""Makes sure that a container's image is on the machine (upstream's images package): policy, back-off, one pull at a
+time, events.
+"""
 
 import asyncio
 import base64
@@ -57,7 +59,9 @@ class ImageManager:
         self._limit = limit
         self._turn = asyncio.Semaphore(pulls_max or PULLS_UNLIMITED)
 
-    async def ensure(self, pod: pod_spec.Pod, container: dict[str, Any], sandbox: api_pb2.PodSandboxConfig) -> ImageInfo:
+    async def ensure(
+        self, pod: pod_spec.Pod, container: dict[str, Any], sandbox: api_pb2.PodSandboxConfig
+    ) -> ImageInfo:
         """The image, pulled if its policy asks for it. Raises StartError."""
         wanted = container["image"]
         name = container["name"]
@@ -75,7 +79,9 @@ class ImageManager:
             raise StartError("ImageInspectError", text) from error
         policy = container.get("imagePullPolicy") or "IfNotPresent"
         if image is not None and policy != "Always" and not await _must_give_way(image, wanted, policy):
-            self._recorder.pod(pod, NORMAL, "Pulled", _with_origin(event_texts.already_present(self._release, wanted), image), name)
+            self._recorder.pod(
+                pod, NORMAL, "Pulled", _with_origin(event_texts.already_present(self._release, wanted), image), name
+            )
             return _info(image, image.id)
         if policy == "Never":
             text = event_texts.never_present(wanted)
@@ -125,7 +131,10 @@ class ImageManager:
             secret = await self._secret(pod, entry["name"])
             if secret is None:
                 names = f"[{entry['name']}]"
-                text = f"Unable to retrieve some image pull secrets ({entry['name']}); attempting to pull the image may not succeed."
+                text = (
+                    f"Unable to retrieve some image pull secrets ({entry['name']}); attempting to pull the image "
+                    "may not succeed."
+                )
                 self._recorder.pod(pod, WARNING, "FailedToRetrieveImagePullSecret", text)
                 log.warning("Image pull secret was not found", pod=pod_spec.key(pod), secrets=names)
                 continue
@@ -169,7 +178,9 @@ def _with_origin(text: str, image: api_pb2.Image | None) -> str:
 
 
 def credentials_of(secret: dict[str, Any], repository: str) -> list[api_pb2.AuthConfig]:
-    """The entries of a `kubernetes.io/dockerconfigjson` (or the older dockercfg) secret for that repository, the most specific first."""
+    """The entries of a `kubernetes.io/dockerconfigjson` (or the older dockercfg) secret for that repository, the most
+    specific first.
+    """
     data = secret.get("data") or {}
     try:
         content = json.loads(base64.b64decode(data.get(".dockerconfigjson") or data.get(".dockercfg") or ""))

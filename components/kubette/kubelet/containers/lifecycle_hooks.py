@@ -1,4 +1,7 @@
-"""postStart and preStop handlers of a container: exec, httpGet and sleep. A tcpSocket handler is refused, as upstream refuses it."""
+"""postStart and preStop handlers of a container: exec, httpGet and sleep.
+
+A tcpSocket handler is refused, as upstream refuses it.
+"""
 
 import asyncio
 import dataclasses
@@ -16,11 +19,24 @@ OUTPUT_BYTES_MAX = 1024
 
 
 class HookError(Exception):
-    """The handler failed. The text may contain the command's output, so it goes into the pod's status and the log, but into no event."""
+    """The handler failed.
+
+    The text may contain the command's output, so it goes into the pod's status and the log, but into no event.
+    """
 
 
-async def run(cri: CriClient, container_id: str, pod: pod_spec.Pod, container: dict[str, Any], handler: dict[str, Any], pod_ip: str) -> str:
-    """Run one handler to its end, and return the text of a LifecycleHTTPFallback event if one is due. Raises HookError."""
+async def run(
+    cri: CriClient,
+    container_id: str,
+    pod: pod_spec.Pod,
+    container: dict[str, Any],
+    handler: dict[str, Any],
+    pod_ip: str,
+) -> str:
+    """Run one handler to its end, and return the text of a LifecycleHTTPFallback event if one is due.
+
+    Raises HookError.
+    """
     failed = f'for Container "{container["name"]}" in Pod "{pod_spec.described(pod)}" failed - error'
     if "exec" in handler:
         await _execute(cri, container_id, handler["exec"].get("command") or [], failed)

@@ -22,7 +22,8 @@ class Dns:
     servers: tuple[str, ...] = ()
     searches: tuple[str, ...] = ()
     options: tuple[str, ...] = ()
-    warnings: tuple[str, ...] = field(default=(), compare=False)  # What was left out, as DNSConfigForming events say it.
+    # What was left out, as DNSConfigForming events say it.
+    warnings: tuple[str, ...] = field(default=(), compare=False)
 
 
 def hostname_and_domain(pod: pod_spec.Pod, cluster_domain: str) -> tuple[str, str]:
@@ -36,14 +37,18 @@ def hostname_and_domain(pod: pod_spec.Pod, cluster_domain: str) -> tuple[str, st
 
 
 def kernel_hostname(pod: pod_spec.Pod, cluster_domain: str) -> str:
-    """What the pod's kernel calls it: with setHostnameAsFQDN its whole name, which may have 64 characters. Raises ValueError."""
+    """What the pod's kernel calls it: with setHostnameAsFQDN its whole name, which may have 64 characters.
+
+    Raises ValueError.
+    """
     hostname, domain = hostname_and_domain(pod, cluster_domain)
     if not (pod["spec"].get("setHostnameAsFQDN") and domain):
         return hostname
     name = f"{hostname}.{domain}"
     if len(name) > KERNEL_NAME_MAX:
         raise ValueError(
-            f"failed to construct FQDN from pod hostname and cluster domain, FQDN {name} is too long ({KERNEL_NAME_MAX} is the max, {len(name)} characters requested)"
+            f"failed to construct FQDN from pod hostname and cluster domain, FQDN {name} is too long "
+            f"({KERNEL_NAME_MAX} is the max, {len(name)} characters requested)"
         )
     return name
 
@@ -92,11 +97,17 @@ def pod_dns(pod: pod_spec.Pod, node: Dns, cluster_dns: tuple[str, ...], cluster_
         policy = "Default"
     if policy in ("ClusterFirst", "ClusterFirstWithHostNet"):
         if cluster_dns:
-            searches = [f"{pod_spec.namespace(pod)}.svc.{cluster_domain}", f"svc.{cluster_domain}", cluster_domain, *node.searches]
+            searches = [
+                f"{pod_spec.namespace(pod)}.svc.{cluster_domain}",
+                f"svc.{cluster_domain}",
+                cluster_domain,
+                *node.searches,
+            ]
             dns = Dns(cluster_dns, tuple(dict.fromkeys(searches)), ("ndots:5",))
         else:
             warning = (
-                f'kubelet does not have ClusterDNS IP configured and cannot create Pod using "{pod["spec"].get("dnsPolicy")}" policy. '
+                "kubelet does not have ClusterDNS IP configured and cannot create Pod using "
+                f'"{pod["spec"].get("dnsPolicy")}" policy. '
                 'Falling back to "Default" policy.'
             )
             dns = node
@@ -129,7 +140,13 @@ def _limited(dns: Dns) -> Dns:
     servers = dns.servers[:NAMESERVERS_MAX]
     warnings = []
     if servers != dns.servers:
-        warnings.append(f"Nameserver limits were exceeded, some nameservers have been omitted, the applied nameserver line is: {' '.join(servers)}")
+        warnings.append(
+            "Nameserver limits were exceeded, some nameservers have been omitted, the applied nameserver line is: "
+            f"{' '.join(servers)}"
+        )
     if len(searches) != len(dns.searches):
-        warnings.append(f"Search Line limits were exceeded, some search paths have been omitted, the applied search line is: {' '.join(searches)}")
+        warnings.append(
+            "Search Line limits were exceeded, some search paths have been omitted, the applied search line is: "
+            f"{' '.join(searches)}"
+        )
     return Dns(servers, tuple(searches), dns.options, tuple(warnings))

@@ -1,4 +1,5 @@
-"""ConfigMaps and Secrets that pods refer to, each followed by a watch of its own while a pod needs it (util/manager's watch strategy).
+"""ConfigMaps and Secrets that pods refer to, each followed by a watch of its own while a pod needs it (util/manager's
+watch strategy).
 
 A node may read only what its pods refer to, one by one: the Node authorizer allows no list of all.
 """
@@ -31,9 +32,15 @@ class ObjectCache:
         self._users: dict[Key, set[str]] = {}
 
     async def get(self, uid: str, kind: str, namespace: str, name: str) -> Object | None:
-        """The object as the API server has it, None if it does not exist. Raises StartError when that cannot be known."""
+        """The object as the API server has it, None if it does not exist.
+
+        Raises StartError when that cannot be known.
+        """
         if self._client is None:
-            raise StartError("CreateContainerConfigError", f'cannot read {kind[:-1]} "{name}": the kubelet runs without an API server')
+            raise StartError(
+                "CreateContainerConfigError",
+                f'cannot read {kind[:-1]} "{name}": the kubelet runs without an API server',
+            )
         key = (kind, namespace, name)
         self._users.setdefault(key, set()).add(uid)
         if key not in self._informers:
@@ -45,7 +52,9 @@ class ObjectCache:
             async with asyncio.timeout(SYNC_TIMEOUT_S):
                 await informer.wait_synced()
         except TimeoutError:
-            raise StartError("CreateContainerConfigError", f"failed to sync {kind[:-1]} cache: timed out waiting for the condition") from None
+            raise StartError(
+                "CreateContainerConfigError", f"failed to sync {kind[:-1]} cache: timed out waiting for the condition"
+            ) from None
         return informer.get(f"{namespace}/{name}")
 
     async def of_pod(self, pod: Object, kind: str, name: str) -> Object | None:

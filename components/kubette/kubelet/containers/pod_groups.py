@@ -25,17 +25,22 @@ CLASS_SHARES_MIN = 102
 class PodGroups:
     """Does nothing on a machine without controllers, or without cgroupsPerQOS."""
 
-    def __init__(self, tree: control_groups.Tree, node: container_config.NodeFacts, pids_max: int, measures: Measures) -> None:
+    def __init__(
+        self, tree: control_groups.Tree, node: container_config.NodeFacts, pids_max: int, measures: Measures
+    ) -> None:
         self._tree = tree
         self._node = node
         self._pids_max = max(pids_max, 0)
         self._measures = measures
         self._is_used = bool(tree.controllers and node.cgroup_driver)
         self._made: dict[str, control_groups.Limits] = {}
-        self._class_members: dict[str, dict[str, int]] = {}  # Requested millicores, by the class's cgroup and then by pod.
+        # Requested millicores, by the class's cgroup and then by pod.
+        self._class_members: dict[str, dict[str, int]] = {}
 
     def _path(self, pod: Pod) -> str:
-        return control_groups.path_of(container_config.cgroup_parent(pod, self._node.cgroup_driver, self._node.cgroup_root))
+        return control_groups.path_of(
+            container_config.cgroup_parent(pod, self._node.cgroup_driver, self._node.cgroup_root)
+        )
 
     def _limits(self, pod: Pod) -> control_groups.Limits:
         period_us = int(self._node.cpu_quota_period_s * 1_000_000)
@@ -54,11 +59,19 @@ class PodGroups:
         self._write(pod, self._limits(pod))
 
     def widen(self, before: Pod, after: Pod) -> None:
-        """Let the cgroup hold the pod both before and after a resize. Lower limits follow when its containers have theirs. Raises OSError."""
+        """Let the cgroup hold the pod both before and after a resize.
+
+        Lower limits follow when its containers have theirs. Raises OSError.
+        """
         old = self._limits(before)
         new = self._limits(after)
         cpu_quota_us = _wider(old.cpu_quota_us, new.cpu_quota_us)
-        self._write(after, dataclasses.replace(new, cpu_quota_us=cpu_quota_us, memory_bytes=_wider(old.memory_bytes, new.memory_bytes)))
+        self._write(
+            after,
+            dataclasses.replace(
+                new, cpu_quota_us=cpu_quota_us, memory_bytes=_wider(old.memory_bytes, new.memory_bytes)
+            ),
+        )
 
     def _write(self, pod: Pod, limits: control_groups.Limits) -> None:
         uid = pod_spec.uid(pod)

@@ -30,7 +30,10 @@ class PodResizer:
         return [change for change in resize.changes(allocation.actuated, pod) if change.container in running]
 
     async def finish(self, pod: Pod, runtime: PodRuntime, changes: list[resize.Change], replaced: set[str]) -> bool:
-        """Update the containers in place, then the pod's cgroup, and return whether that worked. The containers `replaced` were just killed."""
+        """Update the containers in place, then the pod's cgroup, and return whether that worked.
+
+        The containers `replaced` were just killed.
+        """
         self._allocations.actuated(pod, replaced)
         kept = {container.name for container in runtime.running()} - replaced
         try:

@@ -1,7 +1,7 @@
 """Carries out a pod's actions through the CRI (kuberuntime's SyncPod and KillPod).
 
-One instance for all pods; the pod's worker guarantees that only one call for a pod runs at a time. Failures of single containers are
-remembered as their waiting reasons and do not stop the others.
+One instance for all pods; the pod's worker guarantees that only one call for a pod runs at a time. Failures of single
+containers are remembered as their waiting reasons and do not stop the others.
 """
 
 import contextlib
@@ -16,7 +16,14 @@ from typing import Any
 from kubette.component_base import logs
 from kubette.component_base.metrics import Registry
 from kubette.cri import api_pb2
-from kubette.kubelet.containers import container_config, container_stopper, event_texts, lifecycle_hooks, network_files, shortfalls
+from kubette.kubelet.containers import (
+    container_config,
+    container_stopper,
+    event_texts,
+    lifecycle_hooks,
+    network_files,
+    shortfalls,
+)
 from kubette.kubelet.containers.backoff import KeyedBackoff, restart_delay_s
 from kubette.kubelet.containers.container_config import BindMount, NodeFacts
 from kubette.kubelet.containers.container_stopper import ContainerStopper
@@ -52,9 +59,11 @@ class _Sandbox:
 
 
 class PodRunner:
-    """`environment_of` and `mounts_of` answer what a container needs from the rest of the kubelet; both may raise StartError.
+    """`environment_of` and `mounts_of` answer what a container needs from the rest of the kubelet; both may raise
+    StartError.
 
-    `uninterrupted(uid)` keeps a deletion from cancelling a block. `sandbox_ready(pod)` is called when a new sandbox is up.
+    `uninterrupted(uid)` keeps a deletion from cancelling a block. `sandbox_ready(pod)` is called when a new sandbox is
+    up.
     """
 
     def __init__(
@@ -68,7 +77,9 @@ class PodRunner:
         backoff: KeyedBackoff,
         dns_of: Callable[[pod_spec.Pod], network_files.Dns],
         environment_of: Callable[[pod_spec.Pod, dict[str, Any], tuple[str, ...]], Awaitable[dict[str, str]]],
-        mounts_of: Callable[[pod_spec.Pod, dict[str, Any], tuple[str, ...], dict[str, str], int], Awaitable[list[BindMount]]],
+        mounts_of: Callable[
+            [pod_spec.Pod, dict[str, Any], tuple[str, ...], dict[str, str], int], Awaitable[list[BindMount]]
+        ],
         handler_of: Callable[[pod_spec.Pod], Awaitable[str]],
         uninterrupted: Callable[[str], contextlib.AbstractContextManager[object]] = contextlib.nullcontext,
         sandbox_ready: Callable[[pod_spec.Pod], None] = lambda pod: None,
@@ -102,10 +113,15 @@ class PodRunner:
     # Bringing up
 
     async def sync(self, pod: pod_spec.Pod, runtime: PodRuntime, actions: PodActions) -> float | None:
-        """Do what `actions` say. Returns in how many seconds to try again what failed, or None. Raises StartError when the sandbox failed."""
+        """Do what `actions` say.
+
+        Returns in how many seconds to try again what failed, or None. Raises StartError when the sandbox failed.
+        """
         if actions.kill_pod:
             if actions.create_sandbox and runtime.sandboxes:
-                self._recorder.pod(pod, NORMAL, "SandboxChanged", "Pod sandbox changed, it will be killed and re-created.")
+                self._recorder.pod(
+                    pod, NORMAL, "SandboxChanged", "Pod sandbox changed, it will be killed and re-created."
+                )
             await self.kill(pod, runtime, None)
         elif actions.restart_all:
             return await self._restart_all(pod, runtime, actions.restart_all)
@@ -126,14 +142,22 @@ class PodRunner:
             sandbox = _Sandbox(actions.sandbox_id, config, runtime.sandboxes[0].ips if runtime.sandboxes else ())
         return await self._start_all(pod, runtime, actions, sandbox)
 
-    async def _start_all(self, pod: pod_spec.Pod, runtime: PodRuntime, actions: PodActions, sandbox: _Sandbox) -> float | None:
+    async def _start_all(
+        self, pod: pod_spec.Pod, runtime: PodRuntime, actions: PodActions, sandbox: _Sandbox
+    ) -> float | None:
         """Start the planned containers in order, and return when to retry those that failed."""
         waiting = self.waiting.setdefault(pod_spec.uid(pod), {})
         retries = []
         for name in [*actions.start_ephemeral, *actions.start_init, *actions.start]:
             container = pod_spec.find_container(pod, name)
             assert container is not None, "a plan names a container of the pod"
-            kind = "container" if name in actions.start else "init_container" if name in actions.start_init else "ephemeral_container"
+            kind = (
+                "container"
+                if name in actions.start
+                else "init_container"
+                if name in actions.start_init
+                else "ephemeral_container"
+            )
             try:
                 self._check_backoff(pod, container, runtime)
                 self._measures.started_containers.inc(kind)
@@ -151,7 +175,10 @@ class PodRunner:
         return min(retries, default=None)
 
     async def _restart_all(self, pod: pod_spec.Pod, runtime: PodRuntime, name: str) -> float:
-        """Take away all containers, so that the pod begins with its first one in the sandbox that it has. One that asks for it again and again waits."""
+        """Take away all containers, so that the pod begins with its first one in the sandbox that it has.
+
+        One that asks for it again and again waits.
+        """
         container = pod_spec.find_container(pod, name)
         assert container is not None, "a plan names a container of the pod"
         try:
@@ -191,7 +218,9 @@ class PodRunner:
         self._sandbox_ready(pod)
         return _Sandbox(sandbox_id, config, ips)
 
-    async def _start(self, pod: pod_spec.Pod, container: dict[str, Any], runtime: PodRuntime, sandbox: _Sandbox) -> None:
+    async def _start(
+        self, pod: pod_spec.Pod, container: dict[str, Any], runtime: PodRuntime, sandbox: _Sandbox
+    ) -> None:
         """One container from image to postStart. Raises StartError."""
         name = container["name"]
         try:
@@ -220,8 +249,13 @@ class PodRunner:
                 told.add(shortfall)
                 self._recorder.pod(pod, WARNING, shortfall.reason, shortfall.message, container)
 
-    async def _volume_images(self, pod: pod_spec.Pod, container: dict[str, Any], sandbox: _Sandbox) -> dict[str, api_pb2.ImageSpec]:
-        """The images of the image volumes that the container mounts, by volume name. Each is pulled once in a sync. Raises StartError."""
+    async def _volume_images(
+        self, pod: pod_spec.Pod, container: dict[str, Any], sandbox: _Sandbox
+    ) -> dict[str, api_pb2.ImageSpec]:
+        """The images of the image volumes that the container mounts, by volume name.
+
+        Each is pulled once in a sync. Raises StartError.
+        """
         mounted = {mount["name"] for mount in container.get("volumeMounts") or ()}
         images = {}
         for volume in pod["spec"].get("volumes") or ():
@@ -254,7 +288,9 @@ class PodRunner:
         """Raises StartError."""
         name = container["name"]
         latest = runtime.latest(name)
-        attempt = latest.restart_count + 1 if latest is not None else attempts_in_logs(sandbox.config.log_directory, name)
+        attempt = (
+            latest.restart_count + 1 if latest is not None else attempts_in_logs(sandbox.config.log_directory, name)
+        )
         target_id = ""
         if target_name := container.get("targetContainerName"):
             target = runtime.latest(target_name)
@@ -289,8 +325,12 @@ class PodRunner:
         self._link_log(pod, name, container_id, f"{sandbox.config.log_directory}/{config.log_path}")
         return container_id
 
-    async def _post_start(self, pod: pod_spec.Pod, container: dict[str, Any], container_id: str, hook: dict[str, Any], sandbox: _Sandbox) -> None:
-        """The pod's status shows the container only after this, because the sync looks at the runtime again only then."""
+    async def _post_start(
+        self, pod: pod_spec.Pod, container: dict[str, Any], container_id: str, hook: dict[str, Any], sandbox: _Sandbox
+    ) -> None:
+        """The pod's status shows the container only after this,
+        because the sync looks at the runtime again only then.
+        """
         ip = sandbox.ips[0] if sandbox.ips else get_in(pod, "status", "podIP") or ""
         try:
             fallback = await lifecycle_hooks.run(self._cri, container_id, pod, container, hook, ip)
@@ -309,11 +349,15 @@ class PodRunner:
         # Another image or other resources may be the cure, so they get a fresh back-off.
         resources = json.dumps(container.get("resources") or {}, sort_keys=True)
         key = f"{pod_spec.uid(pod)}/{name}/{pod_spec.container_hash(container)}/{resources}"
-        remaining_s = restart_delay_s(self._backoff, key, runtime.attempts(name), self._clock.wall(), cluster_time.lead_s())
+        remaining_s = restart_delay_s(
+            self._backoff, key, runtime.attempts(name), self._clock.wall(), cluster_time.lead_s()
+        )
         if remaining_s > 0:
             described = pod_spec.described(pod)
             self._recorder.pod(pod, WARNING, "BackOff", event_texts.restart_back_off(name, described), name)
-            raise StartError("CrashLoopBackOff", event_texts.crash_loop(self._backoff.delay_s(key), name, described), remaining_s)
+            raise StartError(
+                "CrashLoopBackOff", event_texts.crash_loop(self._backoff.delay_s(key), name, described), remaining_s
+            )
 
     def _link_log(self, pod: pod_spec.Pod, name: str, container_id: str, log_path: str) -> None:
         """/var/log/containers/<pod>_<namespace>_<container>-<id>.log, where log collectors look."""
@@ -361,7 +405,10 @@ class PodRunner:
         """The container, its log and the link to it."""
         await self._ignore_missing(self._cri.remove_container(container.id))
         if container.log_path:
-            for path in [Path(container.log_path), *Path(container.log_path).parent.glob(f"{Path(container.log_path).name}.*")]:
+            for path in [
+                Path(container.log_path),
+                *Path(container.log_path).parent.glob(f"{Path(container.log_path).name}.*"),
+            ]:
                 path.unlink(missing_ok=True)
         for link in (Path(self.node.pod_logs_dir).parent / "containers").glob(f"*-{container.id}.log"):
             link.unlink(missing_ok=True)

@@ -26,6 +26,10 @@ class RuntimeClasses:
             found = await self._client.get(resources.RUNTIMECLASSES, "", name)
         except (ApiError, TransportError) as error:
             missing = isinstance(error, ApiError) and is_not_found(error)
-            text = f'runtimeclass.node.k8s.io "{name}" not found' if missing else f"failed to lookup RuntimeClass {name}: {error}"
+            text = (
+                f'runtimeclass.node.k8s.io "{name}" not found'
+                if missing
+                else f"failed to lookup RuntimeClass {name}: {error}"
+            )
             raise RuntimeClassError(text) from error
         return str(found.get("handler") or "")

@@ -1,6 +1,8 @@
-"""The container runtime as the kubelet sees it: CRI calls with timeouts, errors in gRPC's Go words (upstream's cri-client).
+"""The container runtime as the kubelet sees it: CRI calls with timeouts, errors in gRPC's Go words (upstream's
+cri-client).
 
-Every call names its limit; a pull is limited by its progress, not by the clock. Nothing here retries: the pod's next sync does.
+Every call names its limit; a pull is limited by its progress, not by the clock. Nothing here retries: the pod's next
+sync does.
 """
 
 import asyncio
@@ -103,21 +105,26 @@ class CriClient:
     # The runtime itself
 
     async def version(self) -> api_pb2.VersionResponse:
-        answer: api_pb2.VersionResponse = await self._call(self._runtime.Version, api_pb2.VersionRequest(version="v1"), 5)
+        answer: api_pb2.VersionResponse = await self._call(
+            self._runtime.Version, api_pb2.VersionRequest(version="v1"), 5
+        )
         return answer
 
     async def status(self) -> dict[str, tuple[bool, str, str]]:
         """Condition type -> (status, reason, message). `abilities` is what the runtime can do besides."""
         answer = await self._call(self._runtime.Status, api_pb2.StatusRequest(verbose=True), 10)
         handlers = tuple(
-            (handler.name, handler.features.recursive_read_only_mounts, handler.features.user_namespaces) for handler in answer.runtime_handlers
+            (handler.name, handler.features.recursive_read_only_mounts, handler.features.user_namespaces)
+            for handler in answer.runtime_handlers
         )
         settings = answer.info.get("config", "")
         enforced = _detail(settings, "enforcedLimits")
         self.abilities = Abilities(
             handlers,
             answer.features.supplemental_groups_policy,
-            unenforced_limits=() if enforced is None else tuple(name for name in ("cpu", "memory") if name not in enforced),
+            unenforced_limits=()
+            if enforced is None
+            else tuple(name for name in ("cpu", "memory") if name not in enforced),
             lacks_seccomp=_detail(settings, "seccomp") == "unsupported",
         )
         return {c.type: (c.status, c.reason, c.message) for c in answer.status.conditions}
@@ -136,7 +143,9 @@ class CriClient:
 
     async def update_pod_cidr(self, pod_cidr: str) -> None:
         config = api_pb2.RuntimeConfig(network_config=api_pb2.NetworkConfig(pod_cidr=pod_cidr))
-        await self._call(self._runtime.UpdateRuntimeConfig, api_pb2.UpdateRuntimeConfigRequest(runtime_config=config), 10)
+        await self._call(
+            self._runtime.UpdateRuntimeConfig, api_pb2.UpdateRuntimeConfigRequest(runtime_config=config), 10
+        )
 
     async def events(self) -> AsyncIterator[api_pb2.ContainerEventResponse]:
         """The stream of container events; ends or raises when the runtime goes."""
@@ -158,7 +167,9 @@ class CriClient:
     async def remove_sandbox(self, sandbox_id: str) -> None:
         await self._call(self._runtime.RemovePodSandbox, api_pb2.RemovePodSandboxRequest(pod_sandbox_id=sandbox_id))
 
-    async def create_container(self, sandbox_id: str, config: api_pb2.ContainerConfig, sandbox: api_pb2.PodSandboxConfig) -> str:
+    async def create_container(
+        self, sandbox_id: str, config: api_pb2.ContainerConfig, sandbox: api_pb2.PodSandboxConfig
+    ) -> str:
         request = api_pb2.CreateContainerRequest(pod_sandbox_id=sandbox_id, config=config, sandbox_config=sandbox)
         return str((await self._call(self._runtime.CreateContainer, request)).container_id)
 
@@ -181,14 +192,20 @@ class CriClient:
 
     async def list_sandboxes(self, uid: str = "") -> list[api_pb2.PodSandbox]:
         chosen = api_pb2.PodSandboxFilter(label_selector={POD_UID_LABEL: uid}) if uid else None
-        return list((await self._call(self._runtime.ListPodSandbox, api_pb2.ListPodSandboxRequest(filter=chosen))).items)
+        return list(
+            (await self._call(self._runtime.ListPodSandbox, api_pb2.ListPodSandboxRequest(filter=chosen))).items
+        )
 
     async def list_containers(self, uid: str = "") -> list[api_pb2.Container]:
         chosen = api_pb2.ContainerFilter(label_selector={POD_UID_LABEL: uid}) if uid else None
-        return list((await self._call(self._runtime.ListContainers, api_pb2.ListContainersRequest(filter=chosen))).containers)
+        return list(
+            (await self._call(self._runtime.ListContainers, api_pb2.ListContainersRequest(filter=chosen))).containers
+        )
 
     async def container_status(self, container_id: str) -> api_pb2.ContainerStatus:
-        answer = await self._call(self._runtime.ContainerStatus, api_pb2.ContainerStatusRequest(container_id=container_id))
+        answer = await self._call(
+            self._runtime.ContainerStatus, api_pb2.ContainerStatusRequest(container_id=container_id)
+        )
         status: api_pb2.ContainerStatus = answer.status
         return status
 
@@ -211,7 +228,9 @@ class CriClient:
             return ContainerDetails(response.status, 0)
 
     async def sandbox_status(self, sandbox_id: str) -> api_pb2.PodSandboxStatus:
-        answer = await self._call(self._runtime.PodSandboxStatus, api_pb2.PodSandboxStatusRequest(pod_sandbox_id=sandbox_id))
+        answer = await self._call(
+            self._runtime.PodSandboxStatus, api_pb2.PodSandboxStatusRequest(pod_sandbox_id=sandbox_id)
+        )
         status: api_pb2.PodSandboxStatus = answer.status
         return status
 
@@ -246,8 +265,12 @@ class CriClient:
         answer = await self._call(self._runtime.ExecSync, request, timeout_s + 10)
         return int(answer.exit_code), bytes(answer.stdout) + bytes(answer.stderr)
 
-    async def exec_url(self, container_id: str, command: list[str], *, tty: bool, stdin: bool, stdout: bool, stderr: bool) -> str:
-        request = api_pb2.ExecRequest(container_id=container_id, cmd=command, tty=tty, stdin=stdin, stdout=stdout, stderr=stderr)
+    async def exec_url(
+        self, container_id: str, command: list[str], *, tty: bool, stdin: bool, stdout: bool, stderr: bool
+    ) -> str:
+        request = api_pb2.ExecRequest(
+            container_id=container_id, cmd=command, tty=tty, stdin=stdin, stdout=stdout, stderr=stderr
+        )
         return str((await self._call(self._runtime.Exec, request)).url)
 
     async def attach_url(self, container_id: str, *, tty: bool, stdin: bool, stdout: bool, stderr: bool) -> str:
@@ -266,7 +289,9 @@ class CriClient:
     async def sandbox_stats(self) -> list[api_pb2.PodSandboxStats]:
         """Network figures by pod; a runtime that has none answers nothing."""
         try:
-            return list((await self._call(self._runtime.ListPodSandboxStats, api_pb2.ListPodSandboxStatsRequest())).stats)
+            return list(
+                (await self._call(self._runtime.ListPodSandboxStats, api_pb2.ListPodSandboxStatsRequest())).stats
+            )
         except CriError as error:
             if error.code == "Unimplemented":
                 return []
@@ -295,7 +320,9 @@ class CriClient:
             image.spec.annotations[services.STAND_IN] = str(stand_in)
         return image
 
-    async def pull(self, reference: str, auth: api_pb2.AuthConfig | None, sandbox: api_pb2.PodSandboxConfig | None) -> str:
+    async def pull(
+        self, reference: str, auth: api_pb2.AuthConfig | None, sandbox: api_pb2.PodSandboxConfig | None
+    ) -> str:
         spec = api_pb2.ImageSpec(image=reference, user_specified_image=reference)
         request = api_pb2.PullImageRequest(image=spec, auth=auth, sandbox_config=sandbox)
         return str((await self._call(self._images.PullImage, request, PULL_TIMEOUT_S)).image_ref)
@@ -312,7 +339,9 @@ def _sandbox(status: api_pb2.PodSandboxStatus) -> Sandbox:
     network = status.network
     ips = tuple(ip for ip in (network.ip, *(extra.ip for extra in network.additional_ips)) if ip)
     on_node = status.linux.namespaces.options.network == api_pb2.NODE
-    return Sandbox(status.id, status.metadata.attempt, status.state == api_pb2.SANDBOX_READY, status.created_at / 1e9, ips, on_node)
+    return Sandbox(
+        status.id, status.metadata.attempt, status.state == api_pb2.SANDBOX_READY, status.created_at / 1e9, ips, on_node
+    )
 
 
 def _container(status: api_pb2.ContainerStatus, sandbox_id: str) -> Container:

@@ -34,7 +34,9 @@ def parse(raw: bytes) -> Line | None:
 
 
 def tail_offset(read: "bytes", lines: int) -> int:
-    """Where in `read` (whole lines) the last `lines` full records begin; partial records belong to the record they precede."""
+    """Where in `read` (whole lines) the last `lines` full records begin; partial records belong to the record they
+    precede.
+    """
     if lines <= 0:
         return len(read)
     position = len(read)

@@ -1,7 +1,8 @@
 """The pod lifecycle event generator: tells which pods' containers changed (upstream's evented PLEG).
 
-It follows the runtime's event stream and, because a stream may break or an event get lost, compares lists: once after each (re)connect
-and then every five minutes. While there is no stream it lists once a second, as upstream's generic PLEG does.
+It follows the runtime's event stream and, because a stream may break or an event get lost, compares lists: once after
+each (re)connect and then every five minutes. While there is no stream it lists once a second, as upstream's generic
+PLEG does.
 """
 
 import asyncio
@@ -23,7 +24,9 @@ UNHEALTHY_AFTER_S = 180.0  # upstream's relistThreshold
 class Pleg:
     """`changed(uid)` is called for every pod that may have changed."""
 
-    def __init__(self, cri: CriClient, clock: Clock, changed: Callable[[str], None], measures: Measures | None = None) -> None:
+    def __init__(
+        self, cri: CriClient, clock: Clock, changed: Callable[[str], None], measures: Measures | None = None
+    ) -> None:
         self._cri = cri
         self._clock = clock
         self._changed = changed

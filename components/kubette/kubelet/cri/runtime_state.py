@@ -41,7 +41,9 @@ class Container:
 
 @dataclass(frozen=True, slots=True)
 class Abilities:
-    """What a runtime says that it can do: each handler with recursive read-only mounts and user namespaces, and the strict policy for groups."""
+    """What a runtime says that it can do: each handler with recursive read-only mounts and user namespaces, and the
+    strict policy for groups.
+    """
 
     handlers: tuple[tuple[str, bool, bool], ...] = ()
     strict_groups: bool = False

@@ -1,6 +1,7 @@
 """Pure: whether a pod that was bound to this node may run here (lifecycle's predicate admission handler).
 
-The scheduler decided on what it knew; the node has the last word, because two schedulers, a stale cache or a changed label may be wrong.
+The scheduler decided on what it knew; the node has the last word, because two schedulers, a stale cache or a changed
+label may be wrong.
 """
 
 from collections import Counter
@@ -44,9 +45,16 @@ class Shortage:
 
 
 def admit(
-    pod: Pod, others: Iterable[Pod], node: Mapping[str, Any], allocatable: Mapping[str, str], unsafe_sysctls: Collection[str] = ()
+    pod: Pod,
+    others: Iterable[Pod],
+    node: Mapping[str, Any],
+    allocatable: Mapping[str, str],
+    unsafe_sysctls: Collection[str] = (),
 ) -> Rejection | None:
-    """None if it may run. `others` are the pods that are admitted and not finished; `allocatable` is asked of a live node, not of the API."""
+    """None if it may run.
+
+    `others` are the pods that are admitted and not finished; `allocatable` is asked of a live node, not of the API.
+    """
     active = [p for p in others if pod_spec.uid(p) != pod_spec.uid(pod)]
     if pod_spec.is_static(pod):
         return None
@@ -70,10 +78,15 @@ def _failed(predicate: str, why: str) -> Rejection:
 
 
 def under_pressure(pod: Pod, conditions: Sequence[str]) -> Rejection | None:
-    """A node under pressure admits only critical pods. Memory pressure alone keeps out only BestEffort pods that do not tolerate it."""
+    """A node under pressure admits only critical pods.
+
+    Memory pressure alone keeps out only BestEffort pods that do not tolerate it.
+    """
     if not conditions or pod_spec.is_critical(pod):
         return None
-    if list(conditions) == ["MemoryPressure"] and (qos.qos_class(pod) != qos.BEST_EFFORT or taints.tolerates(pod, _MEMORY_PRESSURE_TAINT)):
+    if list(conditions) == ["MemoryPressure"] and (
+        qos.qos_class(pod) != qos.BEST_EFFORT or taints.tolerates(pod, _MEMORY_PRESSURE_TAINT)
+    ):
         return None
     return Rejection("Evicted", f"The node had condition: [{' '.join(conditions)}]. ")
 
@@ -81,7 +94,10 @@ def under_pressure(pod: Pod, conditions: Sequence[str]) -> Rejection | None:
 def _operating_system(pod: Pod) -> Rejection | None:
     """A node runs Linux, whatever somebody has made of its label."""
     if get_in(pod["metadata"], "labels", OS_LABEL, default="linux") != "linux":
-        return Rejection("PodOSSelectorNodeLabelDoesNotMatch", "Failed to admit pod as the `kubernetes.io/os` label doesn't match node label")
+        return Rejection(
+            "PodOSSelectorNodeLabelDoesNotMatch",
+            "Failed to admit pod as the `kubernetes.io/os` label doesn't match node label",
+        )
     if get_in(pod["spec"], "os", "name", default="linux") != "linux":
         return Rejection("PodOSNotSupported", "Failed to admit pod as the OS field doesn't match node OS")
     return None
@@ -111,7 +127,8 @@ def shortages(pod: Pod, active: Iterable[Pod], allocatable: Mapping[str, str]) -
     available = {"pods": "110", **allocatable}
     found = []
     for name in dict.fromkeys([*_FIRST_RESOURCES, *sorted(wanted)]):
-        # An extended resource that the node does not list may belong to the cluster, and is then not the node's to count.
+        # An extended resource that the node does not list may belong to the cluster, and is then not the node's to
+        # count.
         if not wanted.get(name) or (is_extended(name) and name not in available):
             continue
         shortage = Shortage(name, wanted[name], used[name], _number(name, quantity.parse(available.get(name, "0"))))

@@ -1,7 +1,7 @@
 """Pure: a container's environment (kubelet_pods' makeEnvironmentVariables and third_party/forked/golang/expansion).
 
-Order, later wins: the variables of services, envFrom in order, env in order; `$(NAME)` is expanded from what came before it
-(and from the services' variables), `$$` is a dollar sign, an unknown reference stays as it is written.
+Order, later wins: the variables of services, envFrom in order, env in order; `$(NAME)` is expanded from what came
+before it (and from the services' variables), `$$` is a dollar sign, an unknown reference stays as it is written.
 """
 
 import base64
@@ -50,7 +50,9 @@ def sub_path(mount: Object, variables: Mapping[str, str]) -> str:
 
 
 def service_variables(services: list[Object], namespace: str, enable_service_links: bool) -> dict[str, str]:
-    """The docker-link variables of the services the pod may see; `kubernetes` of namespace default is always among them."""
+    """The docker-link variables of the services the pod may see; `kubernetes` of namespace default is always among
+    them.
+    """
     variables: dict[str, str] = {}
     chosen: dict[str, Object] = {}
     for service in services:
@@ -120,10 +122,15 @@ def needed_files(container: Object) -> set[tuple[str, str]]:
 
 
 def make_environment(
-    pod: Object, container: Object, objects: Mapping[tuple[str, str], Object | None], services: Mapping[str, str], allocatable: Mapping[str, str]
+    pod: Object,
+    container: Object,
+    objects: Mapping[tuple[str, str], Object | None],
+    services: Mapping[str, str],
+    allocatable: Mapping[str, str],
 ) -> dict[str, str]:
-    """The variables of one container. `objects` holds what `needed_objects` named (None: does not exist), and as (`files/VOLUME`, path) the variables
-    of `needed_files`. Raises InvalidEnvironment."""
+    """The variables of one container. `objects` holds what `needed_objects` named (None: does not exist), and as
+    (`files/VOLUME`, path) the variables of `needed_files`. Raises InvalidEnvironment.
+    """
     result: dict[str, str] = {}
     for source in container.get("envFrom") or []:
         result.update(_env_from(source, objects))
@@ -157,11 +164,18 @@ def _env_from(source: Object, objects: Mapping[tuple[str, str], Object | None]) 
 def _data(kind: str, found: Object) -> dict[str, str]:
     if kind == "configmaps":
         return dict(found.get("data") or {})
-    return {key: base64.b64decode(value).decode(errors="surrogateescape") for key, value in (found.get("data") or {}).items()}
+    return {
+        key: base64.b64decode(value).decode(errors="surrogateescape")
+        for key, value in (found.get("data") or {}).items()
+    }
 
 
 def _value_from(
-    pod: Object, container: Object, source: Object, objects: Mapping[tuple[str, str], Object | None], allocatable: Mapping[str, str]
+    pod: Object,
+    container: Object,
+    source: Object,
+    objects: Mapping[tuple[str, str], Object | None],
+    allocatable: Mapping[str, str],
 ) -> str | None:
     if "fieldRef" in source:
         return field_value(pod, source["fieldRef"]["fieldPath"])
@@ -172,7 +186,9 @@ def _value_from(
         if variables is None or reference["key"] not in variables:
             if reference.get("optional"):
                 return None
-            raise InvalidEnvironment(f'environment variable key "{reference["key"]}" not found in file "{reference["path"]}"')
+            raise InvalidEnvironment(
+                f'environment variable key "{reference["key"]}" not found in file "{reference["path"]}"'
+            )
         return str(variables[reference["key"]])
     for kind, field, title in (("configmaps", "configMapKeyRef", "ConfigMap"), ("secrets", "secretKeyRef", "Secret")):
         if field not in source:
@@ -187,7 +203,9 @@ def _value_from(
         if reference["key"] not in data:
             if reference.get("optional"):
                 return None
-            raise InvalidEnvironment(f"couldn't find key {reference['key']} in {title} {pod_spec.namespace(pod)}/{reference['name']}")
+            raise InvalidEnvironment(
+                f"couldn't find key {reference['key']} in {title} {pod_spec.namespace(pod)}/{reference['name']}"
+            )
         return data[reference["key"]]
     raise InvalidEnvironment(f"invalid environment source {sorted(source)}")
 
@@ -200,7 +218,9 @@ def field_value(pod: Object, path: str) -> str:
     if subscript := re.fullmatch(r"metadata\.(annotations|labels)\['(.+)'\]", path):
         return str(get_in(metadata, subscript[1], subscript[2], default=""))
     if path in ("metadata.annotations", "metadata.labels"):
-        return "\n".join(f"{k}={go_values.quoted(v)}" for k, v in sorted((metadata.get(path.split(".")[1]) or {}).items()))
+        return "\n".join(
+            f"{k}={go_values.quoted(v)}" for k, v in sorted((metadata.get(path.split(".")[1]) or {}).items())
+        )
     simple = {
         "metadata.name": metadata["name"],
         "metadata.namespace": pod_spec.namespace(pod),

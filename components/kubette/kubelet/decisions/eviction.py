@@ -47,7 +47,10 @@ class Signal:
 
 @dataclass(frozen=True, slots=True)
 class Threshold:
-    """Less than `limit` (a quantity, or a percentage of what there is) is too little. A soft one has to be met for `grace_s`."""
+    """Less than `limit` (a quantity, or a percentage of what there is) is too little.
+
+    A soft one has to be met for `grace_s`.
+    """
 
     signal: str
     limit: str
@@ -73,8 +76,13 @@ class Use:
 
 
 def as_default(threshold: Threshold) -> Threshold:
-    """A threshold that the user has not set. A machine's disk is the host's, and the host's full disk must not cost anybody's pods."""
-    return dataclasses.replace(threshold, evicts=threshold.grace_s is not None or CONDITION_OF[threshold.signal] != "DiskPressure")
+    """A threshold that the user has not set.
+
+    A machine's disk is the host's, and the host's full disk must not cost anybody's pods.
+    """
+    return dataclasses.replace(
+        threshold, evicts=threshold.grace_s is not None or CONDITION_OF[threshold.signal] != "DiskPressure"
+    )
 
 
 def parse_pairs(text: str) -> dict[str, str]:
@@ -91,7 +99,11 @@ def parse_thresholds(
     """What the configuration's four tables mean together. Raises ValueError in upstream's words."""
     for signal in (*soft, *grace_periods, *reclaims):
         _check_signal(signal)
-    found = [Threshold(signal, limit, None, reclaims.get(signal, "")) for signal, limit in hard.items() if _checked(signal, limit)]
+    found = [
+        Threshold(signal, limit, None, reclaims.get(signal, ""))
+        for signal, limit in hard.items()
+        if _checked(signal, limit)
+    ]
     for signal, limit in soft.items():
         if not _checked(signal, limit):
             continue
@@ -99,7 +111,9 @@ def parse_thresholds(
             raise ValueError(f"grace period must be specified for the soft eviction threshold {signal}")
         grace_s = parse_duration(grace_periods[signal])
         if grace_s < 0:
-            raise ValueError(f"invalid eviction grace period specified: {grace_periods[signal]}, must be a positive value")
+            raise ValueError(
+                f"invalid eviction grace period specified: {grace_periods[signal]}, must be a positive value"
+            )
         found.append(Threshold(signal, limit, grace_s, reclaims.get(signal, "")))
     return tuple(found)
 
@@ -134,8 +148,13 @@ def threshold_value(text: str, capacity: int) -> int:
     return quantity.parse(text).value
 
 
-def thresholds_met(thresholds: Iterable[Threshold], signals: Mapping[str, Signal], before: Container[Threshold] = ()) -> list[Threshold]:
-    """The thresholds that are met, memory first. One that was met `before` stays so until what it wants to reclaim is there as well."""
+def thresholds_met(
+    thresholds: Iterable[Threshold], signals: Mapping[str, Signal], before: Container[Threshold] = ()
+) -> list[Threshold]:
+    """The thresholds that are met, memory first.
+
+    One that was met `before` stays so until what it wants to reclaim is there as well.
+    """
     met = []
     for threshold in thresholds:
         signal = signals.get(threshold.signal)
@@ -169,7 +188,8 @@ class PressureState:
 
 
 def rank(pods: Iterable[Pod], resource: str, usage: Mapping[str, int]) -> list[Pod]:
-    """The order of eviction: pods without statistics, then those above their request, then by priority, then by how far above they are.
+    """The order of eviction: pods without statistics, then those above their request, then by priority, then by how far
+    above they are.
 
     `usage` is by uid. Critical pods are left out. Nobody can request inodes or process ids.
     """
@@ -195,11 +215,16 @@ def message(threshold: Threshold, available: int, pod: Pod, usage: Mapping[str, 
     text = f"The node was low on resource: {resource}. Threshold quantity: {limit}, available: {left}. "
     if resource == "memory" and (request := _request(pod["spec"], resource)) != "0":
         used = _binary(sum(usage.values()))
-        text += f"Pod {pod_spec.name(pod)} was using {used}, request is {request}, has larger consumption of {resource}. "
+        text += (
+            f"Pod {pod_spec.name(pod)} was using {used}, request is {request}, has larger consumption of {resource}. "
+        )
     for container in _offenders(pod, resource, usage):
         used = _binary(usage[container["name"]])
         request = _request(container, resource)
-        text += f"Container {container['name']} was using {used}, request is {request}, has larger consumption of {resource}. "
+        text += (
+            f"Container {container['name']} was using {used}, request is {request}, has larger "
+            f"consumption of {resource}. "
+        )
     return text
 
 

@@ -1,4 +1,6 @@
-"""Pure: which pod uses more of the node's disk than it may (the eviction manager's localStorageEviction), in upstream's words."""
+"""Pure: which pod uses more of the node's disk than it may (the eviction manager's localStorageEviction), in upstream's
+words.
+"""
 
 from collections.abc import Mapping
 
@@ -13,11 +15,16 @@ STORAGE = "ephemeral-storage"
 
 def is_limited(pod: Pod) -> bool:
     """Whether there is anything to compare: most pods have no limit, and measuring costs."""
-    return any(_size_limit(v) for v in pod["spec"].get("volumes") or []) or any(_limit(c) for c in pod_spec.all_containers(pod))
+    return any(_size_limit(v) for v in pod["spec"].get("volumes") or []) or any(
+        _limit(c) for c in pod_spec.all_containers(pod)
+    )
 
 
 def exceeded(pod: Pod, volumes: Mapping[str, int], containers: Mapping[str, int]) -> tuple[str, str]:
-    """(the eviction signal, why the pod has to go), empty where it may stay. `volumes` and `containers` are bytes by name; a container's are its writable layer and its log."""
+    """(the eviction signal, why the pod has to go), empty where it may stay.
+
+    `volumes` and `containers` are bytes by name; a container's are its writable layer and its log.
+    """
     for volume in pod["spec"].get("volumes") or []:
         limit = _size_limit(volume)
         if limit and volumes.get(volume["name"], 0) > quantity.parse(limit).value:
@@ -27,12 +34,18 @@ def exceeded(pod: Pod, volumes: Mapping[str, int], containers: Mapping[str, int]
     if total and sum(containers.values()) + on_disk > total:
         return (
             "ephemeralpodfs.limit",
-            f"Pod ephemeral local storage usage exceeds the total limit of containers {quantity.of(total, quantity.BINARY_SI)}. ",
+            (
+                "Pod ephemeral local storage usage exceeds the total limit of containers "
+                f"{quantity.of(total, quantity.BINARY_SI)}. "
+            ),
         )
     for container in pod_spec.all_containers(pod):
         limit = _limit(container)
         if limit and containers.get(container["name"], 0) > quantity.parse(limit).value:
-            return "ephemeralcontainerfs.limit", f'Container {container["name"]} exceeded its local ephemeral storage limit "{limit}". '
+            return (
+                "ephemeralcontainerfs.limit",
+                f'Container {container["name"]} exceeded its local ephemeral storage limit "{limit}". ',
+            )
     return "", ""
 
 

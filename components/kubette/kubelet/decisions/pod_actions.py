@@ -1,8 +1,8 @@
 """Pure: what to do about one pod, given its spec and what the runtime has (kuberuntime's computePodActions).
 
-The order of a pod's life: a sandbox, then its init containers one after the other (restartable ones, the sidecars, are only waited
-for until they have started), then all containers. A sandbox that died takes everything with it: init containers run again.
-Only containers of the present sandbox count as initialisation done.
+The order of a pod's life: a sandbox, then its init containers one after the other (restartable ones, the sidecars, are
+only waited for until they have started), then all containers. A sandbox that died takes everything with it: init
+containers run again. Only containers of the present sandbox count as initialisation done.
 """
 
 from collections.abc import Iterable, Mapping
@@ -54,7 +54,12 @@ class PodActions:
         dying = {kill.container.name for kill in self.kill}
         for change in () if self.kill_pod or self.restart_all else changes:
             latest = runtime.latest(change.container)
-            if change.restarts and latest is not None and latest.state is ContainerState.RUNNING and change.container not in dying:
+            if (
+                change.restarts
+                and latest is not None
+                and latest.state is ContainerState.RUNNING
+                and change.container not in dying
+            ):
                 self.kill.append(Kill(latest, f"Container {change.container} resize requires restart"))
                 (self.start_init if change.is_init else self.start).append(change.container)
 
@@ -128,7 +133,9 @@ def restarting_all(pod: Pod, runtime: PodRuntime) -> str:
 
 
 def stopped_before(pod: Pod, name: str) -> set[str]:
-    """The containers that are stopped before this one: for a sidecar the regular containers and the later sidecars, else none."""
+    """The containers that are stopped before this one: for a sidecar the regular containers and the later sidecars,
+    else none.
+    """
     sidecars = [c["name"] for c in pod_spec.init_containers(pod) if pod_spec.is_sidecar(c)]
     if name not in sidecars:
         return set()
@@ -143,7 +150,11 @@ def _plan_new_sandbox(pod: Pod, runtime: PodRuntime, actions: PodActions) -> Non
     to_start = []
     for container in pod_spec.containers(pod):
         latest = runtime.latest(container["name"])
-        if latest is not None and latest.state is ContainerState.EXITED and not pod_spec.container_wants_restart(pod, container, latest.exit_code):
+        if (
+            latest is not None
+            and latest.state is ContainerState.EXITED
+            and not pod_spec.container_wants_restart(pod, container, latest.exit_code)
+        ):
             continue
         to_start.append(container["name"])
     if not to_start:
@@ -157,7 +168,9 @@ def _plan_new_sandbox(pod: Pod, runtime: PodRuntime, actions: PodActions) -> Non
 
 def _plan_init(pod: Pod, runtime: PodRuntime, probes: ProbeResults, actions: PodActions) -> bool:
     """Plan init containers; returns whether initialisation is over (sidecars are looked after even then)."""
-    in_sandbox = {c.id for c in runtime.containers if not actions.sandbox_id or c.sandbox_id in ("", actions.sandbox_id)}
+    in_sandbox = {
+        c.id for c in runtime.containers if not actions.sandbox_id or c.sandbox_id in ("", actions.sandbox_id)
+    }
     regular = {c["name"] for c in pod_spec.containers(pod)}
     initialized = any(c.name in regular and c.id in in_sandbox for c in runtime.containers)
     begun = {c.name for c in runtime.containers if c.id in in_sandbox}
@@ -194,7 +207,9 @@ def _plan_init(pod: Pod, runtime: PodRuntime, probes: ProbeResults, actions: Pod
     return True
 
 
-def _plan_sidecar(container: pod_spec.Container, latest: Container | None, probes: ProbeResults, actions: PodActions) -> bool:
+def _plan_sidecar(
+    container: pod_spec.Container, latest: Container | None, probes: ProbeResults, actions: PodActions
+) -> bool:
     """Plan one sidecar; returns whether it has started, so that what follows it may go on."""
     name = container["name"]
     if latest is None or latest.state is not ContainerState.RUNNING:
@@ -209,7 +224,9 @@ def _plan_sidecar(container: pod_spec.Container, latest: Container | None, probe
     return not container.get("startupProbe") or probes.startup.get(latest.id) is Result.SUCCESS
 
 
-def _reason_to_kill(title: str, container: pod_spec.Container, latest: Container, probes: ProbeResults) -> tuple[str, str] | None:
+def _reason_to_kill(
+    title: str, container: pod_spec.Container, latest: Container, probes: ProbeResults
+) -> tuple[str, str] | None:
     name = container["name"]
     if latest.spec_hash and latest.spec_hash != pod_spec.container_hash(container):
         return f"{title} {name} definition changed", ""
@@ -222,7 +239,10 @@ def _reason_to_kill(title: str, container: pod_spec.Container, latest: Container
 
 def _may_restart(pod: Pod, container: pod_spec.Container) -> bool:
     """Whether there is any end after which the container runs again."""
-    return bool(container.get("restartPolicyRules")) or (container.get("restartPolicy") or pod_spec.restart_policy(pod)) != "Never"
+    return (
+        bool(container.get("restartPolicyRules"))
+        or (container.get("restartPolicy") or pod_spec.restart_policy(pod)) != "Never"
+    )
 
 
 def _plan_containers(pod: Pod, runtime: PodRuntime, probes: ProbeResults, actions: PodActions) -> None:

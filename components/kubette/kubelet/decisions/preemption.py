@@ -22,7 +22,11 @@ class NoVictims(Exception):
 def victims(pod: Pod, active: Iterable[Pod], shortages: Iterable[admission.Shortage]) -> list[Pod]:
     """The pods to stop, so that the critical `pod` fits. Raises NoVictims."""
     missing = {shortage.resource: shortage.missing for shortage in shortages}
-    candidates = [other for other in active if not pod_spec.is_critical(other) or pod_spec.priority(other) < pod_spec.priority(pod)]
+    candidates = [
+        other
+        for other in active
+        if not pod_spec.is_critical(other) or pod_spec.priority(other) < pod_spec.priority(pod)
+    ]
     if left := _after(missing, candidates):
         amounts = "".join(f"(res: {name}, q: {amount}), " for name, amount in left.items())
         raise NoVictims(
@@ -47,7 +51,10 @@ def _after(missing: Mapping[str, int], gone: Iterable[Pod]) -> dict[str, int]:
 
 
 def _fewest(pods: list[Pod], missing: dict[str, int]) -> list[Pod]:
-    """Take the pod that comes closest to what is missing, again and again. Of two that come as close, the smaller one goes."""
+    """Take the pod that comes closest to what is missing, again and again.
+
+    Of two that come as close, the smaller one goes.
+    """
 
     def distance(pod: Pod) -> tuple[float, int, int]:
         squares = sum((amount / missing[name]) ** 2 for name, amount in _after(missing, [pod]).items())

@@ -1,8 +1,9 @@
-"""Pure: one probe of one container as a state machine: outcomes in, a steady result out (the inner half of prober's worker).
+"""Pure: one probe of one container as a state machine: outcomes in, a steady result out (the inner half of prober's
+worker).
 
-A result changes only after `successThreshold` or `failureThreshold` equal outcomes in a row. Until the first change it is the
-probe's initial result: readiness begins unready, liveness alive, startup unknown. A startup or liveness probe that has
-failed is on hold until the container is replaced; a startup probe that has succeeded is over.
+A result changes only after `successThreshold` or `failureThreshold` equal outcomes in a row. Until the first change it
+is the probe's initial result: readiness begins unready, liveness alive, startup unknown. A startup or liveness probe
+that has failed is on hold until the container is replaced; a startup probe that has succeeded is over.
 """
 
 from dataclasses import dataclass

@@ -29,7 +29,9 @@ def oom_score_adj(pod: pod_spec.Pod, container: dict[str, Any], memory_capacity:
     if pod["spec"].get("resources"):
         # What the pod has beyond its containers' requests is shared by them.
         containers = [
-            c for c in (*pod_spec.containers(pod), *pod_spec.init_containers(pod)) if c in pod_spec.containers(pod) or pod_spec.is_sidecar(c)
+            c
+            for c in (*pod_spec.containers(pod), *pod_spec.init_containers(pod))
+            if c in pod_spec.containers(pod) or pod_spec.is_sidecar(c)
         ]
         request += max(0, _memory(pod["spec"]) - sum(map(_memory, containers))) // len(containers)
     score = 1000 - (1000 * request) // max(memory_capacity, 1)

@@ -1,8 +1,9 @@
 """Pure: resizing a pod in place (KEP-1287; the kubelet's allocation manager).
 
-A pod's resources exist three times: as its spec *desires* them, as the node has *allocated* them, and as they are *actuated* in its cgroups.
-The allocation follows the spec only if the node has the room. What can never fit is Infeasible, and what does not fit now is Deferred.
-Each of the three is represented as a pod here. `node/allocations.py` keeps them, and after a restart of the kubelet reads them from the pod's status.
+A pod's resources exist three times: as its spec *desires* them, as the node has *allocated* them, and as they are
+*actuated* in its cgroups. The allocation follows the spec only if the node has the room. What can never fit is
+Infeasible, and what does not fit now is Deferred. Each of the three is represented as a pod here. `node/allocations.py`
+keeps them, and after a restart of the kubelet reads them from the pod's status.
 """
 
 import json
@@ -33,7 +34,9 @@ class Change:
 
 @dataclass(frozen=True, slots=True)
 class Progress:
-    """A resize that is allocated but not yet actuated: the pod's generation that asked for it, and why the last attempt failed."""
+    """A resize that is allocated but not yet actuated: the pod's generation that asked for it, and why the last attempt
+    failed.
+    """
 
     generation: int
     error: str = ""
@@ -65,14 +68,18 @@ def _from_status(pod: Pod, *, is_allocation: bool) -> Pod:
         # A container that has not run yet gets what it asks for.
         shown = {entry["name"]: entry for entry in status.get(status_group) or () if entry.get("containerID")}
         if spec.get(group):
-            spec[group] = [_as_shown(container, shown.get(container["name"], {}), is_allocation) for container in spec[group]]
+            spec[group] = [
+                _as_shown(container, shown.get(container["name"], {}), is_allocation) for container in spec[group]
+            ]
     if spec.get("resources"):
         spec = _as_shown(spec, _pod_level(pod), is_allocation)
     return pod if spec == pod["spec"] else {**pod, "spec": spec}
 
 
 def _pod_level(pod: Pod) -> Object:
-    """The part of the pod's totals in its status that stands for `spec.resources`: only what that names, and without the overhead."""
+    """The part of the pod's totals in its status that stands for `spec.resources`: only what that names, and without
+    the overhead.
+    """
     status = pod.get("status") or {}
     if not status.get("resources"):
         return {}
@@ -103,12 +110,18 @@ def _as_shown(owner: Object, status: Object, is_allocation: bool) -> Object:
 
 
 def with_resources(pod: Pod, source: Pod, containers: Collection[str] | None = None) -> Pod:
-    """`pod` with the resources of `source`, which is another version of it. If `containers` are named, only theirs are taken."""
+    """`pod` with the resources of `source`, which is another version of it.
+
+    If `containers` are named, only theirs are taken.
+    """
     spec = _with_resources(pod["spec"], source["spec"]) if containers is None else dict(pod["spec"])
     for group in ("containers", "initContainers"):
         if spec.get(group):
             pairs = zip(spec[group], source["spec"][group], strict=True)
-            spec[group] = [_with_resources(own, other) if containers is None or own["name"] in containers else own for own, other in pairs]
+            spec[group] = [
+                _with_resources(own, other) if containers is None or own["name"] in containers else own
+                for own, other in pairs
+            ]
     return pod if spec == pod["spec"] else {**pod, "spec": spec}
 
 
@@ -131,10 +144,13 @@ def _amounts(resources: Object, side: str) -> dict[str, quantity.Quantity]:
     return {name: quantity.parse(value) for name, value in (resources.get(side) or {}).items() if name in RESIZABLE}
 
 
-def plan(pod: Pod, active: Callable[[], Iterable[Pod]], allocatable: Mapping[str, str], held: Pod | None = None) -> Resize:
+def plan(
+    pod: Pod, active: Callable[[], Iterable[Pod]], allocatable: Mapping[str, str], held: Pod | None = None
+) -> Resize:
     """Whether the pod gets what its spec asks for now.
 
-    `held` has the resources that are allocated so far; by default its status says. `active` returns the node's pods with their allocations.
+    `held` has the resources that are allocated so far; by default its status says. `active` returns the node's pods
+    with their allocations.
     """
     before = allocated(pod) if held is None else with_resources(pod, held)
     if before is pod or pod_spec.is_deleted(pod):
@@ -144,9 +160,16 @@ def plan(pod: Pod, active: Callable[[], Iterable[Pod]], allocatable: Mapping[str
     wanted = pod_resources.total(pod["spec"], "requests")
     for name in ("memory", "cpu"):
         if name in wanted and wanted[name] > quantity.parse(allocatable.get(name, "0")):
-            numbers = [q.milli_value if name == "cpu" else q.value for q in (wanted[name], quantity.parse(allocatable.get(name, "0")))]
+            numbers = [
+                q.milli_value if name == "cpu" else q.value
+                for q in (wanted[name], quantity.parse(allocatable.get(name, "0")))
+            ]
             return Resize(
-                before, pending=("Infeasible", f"Node didn't have enough capacity: {name}, requested: {numbers[0]}, capacity: {numbers[1]}")
+                before,
+                pending=(
+                    "Infeasible",
+                    f"Node didn't have enough capacity: {name}, requested: {numbers[0]}, capacity: {numbers[1]}",
+                ),
             )
     if rejection := admission.room(pod, [p for p in active() if pod_spec.uid(p) != pod_spec.uid(pod)], allocatable):
         return Resize(before, pending=("Deferred", rejection.message))
@@ -154,7 +177,9 @@ def plan(pod: Pod, active: Callable[[], Iterable[Pod]], allocatable: Mapping[str
 
 
 def urgency(pod: Pod, held: Pod) -> tuple[bool, int, bool]:
-    """The order in which waiting resizes are tried: those that need no more room, then by priority, then Guaranteed pods."""
+    """The order in which waiting resizes are tried: those that need no more room, then by priority, then Guaranteed
+    pods.
+    """
     before = admission.requests_of(held)
     after = admission.requests_of(pod)
     grows = any(after.get(name, 0) > before.get(name, 0) for name in RESIZABLE)
@@ -162,7 +187,10 @@ def urgency(pod: Pod, held: Pod) -> tuple[bool, int, bool]:
 
 
 def changes(before: Pod, after: Pod) -> list[Change]:
-    """The containers whose resources differ. Those whose memory limit falls come first, so that their sum never overshoots."""
+    """The containers whose resources differ.
+
+    Those whose memory limit falls come first, so that their sum never overshoots.
+    """
     found = []
     for container in [*pod_spec.init_containers(after), *pod_spec.containers(after)]:
         name = container["name"]
@@ -181,13 +209,19 @@ def effective(pod: Pod, name: str) -> Object:
 
 
 def pod_limits(pod: Pod) -> pod_resources.Amounts:
-    """The CPU and memory limits of the pod as a whole: its own, or the sum of its containers' if every container has one."""
+    """The CPU and memory limits of the pod as a whole: its own, or the sum of its containers' if every container has
+    one.
+    """
     names = [container["name"] for container in (*pod_spec.init_containers(pod), *pod_spec.containers(pod))]
     declared = set(RESIZABLE)
     for name in names:
         limits = _amounts(effective(pod, name), "limits")
         declared &= {resource for resource, amount in limits.items() if amount.milli_value}
-    return {resource: amount for resource, amount in pod_resources.total(pod["spec"], "limits").items() if resource in declared}
+    return {
+        resource: amount
+        for resource, amount in pod_resources.total(pod["spec"], "limits").items()
+        if resource in declared
+    }
 
 
 def _memory_limit(pod: Pod, container: str | None) -> int:
@@ -209,7 +243,10 @@ def lowers_memory(before: Pod, after: Pod) -> bool:
 
 
 def below_usage(before: Pod, after: Pod, usage: Mapping[str, int]) -> str:
-    """Why the new memory limits would kill something at once, or nothing. `usage` is in bytes, of the containers that keep running."""
+    """Why the new memory limits would kill something at once, or nothing.
+
+    `usage` is in bytes, of the containers that keep running.
+    """
     problems = []
     total = sum(usage.values())
     if 0 < (limit := _lowered_memory(before, after, None)) <= total:
@@ -223,7 +260,10 @@ def below_usage(before: Pod, after: Pod, usage: Mapping[str, int]) -> str:
 
 
 def event_text(what: str, pod: Pod, generation: int, error: str = "") -> str:
-    """The message of an event about a resize; `what` is `started`, `completed`, `error`, `Deferred` or `Infeasible`. Generation 0 is left out."""
+    """The message of an event about a resize; `what` is `started`, `completed`, `error`, `Deferred` or `Infeasible`.
+
+    Generation 0 is left out.
+    """
     summary: Object = {}
     for group in ("initContainers", "containers"):
         if containers := pod["spec"].get(group):

@@ -26,13 +26,19 @@ _IPC = ("kernel.shm", "kernel.msg", "kernel.sem", "fs.mqueue.")
 
 
 def dotted(name: str) -> str:
-    """The name with dots as separators. If its first separator is a slash, dots and slashes change places, as sysctl.d(5) has it."""
+    """The name with dots as separators.
+
+    If its first separator is a slash, dots and slashes change places, as sysctl.d(5) has it.
+    """
     is_path = "/" in name.partition(".")[0]
     return name.translate(str.maketrans("./", "/.")) if is_path else name
 
 
 def refusal(pod: pod_spec.Pod, unsafe: Collection[str]) -> str:
-    """Why the pod may not have its sysctls, or nothing. `unsafe` are the patterns that the node's configuration allows."""
+    """Why the pod may not have its sysctls, or nothing.
+
+    `unsafe` are the patterns that the node's configuration allows.
+    """
     for entry in get_in(pod["spec"], "securityContext", "sysctls") or []:
         name = dotted(entry["name"])
         if name not in SAFE and not any(_matches(name, dotted(pattern)) for pattern in unsafe):

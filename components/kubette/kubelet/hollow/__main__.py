@@ -13,7 +13,8 @@ def main(argv: Sequence[str] | None = None) -> int:
 
     flags = option.flag_set(app.Options, "hollow-nodes", "Plays many kubelets whose pods run in name only.")
     run.collect_seldom()
-    # Nodes are other computers: an answer that wakes them must not take the core from the API server that is sending it.
+    # Nodes are other computers: an answer that wakes them must not take the core from the API server that is sending
+    # it.
     with contextlib.suppress(OSError):
         os.sched_setscheduler(0, os.SCHED_BATCH, os.sched_param(0))
     return run.run(flags, argv, app.serve)

@@ -25,7 +25,9 @@ class Options(flags.Options):
     kubeconfig: str = option.string(help="Path to a kubeconfig file, specifying how to connect to the API server.")
     nodes: int = option.unsigned(1, "How many nodes.")
     config: str = option.string(help="A file of pools and stages.")
-    node_ip: str = option.string("127.0.0.1", "The address that all the nodes report, and on which their logs are served.")
+    node_ip: str = option.string(
+        "127.0.0.1", "The address that all the nodes report, and on which their logs are served."
+    )
     port: int = option.unsigned(0, "The port for logs; 0 serves none.")
     tls_cert_file: str = option.string(help="File containing the x509 certificate of that port.")
     tls_private_key_file: str = option.string(help="File containing the x509 private key matching --tls-cert-file.")
@@ -39,7 +41,9 @@ async def serve(options: Options) -> None:
     if options.port and not (options.tls_cert_file and options.tls_private_key_file):
         raise StartupError("--port needs --tls-cert-file and --tls-private-key-file")
     try:
-        plan = hollow_nodes.plan(config_file.read_document(options.config, strict=True) if options.config else None, options.nodes)
+        plan = hollow_nodes.plan(
+            config_file.read_document(options.config, strict=True) if options.config else None, options.nodes
+        )
         connection = kubeconfig.load(options.kubeconfig)
     except (config_file.ConfigFileError, ShapeError, kubeconfig.KubeconfigError) as error:
         raise StartupError(str(error)) from None

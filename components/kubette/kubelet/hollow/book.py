@@ -1,4 +1,6 @@
-"""Pure: the runtime of one hollow pod, which only keeps books: containers begin, are probed and end when the pod's behaviour says so."""
+"""Pure: the runtime of one hollow pod, which only keeps books: containers begin, are probed and end when the pod's
+behaviour says so.
+"""
 
 import dataclasses
 import hashlib
@@ -43,7 +45,8 @@ class Book:
         self._stopping_since: float | None = None
         self._backoff = KeyedBackoff()
         self._waiting: dict[str, tuple[str, str]] = {}
-        self._probes: dict[tuple[str, Kind], tuple[ProbeState, float]] = {}  # by container id; with the time of the next
+        # by container id; with the time of the next
+        self._probes: dict[tuple[str, Kind], tuple[ProbeState, float]] = {}
         self._runtime = PodRuntime(pod_spec.uid(pod))
         for shown in (one for group in Group for one in status.get(group) or () if one.get("containerID")):
             self._resume(pod, shown)
@@ -78,7 +81,9 @@ class Book:
         ready = {one: result is Result.SUCCESS for one, result in self._results(Kind.READINESS).items()}
         started = {one: result is Result.SUCCESS for one, result in self._results(Kind.STARTUP).items()}
         reason = _PAST_DEADLINE if is_late else None
-        inputs = dataclasses.replace(inputs, waiting=self._waiting, ready=ready, started=started, is_terminal=is_over, terminated_reason=reason)
+        inputs = dataclasses.replace(
+            inputs, waiting=self._waiting, ready=ready, started=started, is_terminal=is_over, terminated_reason=reason
+        )
         return pod_status.compute_status(pod, self._runtime, inputs)
 
     def _has_come(self, moment: float) -> bool:
@@ -134,7 +139,9 @@ class Book:
                 next_at = self._now + (spec[kind.field].get("periodSeconds") or 10)
                 self._probes[container.id, kind] = state, next_at
                 if outcome is Result.FAILURE:
-                    self.events.append(Event("Warning", "Unhealthy", f"{kind} probe failed: as fail-probes says", container.name))
+                    self.events.append(
+                        Event("Warning", "Unhealthy", f"{kind} probe failed: as fail-probes says", container.name)
+                    )
             if kind is Kind.STARTUP and state.result is not Result.SUCCESS:
                 break
 
@@ -208,15 +215,22 @@ class Book:
             spec_hash=pod_spec.container_hash(spec),
         )
         forgotten = self._runtime.attempts(name)[1:]
-        self._runtime = dataclasses.replace(self._runtime, containers=(container, *(one for one in self._runtime.containers if one not in forgotten)))
+        self._runtime = dataclasses.replace(
+            self._runtime, containers=(container, *(one for one in self._runtime.containers if one not in forgotten))
+        )
         for kind in Kind:
             if probe := spec.get(kind.field):
-                self._probes[container.id, kind] = ProbeState.begin(kind, probe), at + probe.get("initialDelaySeconds", 0)
+                self._probes[container.id, kind] = (
+                    ProbeState.begin(kind, probe),
+                    at + probe.get("initialDelaySeconds", 0),
+                )
         return container
 
     def _end(self, container: Container, exit_code: int, at: float) -> None:
         ended = dataclasses.replace(container, state=ContainerState.EXITED, exit_code=exit_code, finished_at=at)
-        self._runtime = dataclasses.replace(self._runtime, containers=tuple(ended if one is container else one for one in self._runtime.containers))
+        self._runtime = dataclasses.replace(
+            self._runtime, containers=tuple(ended if one is container else one for one in self._runtime.containers)
+        )
         for kind in Kind:
             self._probes.pop((container.id, kind), None)
 

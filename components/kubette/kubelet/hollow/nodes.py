@@ -1,4 +1,7 @@
-"""The nodes' side: registration, heartbeats, status and events. Each has a queue of its own, so that a heartbeat waits behind none of the others."""
+"""The nodes' side: registration, heartbeats, status and events.
+
+Each has a queue of its own, so that a heartbeat waits behind none of the others.
+"""
 
 import dataclasses
 import hashlib
@@ -38,7 +41,9 @@ class HollowNode:
 class Nodes:
     """`resumed(name)` is called when a node can see to its pods, at last or again."""
 
-    def __init__(self, client: Client, informer: Informer, plan: hollow_nodes.Plan, common: Config, clock: Clock) -> None:
+    def __init__(
+        self, client: Client, informer: Informer, plan: hollow_nodes.Plan, common: Config, clock: Clock
+    ) -> None:
         self.informer = informer
         self._plan = plan
         self._common = common
@@ -55,7 +60,9 @@ class Nodes:
         informer.on_change(self._status.enqueue)
 
     def _build(self, client: Client, wanted: hollow_nodes.Node, host: node_status.Machine) -> HollowNode:
-        config = dataclasses.replace(self._common, node_name=wanted.name, node_labels=wanted.labels, taints=wanted.taints)
+        config = dataclasses.replace(
+            self._common, node_name=wanted.name, node_labels=wanted.labels, taints=wanted.taints
+        )
         identity = hashlib.sha256(wanted.name.encode()).hexdigest()[:32]
         facts = node_status.Facts(
             wanted.name,
@@ -83,14 +90,19 @@ class Nodes:
             node.is_registered = True
             self._leases.enqueue_key(name)
         if (shown := self.informer.get(name)) is None:
-            return None  # It is on its way to the cache; or it was deleted, and a kubelet registers only when it starts.
+            # It is on its way to the cache; or it was deleted, and a kubelet registers only when it starts.
+            return None
         now = self._clock.wall()
         behaviour = self._plan.of_node(shown, now)
         for mistake in set(behaviour.mistakes) - set(node.mistakes):
             node.recorder.node(WARNING, "InvalidAnnotation", mistake)
         state = behaviour.settings.get("state")
         before = (node.is_unreachable, node.pod_cidr)
-        node.is_unreachable, node.pod_cidr, node.mistakes = state == hollow_nodes.UNREACHABLE, shown["spec"].get("podCIDR", ""), behaviour.mistakes
+        node.is_unreachable, node.pod_cidr, node.mistakes = (
+            state == hollow_nodes.UNREACHABLE,
+            shown["spec"].get("podCIDR", ""),
+            behaviour.mistakes,
+        )
         if not node.is_unreachable:
             if before != (False, node.pod_cidr):
                 self.resumed(name)

@@ -1,4 +1,6 @@
-"""The pods' side: each pod of a hollow node is admitted, gets an address and a book, and the API server hears what the book says."""
+"""The pods' side: each pod of a hollow node is admitted, gets an address and a book, and the API server hears what the
+book says.
+"""
 
 import ipaddress
 import math
@@ -39,7 +41,9 @@ class _Entry:
 
 
 class Pods:
-    def __init__(self, client: Client, informer: Informer, nodes: Nodes, plan: hollow_nodes.Plan, common: Config, clock: Clock) -> None:
+    def __init__(
+        self, client: Client, informer: Informer, nodes: Nodes, plan: hollow_nodes.Plan, common: Config, clock: Clock
+    ) -> None:
         self._client = client
         self._informer = informer
         self._nodes = nodes
@@ -47,7 +51,9 @@ class Pods:
         self._common = common
         self._clock = clock
         self._entries: dict[str, _Entry] = {}
-        self.controller = Controller("pods", self._reconcile, [informer, nodes.informer], WRITES_MAX, RETRIES, on_cluster_time=True)
+        self.controller = Controller(
+            "pods", self._reconcile, [informer, nodes.informer], WRITES_MAX, RETRIES, on_cluster_time=True
+        )
         informer.store.add_index("node", by_node)
         informer.add_handler(Handler(self._added, lambda _, new: self.controller.enqueue(new), self._deleted))
         nodes.resumed = self._resume
@@ -60,7 +66,9 @@ class Pods:
 
     def _added(self, pod: Pod) -> None:
         if pod["spec"]["nodeName"] in self._nodes.by_name:
-            self._entries[meta.key(pod)] = _Entry(Book(pod, self._clock.wall()), is_admitted=bool(pod["status"].get("startTime")))
+            self._entries[meta.key(pod)] = _Entry(
+                Book(pod, self._clock.wall()), is_admitted=bool(pod["status"].get("startTime"))
+            )
             self.controller.enqueue(pod)
 
     def _deleted(self, pod: Pod) -> None:
@@ -73,7 +81,12 @@ class Pods:
     async def _reconcile(self, key: str) -> Result | None:
         pod = self._informer.get(key)
         entry = self._entries.get(key)
-        if pod is None or entry is None or (node := self._nodes.by_name[pod["spec"]["nodeName"]]).is_unreachable or not node.pod_cidr:
+        if (
+            pod is None
+            or entry is None
+            or (node := self._nodes.by_name[pod["spec"]["nodeName"]]).is_unreachable
+            or not node.pod_cidr
+        ):
             return None
         if meta.resource_version(pod) != entry.written or entry.due <= self._clock.wall():
             entry.written = ""
@@ -93,11 +106,20 @@ class Pods:
         uid = meta.uid(pod)
         if patch := status_patch.status_patch(pod["status"], status):
             stored = await self._client.patch(
-                resources.PODS, namespace, name, {"metadata": {"uid": uid}, "status": patch}, PatchType.STRATEGIC, "status"
+                resources.PODS,
+                namespace,
+                name,
+                {"metadata": {"uid": uid}, "status": patch},
+                PatchType.STRATEGIC,
+                "status",
             )
             if not meaningful_change(pod, stored):
                 entry.written = meta.resource_version(stored)
-        if pod_spec.is_deleted(pod) and pod_spec.is_finished(status) and pod["metadata"].get("deletionGracePeriodSeconds"):
+        if (
+            pod_spec.is_deleted(pod)
+            and pod_spec.is_finished(status)
+            and pod["metadata"].get("deletionGracePeriodSeconds")
+        ):
             await self._client.delete(resources.PODS, namespace, name, grace_period_s=0, uid=uid)
 
     def _status(self, pod: Pod, entry: _Entry, node: HollowNode) -> Object:
@@ -106,7 +128,12 @@ class Pods:
         if not pod_spec.is_deleted(pod) and (refusal := self._refusal(pod, entry, node, now)):
             return refusal
         behaviour = self._plan.of_pod(pod, now)
-        inputs = Inputs(now, node.facts.release, self._common.features["PodObservedGenerationTracking"], host_ips=node.facts.addresses)
+        inputs = Inputs(
+            now,
+            node.facts.release,
+            self._common.features["PodObservedGenerationTracking"],
+            host_ips=node.facts.addresses,
+        )
         status = book.sync(pod, behaviour.settings, inputs)
         for mistake in set(behaviour.mistakes) - set(entry.mistakes):
             node.recorder.pod(pod, WARNING, "InvalidAnnotation", mistake)
@@ -122,9 +149,13 @@ class Pods:
             return None
         name = node.facts.node_name
         here = self._informer.store.by_index("node", name)
-        active = [one for one in here if self._entries[meta.key(one)].is_admitted and not pod_spec.is_finished(one["status"])]
+        active = [
+            one for one in here if self._entries[meta.key(one)].is_admitted and not pod_spec.is_finished(one["status"])
+        ]
         shown = self._nodes.informer.get(name) or {"status": {}}
-        if not entry.is_admitted and (rejection := admission.admit(pod, active, shown, shown["status"].get("allocatable", {}))):
+        if not entry.is_admitted and (
+            rejection := admission.admit(pod, active, shown, shown["status"].get("allocatable", {}))
+        ):
             node.recorder.pod(pod, WARNING, rejection.reason, rejection.message)
             inputs = Inputs(now, node.facts.release, self._common.features["PodObservedGenerationTracking"])
             return pod_status.rejected_status(pod, rejection.reason, rejection.message, inputs)
@@ -135,6 +166,11 @@ class Pods:
         entry.book.ip = node.facts.addresses[0] if pod_spec.host_network(pod) else next(free, "")
         if entry.book.ip:
             return None
-        node.recorder.pod(pod, WARNING, "FailedCreatePodSandBox", f"Failed to create pod sandbox: no IP addresses available in range set: {network}")
+        node.recorder.pod(
+            pod,
+            WARNING,
+            "FailedCreatePodSandBox",
+            f"Failed to create pod sandbox: no IP addresses available in range set: {network}",
+        )
         entry.due = now + _ADDRESS_RETRY_S
         return dict(pod["status"])

@@ -35,7 +35,10 @@ def serving(config: Config, client: Client, pods: Pods) -> contextlib.AbstractAs
     app.router.add_get("/containerLogs/{namespace}/{pod}/{container}", logs)
     app.router.add_route("*", "/{path:.*}", anything_else)
     return http_server.serving(
-        app, config.node_ips[0], config.port, tls.server_context(config.tls_cert_file, config.tls_key_file, config.client_ca_file)
+        app,
+        config.node_ips[0],
+        config.port,
+        tls.server_context(config.tls_cert_file, config.tls_key_file, config.client_ca_file),
     )
 
 
@@ -52,7 +55,11 @@ async def _logs(request: web.Request, pods: Pods) -> web.StreamResponse:
         return web.Response(status=400, text=f"{error}\n")
     response = web.StreamResponse(headers={"Content-Type": "text/plain"})
     await response.prepare(request)
-    if (container := book.container(container_id)) and container.started_at >= options.since and options.stream != "stderr":
+    if (
+        (container := book.container(container_id))
+        and container.started_at >= options.since
+        and options.stream != "stderr"
+    ):
         lines = settings.get("logs", "").splitlines()
         stamp = f"{timestamps.format_micro_time(container.started_at)} " if options.timestamps else ""
         first = 0 if options.tail is None else max(0, len(lines) - options.tail)

@@ -1,4 +1,5 @@
-"""Decides whether a pod that is new to this kubelet may run, and who has to make room for it (kubelet's admit handlers).
+"""Decides whether a pod that is new to this kubelet may run, and who has to make room for it (kubelet's admit
+handlers).
 
 A kubelet that starts anew judges its running pods again, as upstream's does.
 """
@@ -14,7 +15,9 @@ from kubette.kubelet.pods import pod_spec
 from kubette.kubelet.pods.pod_spec import Pod
 from kubette.stdx.mappings import get_in
 
-NO_STRICT_GROUPS = Rejection("SupplementalGroupsPolicyNotSupported", "SupplementalGroupsPolicy=Strict is not supported in this node")
+NO_STRICT_GROUPS = Rejection(
+    "SupplementalGroupsPolicyNotSupported", "SupplementalGroupsPolicy=Strict is not supported in this node"
+)
 NO_APP_ARMOR = Rejection("AppArmor", "Cannot enforce AppArmor: AppArmor is not enabled on the host")
 
 

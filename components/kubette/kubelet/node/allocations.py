@@ -71,7 +71,12 @@ class Allocations:
             allocation = self._by_uid[uid]
             plan = resize.plan(pod, active, allocatable(), allocation.allocated)
             if plan.pending is None:
-                log.v(2, "Pod resize was allocated", pod=pod_spec.key(pod), containers=",".join(change.container for change in plan.changes))
+                log.v(
+                    2,
+                    "Pod resize was allocated",
+                    pod=pod_spec.key(pod),
+                    containers=",".join(change.container for change in plan.changes),
+                )
                 del self._waiting[uid]
                 allocation.allocated = pod
                 allocation.progress = resize.Progress(_generation(pod))
@@ -91,7 +96,11 @@ class Allocations:
         allocation = self._by_uid[pod_spec.uid(pod)]
         allocation.actuated = resize.with_resources(allocation.actuated, pod, containers)
         # Another resize may have been allocated meanwhile.
-        if containers is None and allocation.progress is not None and not resize.differs(allocation.actuated, allocation.allocated):
+        if (
+            containers is None
+            and allocation.progress is not None
+            and not resize.differs(allocation.actuated, allocation.allocated)
+        ):
             self._tell(pod, NORMAL, "completed", allocation.progress.generation)
             allocation.progress = None
 

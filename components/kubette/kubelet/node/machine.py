@@ -1,4 +1,6 @@
-"""Reads what the machine is and how it does: /proc, /etc/os-release, the file system (cAdvisor's place in the kubelet)."""
+"""Reads what the machine is and how it does: /proc, /etc/os-release, the file system
+(cAdvisor's place in the kubelet).
+"""
 
 import os
 import platform

@@ -1,7 +1,8 @@
-"""Keeps the node's object and its lease: registration, status, heartbeats, and the runtime's pod network (kubelet_node_status, nodelease).
+"""Keeps the node's object and its lease: registration, status, heartbeats, and the runtime's pod network
+(kubelet_node_status, nodelease).
 
-The status is computed every `nodeStatusUpdateFrequency` and after each change that is told, but written only if it differs or the last
-report is `nodeStatusReportFrequency` old. The lease is the heartbeat.
+The status is computed every `nodeStatusUpdateFrequency` and after each change that is told, but written only if it
+differs or the last report is `nodeStatusReportFrequency` old. The lease is the heartbeat.
 """
 
 import asyncio
@@ -25,11 +26,14 @@ log = logs.logger(__name__)
 
 
 RUNTIME_CHECK_S = 5.0  # upstream's updateRuntimeUp
-RUNTIME_CHECK_NOT_READY_S = 0.5  # a node that waits for its network is looked at more often, as upstream does while it starts
+# a node that waits for its network is looked at more often, as upstream does while it starts
+RUNTIME_CHECK_NOT_READY_S = 0.5
 
 
 class NodeAgent:
-    """`pleg_error` answers why the PLEG is unhealthy; `network_ready` is called when the pods' network became usable."""
+    """`pleg_error` answers why the PLEG is unhealthy;
+    `network_ready` is called when the pods' network became usable.
+    """
 
     def __init__(
         self,
@@ -118,7 +122,11 @@ class NodeAgent:
     def facts(self) -> node_status.Facts:
         """All that the status is made of, now."""
         conditions = self._state.runtime_conditions
-        problems = [self._runtime_failure] if self._runtime_failure else [node_status.runtime_error(conditions.get("RuntimeReady"))]
+        problems = (
+            [self._runtime_failure]
+            if self._runtime_failure
+            else [node_status.runtime_error(conditions.get("RuntimeReady"))]
+        )
         problems.append(self._state.network_error())
         if error := self._pleg_error():
             problems.append(f"PLEG is not healthy: {error}")
@@ -170,7 +178,9 @@ class NodeAgent:
             images = await self._cri.images()
         except CriError:
             return
-        self._images = node_status.image_list((([*i.repo_digests, *i.repo_tags], int(i.size)) for i in images), self._config.node_images_max)
+        self._images = node_status.image_list(
+            (([*i.repo_digests, *i.repo_tags], int(i.size)) for i in images), self._config.node_images_max
+        )
 
     # The heartbeat
 

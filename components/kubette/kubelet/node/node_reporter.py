@@ -1,4 +1,7 @@
-"""What a kubelet writes of its node: the registration, the status and the lease. When, and of which facts, is the caller's business."""
+"""What a kubelet writes of its node: the registration, the status and the lease.
+
+When, and of which facts, is the caller's business.
+"""
 
 import asyncio
 from collections.abc import Callable
@@ -41,7 +44,9 @@ class NodeReporter:
         """Until it succeeds."""
         delay_s = 0.1
         while True:
-            node = node_status.initial_node(facts(), self._config.node_labels, self._config.taints, None, self._clock.wall())
+            node = node_status.initial_node(
+                facts(), self._config.node_labels, self._config.taints, None, self._clock.wall()
+            )
             log.info("Attempting to register node", node=self._config.node_name)
             try:
                 await self._client.create(resources.NODES, "", node)
@@ -98,7 +103,9 @@ class NodeReporter:
         before = get_in(old, "nodeInfo", "bootID")
         if before and before != boot_id and not self._has_told_reboot:
             self._has_told_reboot = True
-            self._recorder.node(WARNING, "Rebooted", f"Node {self._config.node_name} has been rebooted, boot id: {boot_id}")
+            self._recorder.node(
+                WARNING, "Rebooted", f"Node {self._config.node_name} has been rebooted, boot id: {boot_id}"
+            )
 
     def _tell(self, conditions: list[Object]) -> None:
         for condition in conditions:
@@ -124,12 +131,27 @@ class NodeReporter:
             except ApiError as error:
                 if not api_status.is_not_found(error):
                     raise
-                metadata: Object = {"name": name, "namespace": LEASE_NAMESPACE, "ownerReferences": [await self._owner()]}
-                spec = {"holderIdentity": name, "leaseDurationSeconds": self._config.lease_duration_s, "renewTime": stamp}
-                return await self._client.create(resources.LEASES, LEASE_NAMESPACE, {"metadata": metadata, "spec": spec})
+                metadata: Object = {
+                    "name": name,
+                    "namespace": LEASE_NAMESPACE,
+                    "ownerReferences": [await self._owner()],
+                }
+                spec = {
+                    "holderIdentity": name,
+                    "leaseDurationSeconds": self._config.lease_duration_s,
+                    "renewTime": stamp,
+                }
+                return await self._client.create(
+                    resources.LEASES, LEASE_NAMESPACE, {"metadata": metadata, "spec": spec}
+                )
         if not lease["metadata"].get("ownerReferences"):
             lease = {**lease, "metadata": {**lease["metadata"], "ownerReferences": [await self._owner()]}}
-        spec = {**lease["spec"], "holderIdentity": name, "leaseDurationSeconds": self._config.lease_duration_s, "renewTime": stamp}
+        spec = {
+            **lease["spec"],
+            "holderIdentity": name,
+            "leaseDurationSeconds": self._config.lease_duration_s,
+            "renewTime": stamp,
+        }
         return await self._client.update(resources.LEASES, {**lease, "spec": spec})
 
     async def _owner(self) -> Object:

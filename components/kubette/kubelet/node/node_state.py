@@ -1,4 +1,7 @@
-"""What the kubelet knows of its own node: one place that pods, volumes, eviction and the status all read. `node_agent` reports it."""
+"""What the kubelet knows of its own node: one place that pods, volumes, eviction and the status all read.
+
+`node_agent` reports it.
+"""
 
 import asyncio
 from collections.abc import Mapping
@@ -25,7 +28,9 @@ class NodeState:
         self.addresses = tuple(config.node_ips or (machine.default_address(),))
         self.pods_max = config.pods_max(self.machine.cpus)
         self.reserved = config.system_reserved, config.kube_reserved
-        self.informer = Informer(client, resources.NODES, field_selector=f"metadata.name={self.name}") if client else None
+        self.informer = (
+            Informer(client, resources.NODES, field_selector=f"metadata.name={self.name}") if client else None
+        )
         self.runtime_conditions: dict[str, tuple[bool, str, str]] = {}  # by node_agent
         self.abilities = Abilities()  # by node_agent
         self.pressure = eviction.PressureState(config.pressure_transition_s)  # by eviction_manager
@@ -39,7 +44,10 @@ class NodeState:
 
     def labels(self) -> Mapping[str, str]:
         """Those of its object; before there is one, those that it will be registered with."""
-        own = {**node_status.default_labels(self._config.hostname, self.machine.architecture), **self._config.node_labels}
+        own = {
+            **node_status.default_labels(self._config.hostname, self.machine.architecture),
+            **self._config.node_labels,
+        }
         return (self.registered() or {}).get("metadata", {}).get("labels") or own
 
     def allocatable(self) -> Mapping[str, str]:

@@ -13,7 +13,11 @@ from kubette.kubelet.decisions import admission, eviction
 
 IMAGE_NAMES_MAX = 5
 # Upstream's scheduler and API server give a pod that uses one of these only to a node that declares it.
-DECLARED_FEATURES = ("InPlacePodLevelResourcesVerticalScaling", "InPlacePodVerticalScalingInitContainers", "RestartAllContainersOnContainerExits")
+DECLARED_FEATURES = (
+    "InPlacePodLevelResourcesVerticalScaling",
+    "InPlacePodVerticalScalingInitContainers",
+    "RestartAllContainersOnContainerExits",
+)
 
 
 @dataclass(frozen=True, slots=True)
@@ -67,7 +71,9 @@ def capacity(machine: Machine, max_pods: int) -> dict[str, str]:
     }
 
 
-def allocatable(machine: Machine, max_pods: int, reserved: Iterable[Mapping[str, str]], eviction_hard: Mapping[str, str]) -> dict[str, str]:
+def allocatable(
+    machine: Machine, max_pods: int, reserved: Iterable[Mapping[str, str]], eviction_hard: Mapping[str, str]
+) -> dict[str, str]:
     """Capacity less what is reserved for the system and the room that eviction keeps free."""
     total = capacity(machine, max_pods)
     cpu = quantity.parse(total["cpu"]).milli_value
@@ -104,9 +110,14 @@ def default_labels(hostname: str, architecture: str) -> dict[str, str]:
     }
 
 
-def initial_node(facts: Facts, labels: Mapping[str, str], taints: list[Object], old: Object | None, now: float) -> Object:
+def initial_node(
+    facts: Facts, labels: Mapping[str, str], taints: list[Object], old: Object | None, now: float
+) -> Object:
     """What is registered."""
-    spec: Object = {**({"taints": taints} if taints else {}), **({"providerID": facts.provider_id} if facts.provider_id else {})}
+    spec: Object = {
+        **({"taints": taints} if taints else {}),
+        **({"providerID": facts.provider_id} if facts.provider_id else {}),
+    }
     return {
         "apiVersion": "v1",
         "kind": "Node",
@@ -145,7 +156,11 @@ def compute_status(facts: Facts, old: Object, now: float) -> Object:
     return {
         **({"declaredFeatures": list(DECLARED_FEATURES)} if facts.release >= (1, 36) else {}),
         **({"runtimeHandlers": handlers} if handlers and facts.release >= (1, 31) else {}),
-        **({"features": {"supplementalGroupsPolicy": facts.abilities.strict_groups}} if handlers and facts.release >= (1, 33) else {}),
+        **(
+            {"features": {"supplementalGroupsPolicy": facts.abilities.strict_groups}}
+            if handlers and facts.release >= (1, 33)
+            else {}
+        ),
         "addresses": [*addresses, {"type": "Hostname", "address": facts.hostname}],
         "capacity": {**capacity(machine, facts.max_pods), **extended},
         "allocatable": {**allocatable(machine, facts.max_pods, facts.reserved, facts.eviction_hard), **extended},
@@ -168,7 +183,10 @@ _TEXTS = {
         ("KubeletHasInsufficientMemory", "kubelet has insufficient memory available"),
         ("KubeletHasSufficientMemory", "kubelet has sufficient memory available"),
     ),
-    "DiskPressure": (("KubeletHasDiskPressure", "kubelet has disk pressure"), ("KubeletHasNoDiskPressure", "kubelet has no disk pressure")),
+    "DiskPressure": (
+        ("KubeletHasDiskPressure", "kubelet has disk pressure"),
+        ("KubeletHasNoDiskPressure", "kubelet has no disk pressure"),
+    ),
     "PIDPressure": (
         ("KubeletHasInsufficientPID", "kubelet has insufficient PID available"),
         ("KubeletHasSufficientPID", "kubelet has sufficient PID available"),
@@ -228,7 +246,8 @@ def status_patch(old: Object, new: Object) -> Object:
     """The strategic merge patch of `status`: own fields whole, conditions by type."""
     patch: Object = {"conditions": new["conditions"]}
     for name in ("capacity", "allocatable"):
-        # Only what differs is sent: `old` may be stale, and must not bring back an extended resource that was removed since.
+        # Only what differs is sent: `old` may be stale, and must not bring back an extended resource that was removed
+        # since.
         shown = old.get(name) or {}
         changes = {resource: amount for resource, amount in new[name].items() if shown.get(resource) != amount}
         changes |= dict.fromkeys(filter(admission.is_extended, shown.keys() - new[name].keys()))

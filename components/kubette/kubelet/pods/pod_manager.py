@@ -1,6 +1,7 @@
 """The pods this node shall run, from all sources, and which mirror stands for which static pod (kubelet/pod).
 
-Holds state only; who changes it tells the workers. Keys: uid for pods, `name_namespace` to pair a static pod with its mirror.
+Holds state only; who changes it tells the workers. Keys: uid for pods, `name_namespace` to pair a static pod with its
+mirror.
 """
 
 from kubette.kubelet.pods import pod_spec

@@ -120,7 +120,9 @@ def is_finished(status: dict[str, Any]) -> bool:
 
 
 def has_begun(pod: Pod) -> bool:
-    """Whether a container of the pod was ever made; told by its status, as a kubelet that has just started remembers nothing."""
+    """Whether a container of the pod was ever made; told by its status, as a kubelet that has just started remembers
+    nothing.
+    """
     status = pod.get("status") or {}
     entries = [*(status.get("initContainerStatuses") or ()), *(status.get("containerStatuses") or ())]
     return any(entry.get("containerID") for entry in entries)

@@ -1,10 +1,13 @@
-"""One ordered stream of work a pod (kubelet's pod_workers): it is synced, then terminating, then terminated, never back.
+"""One ordered stream of work a pod (kubelet's pod_workers): it is synced, then terminating, then terminated, never
+back.
 
-    SYNC ──(deleted, removed, evicted, all containers done)──► TERMINATING ──(no container runs)──► TERMINATED ──(cleaned up)──► FINISHED
+    SYNC ──(deleted, removed, evicted, all containers done)──► TERMINATING
+        ──(no container runs)──► TERMINATED ──(cleaned up)──► FINISHED
 
-Work for one pod never overlaps; pods are independent of each other. A request to terminate interrupts a sync in the middle (an image
-pull may take an hour), a shorter grace period interrupts a termination. A finished stream stays known until its pod is gone from the
-sources, so that a pod once ended does not begin again; only a static pod that was removed and put back does.
+Work for one pod never overlaps; pods are independent of each other. A request to terminate interrupts a sync in the
+middle (an image pull may take an hour), a shorter grace period interrupts a termination. A finished stream stays known
+until its pod is gone from the sources, so that a pod once ended does not begin again; only a static pod that was
+removed and put back does.
 """
 
 import asyncio
@@ -160,7 +163,8 @@ class PodWorkers:
     def uninterrupted(self, uid: str) -> Iterator[None]:
         """Make a request to terminate wait for the end of this part of a sync.
 
-        A runtime whose caller hangs up in the middle of a start leaves a container that has failed for no reason of its own.
+        A runtime whose caller hangs up in the middle of a start leaves a container that has failed for no reason of its
+        own.
         """
         worker = self._workers[uid]
         worker.is_protected = True
@@ -224,7 +228,9 @@ class PodWorkers:
             worker.wake.clear()
             began = SYSTEM_CLOCK.monotonic()
             lead_s = cluster_time.lead_s()
-            outcome = await self._step(worker, lambda: self._syncer.sync_pod(worker.pod), SyncOutcome(after_s=TRANSIENT_RETRY_S))
+            outcome = await self._step(
+                worker, lambda: self._syncer.sync_pod(worker.pod), SyncOutcome(after_s=TRANSIENT_RETRY_S)
+            )
             if self._measures is not None:
                 self._measures.stepped(SYSTEM_CLOCK.monotonic() - began, is_first)
             is_first = False
@@ -233,8 +239,12 @@ class PodWorkers:
             if isinstance(outcome, SyncOutcome) and outcome.is_terminal:
                 self.terminate(uid, Termination())
                 break
-            after_s = outcome.after_s if isinstance(outcome, SyncOutcome) and outcome.after_s is not None else self._resync_s
-            await _wait(worker.wake, cluster_time.less_skipped(min(after_s, self._resync_s), cluster_time.lead_s() - lead_s))
+            after_s = (
+                outcome.after_s if isinstance(outcome, SyncOutcome) and outcome.after_s is not None else self._resync_s
+            )
+            await _wait(
+                worker.wake, cluster_time.less_skipped(min(after_s, self._resync_s), cluster_time.lead_s() - lead_s)
+            )
         termination = worker.termination
         assert termination is not None, "the loop ends only when the pod terminates"
         worker.phase = Phase.TERMINATING
@@ -270,7 +280,9 @@ class PodWorkers:
         name = pod_spec.full_name(worker.pod)
         while worker.termination is None:
             older = [
-                w for u, w in self._workers.items() if u != uid and w.started and w.phase is not Phase.FINISHED and pod_spec.full_name(w.pod) == name
+                w
+                for u, w in self._workers.items()
+                if u != uid and w.started and w.phase is not Phase.FINISHED and pod_spec.full_name(w.pod) == name
             ]
             if not older:
                 return
@@ -278,7 +290,9 @@ class PodWorkers:
             await self._changed.wait()
 
     async def _step(self, worker: _Worker, work: Callable[[], object], on_error: object) -> object:
-        """Run one step so that `terminate` can cancel it without ending the stream; returns `on_error` when it failed."""
+        """Run one step so that `terminate` can cancel it without ending the stream;
+        returns `on_error` when it failed.
+        """
         worker.step = self._scope.start(_guarded(work, on_error, worker.pod), name=f"step {pod_spec.key(worker.pod)}")
         try:
             await asyncio.wait({worker.step})

@@ -1,4 +1,6 @@
-"""The kubelet's events: about pods, their containers and the node; without an API server they are dropped (standalone)."""
+"""The kubelet's events: about pods, their containers and the node;
+without an API server they are dropped (standalone).
+"""
 
 from typing import Any
 
@@ -16,7 +18,15 @@ class EventRecorder:
         self._sink = sink
         self._node_name = node_name
 
-    def pod(self, pod: pod_spec.Pod, type: str, reason: str, message: str, container: str = "", annotations: dict[str, str] | None = None) -> None:
+    def pod(
+        self,
+        pod: pod_spec.Pod,
+        type: str,
+        reason: str,
+        message: str,
+        container: str = "",
+        annotations: dict[str, str] | None = None,
+    ) -> None:
         if self._sink is None:
             return
         metadata = pod["metadata"]
@@ -24,10 +34,23 @@ class EventRecorder:
         if pod_spec.is_static(pod):
             # What the API server knows as this pod is its mirror; its hash is the uid upstream's events name.
             uid = pod_spec.annotations(pod).get(pod_spec.CONFIG_HASH, uid)
-        reference: dict[str, Any] = {"kind": "Pod", "namespace": pod_spec.namespace(pod), "name": pod_spec.name(pod), "uid": uid, "apiVersion": "v1"}
+        reference: dict[str, Any] = {
+            "kind": "Pod",
+            "namespace": pod_spec.namespace(pod),
+            "name": pod_spec.name(pod),
+            "uid": uid,
+            "apiVersion": "v1",
+        }
         if metadata.get("resourceVersion"):
             reference["resourceVersion"] = metadata["resourceVersion"]
-        self._sink.event(reference, type, reason, message, annotations, field_path=pod_spec.field_path(pod, container) if container else "")
+        self._sink.event(
+            reference,
+            type,
+            reason,
+            message,
+            annotations,
+            field_path=pod_spec.field_path(pod, container) if container else "",
+        )
 
     def claim(self, claim: dict[str, Any], type: str, reason: str, message: str) -> None:
         if self._sink is not None:

@@ -1,4 +1,7 @@
-"""One attempt of a probe, by each of its four handlers (pkg/probe). A handler raises only when the probing itself is impossible."""
+"""One attempt of a probe, by each of its four handlers (pkg/probe).
+
+A handler raises only when the probing itself is impossible.
+"""
 
 import asyncio
 import ssl
@@ -28,7 +31,9 @@ class Outcome:
 SUCCESS = Outcome(Result.SUCCESS)
 
 
-async def execute(cri: CriClient, container_id: str, container: dict[str, Any], command: list[str], timeout_s: float) -> Outcome:
+async def execute(
+    cri: CriClient, container_id: str, container: dict[str, Any], command: list[str], timeout_s: float
+) -> Outcome:
     """Run the command in the container. Only variables with a literal value are expanded in it. Raises CriError."""
     literals = {entry["name"]: str(entry.get("value") or "") for entry in container.get("env") or ()}
     words = [environment.expand(word, literals.get) for word in command]
@@ -37,11 +42,16 @@ async def execute(cri: CriClient, container_id: str, container: dict[str, Any], 
     except CriError as error:
         if error.code != "DeadlineExceeded":
             raise
-        return Outcome(Result.FAILURE, f"command timed out: {go_values.quoted(' '.join(words))} timed out after {format_duration(timeout_s)}")
+        return Outcome(
+            Result.FAILURE,
+            f"command timed out: {go_values.quoted(' '.join(words))} timed out after {format_duration(timeout_s)}",
+        )
     return SUCCESS if code == 0 else Outcome(Result.FAILURE, output[:OUTPUT_BYTES_MAX].decode(errors="replace"))
 
 
-async def http(request: http_probe.Request, timeout_s: float, context: ssl.SSLContext, kept: HealthLine | None) -> Outcome:
+async def http(
+    request: http_probe.Request, timeout_s: float, context: ssl.SSLContext, kept: HealthLine | None
+) -> Outcome:
     try:
         async with asyncio.timeout(timeout_s):
             status, _, body = await http_probe.get(request, context, kept)
@@ -55,7 +65,9 @@ async def http(request: http_probe.Request, timeout_s: float, context: ssl.SSLCo
         if 200 <= status < 300:
             return SUCCESS
         if 300 <= status < 400:
-            return Outcome(Result.SUCCESS, f"Probe terminated redirects, Response body: {body.decode(errors='replace')}")
+            return Outcome(
+                Result.SUCCESS, f"Probe terminated redirects, Response body: {body.decode(errors='replace')}"
+            )
         return Outcome(Result.FAILURE, f"HTTP probe failed with statuscode: {status}")
     return Outcome(Result.FAILURE, f'Get "{request.url}": {cause}')
 
@@ -74,7 +86,10 @@ async def tcp(host: str, port: int, timeout_s: float) -> Outcome:
 
 
 async def grpc_health(action: dict[str, Any], ip: str, timeout_s: float) -> Outcome:
-    """Call grpc.health.v1.Health/Check. Its request and response have the wire format of two well-known wrapper messages."""
+    """Call grpc.health.v1.Health/Check.
+
+    Its request and response have the wire format of two well-known wrapper messages.
+    """
     import grpc
     from google.protobuf import wrappers_pb2
 
@@ -82,13 +97,18 @@ async def grpc_health(action: dict[str, Any], ip: str, timeout_s: float) -> Outc
     address = http_probe.joined(ip, int(action["port"]))
     timeout = format_duration(timeout_s)
     async with grpc.aio.insecure_channel(address, options=[("grpc.enable_http_proxy", 0)]) as channel:
-        check = channel.unary_unary("/grpc.health.v1.Health/Check", response_deserializer=wrappers_pb2.Int32Value.FromString)
+        check = channel.unary_unary(
+            "/grpc.health.v1.Health/Check", response_deserializer=wrappers_pb2.Int32Value.FromString
+        )
         try:
             response = await check(request, timeout=timeout_s)
         except grpc.aio.AioRpcError as error:
             code = error.code()
             if code is grpc.StatusCode.UNIMPLEMENTED:
-                text = f"error: this server does not implement the grpc health protocol (grpc.health.v1.Health): {error.details()}"
+                text = (
+                    "error: this server does not implement the grpc health protocol (grpc.health.v1.Health): "
+                    f"{error.details()}"
+                )
             elif channel.get_state() is not grpc.ChannelConnectivity.READY:
                 text = f'timeout: failed to connect service "{address}" within {timeout}: context deadline exceeded'
             elif code is grpc.StatusCode.DEADLINE_EXCEEDED:

@@ -1,4 +1,5 @@
-"""One HTTP request as the kubelet's probes make it: HTTP/1.1, no proxy, certificates not verified, redirects of the same host followed.
+"""One HTTP request as the kubelet's probes make it: HTTP/1.1, no proxy, certificates not verified, redirects of the
+same host followed.
 
 Written on a plain connection: an HTTP client library for a GET each second would cost more than the probe.
 """
@@ -89,18 +90,25 @@ def request_of(action: dict[str, Any], container: dict[str, Any], pod_ip: str, p
         del headers["Accept"]
     scheme = str(action.get("scheme") or "HTTP").lower()
     host = action.get("host") or pod_ip
-    return Request(scheme, host, resolve_port(action["port"], container), path if path.startswith("/") else f"/{path}", headers)
+    return Request(
+        scheme, host, resolve_port(action["port"], container), path if path.startswith("/") else f"/{path}", headers
+    )
 
 
 def unverified() -> ssl.SSLContext:
-    """The TLS context of probes: they ask whether a container works, not who it is. Made once by each user: making it costs more than a probe."""
+    """The TLS context of probes: they ask whether a container works, not who it is.
+
+    Made once by each user: making it costs more than a probe.
+    """
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     context.check_hostname = False
     context.verify_mode = ssl.CERT_NONE
     return context
 
 
-async def get(request: Request, context: ssl.SSLContext | None = None, kept: HealthLine | None = None) -> tuple[int, dict[str, str], bytes]:
+async def get(
+    request: Request, context: ssl.SSLContext | None = None, kept: HealthLine | None = None
+) -> tuple[int, dict[str, str], bytes]:
     """Status, headers and the beginning of the body; over a connection of its own, unless one is `kept`.
 
     Raises OSError or ProbeError; the caller sets the time limit.
@@ -130,7 +138,9 @@ def _redirected(request: Request, location: str) -> Request | None:
     return dataclasses.replace(request, scheme=target.scheme, port=port, path=path)
 
 
-async def _get_once(request: Request, context: ssl.SSLContext | None, kept: HealthLine | None) -> tuple[int, dict[str, str], bytes]:
+async def _get_once(
+    request: Request, context: ssl.SSLContext | None, kept: HealthLine | None
+) -> tuple[int, dict[str, str], bytes]:
     if not request.host:
         raise ProbeError("no IP address")
     secure = (context or unverified()) if request.scheme == "https" else None
@@ -140,7 +150,9 @@ async def _get_once(request: Request, context: ssl.SSLContext | None, kept: Heal
         headers.setdefault("Connection", "close")
     line = kept or HealthLine()
     try:
-        head, body = await line.get((request.host, request.port), secure, urllib.parse.quote(request.path, safe=string.punctuation), headers)
+        head, body = await line.get(
+            (request.host, request.port), secure, urllib.parse.quote(request.path, safe=string.punctuation), headers
+        )
     except http1.ProtocolError as error:
         raise ProbeError(str(error)) from error
     finally:

@@ -28,7 +28,9 @@ def _empty() -> _OfPod:
 
 
 class ProbeMeasures:
-    """A `counter` of the caller's also gets every result, labelled by probe type, result, container, pod, namespace and uid."""
+    """A `counter` of the caller's also gets every result, labelled by probe type, result, container, pod, namespace and
+    uid.
+    """
 
     def __init__(self, counter: Counter | None = None) -> None:
         self._counter = counter

@@ -1,8 +1,9 @@
 """Probes of running containers (kubelet's prober): one task a probe, results by container id.
 
-A probe runs at once when its container has started and its initial delay is over, then once a period; a liveness probe gives a new container the
-first period, as upstream's ticker does: with a failure threshold of 1 the container would otherwise never live to listen. While there is nothing to
-probe the task sleeps until it is poked. Results are told by `changed(uid)`; only changes are told.
+A probe runs at once when its container has started and its initial delay is over, then once a period; a liveness probe
+gives a new container the first period, as upstream's ticker does: with a failure threshold of 1 the container would
+otherwise never live to listen. While there is nothing to probe the task sleeps until it is poked. Results are told by
+`changed(uid)`; only changes are told.
 """
 
 import asyncio
@@ -58,7 +59,10 @@ class Prober:
 
     def add_pod(self, pod: Pod) -> None:
         """Begin (or go on) probing the pod's containers."""
-        for container in [*(c for c in pod_spec.init_containers(pod) if pod_spec.is_sidecar(c)), *pod_spec.containers(pod)]:
+        for container in [
+            *(c for c in pod_spec.init_containers(pod) if pod_spec.is_sidecar(c)),
+            *pod_spec.containers(pod),
+        ]:
             for kind in Kind:
                 spec = container.get(kind.field)
                 if not spec:
@@ -69,7 +73,9 @@ class Prober:
                     worker = self._workers[key] = _Worker(kind, spec)
                     worker.pod = pod
                     worker.container = container
-                    worker.task = self._scope.start(self._run(key, worker), name=f"probe {pod_spec.key(pod)} {container['name']} {kind}")
+                    worker.task = self._scope.start(
+                        self._run(key, worker), name=f"probe {pod_spec.key(pod)} {container['name']} {kind}"
+                    )
                 worker.pod = pod
                 worker.container = container
                 worker.spec = spec
@@ -155,7 +161,10 @@ class Prober:
                     await self._wait_interrupted(uid, worker)
 
     async def _wait_interrupted(self, uid: str, worker: "_Worker") -> None:
-        """Wait for a trigger, or until the container no longer runs. Its successor must not wait for the rest of the period."""
+        """Wait for a trigger, or until the container no longer runs.
+
+        Its successor must not wait for the rest of the period.
+        """
         while (container := self._running(uid, worker.container["name"])) and container.id == worker.container_id:
             if worker.is_triggered and worker.state and worker.state.result is not Result.SUCCESS:
                 return
@@ -163,7 +172,9 @@ class Prober:
             await worker.poked.wait()
 
     def _first_state(self, worker: "_Worker", container: Container) -> ProbeState:
-        """Since 1.35 a container that was started or ready before the kubelet restarted stays so until a probe fails."""
+        """Since 1.35 a container that was started or ready before the kubelet restarted stays so until
+        a probe fails.
+        """
         state = ProbeState.begin(worker.kind, worker.spec)
         field = {Kind.READINESS: "ready", Kind.STARTUP: "started"}.get(worker.kind)
         if field is None or version.major_minor() < (1, 35):
@@ -184,7 +195,11 @@ class Prober:
         startup = self._workers.get((uid, name, Kind.STARTUP))
         if kind is Kind.STARTUP or startup is None:
             return True
-        return startup.container_id == container_id and startup.state is not None and startup.state.result is Result.SUCCESS
+        return (
+            startup.container_id == container_id
+            and startup.state is not None
+            and startup.state.result is Result.SUCCESS
+        )
 
     async def _probe_once(self, uid: str, worker: "_Worker", container: Container) -> None:
         began = self._clock.monotonic()
@@ -200,13 +215,22 @@ class Prober:
         elif outcome.message:
             self._recorder.pod(pod, WARNING, "ProbeWarning", f"{kind.value} probe warning: {outcome.message}", name)
         if worker.state.observe(outcome.result):
-            log.v(3, "Probe result changed", pod=pod_spec.key(pod), container=name, probe=kind.value, result=outcome.result.value)
+            log.v(
+                3,
+                "Probe result changed",
+                pod=pod_spec.key(pod),
+                container=name,
+                probe=kind.value,
+                result=outcome.result.value,
+            )
             self._changed(uid)
             if kind is Kind.STARTUP:
                 self.poke(uid)
 
     async def _attempts(self, worker: "_Worker", container: Container) -> handlers.Outcome | None:
-        """The outcome of one probe; None when the probing itself failed each time (its result is then left as it is)."""
+        """The outcome of one probe; None when the probing itself failed each time
+        (its result is then left as it is).
+        """
         error_text = ""
         for _ in range(ATTEMPTS_MAX):
             try:
@@ -221,11 +245,18 @@ class Prober:
         spec = worker.spec
         timeout_s = float(spec.get("timeoutSeconds") or 1)
         if "exec" in spec:
-            return await handlers.execute(self._cri, container.id, worker.container, spec["exec"].get("command") or [], timeout_s)
+            return await handlers.execute(
+                self._cri, container.id, worker.container, spec["exec"].get("command") or [], timeout_s
+            )
         ip = self._address_of(worker.pod)
         if "httpGet" in spec:
-            # Departure: upstream dials anew for each probe. The control plane's readiness is asked each second; that it still listens, its liveness probes find out.
-            is_kept = worker.kind is Kind.READINESS and pod_spec.is_static(worker.pod) and spec["httpGet"].get("scheme") == "HTTPS"
+            # Departure: upstream dials anew for each probe. The control plane's readiness is asked each second; that it
+            # still listens, its liveness probes find out.
+            is_kept = (
+                worker.kind is Kind.READINESS
+                and pod_spec.is_static(worker.pod)
+                and spec["httpGet"].get("scheme") == "HTTPS"
+            )
             request = http_probe.request_of(spec["httpGet"], worker.container, ip)
             return await handlers.http(request, timeout_s, self._tls, worker.line if is_kept else None)
         if "tcpSocket" in spec:
@@ -233,7 +264,9 @@ class Prober:
             return await handlers.tcp(spec["tcpSocket"].get("host") or ip, port, timeout_s)
         if "grpc" in spec:
             return await handlers.grpc_health(spec["grpc"], ip, timeout_s)
-        raise http_probe.ProbeError(f"missing probe handler for {pod_spec.described(worker.pod)}:{worker.container['name']}")
+        raise http_probe.ProbeError(
+            f"missing probe handler for {pod_spec.described(worker.pod)}:{worker.container['name']}"
+        )
 
     def _address_of(self, pod: Pod) -> str:
         """The pod's IP, which for a pod on the host network is the node's. Raises ProbeError."""
@@ -249,7 +282,19 @@ class Prober:
 class _Worker:
     """One probe of one container name; the container behind it changes."""
 
-    __slots__ = ("container", "container_id", "is_triggered", "kind", "line", "pod", "poked", "seen_at", "spec", "state", "task")
+    __slots__ = (
+        "container",
+        "container_id",
+        "is_triggered",
+        "kind",
+        "line",
+        "pod",
+        "poked",
+        "seen_at",
+        "spec",
+        "state",
+        "task",
+    )
 
     def __init__(self, kind: Kind, spec: dict[str, Any]) -> None:
         self.kind = kind

@@ -1,4 +1,6 @@
-"""Who may talk to the kubelet: client certificates of the cluster's CA, bearer tokens by TokenReview, rights by SubjectAccessReview (server/auth.go)."""
+"""Who may talk to the kubelet: client certificates of the cluster's CA, bearer tokens by TokenReview, rights by
+SubjectAccessReview (server/auth.go).
+"""
 
 import hashlib
 from dataclasses import dataclass
@@ -36,7 +38,11 @@ def subresources(path: str, is_fine_grained: bool) -> list[str]:
         if path == prefix or path.startswith(f"{prefix}/"):
             return [name]
     if is_fine_grained:
-        for prefixes, name in ((("/healthz",), "healthz"), (("/pods", "/runningpods"), "pods"), (("/configz",), "configz")):
+        for prefixes, name in (
+            (("/healthz",), "healthz"),
+            (("/pods", "/runningpods"), "pods"),
+            (("/configz",), "configz"),
+        ):
             if any(path == p or path.startswith(f"{p}/") for p in prefixes):
                 return [name, "proxy"]
     return ["proxy"]
@@ -118,14 +124,23 @@ class Gatekeeper:
         known = self._rights.get(key)
         if known is not None and known[0] > now:
             return known[1]
-        attributes = {"verb": verb, "version": "v1", "resource": "nodes", "subresource": subresource, "name": self._config.node_name}
+        attributes = {
+            "verb": verb,
+            "version": "v1",
+            "resource": "nodes",
+            "subresource": subresource,
+            "name": self._config.node_name,
+        }
         spec: dict[str, Any] = {"user": user.name, "groups": list(user.groups), "resourceAttributes": attributes}
         if user.uid:
             spec["uid"] = user.uid
         body = {"apiVersion": "authorization.k8s.io/v1", "kind": "SubjectAccessReview", "spec": spec}
         allowed = bool(get_in(await self._client.create(resources.SUBJECTACCESSREVIEWS, "", body), "status", "allowed"))
         _bound(self._rights, now)
-        self._rights[key] = (now + (self._config.authorized_ttl_s if allowed else self._config.unauthorized_ttl_s), allowed)
+        self._rights[key] = (
+            now + (self._config.authorized_ttl_s if allowed else self._config.unauthorized_ttl_s),
+            allowed,
+        )
         return allowed
 
 

@@ -27,7 +27,9 @@ _FAMILIES = {
     "container_memory_failures_total": counter("Cumulative count of memory allocation failures."),
     "container_memory_rss": gauge("Size of RSS in bytes."),
     "container_memory_swap": gauge("Container swap usage in bytes."),
-    "container_memory_usage_bytes": gauge("Current memory usage in bytes, including all memory regardless of when it was accessed"),
+    "container_memory_usage_bytes": gauge(
+        "Current memory usage in bytes, including all memory regardless of when it was accessed"
+    ),
     "container_memory_working_set_bytes": gauge("Current working set in bytes."),
     "container_scrape_error": gauge("1 if there was an error while getting container metrics, 0 otherwise"),
     "container_spec_cpu_period": gauge("CPU period of the container."),
@@ -35,7 +37,10 @@ _FAMILIES = {
     "container_spec_cpu_shares": gauge("CPU share of the container."),
     "container_spec_memory_limit_bytes": gauge("Memory limit for the container."),
     "container_start_time_seconds": gauge("Start time of the container since unix epoch in seconds."),
-    **{f"container_network_{name}_total": counter(f"Cumulative count of {name.replace('_', ' ')}") for name in kernel_counters.TRAFFIC},
+    **{
+        f"container_network_{name}_total": counter(f"Cumulative count of {name.replace('_', ' ')}")
+        for name in kernel_counters.TRAFFIC
+    },
     **kernel_counters.METRICS,
     "machine_cpu_cores": gauge("Number of logical CPU cores."),
     "machine_memory_bytes": gauge("Amount of memory installed on the machine."),
@@ -56,7 +61,10 @@ class _Pod:
 
 
 def pod_labels(container: api_pb2.Container) -> dict[str, str]:
-    return {"namespace": container.labels.get("io.kubernetes.pod.namespace", ""), "pod": container.labels.get("io.kubernetes.pod.name", "")}
+    return {
+        "namespace": container.labels.get("io.kubernetes.pod.namespace", ""),
+        "pod": container.labels.get("io.kubernetes.pod.name", ""),
+    }
 
 
 async def scrape(cri: CriClient, facts: Machine, root_dir: str, sandbox_image: str, now: float) -> str:
@@ -75,16 +83,25 @@ async def scrape(cri: CriClient, facts: Machine, root_dir: str, sandbox_image: s
         uid = container.labels.get(POD_UID_LABEL, "")
         group = tree.group_of(details.pid)
         if container.id not in group:
-            group = f"/kubepods/pod{uid}/{container.id}"  # The machine has no cgroups, but the label must tell the series apart.
+            # The machine has no cgroups, but the label must tell the series apart.
+            group = f"/kubepods/pod{uid}/{container.id}"
         of_pod = {**_UNNAMED, **pod_labels(container), "id": posixpath.dirname(group)}
-        labels = {**of_pod, "container": container.metadata.name, "id": group, "image": details.status.image.image, "name": container.id}
+        labels = {
+            **of_pod,
+            "container": container.metadata.name,
+            "id": group,
+            "image": details.status.image.image,
+            "name": container.id,
+        }
         amounts = _amounts(stats)
         _add_amounts(exposition, labels, amounts, now)
         _add_specification(exposition, labels, details.status)
         exposition.add("container_fs_usage_bytes", {**labels, "device": device}, stats.writable_layer.used_bytes.value)
         exposition.add("container_fs_limit_bytes", {**labels, "device": device}, disk.capacity)
         for kind, count in (("pgfault", stats.memory.page_faults), ("pgmajfault", stats.memory.major_page_faults)):
-            exposition.add("container_memory_failures_total", {**labels, "failure_type": kind, "scope": "container"}, count.value)
+            exposition.add(
+                "container_memory_failures_total", {**labels, "failure_type": kind, "scope": "container"}, count.value
+            )
         pod = pods.setdefault(uid, _Pod(of_pod, container.pod_sandbox_id))
         pod.amounts.update(amounts)
         if details.pid:
@@ -93,7 +110,12 @@ async def scrape(cri: CriClient, facts: Machine, root_dir: str, sandbox_image: s
                 exposition.add(name, {**labels, "device": its_device} if its_device else labels, amount)
     for pod in pods.values():
         _add_amounts(exposition, pod.labels, pod.amounts, now)
-        of_sandbox = {**pod.labels, "id": f"{pod.labels['id']}/{pod.sandbox_id}", "image": sandbox_image, "name": pod.sandbox_id}
+        of_sandbox = {
+            **pod.labels,
+            "id": f"{pod.labels['id']}/{pod.sandbox_id}",
+            "image": sandbox_image,
+            "name": pod.sandbox_id,
+        }
         _add_traffic(exposition, of_sandbox, kernel_counters.pod_traffic(pod.pid))
     root = {**_UNNAMED, "id": "/"}
     exposition.add("container_fs_usage_bytes", {**root, "device": device}, disk.used)

@@ -1,8 +1,10 @@
-"""The kubelet's own certificates: the client's by TLS bootstrap and rotation, the server's self-signed or from the cluster (kubelet/certificate).
+"""The kubelet's own certificates: the client's by TLS bootstrap and rotation, the server's self-signed or from the
+cluster (kubelet/certificate).
 
-Bootstrap: with the credentials of the bootstrap kubeconfig a CertificateSigningRequest for `system:node:<name>` is made, approved and
-signed by the cluster; key and certificate go into one file, `kubelet-client-current.pem` is a link to the newest, and the kubeconfig
-points at that link. Rotation does the same with the node's own credentials when 70-90 % of the certificate's life is over.
+Bootstrap: with the credentials of the bootstrap kubeconfig a CertificateSigningRequest for `system:node:<name>` is
+made, approved and signed by the cluster; key and certificate go into one file, `kubelet-client-current.pem` is a link
+to the newest, and the kubeconfig points at that link. Rotation does the same with the node's own credentials when 70-90
+% of the certificate's life is over.
 """
 
 import asyncio
@@ -57,7 +59,10 @@ class _Certificates:
         return []
 
     async def _request(self, client: Client) -> bytes:
-        """A new key and its signed certificate, as one PEM. A key not yet certified is kept, so that a restart asks for the same."""
+        """A new key and its signed certificate, as one PEM.
+
+        A key not yet certified is kept, so that a restart asks for the same.
+        """
         from cryptography import x509
         from cryptography.hazmat.primitives import hashes, serialization
         from cryptography.hazmat.primitives.asymmetric import ec
@@ -87,11 +92,18 @@ class _Certificates:
         return certificate.rstrip(b"\n") + b"\n" + bytes(key_pem)
 
     async def _sign(self, client: Client, request_pem: bytes) -> bytes:
-        """Send the request and wait until it is signed. Raises ApiError, TransportError; StartupError if it is denied."""
+        """Send the request and wait until it is signed.
+
+        Raises ApiError, TransportError; StartupError if it is denied.
+        """
         import base64
 
         digest = hashlib.sha256(request_pem).digest()
-        spec = {"request": base64.b64encode(request_pem).decode(), "signerName": self.signer, "usages": list(self.usages)}
+        spec = {
+            "request": base64.b64encode(request_pem).decode(),
+            "signerName": self.signer,
+            "usages": list(self.usages),
+        }
         body = {"metadata": {"generateName": "csr-"}, "spec": spec}
         if self.role == "client" and self._config.bootstrap_kubeconfig and not self.current.exists():
             # A name made of the request: a kubelet that restarts while it waits asks for the same object.
@@ -110,16 +122,22 @@ class _Certificates:
                 if condition["type"] in ("Denied", "Failed"):
                     reason = condition.get("reason", "")
                     message = condition.get("message", "")
-                    raise StartupError(f"certificate signing request is not approved, reason: {reason}, message: {message}")
+                    raise StartupError(
+                        f"certificate signing request is not approved, reason: {reason}, message: {message}"
+                    )
             await asyncio.sleep(self.poll_s)
             created = await client.get(resources.CERTIFICATESIGNINGREQUESTS, "", name)
-        raise TransportError(f"timed out waiting for the certificate signing request {name} to be approved and signed", definite=True)
+        raise TransportError(
+            f"timed out waiting for the certificate signing request {name} to be approved and signed", definite=True
+        )
 
     def _store(self, pem: bytes) -> None:
         """A new file, then the link: who reads the link sees the old pair or the new one."""
         directory = Path(self._config.cert_dir)
         directory.mkdir(parents=True, exist_ok=True)
-        path = directory / f"kubelet-{self.role}-{time.strftime('%Y-%m-%d-%H-%M-%S', time.gmtime(self._clock.wall()))}.pem"
+        path = (
+            directory / f"kubelet-{self.role}-{time.strftime('%Y-%m-%d-%H-%M-%S', time.gmtime(self._clock.wall()))}.pem"
+        )
         files.write_atomic(path, pem, mode=0o600, durable=True)
         temporary = directory / f".{self.current.name}.tmp"
         temporary.unlink(missing_ok=True)
@@ -127,7 +145,10 @@ class _Certificates:
         os.replace(temporary, self.current)
 
     async def rotate(self, client: Client, renewed: Callable[[], None] = lambda: None) -> None:
-        """Renew the certificate in time, for ever. The client reads the file again when it changes; a server is told by `renewed`."""
+        """Renew the certificate in time, for ever.
+
+        The client reads the file again when it changes; a server is told by `renewed`.
+        """
         rng = random.Random()
         while True:
             if not self.current.exists():
@@ -165,7 +186,9 @@ class ClientCertificates(_Certificates):
         if self.current.exists():
             import dataclasses
 
-            return dataclasses.replace(found, cert_data="", key_data="", cert_file=str(self.current), key_file=str(self.current))
+            return dataclasses.replace(
+                found, cert_data="", key_data="", cert_file=str(self.current), key_file=str(self.current)
+            )
         return found
 
     def _valid(self) -> bool:
@@ -182,7 +205,10 @@ class ClientCertificates(_Certificates):
     # Bootstrap
 
     async def bootstrap(self) -> None:
-        """Make sure that the kubeconfig exists and is valid. Raises StartupError if there is nothing to bootstrap with."""
+        """Make sure that the kubeconfig exists and is valid.
+
+        Raises StartupError if there is nothing to bootstrap with.
+        """
         if self._valid():
             log.info("Kubeconfig exists and is valid, skipping bootstrap")
             return
@@ -210,7 +236,9 @@ class ClientCertificates(_Certificates):
 
         name = bootstrap.get("current-context")
         contexts = bootstrap.get("contexts") or [{}]
-        context = next((c.get("context") or {} for c in contexts if c.get("name") == name), contexts[0].get("context") or {})
+        context = next(
+            (c.get("context") or {} for c in contexts if c.get("name") == name), contexts[0].get("context") or {}
+        )
         clusters = bootstrap.get("clusters") or []
         cluster = next((c for c in clusters if c.get("name") == context.get("cluster")), clusters[0])
         credentials = {"client-certificate": str(self.current), "client-key": str(self.current)}
@@ -218,7 +246,12 @@ class ClientCertificates(_Certificates):
             "apiVersion": "v1",
             "kind": "Config",
             "clusters": [{"name": "default-cluster", "cluster": cluster["cluster"]}],
-            "contexts": [{"name": "default-context", "context": {"cluster": "default-cluster", "namespace": "default", "user": "default-auth"}}],
+            "contexts": [
+                {
+                    "name": "default-context",
+                    "context": {"cluster": "default-cluster", "namespace": "default", "user": "default-auth"},
+                }
+            ],
             "current-context": "default-context",
             "preferences": {},
             "users": [{"name": "default-auth", "user": credentials}],
@@ -229,8 +262,9 @@ class ClientCertificates(_Certificates):
 
 
 class ServingCertificates(_Certificates):
-    """The server's certificate where the cluster is to sign it (serverTLSBootstrap). Somebody has to approve the request: until then the server keeps the
-    certificate that it has made itself, where upstream's answers nobody."""
+    """The server's certificate where the cluster is to sign it (serverTLSBootstrap). Somebody has to approve the
+    request: until then the server keeps the certificate that it has made itself, where upstream's answers nobody.
+    """
 
     role = "server"
     signer = "kubernetes.io/kubelet-serving"
@@ -298,7 +332,9 @@ def seconds_left(path: str | Path, now: float) -> float:
 
 
 def serving_pair(config: Config, names: tuple[str, ...], now: float) -> tuple[str, str]:
-    """The server's certificate and key files: those configured, or a self-signed pair made once, as upstream makes it."""
+    """The server's certificate and key files: those configured, or a self-signed pair made once,
+    as upstream makes it.
+    """
     if config.tls_cert_file:
         return config.tls_cert_file, config.tls_key_file
     directory = Path(config.cert_dir)

@@ -20,16 +20,49 @@ def register(metrics: Registry, agent: Agent, pods: PodManager, node_name: str, 
         return sum(len(pod_spec.ephemeral_containers(pod)) for pod in pods.pods())
 
     metrics.gauge("kubelet_node_name", "The node's name. The count is always 1.", ("node",)).set(1, node_name)
-    metrics.gauge("kubelet_cgroup_version", "[ALPHA] cgroup version on the hosts.").set(control_groups.Tree(control_groups.MOUNT_POINT).version)
-    metrics.function("kubelet_running_pods", "Number of pods that have a running pod sandbox", lambda: agent.running()[0])
-    metrics.function("kubelet_mirror_pods", "[ALPHA] The number of mirror pods the kubelet will try to create", lambda: len(pods.mirrors()))
-    metrics.function("kubelet_managed_ephemeral_containers", "[ALPHA] Current number of ephemeral containers in pods of this kubelet.", ephemeral)
-    metrics.function("kubelet_pod_workers", "Number of pod streams that are not finished", lambda: float(sum(agent.workers.statistics().values())))
-    metrics.function("kubelet_pleg_healthy", "1 if the pod lifecycle event generator is healthy", lambda: float(not pleg.healthy()))
+    metrics.gauge("kubelet_cgroup_version", "[ALPHA] cgroup version on the hosts.").set(
+        control_groups.Tree(control_groups.MOUNT_POINT).version
+    )
+    metrics.function(
+        "kubelet_running_pods", "Number of pods that have a running pod sandbox", lambda: agent.running()[0]
+    )
+    metrics.function(
+        "kubelet_mirror_pods",
+        "[ALPHA] The number of mirror pods the kubelet will try to create",
+        lambda: len(pods.mirrors()),
+    )
+    metrics.function(
+        "kubelet_managed_ephemeral_containers",
+        "[ALPHA] Current number of ephemeral containers in pods of this kubelet.",
+        ephemeral,
+    )
+    metrics.function(
+        "kubelet_pod_workers",
+        "Number of pod streams that are not finished",
+        lambda: float(sum(agent.workers.statistics().values())),
+    )
+    metrics.function(
+        "kubelet_pleg_healthy", "1 if the pod lifecycle event generator is healthy", lambda: float(not pleg.healthy())
+    )
     for name, text, labels, read in (
-        ("kubelet_desired_pods", "The number of pods the kubelet is being instructed to run.", ("static",), lambda: _by_source(pods.pods())),
-        ("kubelet_active_pods", "The number of pods the kubelet considers active.", ("static",), lambda: _by_source(agent.active())),
-        ("kubelet_working_pods", "Number of pods the kubelet is actually running.", ("config", "lifecycle", "static"), lambda: _working(agent, pods)),
+        (
+            "kubelet_desired_pods",
+            "The number of pods the kubelet is being instructed to run.",
+            ("static",),
+            lambda: _by_source(pods.pods()),
+        ),
+        (
+            "kubelet_active_pods",
+            "The number of pods the kubelet considers active.",
+            ("static",),
+            lambda: _by_source(agent.active()),
+        ),
+        (
+            "kubelet_working_pods",
+            "Number of pods the kubelet is actually running.",
+            ("config", "lifecycle", "static"),
+            lambda: _working(agent, pods),
+        ),
     ):
         metrics.add(Table(name, f"[ALPHA] {text}", labels, "gauge", read))
 
@@ -56,7 +89,9 @@ def _working(agent: Agent, pods: PodManager) -> Counts:
 def of_containers(containers: list[api_pb2.Container]) -> str:
     """`kubelet_running_containers`, which despite its name counts containers in every state."""
     exposition = Exposition({"kubelet_running_containers": gauge("[ALPHA] Number of containers currently running")})
-    counts = Counter(api_pb2.ContainerState.Name(container.state).removeprefix("CONTAINER_").lower() for container in containers)
+    counts = Counter(
+        api_pb2.ContainerState.Name(container.state).removeprefix("CONTAINER_").lower() for container in containers
+    )
     for state in sorted({"running", *counts}):
         exposition.add("kubelet_running_containers", {"container_state": state}, counts[state])
     return exposition.render()

@@ -1,4 +1,6 @@
-"""What cAdvisor reads from the kernel and CRI does not carry: CPU throttling, OOM kills, processes, and the work of disks and networks."""
+"""What cAdvisor reads from the kernel and CRI does not carry: CPU throttling, OOM kills, processes, and the work of
+disks and networks.
+"""
 
 import collections
 import contextlib
@@ -63,13 +65,18 @@ def of_container(tree: control_groups.Tree, container_id: str, pid: int) -> Iter
 def _oom_kills(tree: control_groups.Tree, group: str) -> int | None:
     for directory in tree.folders(group):
         with contextlib.suppress(OSError):
-            lines = (directory / ("memory.events" if tree.version == 2 else "memory.oom_control")).read_text().splitlines()
+            lines = (
+                (directory / ("memory.events" if tree.version == 2 else "memory.oom_control")).read_text().splitlines()
+            )
             return next((int(line.split()[1]) for line in lines if line.startswith("oom_kill ")), None)
     return None
 
 
 def _of_processes(pid: int) -> dict[str, float]:
-    """Sums over a process and its descendants, by metric or by the keys of _DISKS. Those that have ended count with their parents."""
+    """Sums over a process and its descendants, by metric or by the keys of _DISKS.
+
+    Those that have ended count with their parents.
+    """
     import psutil
 
     total: dict[str, float] = collections.defaultdict(int)

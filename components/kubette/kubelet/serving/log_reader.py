@@ -46,7 +46,9 @@ def tail_position(file: BinaryIO, lines: int, end: int) -> int:
     return 0
 
 
-async def read(path: str, options: Options, is_running: Callable[[], Awaitable[bool]], is_notified: bool = True) -> AsyncGenerator[bytes, None]:
+async def read(
+    path: str, options: Options, is_running: Callable[[], Awaitable[bool]], is_notified: bool = True
+) -> AsyncGenerator[bytes, None]:
     """The text of the log, piece by piece. A follower that is not notified looks once a second. Raises OSError."""
     left = options.limit_bytes
     file = _open(path)

@@ -1,7 +1,7 @@
 """The kubelet's HTTPS API on 10250 and its health on 127.0.0.1:10248 (kubelet/server): pods, logs, exec, statistics.
 
-Every path but the local health port is authenticated and authorized. exec, attach and port-forward are located here and then passed
-through as bytes.
+Every path but the local health port is authenticated and authorized. exec, attach and port-forward are located here and
+then passed through as bytes.
 """
 
 import asyncio
@@ -44,15 +44,24 @@ Handler = Callable[[web.Request], Awaitable[web.StreamResponse]]
 RUNTIME_METRICS_TIMEOUT_S = 2.0
 _ENDINGS = ("", "/")  # Upstream's router ignores a slash at the end of these paths.
 SANDBOX_IMAGE = "registry.k8s.io/pause:3.10"
-STREAMS_MAX = 512  # logs, exec, attach, run and port-forward together; upstream counts only those that are not yet connected
-NOTIFIED_STREAMS_MAX = 16  # beyond them a followed log does without inotify: a user has 128 instances for all machines, and kubelets need theirs
+# logs, exec, attach, run and port-forward together; upstream counts only those that are not yet connected
+STREAMS_MAX = 512
+# beyond them a followed log does without inotify: a user has 128 instances for all machines, and kubelets need theirs
+NOTIFIED_STREAMS_MAX = 16
 
 
 class KubeletServer:
     """The handlers, one a path."""
 
     def __init__(
-        self, config: Config, cri: CriClient, agent: Agent, pods: PodManager, node: NodeState, metrics: Registry, statistics: Statistics
+        self,
+        config: Config,
+        cri: CriClient,
+        agent: Agent,
+        pods: PodManager,
+        node: NodeState,
+        metrics: Registry,
+        statistics: Statistics,
     ) -> None:
         self._config = config
         self._cri = cri
@@ -82,7 +91,10 @@ class KubeletServer:
         routes.add_get("/containerLogs/{namespace}/{pod}/{container}", self._counted(self.container_logs))
         routes.add_get("/logs/{path:.*}", self.node_logs)
         for verb, handler in (("exec", self.exec), ("attach", self.attach), ("run", self.run)):
-            for path in (f"/{verb}/{{namespace}}/{{pod}}/{{container}}", f"/{verb}/{{namespace}}/{{pod}}/{{uid}}/{{container}}"):
+            for path in (
+                f"/{verb}/{{namespace}}/{{pod}}/{{container}}",
+                f"/{verb}/{{namespace}}/{{pod}}/{{uid}}/{{container}}",
+            ):
                 routes.add_post(path, self._counted(handler))
                 routes.add_get(path, self._counted(handler))
         for path in ("/portForward/{namespace}/{pod}", "/portForward/{namespace}/{pod}/{uid}"):
@@ -92,7 +104,9 @@ class KubeletServer:
     def _counted(self, handler: Handler) -> Handler:
         async def counted(request: web.Request) -> web.StreamResponse:
             if self._streams >= STREAMS_MAX:
-                return web.Response(status=429, text="maximum number of in-flight requests exceeded\n", headers={"Retry-After": "1"})
+                return web.Response(
+                    status=429, text="maximum number of in-flight requests exceeded\n", headers={"Retry-After": "1"}
+                )
             self._streams += 1
             try:
                 return await handler(request)
@@ -104,16 +118,35 @@ class KubeletServer:
     # Lists and figures
 
     async def list_pods(self, request: web.Request) -> web.Response:
-        return _json({"kind": "PodList", "apiVersion": "v1", "metadata": {}, "items": [self._agent.shown(p) for p in self._pods.pods()]})
+        return _json(
+            {
+                "kind": "PodList",
+                "apiVersion": "v1",
+                "metadata": {},
+                "items": [self._agent.shown(p) for p in self._pods.pods()],
+            }
+        )
 
     async def list_running_pods(self, request: web.Request) -> web.Response:
         items = []
         for sandbox in await self._cri.list_sandboxes():
             if sandbox.state == 0:
-                metadata = {"name": sandbox.metadata.name, "namespace": sandbox.metadata.namespace, "uid": sandbox.metadata.uid}
+                metadata = {
+                    "name": sandbox.metadata.name,
+                    "namespace": sandbox.metadata.namespace,
+                    "uid": sandbox.metadata.uid,
+                }
                 runtime = self._agent.runtime_of(sandbox.metadata.uid)
-                containers = [{"name": c.name, "image": c.image, "resources": {}} for c in (runtime.running() if runtime else [])]
-                items.append({"metadata": {**metadata, "creationTimestamp": None}, "spec": {"containers": containers}, "status": {}})
+                containers = [
+                    {"name": c.name, "image": c.image, "resources": {}} for c in (runtime.running() if runtime else [])
+                ]
+                items.append(
+                    {
+                        "metadata": {**metadata, "creationTimestamp": None},
+                        "spec": {"containers": containers},
+                        "status": {},
+                    }
+                )
         return _json({"kind": "PodList", "apiVersion": "v1", "metadata": {}, "items": items})
 
     async def summary(self, request: web.Request) -> web.Response:
@@ -143,7 +176,8 @@ class KubeletServer:
 
     async def cadvisor_metrics(self, request: web.Request) -> web.Response:
         return web.Response(
-            text=await self._statistics.cadvisor_metrics(self._config.sandbox_image or SANDBOX_IMAGE), headers={"Content-Type": METRICS_TYPE}
+            text=await self._statistics.cadvisor_metrics(self._config.sandbox_image or SANDBOX_IMAGE),
+            headers={"Content-Type": METRICS_TYPE},
         )
 
     async def configz(self, request: web.Request) -> web.Response:
@@ -179,7 +213,9 @@ class KubeletServer:
         except (ValueError, LogError) as error:
             return web.Response(status=400, text=f"{error}\n")
         except CriError as error:
-            return web.Response(status=400, text=f"unable to retrieve container logs for containerd://{container_id}: {error}\n")
+            return web.Response(
+                status=400, text=f"unable to retrieve container logs for containerd://{container_id}: {error}\n"
+            )
 
         async def is_running() -> bool:
             try:
@@ -193,9 +229,14 @@ class KubeletServer:
             pieces = log_reader.read(path, options, is_running, is_notified=self._streams <= NOTIFIED_STREAMS_MAX)
             first = await anext(pieces, b"")
         except FileNotFoundError:
-            return web.Response(status=400, text=f"failed to try resolving symlinks in path {path!r}: lstat {path}: no such file or directory\n")
+            return web.Response(
+                status=400,
+                text=f"failed to try resolving symlinks in path {path!r}: lstat {path}: no such file or directory\n",
+            )
         except OSError as error:
-            return web.Response(status=400, text=f'failed to open log file "{path}": {(error.strerror or str(error)).lower()}\n')
+            return web.Response(
+                status=400, text=f'failed to open log file "{path}": {(error.strerror or str(error)).lower()}\n'
+            )
         async with contextlib.aclosing(pieces):
             await response.prepare(request)
             if first:
@@ -254,7 +295,9 @@ class KubeletServer:
         runtime = self._agent.runtime_of(pod_spec.uid(pod))
         sandbox = runtime.ready_sandbox if runtime else None
         if sandbox is None:
-            return web.Response(status=500, text=f"failed to find sandbox of pod {pod_spec.described(pod)}: it is not running")
+            return web.Response(
+                status=500, text=f"failed to find sandbox of pod {pod_spec.described(pod)}: it is not running"
+            )
         ports = []
         for text in [part for value in request.query.getall("port", []) for part in value.split(",")]:
             if not text.isdigit() or not 0 < int(text) < 65536:
@@ -324,7 +367,9 @@ def log_container(pod: Object, container: str, previous: bool) -> str:
         chosen = last.get("containerID") or ""
     elif state.get("waiting"):
         reason = state["waiting"].get("reason", "")
-        text = {"ErrImagePull": "image can't be pulled", "ImagePullBackOff": "trying and failing to pull image"}.get(reason, reason)
+        text = {"ErrImagePull": "image can't be pulled", "ImagePullBackOff": "trying and failing to pull image"}.get(
+            reason, reason
+        )
         raise LogError(f'container "{container}" in pod "{name}" is waiting to start: {text}')
     if not chosen:
         raise LogError(f'container "{container}" in pod "{name}" is terminated')
@@ -416,7 +461,11 @@ async def start(
         await stack.enter_async_context(http_server.serving(open_to_all, config.address, config.read_only_port))
     cert_file, key_file = certificates.serving_pair(config, node.addresses, SYSTEM_CLOCK.wall())
     context = tls.server_context(
-        cert_file, key_file, config.client_ca_file, min_version=config.tls_min_version, cipher_suites=config.tls_cipher_suites
+        cert_file,
+        key_file,
+        config.client_ca_file,
+        min_version=config.tls_min_version,
+        cipher_suites=config.tls_cipher_suites,
     )
     if config.server_tls_bootstrap and client is not None:
         signed = certificates.ServingCertificates(config, SYSTEM_CLOCK, node.addresses)
@@ -424,7 +473,10 @@ async def start(
     for name, path in (("server", cert_file), ("client", str(Path(config.cert_dir) / "kubelet-client-current.pem"))):
         metrics.function(
             f"kubelet_certificate_manager_{name}_ttl_seconds",
-            f"[ALPHA] Gauge of the shortest TTL of the Kubelet's {name} certificate, in seconds; +Inf if it is invalid or unused.",
+            (
+                f"[ALPHA] Gauge of the shortest TTL of the Kubelet's {name} certificate, in seconds; +Inf if it is "
+                "invalid or unused."
+            ),
             functools.partial(_certificate_ttl, path),
         )
     await stack.enter_async_context(http_server.serving(app, config.address, config.port, context))

@@ -1,4 +1,6 @@
-"""What containers and the node use, as `/stats/summary` and `/metrics/resource` show it (server/stats, cri_stats_provider)."""
+"""What containers and the node use, as `/stats/summary` and `/metrics/resource` show it (server/stats,
+cri_stats_provider).
+"""
 
 import asyncio
 import contextlib
@@ -18,7 +20,9 @@ from kubette.stdx.clock import Clock
 
 _RATES_MAX = 8192
 _RESOURCE_METRICS = {
-    "container_cpu_usage_seconds_total": counter("[STABLE] Cumulative cpu time consumed by the container in core-seconds"),
+    "container_cpu_usage_seconds_total": counter(
+        "[STABLE] Cumulative cpu time consumed by the container in core-seconds"
+    ),
     "container_memory_working_set_bytes": gauge("[STABLE] Current working set of the container in bytes"),
     "container_start_time_seconds": gauge("[STABLE] Start time of the container since unix epoch in seconds"),
     "container_swap_usage_bytes": gauge("[ALPHA] Current amount of the container swap usage in bytes."),
@@ -42,7 +46,15 @@ _SUMMED = {
 class Statistics:
     """Reads on demand; the rate of CPU use is between two readings. Calls raise CriError."""
 
-    def __init__(self, cri: CriClient, machine: Machine, node_name: str, root_dir: str, clock: Clock, pod_logs_dir: str = "/var/log/pods") -> None:
+    def __init__(
+        self,
+        cri: CriClient,
+        machine: Machine,
+        node_name: str,
+        root_dir: str,
+        clock: Clock,
+        pod_logs_dir: str = "/var/log/pods",
+    ) -> None:
         self._cri = cri
         self._machine = machine
         self._node_name = node_name
@@ -76,7 +88,10 @@ class Statistics:
         node = self._node(stamp)
         if disk:
             await self._add_details(node, pods, disk)
-        return {"node": node, "pods": sorted(pods.values(), key=lambda p: (p["podRef"]["namespace"], p["podRef"]["name"]))}
+        return {
+            "node": node,
+            "pods": sorted(pods.values(), key=lambda p: (p["podRef"]["namespace"], p["podRef"]["name"])),
+        }
 
     def _rate(self, key: str, at: float, used_s: float) -> int:
         """Nanocores since the last reading of the same key."""
@@ -110,8 +125,12 @@ class Statistics:
         }
 
     async def _logs(self, container: api_pb2.Container) -> Object:
-        metadata = {name: container.labels.get(f"io.kubernetes.pod.{name}", "") for name in ("name", "namespace", "uid")}
-        directory = Path(container_config.pod_log_directory({"metadata": metadata}, self._pod_logs_dir), container.metadata.name)
+        metadata = {
+            name: container.labels.get(f"io.kubernetes.pod.{name}", "") for name in ("name", "namespace", "uid")
+        }
+        directory = Path(
+            container_config.pod_log_directory({"metadata": metadata}, self._pod_logs_dir), container.metadata.name
+        )
         with contextlib.suppress(OSError):
             measured = await asyncio.to_thread(usage.of_folder, directory)
             return {"usedBytes": measured.used, "inodesUsed": measured.inodes_used}
@@ -143,7 +162,11 @@ class Statistics:
                 "workingSetBytes": used.working_set_bytes,
                 "rssBytes": used.rss_bytes,
             },
-            "swap": {"time": stamp, "swapAvailableBytes": used.swap_available_bytes, "swapUsageBytes": used.swap_usage_bytes},
+            "swap": {
+                "time": stamp,
+                "swapAvailableBytes": used.swap_available_bytes,
+                "swapUsageBytes": used.swap_usage_bytes,
+            },
         }
 
     async def _add_details(self, node: Object, pods: dict[str, Object], disk: Object) -> None:
@@ -165,7 +188,12 @@ class Statistics:
             pod["process_stats"] = {"process_count": sandbox.linux.process.process_count.value}
             interface = sandbox.linux.network.default_interface
             if interface.name:
-                counts = [interface.rx_bytes.value, interface.rx_errors.value, interface.tx_bytes.value, interface.tx_errors.value]
+                counts = [
+                    interface.rx_bytes.value,
+                    interface.rx_errors.value,
+                    interface.tx_bytes.value,
+                    interface.tx_errors.value,
+                ]
                 pod["network"] = _network(stamp, interface.name, counts)
 
     async def resource_metrics(self) -> str:
@@ -195,7 +223,11 @@ class Statistics:
         exposition = Exposition({_LOG_METRIC: gauge("[ALPHA] Bytes used by the container's logs on the filesystem.")})
         for container in containers:
             if container.state == api_pb2.CONTAINER_RUNNING:
-                labels = {**cadvisor.pod_labels(container), "container": container.metadata.name, "uid": container.labels.get(POD_UID_LABEL, "")}
+                labels = {
+                    **cadvisor.pod_labels(container),
+                    "container": container.metadata.name,
+                    "uid": container.labels.get(POD_UID_LABEL, ""),
+                }
                 exposition.add(_LOG_METRIC, labels, (await self._logs(container))["usedBytes"])
         return exposition.render()
 
@@ -219,7 +251,9 @@ def _add_up(pod: Object, disk: Object) -> None:
     if disk:
         pod["ephemeral-storage"] = dict(disk)
         for field in ("usedBytes", "inodesUsed"):
-            pod["ephemeral-storage"][field] = sum(container["rootfs"][field] + container["logs"][field] for container in containers)
+            pod["ephemeral-storage"][field] = sum(
+                container["rootfs"][field] + container["logs"][field] for container in containers
+            )
 
 
 def add_volumes(pod: Object, volumes: list[Object], local: set[str]) -> None:

@@ -23,10 +23,16 @@ async def upgrade(request: web.Request, url: str, idle_timeout_s: float) -> web.
         return web.Response(status=500, text=f"error dialing the container runtime: {error}")
     try:
         headers = [(name, value) for name, value in request.headers.items() if name.lower() not in PRIVATE]
-        runtime.begin(request.method, (target.path or "/") + (f"?{target.query}" if target.query else ""), [("Host", target.netloc), *headers])
+        runtime.begin(
+            request.method,
+            (target.path or "/") + (f"?{target.query}" if target.query else ""),
+            [("Host", target.netloc), *headers],
+        )
         head = await runtime.answer()
         if head.status != 101:
-            return web.Response(status=head.status, body=await runtime.read_beginning(REFUSAL_BYTES_MAX), content_type="text/plain")
+            return web.Response(
+                status=head.status, body=await runtime.read_beginning(REFUSAL_BYTES_MAX), content_type="text/plain"
+            )
         await tunnel.join(request, runtime, head, idle_timeout_s)
     except http1.ProtocolError as error:
         return web.Response(status=500, text=f"error upgrading connection to the container runtime: {error}")

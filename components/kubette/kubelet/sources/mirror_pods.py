@@ -23,9 +23,13 @@ RETRY_S = 1.0
 
 
 class MirrorPods:
-    """`node` answers this node's API object; `ready` whether all sources were read, so that a mirror without a static pod is an orphan."""
+    """`node` answers this node's API object; `ready` whether all sources were read, so that a mirror without a static
+    pod is an orphan.
+    """
 
-    def __init__(self, client: Client, pods: PodManager, node: Callable[[], dict[str, Any] | None], ready: Callable[[], bool]) -> None:
+    def __init__(
+        self, client: Client, pods: PodManager, node: Callable[[], dict[str, Any] | None], ready: Callable[[], bool]
+    ) -> None:
         self._client = client
         self._pods = pods
         self._node = node

@@ -1,8 +1,9 @@
 """Where pods come from: files of this machine and the API server (kubelet/config); `url_source` is the third.
 
-The file source is told by inotify and reads the directory again every `fileCheckFrequency` in case it was not; any file whose name does
-not begin with a dot counts, an editor's backup too. When two describe the same pod, the last by name does. Both are upstream's ways, and surprise people: the log tells.
-A file that cannot be parsed leaves the pod it described before as it is: a half-written manifest must not kill etcd.
+The file source is told by inotify and reads the directory again every `fileCheckFrequency` in case it was not; any file
+whose name does not begin with a dot counts, an editor's backup too. When two describe the same pod, the last by name
+does. Both are upstream's ways, and surprise people: the log tells. A file that cannot be parsed leaves the pod it
+described before as it is: a half-written manifest must not kill etcd.
 """
 
 import asyncio
@@ -137,7 +138,9 @@ class FileSource:
             log.error("Could not process manifest file", err=error, path=file)
             return None
         if static_pods.is_backup(file):
-            log.warning("A file that looks like a backup is a manifest like any other", path=file, pod=pod_spec.key(pod))
+            log.warning(
+                "A file that looks like a backup is a manifest like any other", path=file, pod=pod_spec.key(pod)
+            )
         return pod
 
     async def run(self) -> None:
@@ -165,7 +168,9 @@ class FileSource:
 class ApiSource:
     """The pods bound to this node, mirrors included."""
 
-    def __init__(self, client: Client, node_name: str, put: Callable[[Pod], None], remove: Callable[[Pod], None]) -> None:
+    def __init__(
+        self, client: Client, node_name: str, put: Callable[[Pod], None], remove: Callable[[Pod], None]
+    ) -> None:
         self.informer = Informer(client, resources.PODS, field_selector=f"spec.nodeName={node_name}")
         self._put = put
         self._remove = remove

@@ -1,7 +1,8 @@
-"""Pure: from a manifest of this machine to a pod as the API server would have made it (config/common.go), and to its mirror.
+"""Pure: from a manifest of this machine to a pod as the API server would have made it (config/common.go), and to its
+mirror.
 
-There is no API server to default a static pod, so its defaults are set here. Its uid is a hash of the manifest, the file and the
-node: the same file gives the same pod after a restart, a changed file gives another pod.
+There is no API server to default a static pod, so its defaults are set here. Its uid is a hash of the manifest, the
+file and the node: the same file gives the same pod after a restart, a changed file gives another pod.
 """
 
 import copy
@@ -39,7 +40,10 @@ def checked(document: Any, path: str) -> Object:
     """What a file of the directory says, if it is a Pod. Raises InvalidManifest."""
     for field, label in (("kind", "Kind"), ("apiVersion", "apiVersion")):
         if not isinstance(document, dict) or not document.get(field):
-            raise no_pod(path, f"Object '{label}' is missing in '{orjson.dumps(document, option=orjson.OPT_NON_STR_KEYS).decode()}'")
+            raise no_pod(
+                path,
+                f"Object '{label}' is missing in '{orjson.dumps(document, option=orjson.OPT_NON_STR_KEYS).decode()}'",
+            )
     if document["kind"] != "Pod":
         raise no_pod(path, f"invalid pod: {document['kind']}; a file describes one Pod")
     if document.get("apiVersion") != "v1":
@@ -53,17 +57,25 @@ def no_pod(path: str, why: str) -> InvalidManifest:
 
 
 def is_backup(path: str) -> bool:
-    """Whether an editor or a careful person left the file beside the real one. It is a manifest nevertheless: upstream's kubelet looks at a name's first dot only."""
+    """Whether an editor or a careful person left the file beside the real one.
+
+    It is a manifest nevertheless: upstream's kubelet looks at a name's first dot only.
+    """
     name = path.rpartition("/")[2]
     return name.endswith(BACKUPS) or (name.startswith("#") and name.endswith("#"))
 
 
 def may_reference(features: FeatureGates) -> bool:
-    """Whether a static pod may name objects of the API. NodeRestriction refuses the mirror of such a pod, so it would run unseen."""
+    """Whether a static pod may name objects of the API.
+
+    NodeRestriction refuses the mirror of such a pod, so it would run unseen.
+    """
     return not features["PreventStaticPodAPIReferences"]
 
 
-def from_manifest(document: Object, path: str, node_name: str, now_text: str, source: str = "file", may_reference: bool = False) -> Object:
+def from_manifest(
+    document: Object, path: str, node_name: str, now_text: str, source: str = "file", may_reference: bool = False
+) -> Object:
     """The static pod of one manifest; `path` is its address when `source` is http. Raises InvalidManifest."""
     try:
         pod = _pod(document, path, node_name, now_text, source)
@@ -75,7 +87,9 @@ def from_manifest(document: Object, path: str, node_name: str, now_text: str, so
 
 
 def _referenced(pod: Object) -> str:
-    """The first resource of the API of which the pod names an object, in the order of upstream's HasAPIObjectReference; empty for none."""
+    """The first resource of the API of which the pod names an object, in the order of upstream's HasAPIObjectReference;
+    empty for none.
+    """
     spec = pod["spec"]
     if spec.get("serviceAccountName") or spec.get("serviceAccount"):
         return "serviceaccounts"
@@ -102,7 +116,9 @@ def _pod(document: Object, path: str, node_name: str, now_text: str, source: str
     for container in pod_spec.all_containers(pod):
         if not container.get("name") or not container.get("image"):
             raise InvalidManifest("invalid pod: [spec.containers[].name, spec.containers[].image: Required value]")
-    digest = metadata.get("uid") or hash_of(document, f"url:{path}" if source == "http" else f"host:{node_name}file:{path}")
+    digest = metadata.get("uid") or hash_of(
+        document, f"url:{path}" if source == "http" else f"host:{node_name}file:{path}"
+    )
     metadata["uid"] = digest
     metadata["name"] = f"{metadata['name']}-{node_name.lower()}"
     metadata.setdefault("namespace", "default")
@@ -186,7 +202,13 @@ def mirror_of(pod: Object, node: Object) -> Object:
     metadata = mirror["metadata"]
     metadata["annotations"][pod_spec.CONFIG_MIRROR] = metadata["annotations"][pod_spec.CONFIG_HASH]
     metadata["ownerReferences"] = [
-        {"apiVersion": "v1", "kind": "Node", "name": node["metadata"]["name"], "uid": node["metadata"]["uid"], "controller": True}
+        {
+            "apiVersion": "v1",
+            "kind": "Node",
+            "name": node["metadata"]["name"],
+            "uid": node["metadata"]["uid"],
+            "controller": True,
+        }
     ]
     for field in ("uid", "resourceVersion", "creationTimestamp"):
         metadata.pop(field, None)
@@ -196,4 +218,6 @@ def mirror_of(pod: Object, node: Object) -> Object:
 
 def is_mirror_of(mirror: Object, pod: Object) -> bool:
     """Whether the mirror shows the present manifest."""
-    return pod_spec.annotations(mirror).get(pod_spec.CONFIG_MIRROR) == pod_spec.annotations(pod).get(pod_spec.CONFIG_HASH)
+    return pod_spec.annotations(mirror).get(pod_spec.CONFIG_MIRROR) == pod_spec.annotations(pod).get(
+        pod_spec.CONFIG_HASH
+    )

@@ -1,4 +1,5 @@
-"""Static pods from a web server (`staticPodURL`, `--manifest-url`): one Pod or a PodList, asked for every `httpCheckFrequency`.
+"""Static pods from a web server (`staticPodURL`, `--manifest-url`): one Pod or a PodList, asked for every
+`httpCheckFrequency`.
 
 While the server does not answer, or answers what is no pod, everything stays as it is.
 """
@@ -55,10 +56,16 @@ class UrlSource:
         except ConfigFileError as error:
             raise static_pods.no_pod(self._url, error.cause) from error
         is_list = isinstance(document, dict) and document.get("kind") == "PodList"
-        manifests = [{"apiVersion": "v1", "kind": "Pod", **item} for item in document.get("items") or ()] if is_list else [document]
+        manifests = (
+            [{"apiVersion": "v1", "kind": "Pod", **item} for item in document.get("items") or ()]
+            if is_list
+            else [document]
+        )
         now = timestamps.format_micro_time(self._clock.wall())
         found = [
-            static_pods.from_manifest(static_pods.checked(one, self._url), self._url, self._node_name, now, "http", self._may_reference)
+            static_pods.from_manifest(
+                static_pods.checked(one, self._url), self._url, self._node_name, now, "http", self._may_reference
+            )
             for one in manifests
         ]
         self._told.follow({pod_spec.full_name(pod): pod for pod in found})
@@ -68,7 +75,9 @@ class UrlSource:
     async def run(self) -> None:
         """Ask until cancelled."""
         connector = aiohttp.TCPConnector(ssl=tls.trusting())
-        async with aiohttp.ClientSession(connector=connector, headers=self._headers, timeout=aiohttp.ClientTimeout(total=ANSWER_S)) as session:
+        async with aiohttp.ClientSession(
+            connector=connector, headers=self._headers, timeout=aiohttp.ClientTimeout(total=ANSWER_S)
+        ) as session:
             while True:
                 try:
                     async with session.get(self._url) as answer:

@@ -1,4 +1,6 @@
-"""Pure: `containerStatuses` and its like, from the spec, what was shown before and what the runtime has (kubelet_pods' convertToAPIContainerStatuses)."""
+"""Pure: `containerStatuses` and its like, from the spec, what was shown before and what the runtime has (kubelet_pods'
+convertToAPIContainerStatuses).
+"""
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field
@@ -23,8 +25,13 @@ MESSAGES_MAX = 12 * 1024  # characters of all termination messages of a pod
 RESTARTING_ALL = "RestartingAllContainers"
 _REMOVED = "The container is removed because RestartAllContainers in place"
 _NOT_LOCATED = "The container could not be located when the pod was terminated"
-_NOT_LOCATED_USED_TO_RUN = "The container could not be located when the pod was deleted.  The container used to be Running"
-_INITIALIZED_BEFORE = "Unable to get init container status from container runtime and pod has been initialized, treat it as exited normally"
+_NOT_LOCATED_USED_TO_RUN = (
+    "The container could not be located when the pod was deleted.  The container used to be Running"
+)
+_INITIALIZED_BEFORE = (
+    "Unable to get init container status from container runtime and pod has been initialized, treat it "
+    "as exited normally"
+)
 
 
 class Group(StrEnum):
@@ -44,7 +51,8 @@ class Inputs:
     is_generation_tracked: bool = True
     shows_stop_signal: bool = False
     host_ips: tuple[str, ...] = ()
-    waiting: Mapping[str, tuple[str, str]] = field(default_factory=dict)  # container name -> reason, message of the last failed start
+    # container name -> reason, message of the last failed start
+    waiting: Mapping[str, tuple[str, str]] = field(default_factory=dict)
     ready: Mapping[str, bool] = field(default_factory=dict)  # container id -> readiness (absent: no probe)
     started: Mapping[str, bool] = field(default_factory=dict)  # container id -> startup (absent: no probe)
     is_terminal: bool = False  # all containers are stopped for good
@@ -52,19 +60,30 @@ class Inputs:
     is_disruption: bool = False  # and that it did so for the node's sake
     resize: tuple[str, str, str] | None = None  # the condition of a resize that waits, its reason and message
     resize_progress: Progress | None = None  # a resize that is allocated, but not yet carried out
-    actuated: Pod | None = None  # the pod with the resources that its running containers have, if these are not the allocated ones
+    # the pod with the resources that its running containers have, if these are not the allocated ones
+    actuated: Pod | None = None
     disruption_message: str = ""  # of the DisruptionTarget condition, if it differs from the pod's message
     has_recursive_read_only: bool = True  # whether the runtime can make such mounts
 
 
 def unknown_end(message: str = _NOT_LOCATED) -> Object:
     """The end of a container of which nothing is left that tells how it went."""
-    return {"exitCode": 137, "reason": "ContainerStatusUnknown", "message": message, "startedAt": None, "finishedAt": None}
+    return {
+        "exitCode": 137,
+        "reason": "ContainerStatusUnknown",
+        "message": message,
+        "startedAt": None,
+        "finishedAt": None,
+    }
 
 
 def container_statuses(pod: Pod, group: Group, runtime: PodRuntime, inputs: Inputs) -> list[Status]:
     """One status a container. Init containers are in the order of the spec, the others are sorted by name."""
-    specs = {Group.INIT: pod_spec.init_containers, Group.REGULAR: pod_spec.containers, Group.EPHEMERAL: pod_spec.ephemeral_containers}[group](pod)
+    specs = {
+        Group.INIT: pod_spec.init_containers,
+        Group.REGULAR: pod_spec.containers,
+        Group.EPHEMERAL: pod_spec.ephemeral_containers,
+    }[group](pod)
     shown = {s["name"]: s for s in get_in(pod, "status", group.value) or []}
     answer = []
     for spec in specs:
@@ -122,7 +141,9 @@ def _from_runtime(attempts: list[Container], old: Status | None, inputs: Inputs)
     elif old_last.get("terminated"):
         status["lastState"] = old_last
     if latest.uid is not None and inputs.release >= (1, 33):
-        status["user"] = {"linux": {"uid": latest.uid, "gid": latest.gid or 0, "supplementalGroups": list(latest.groups)}}
+        status["user"] = {
+            "linux": {"uid": latest.uid, "gid": latest.gid or 0, "supplementalGroups": list(latest.groups)}
+        }
     if inputs.shows_stop_signal and latest.stop_signal:
         status["stopSignal"] = latest.stop_signal
     return status
@@ -152,7 +173,13 @@ def _without_runtime(pod: Pod, spec: Object, group: Group, old: Status | None, r
         status["restartCount"] += 1
     elif group is Group.INIT and not pod_spec.is_sidecar(spec) and any(c.name in regular for c in runtime.containers):
         status["state"] = {
-            "terminated": {"exitCode": 0, "reason": "Completed", "message": _INITIALIZED_BEFORE, "startedAt": None, "finishedAt": None}
+            "terminated": {
+                "exitCode": 0,
+                "reason": "Completed",
+                "message": _INITIALIZED_BEFORE,
+                "startedAt": None,
+                "finishedAt": None,
+            }
         }
     elif old_state.get("running") and not old_last.get("terminated"):
         # It ran and is gone without a trace (a reboot, the runtime's store lost): counted as one end.
@@ -194,7 +221,9 @@ def _volume_mounts(spec: Object, inputs: Inputs) -> list[Object]:
     for mount in spec.get("volumeMounts") or []:
         entry = {"name": mount["name"], "mountPath": mount["mountPath"]}
         if mount.get("readOnly"):
-            to_the_ground = mount.get("recursiveReadOnly") in ("Enabled", "IfPossible") and inputs.has_recursive_read_only
+            to_the_ground = (
+                mount.get("recursiveReadOnly") in ("Enabled", "IfPossible") and inputs.has_recursive_read_only
+            )
             entry |= {"readOnly": True, "recursiveReadOnly": "Enabled" if to_the_ground else "Disabled"}
         mounts.append(entry)
     return mounts
@@ -223,7 +252,9 @@ def limit_messages(status: Status) -> None:
 
 
 def end_statuses(pod: Pod, status: Status) -> None:
-    """Once a pod is over, containers that never told how they ended count as failed; those that initialization never reached stay waiting."""
+    """Once a pod is over, containers that never told how they ended count as failed; those that initialization never
+    reached stay waiting.
+    """
     regular = status["containerStatuses"]
     init = status.get(Group.INIT.value) or []
     for entry in (regular if _has_initialized(pod, regular, init) else []) + _begun(init):

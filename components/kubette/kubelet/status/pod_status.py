@@ -1,6 +1,8 @@
-"""Pure: the status the API server shows for a pod, from its spec and what the runtime has (kubelet_pods' generateAPIPodStatus).
+"""Pure: the status the API server shows for a pod, from its spec and what the runtime has (kubelet_pods'
+generateAPIPodStatus).
 
-Nothing here asks or stores anything: the previous status, the waiting reasons of the last sync and the probes' results are given.
+Nothing here asks or stores anything: the previous status, the waiting reasons of the last sync and the probes' results
+are given.
 """
 
 from typing import Any
@@ -18,7 +20,13 @@ from kubette.stdx.mappings import get_in
 
 # Nobody else writes these: one that is not there any more is over.
 PASSING_CONDITIONS = frozenset({"PodResizePending", "PodResizeInProgress", "AllContainersRestarting"})
-OWN_CONDITIONS = PASSING_CONDITIONS | {"PodReadyToStartContainers", "Initialized", "Ready", "ContainersReady", "PodScheduled"}
+OWN_CONDITIONS = PASSING_CONDITIONS | {
+    "PodReadyToStartContainers",
+    "Initialized",
+    "Ready",
+    "ContainersReady",
+    "PodScheduled",
+}
 TERMINATION_BY_KUBELET = "TerminationByKubelet"
 
 Status = dict[str, Any]
@@ -59,7 +67,12 @@ def compute_status(pod: Pod, runtime: PodRuntime, inputs: Inputs) -> Status:
 
 def rejected_status(pod: Pod, reason: str, message: str, inputs: Inputs) -> Status:
     """The status of a pod that the node does not admit."""
-    status = {**(pod.get("status") or {}), "phase": "Failed", "reason": reason, "message": f"Pod was rejected: {message}"}
+    status = {
+        **(pod.get("status") or {}),
+        "phase": "Failed",
+        "reason": reason,
+        "message": f"Pod was rejected: {message}",
+    }
     status.setdefault("startTime", timestamps.format_time(inputs.now))
     if inputs.is_generation_tracked and pod["metadata"].get("generation"):
         status["observedGeneration"] = pod["metadata"]["generation"]
@@ -79,7 +92,9 @@ def _pod_resources(pod: Pod, status: Status, inputs: Inputs) -> None:
         status["allocatedResources"] = {name: str(amount) for name, amount in allocated.items()}
     actuated = inputs.actuated or pod
     # A running pod shows the limits of its cgroup, and has none where one container is unlimited.
-    limits = resize.pod_limits(actuated) if status["phase"] == "Running" else pod_resources.total(actuated["spec"], "limits")
+    limits = (
+        resize.pod_limits(actuated) if status["phase"] == "Running" else pod_resources.total(actuated["spec"], "limits")
+    )
     status["resources"] = {}
     for side, amounts in (("limits", limits), ("requests", pod_resources.total(actuated["spec"], "requests"))):
         if amounts:
@@ -160,7 +175,9 @@ def phase(pod: Pod, status: Status, runtime: PodRuntime, *, is_terminal: bool) -
 
 
 def _runs_again(pod: Pod, container: Object, end: Object) -> bool:
-    return end.get("reason") == container_statuses.RESTARTING_ALL or pod_spec.container_wants_restart(pod, container, end["exitCode"])
+    return end.get("reason") == container_statuses.RESTARTING_ALL or pod_spec.container_wants_restart(
+        pod, container, end["exitCode"]
+    )
 
 
 def _last_end(known: Status | None) -> Object | None:
@@ -172,10 +189,15 @@ def _last_end(known: Status | None) -> Object | None:
 
 
 def _has_run(pod: Pod, runtime: PodRuntime) -> bool:
-    """Whether an ordinary container has run in the present sandbox: restarting sidecars do not make the pod Pending again."""
+    """Whether an ordinary container has run in the present sandbox: restarting sidecars do not make the pod Pending
+    again.
+    """
     names = {c["name"] for c in pod_spec.containers(pod)}
     sandbox = runtime.sandboxes[0].id if runtime.sandboxes else ""
-    return any(c.name in names and c.sandbox_id == sandbox and c.state in (ContainerState.RUNNING, ContainerState.EXITED) for c in runtime.containers)
+    return any(
+        c.name in names and c.sandbox_id == sandbox and c.state in (ContainerState.RUNNING, ContainerState.EXITED)
+        for c in runtime.containers
+    )
 
 
 # Conditions
@@ -185,7 +207,12 @@ def conditions(pod: Pod, runtime: PodRuntime, status: Status, old: list[Object],
     """The kubelet's conditions; those of others (readiness gates, DisruptionTarget) are kept as they are."""
     own: list[Object] = []
     if inputs.release >= (1, 29):
-        own.append({"type": "PodReadyToStartContainers", "status": "False" if pod_actions.sandbox_changed(pod, runtime)[0] else "True"})
+        own.append(
+            {
+                "type": "PodReadyToStartContainers",
+                "status": "False" if pod_actions.sandbox_changed(pod, runtime)[0] else "True",
+            }
+        )
     initialized = _initialized(pod, status)
     was_initialized = any(c["type"] == "Initialized" and c.get("status") == "True" for c in old)
     if initialized["status"] == "False" and was_initialized and inputs.release >= (1, 36):
@@ -202,7 +229,9 @@ def conditions(pod: Pod, runtime: PodRuntime, status: Status, old: list[Object],
         own.append({"type": kind, "status": "True", "reason": reason, "message": message})
     if progress := inputs.resize_progress:
         failure = {"reason": "Error", "message": progress.error} if progress.error else {}
-        own.append({"type": "PodResizeInProgress", "status": "True", **failure, "observedGeneration": progress.generation})
+        own.append(
+            {"type": "PodResizeInProgress", "status": "True", **failure, "observedGeneration": progress.generation}
+        )
     if inputs.is_terminal and inputs.is_disruption and inputs.terminated_reason:
         message = inputs.disruption_message or inputs.terminated_reason[1]
         own.append({"type": "DisruptionTarget", "status": "True", "reason": TERMINATION_BY_KUBELET, "message": message})
@@ -212,7 +241,9 @@ def conditions(pod: Pod, runtime: PodRuntime, status: Status, old: list[Object],
         before = by_type.get(condition["type"])
         unchanged = before is not None and before.get("status") == condition["status"]
         condition["lastProbeTime"] = None
-        condition["lastTransitionTime"] = (before or {}).get("lastTransitionTime") if unchanged else timestamps.format_time(inputs.now)
+        condition["lastTransitionTime"] = (
+            (before or {}).get("lastTransitionTime") if unchanged else timestamps.format_time(inputs.now)
+        )
         if generation:
             condition.setdefault("observedGeneration", generation)
         else:
@@ -233,7 +264,11 @@ def _restarting_all(pod: Pod, runtime: PodRuntime, status: Status) -> Object:
     if completed := _completed(status):
         return completed
     if pod_actions.restarting_all(pod, runtime):
-        return {"status": "True", "reason": "RestartAllContainersStarted", "message": "container exited with restart policy rule"}
+        return {
+            "status": "True",
+            "reason": "RestartAllContainersStarted",
+            "message": "container exited with restart policy rule",
+        }
     return {"status": "False"}
 
 
@@ -285,4 +320,8 @@ def _ready(pod: Pod, old: list[Object], containers_ready: Object) -> Object:
             messages.append(f'corresponding condition of pod readiness gate "{kind}" does not exist.')
         elif condition.get("status") != "True":
             messages.append(f'the status of pod readiness gate "{kind}" is not "True", but {condition.get("status")}')
-    return {"status": "False", "reason": "ReadinessGatesNotReady", "message": ", ".join(messages)} if messages else {"status": "True"}
+    return (
+        {"status": "False", "reason": "ReadinessGatesNotReady", "message": ", ".join(messages)}
+        if messages
+        else {"status": "True"}
+    )

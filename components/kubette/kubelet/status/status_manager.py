@@ -1,8 +1,8 @@
 """Tells the API server how the pods are, and that they are gone (kubelet/status).
 
-The newest status of each pod is kept here, by the pod's own uid; a static pod's goes to its mirror. Writes are ordered a pod, repeated
-until the server has them, and merged: only the newest is sent. A pod that has ended completely is deleted from the API, once and with
-its uid as precondition.
+The newest status of each pod is kept here, by the pod's own uid; a static pod's goes to its mirror. Writes are ordered
+a pod, repeated until the server has them, and merged: only the newest is sent. A pod that has ended completely is
+deleted from the API, once and with its uid as precondition.
 """
 
 import asyncio
@@ -41,7 +41,12 @@ class StatusManager:
     """`may_delete(uid)` answers whether nothing of the pod is left on the node."""
 
     def __init__(
-        self, client: Client | None, pods: PodManager, clock: Clock, may_delete: Callable[[str], bool], terminations: Counter | None = None
+        self,
+        client: Client | None,
+        pods: PodManager,
+        clock: Clock,
+        may_delete: Callable[[str], bool],
+        terminations: Counter | None = None,
     ) -> None:
         self._client = client
         self._pods = pods
@@ -92,7 +97,9 @@ class StatusManager:
             table.pop(uid, None)
 
     def observed(self, shown: Pod, uid: str) -> None:
-        """The server shows the pod (or the mirror of `uid`) like this: if it is not as we know it (an old backup was restored), write again."""
+        """The server shows the pod (or the mirror of `uid`) like this: if it is not as we know it (an old backup was
+        restored), write again.
+        """
         known = self._statuses.get(uid)
         if known is None or uid in self._dirty:
             return
@@ -103,8 +110,8 @@ class StatusManager:
         now = self._clock.monotonic()
         last = self._reconciled_at.get(uid, -RECONCILE_S)
         if last <= now and status_patch.status_patch(shown.get("status") or {}, known):
-            # At most once in ten seconds: a server that does not keep a field must not make us write for ever. What comes
-            # sooner, or during a write, is put off and not dropped: no later event may bring it up again.
+            # At most once in ten seconds: a server that does not keep a field must not make us write for ever. What
+            # comes sooner, or during a write, is put off and not dropped: no later event may bring it up again.
             self._reconciled_at[uid] = due = max(last + RECONCILE_S, now + (RETRY_S if uid in self._busy else 0))
             asyncio.get_running_loop().call_later(due - now, self.mark, uid)
 
@@ -155,7 +162,9 @@ class StatusManager:
             if patch is not None:
                 body = {"metadata": {"uid": target_uid}, "status": patch}
                 await self._client.patch(resources.PODS, namespace, name, body, PatchType.STRATEGIC, "status")
-                log.v(3, "Status for pod updated successfully", pod=f"{namespace}/{name}", phase=status.get("phase", ""))
+                log.v(
+                    3, "Status for pod updated successfully", pod=f"{namespace}/{name}", phase=status.get("phase", "")
+                )
             if pod_spec.is_deleted(target) and not pod_spec.is_mirror(target) and self._may_delete(uid):
                 await self._client.delete(resources.PODS, namespace, name, grace_period_s=0, uid=target_uid)
                 log.v(2, "Pod fully terminated and removed from etcd", pod=f"{namespace}/{name}")

@@ -1,7 +1,8 @@
 """Pure: the patch that brings a pod's status in the API server to what the kubelet knows.
 
-A strategic merge patch: conditions are merged by type (others' conditions are left alone), everything else that the kubelet owns is
-replaced or removed. The uid in it makes the server refuse a pod that was deleted and created anew under the same name.
+A strategic merge patch: conditions are merged by type (others' conditions are left alone), everything else that the
+kubelet owns is replaced or removed. The uid in it makes the server refuse a pod that was deleted and created anew under
+the same name.
 """
 
 from typing import Any
@@ -10,8 +11,9 @@ from kubette.apimachinery.objects import Object
 from kubette.kubelet.status.pod_status import OWN_CONDITIONS, PASSING_CONDITIONS, TERMINATION_BY_KUBELET
 
 OWNED = (
-    "phase", "conditions", "message", "reason", "hostIP", "hostIPs", "podIP", "podIPs", "startTime", "initContainerStatuses", "containerStatuses",
-    "ephemeralContainerStatuses", "qosClass", "observedGeneration", "resources", "allocatedResources",
+    "phase", "conditions", "message", "reason", "hostIP", "hostIPs", "podIP", "podIPs", "startTime",
+    "initContainerStatuses", "containerStatuses", "ephemeralContainerStatuses", "qosClass", "observedGeneration",
+    "resources", "allocatedResources",
 )  # fmt: skip
 MERGED_BY_KEY = ("podIPs", "hostIPs")
 
@@ -32,26 +34,35 @@ def is_kubelets(condition: Object) -> bool:
 
 
 def status_patch(shown: Object, known: Object) -> Object | None:
-    """The `status` part of the patch from what the server shows to what the kubelet knows; None when they say the same."""
+    """The `status` part of the patch from what the server shows to what the kubelet knows;
+    None when they say the same.
+    """
     patch: Object = {}
     for name in OWNED:
         if name == "conditions":
             by_type = {c["type"]: c for c in shown.get("conditions") or []}
-            # A key that a condition no longer has (the reason why it was False) is named as null: a merge would keep it.
+            # A key that a condition no longer has (the reason why it was False) is named as null: a merge would keep
+            # it.
             changed = [
                 {**dict.fromkeys(by_type.get(c["type"], {}).keys() - c.keys()), **c}
                 for c in known.get("conditions") or []
                 if is_kubelets(c) and normalized(by_type.get(c["type"])) != normalized(c)
             ]
             present = {c["type"] for c in known.get("conditions") or []}
-            changed += [{"$patch": "delete", "type": kind} for kind in by_type if kind in PASSING_CONDITIONS and kind not in present]
+            changed += [
+                {"$patch": "delete", "type": kind}
+                for kind in by_type
+                if kind in PASSING_CONDITIONS and kind not in present
+            ]
             if changed:
                 patch["conditions"] = changed
             continue
         old = shown.get(name)
         new = known.get(name)
         if name == "qosClass" and old:
-            continue  # the server refuses another, and admission may have given a mirror pod resources that the static one has not
+            # the server refuses another, and admission may have given a mirror pod resources that the static one has
+            # not
+            continue
         if normalized(old) == normalized(new) or (not new and not old):
             continue
         if new is None:

@@ -1,7 +1,8 @@
 """Sets the node's pressure conditions and evicts pods (kubelet/eviction).
 
-A pod goes when it writes more than its own limits allow, or when the node is short of memory, disk space, inodes or process ids.
-For a full disk, unused images are removed first. Then one pod goes at a time, and the manager looks again when it is cleaned up.
+A pod goes when it writes more than its own limits allow, or when the node is short of memory, disk space, inodes or
+process ids. For a full disk, unused images are removed first. Then one pod goes at a time, and the manager looks again
+when it is cleaned up.
 """
 
 import asyncio
@@ -34,7 +35,9 @@ MEMORY = "memory.available"
 
 
 class EvictionManager:
-    """`volumes_of(pod)` measures a pod's local volumes by name, and `free_images()` removes the images that no container uses."""
+    """`volumes_of(pod)` measures a pod's local volumes by name, and `free_images()` removes the images that no
+    container uses.
+    """
 
     def __init__(
         self,
@@ -84,13 +87,19 @@ class EvictionManager:
 
     def _candidates(self) -> list[Pod]:
         workers = self._agent.workers
-        running = [pod for pod in self._pods.pods() if workers.knows(pod_spec.uid(pod)) and not workers.is_terminating(pod_spec.uid(pod))]
+        running = [
+            pod
+            for pod in self._pods.pods()
+            if workers.knows(pod_spec.uid(pod)) and not workers.is_terminating(pod_spec.uid(pod))
+        ]
         return [pod for pod in running if not pod_spec.is_critical(pod)]
 
     # For the node's sake
 
     def _observe(self) -> list[eviction.Threshold]:
-        """Update the node's conditions, and return the thresholds that call for an eviction now, the most urgent first."""
+        """Update the node's conditions, and return the thresholds that call for an eviction now,
+        the most urgent first.
+        """
         met = eviction.thresholds_met(self._config.evictions, machine.signals(self._config.root_dir), self._met_since)
         now = self._clock.monotonic()
         self._met_since = {threshold: self._met_since.get(threshold, now) for threshold in met}
@@ -135,7 +144,10 @@ class EvictionManager:
     # For its own excess
 
     async def _evict_writers(self) -> list[Pod]:
-        """Evict the pods that use more local storage than their limits, and return them. Only pods with such a limit are measured."""
+        """Evict the pods that use more local storage than their limits, and return them.
+
+        Only pods with such a limit are measured.
+        """
         limited = [pod for pod in self._candidates() if local_storage.is_limited(pod)]
         if not limited or not self._config.limits_local_storage:
             return []
@@ -146,6 +158,8 @@ class EvictionManager:
             signal, reason = local_storage.exceeded(pod, volumes, written.get(pod_spec.uid(pod), {}))
             if signal:
                 log.warning("Eviction manager: pod exceeded its local storage", pod=pod_spec.key(pod), reason=reason)
-                self._agent.evict(pod, signal, Termination(grace_s=IMMEDIATE_GRACE_S, reason=(eviction.EVICTED, reason)))
+                self._agent.evict(
+                    pod, signal, Termination(grace_s=IMMEDIATE_GRACE_S, reason=(eviction.EVICTED, reason))
+                )
                 evicted.append(pod)
         return evicted

@@ -1,6 +1,7 @@
 """What piles up on a node: unused images when the disk fills, or when they are old (kubelet/images' GC).
 
-Dead containers are pruned where they arise, by the pod's own stream; containers, logs and volumes of pods that are gone by housekeeping.
+Dead containers are pruned where they arise, by the pod's own stream; containers, logs and volumes of pods that are gone
+by housekeeping.
 """
 
 import asyncio
@@ -49,13 +50,19 @@ class GarbageCollector:
     async def _unused(self, now: float) -> list[api_pb2.Image]:
         """The images that may be removed, least recently used first."""
         images, containers = await asyncio.gather(self._cri.images(), self._cri.list_containers())
-        used = {c.image_ref for c in containers} | {c.image_id for c in containers} | {c.image.image for c in containers}
+        used = (
+            {c.image_ref for c in containers} | {c.image_id for c in containers} | {c.image.image for c in containers}
+        )
         unused = []
         for image in images:
             first = self._first_seen.setdefault(image.id, now)
             if used & {image.id, *image.repo_tags, *image.repo_digests}:
                 self._last_used[image.id] = now
-            elif not image.pinned and self._config.sandbox_image not in image.repo_tags and now - first >= self._config.image_minimum_age_s:
+            elif (
+                not image.pinned
+                and self._config.sandbox_image not in image.repo_tags
+                and now - first >= self._config.image_minimum_age_s
+            ):
                 unused.append(image)
         present = {image.id for image in images}
         for table in (self._first_seen, self._last_used):
@@ -68,7 +75,11 @@ class GarbageCollector:
         now = self._clock.monotonic()
         unused = await self._unused(now)
         if self._config.image_maximum_age_s:
-            for image in [i for i in unused if now - self._last_used.get(i.id, self._first_seen[i.id]) > self._config.image_maximum_age_s]:
+            for image in [
+                i
+                for i in unused
+                if now - self._last_used.get(i.id, self._first_seen[i.id]) > self._config.image_maximum_age_s
+            ]:
                 await self._remove(image)
                 unused.remove(image)
         if self._used_percent() < self._config.image_high_percent:

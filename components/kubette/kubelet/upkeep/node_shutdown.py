@@ -1,7 +1,8 @@
 """Ends the node's pods before the machine goes down, each within its time (kubelet/nodeshutdown).
 
-The machine's init is asked to wait, as upstream asks logind. When it tells of a shutdown the node says so, takes no new pods, and those that run are ended
-by priority, the lowest first; then init goes on, at the latest when all periods are over.
+The machine's init is asked to wait, as upstream asks logind. When it tells of a shutdown the node says so, takes no new
+pods, and those that run are ended by priority, the lowest first; then init goes on, at the latest when all periods are
+over.
 """
 
 import asyncio
@@ -22,7 +23,10 @@ RECONNECT_S = 5.0
 
 
 def in_turn(pods: Sequence[Pod], periods: Sequence[tuple[int, int]]) -> list[tuple[int, list[Pod]]]:
-    """(seconds, pods) in the order in which they end. `periods` are (lowest priority, seconds), highest first; pods below all of them go with the lowest."""
+    """(seconds, pods) in the order in which they end.
+
+    `periods` are (lowest priority, seconds), highest first; pods below all of them go with the lowest.
+    """
     groups: list[tuple[int, list[Pod]]] = [(seconds, []) for _, seconds in periods]
     for pod in pods:
         priority = int(pod["spec"].get("priority") or 0)

@@ -1,4 +1,6 @@
-"""Measures what pods use of a resource that the node can run short of: `memory`, `ephemeral-storage`, `inodes` or `pids`."""
+"""Measures what pods use of a resource that the node can run short of: `memory`, `ephemeral-storage`, `inodes` or
+`pids`.
+"""
 
 import asyncio
 from collections.abc import Awaitable, Callable, Mapping, Sequence
@@ -15,16 +17,24 @@ from kubette.kubelet.volumes.stats import Usage
 
 
 class PodUsage:
-    """All results are by the pod's uid. A pod of which the runtime has no statistics is left out. Calls raise CriError."""
+    """All results are by the pod's uid.
 
-    def __init__(self, cri: CriClient, pod_logs_dir: str, volumes_of: Callable[[Pod], Awaitable[Mapping[str, Usage]]]) -> None:
+    A pod of which the runtime has no statistics is left out. Calls raise CriError.
+    """
+
+    def __init__(
+        self, cri: CriClient, pod_logs_dir: str, volumes_of: Callable[[Pod], Awaitable[Mapping[str, Usage]]]
+    ) -> None:
         self._cri = cri
         self._pod_logs_dir = pod_logs_dir
         self._volumes_of = volumes_of
 
     async def of(self, pods: Sequence[Pod], resource: str) -> dict[str, Use]:
         if resource == "pids":
-            return {one.attributes.metadata.uid: Use(one.linux.process.process_count.value) for one in await self._cri.sandbox_stats()}
+            return {
+                one.attributes.metadata.uid: Use(one.linux.process.process_count.value)
+                for one in await self._cri.sandbox_stats()
+            }
         by_container = await self.of_containers(pods, resource)
         found = {}
         for pod in pods:

@@ -1,1 +1,3 @@
-"""Volumes of a pod: directories under /var/lib/kubelet/pods/<uid>/volumes, made before its containers and kept up to date."""
+"""Volumes of a pod: directories under /var/lib/kubelet/pods/<uid>/volumes, made before its containers and kept up to
+date.
+"""

@@ -1,7 +1,7 @@
 """Writes a volume's files so that a reader sees all old ones or all new ones (volume/util's AtomicWriter).
 
-The files live in a directory named by the time, `..data` is a symbolic link to it, and each visible name is a link through `..data`:
-replacing that one link replaces all files at once.
+The files live in a directory named by the time, `..data` is a symbolic link to it, and each visible name is a link
+through `..data`: replacing that one link replaces all files at once.
 """
 
 import os
@@ -20,7 +20,10 @@ PATH_BYTES_MAX = 4096
 
 
 def write(directory: Path, payload: Mapping[str, File], group: int | None = None) -> bool:
-    """Make the directory show exactly `payload` (relative paths); returns whether anything changed. Raises OSError, ValueError."""
+    """Make the directory show exactly `payload` (relative paths); returns whether anything changed.
+
+    Raises OSError, ValueError.
+    """
     for path in payload:
         if not path or path.startswith(("/", "..")) or ".." in path.split("/") or len(path) > PATH_BYTES_MAX:
             raise ValueError(f"invalid path {path!r}: must not be absolute, contain or begin with '..'")

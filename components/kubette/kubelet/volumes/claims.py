@@ -1,4 +1,6 @@
-"""Asks the API server for the claim of a pod's volume and for what it is bound to (desired_state_of_world_populator's getPVCExtractPV)."""
+"""Asks the API server for the claim of a pod's volume and for what it is bound to (desired_state_of_world_populator's
+getPVCExtractPV).
+"""
 
 from kubette.api.volumes import not_made_for
 from kubette.apimachinery import meta
@@ -34,10 +36,13 @@ class ClaimReader:
             found = await self._client.get(resources.PERSISTENTVOLUMES, "", volume)
         except ApiError as error:
             prefix = f"error processing PVC {key}: failed to fetch PVC from API server"
-            raise UnprocessedError(f"{prefix}: {error}" if not is_not_found(error) else f"{prefix}: {error.message}") from error
+            raise UnprocessedError(
+                f"{prefix}: {error}" if not is_not_found(error) else f"{prefix}: {error.message}"
+            ) from error
         if get_in(found["spec"], "claimRef", "uid") != meta.uid(claim):
             raise UnprocessedError(
-                f"error processing PVC {key}: failed to fetch PV {volume} from API server: pv's claimRef does not point to this claim"
+                f"error processing PVC {key}: failed to fetch PV {volume} from API server: pv's claimRef does not "
+                "point to this claim"
             )
         return Claimed(claim, found)
 
@@ -47,6 +52,8 @@ class ClaimReader:
         patch = {"metadata": {"resourceVersion": meta.resource_version(claim)}, "status": status}
         name = meta.name(claim)
         try:
-            return await self._client.patch(resources.PERSISTENTVOLUMECLAIMS, meta.namespace(claim), name, patch, PatchType.MERGE, "status")
+            return await self._client.patch(
+                resources.PERSISTENTVOLUMECLAIMS, meta.namespace(claim), name, patch, PatchType.MERGE, "status"
+            )
         except FAILURES as error:
             raise VolumeError(f'failed to patch PVC "{name}": {error}') from error

@@ -1,6 +1,7 @@
 """Sets up and tears down the volumes of pods (volumemanager), and answers where each lies.
 
-Setting up is idempotent: it runs at every sync, which is also how a changed ConfigMap or a renewed token reaches the pod.
+Setting up is idempotent: it runs at every sync, which is also how a changed ConfigMap or a renewed token reaches the
+pod.
 """
 
 import asyncio
@@ -22,7 +23,18 @@ from kubette.kubelet.node.node_state import NodeState
 from kubette.kubelet.pods import pod_spec
 from kubette.kubelet.pods.recorder import NORMAL, WARNING, EventRecorder
 from kubette.kubelet.pods.start_error import StartError
-from kubette.kubelet.volumes import atomic_writer, empty_dir, host_path, mounts, nested, ownership, payloads, persistent, stats, usage
+from kubette.kubelet.volumes import (
+    atomic_writer,
+    empty_dir,
+    host_path,
+    mounts,
+    nested,
+    ownership,
+    payloads,
+    persistent,
+    stats,
+    usage,
+)
 from kubette.kubelet.volumes.claims import ClaimReader
 from kubette.kubelet.volumes.expansion import Expander
 from kubette.kubelet.volumes.local import LocalVolumes
@@ -64,7 +76,8 @@ class VolumeManager:
         self._recorder = recorder or EventRecorder(None, "")
         self._local = LocalVolumes(root_dir)
         self._expander = Expander(claims, self._recorder, self._local.grow)
-        # The claims that each pod has begun to use, with the volume's directory: by pod, then by the volume's name in it.
+        # The claims that each pod has begun to use, with the volume's directory: by pod, then by the volume's name in
+        # it.
         self._in_use: dict[str, dict[str, tuple[Claimed, Path]]] = {}
         self._paths: dict[str, dict[str, Path]] = {}  # The volumes that were set up, by pod and then by name.
         self._stats: dict[str, tuple[float, list[Object]]] = {}
@@ -73,7 +86,8 @@ class VolumeManager:
     async def set_up(self, pod: Object) -> tuple[dict[str, Path], list[str]]:
         """Volume name -> path, and what to say of those that failed.
 
-        A volume that was set up before stays usable when refreshing it fails, for example because its ConfigMap was deleted.
+        A volume that was set up before stays usable when refreshing it fails, for example because its ConfigMap was
+        deleted.
         """
         paths = self._paths.setdefault(pod_spec.uid(pod), {})
         failures: list[str] = []
@@ -123,7 +137,9 @@ class VolumeManager:
         is_ephemeral = "ephemeral" in volume
         claim = ephemeral_claim(pod, volume) if is_ephemeral else volume["persistentVolumeClaim"]["claimName"]
         in_use = self._in_use.setdefault(pod_spec.uid(pod), {})
-        held = await self._claims.read(pod, claim, is_ephemeral=is_ephemeral, is_new=name not in in_use and not pod_spec.has_begun(pod))
+        held = await self._claims.read(
+            pod, claim, is_ephemeral=is_ephemeral, is_new=name not in in_use and not pod_spec.has_begun(pod)
+        )
         try:
             path = await self._mount_claimed(pod, volume, held, is_new=name not in in_use)
         except VolumeError as error:
@@ -210,8 +226,9 @@ class VolumeManager:
     # Measuring
 
     async def usage(self, pod: Object) -> dict[str, Usage]:
-        """What the pod's volumes take, by name: those of its own that are there, and of the claimed ones `local` volumes, as upstream does. Costs a walk
-        through every file."""
+        """What the pod's volumes take, by name: those of its own that are there, and of the claimed ones `local`
+        volumes, as upstream does. Costs a walk through every file.
+        """
         return await asyncio.to_thread(self._measure, pod)
 
     def _measure(self, pod: Object) -> dict[str, Usage]:
@@ -233,18 +250,26 @@ class VolumeManager:
         return held[0] if held else None
 
     async def stats(self, pod: Object) -> list[Object]:
-        """The `volume` entries of the pod in /stats/summary, at most a minute old: monitoring asks often, and each answer is a walk."""
+        """The `volume` entries of the pod in /stats/summary, at most a minute old: monitoring asks often, and each
+        answer is a walk.
+        """
         uid = pod_spec.uid(pod)
         now = asyncio.get_running_loop().time()
         at, known = self._stats.get(uid, (0.0, None))
         if known is None or now - at >= STATS_PERIOD_S:
             wall = SYSTEM_CLOCK.wall()
-            known = [stats.entry(name, one, self.claim_in_use(uid, name), wall) for name, one in sorted((await self.usage(pod)).items())]
+            known = [
+                stats.entry(name, one, self.claim_in_use(uid, name), wall)
+                for name, one in sorted((await self.usage(pod)).items())
+            ]
             self._stats[uid] = (now, known)
         return known
 
     def metrics(self) -> str:
-        """Of the claimed volumes that upstream can measure: `local` ones. Each is asked once, however many pods use it."""
+        """Of the claimed volumes that upstream can measure: `local` ones.
+
+        Each is asked once, however many pods use it.
+        """
         found = {}
         for held, path in (one for pod in self._in_use.values() for one in pod.values()):
             if _is_measured(held) and held.name not in found:

@@ -1,4 +1,6 @@
-"""The volume manager's metrics of its own work, under upstream's names (kubelet/volumemanager/metrics, volume/util/metrics.go)."""
+"""The volume manager's metrics of its own work, under upstream's names (kubelet/volumemanager/metrics,
+volume/util/metrics.go).
+"""
 
 import contextlib
 from collections import Counter
@@ -27,9 +29,14 @@ def plugin_of(source: Mapping[str, Any]) -> str | None:
 
 
 class VolumeMeasures:
-    """One for the process. `now` is a monotonic clock; `claimed(uid, name)` answers the claim behind a pod's volume, once it is known."""
+    """One for the process.
 
-    def __init__(self, registry: Registry, now: Callable[[], float], claimed: Callable[[str, str], Claimed | None]) -> None:
+    `now` is a monotonic clock; `claimed(uid, name)` answers the claim behind a pod's volume, once it is known.
+    """
+
+    def __init__(
+        self, registry: Registry, now: Callable[[], float], claimed: Callable[[str, str], Claimed | None]
+    ) -> None:
         self._now = now
         self._claimed = claimed
         # By pod, then by the volume's name in it: its plugin, and whether it is there.
@@ -41,7 +48,13 @@ class VolumeMeasures:
             _MOUNT_BUCKETS,
         )
         registry.add(
-            Table("volume_manager_total_volumes", "[ALPHA] Number of volumes in Volume Manager", ("plugin_name", "state"), "gauge", self._count)
+            Table(
+                "volume_manager_total_volumes",
+                "[ALPHA] Number of volumes in Volume Manager",
+                ("plugin_name", "state"),
+                "gauge",
+                self._count,
+            )
         )
 
     def _count(self) -> Mapping[tuple[str, ...], float]:
@@ -53,7 +66,10 @@ class VolumeMeasures:
 
     @contextlib.contextmanager
     def mounting(self, uid: str, volume: Object) -> Iterator[None]:
-        """Around setting up one volume of a pod. What is there already counts again only where the step renews it: files of API objects."""
+        """Around setting up one volume of a pod.
+
+        What is there already counts again only where the step renews it: files of API objects.
+        """
         began = self._now()
         name = str(volume["name"])
         was_there = self._volumes.get(uid, {}).get(name, ("", False))[1]

@@ -1,4 +1,6 @@
-"""mount(2) and umount(2) for memory-backed volumes, and whether a path is a mount point; nothing else of the kernel's mount world."""
+"""mount(2) and umount(2) for memory-backed volumes, and whether a path is a mount point; nothing else of the kernel's
+mount world.
+"""
 
 import ctypes
 import errno

@@ -11,13 +11,19 @@ _EXECUTE = 0o110
 
 
 def give_to_group(path: Path, group: int | None) -> None:
-    """Change the group; `None` leaves it. Where the machine has no such group it is the one that the runtime gives the pod's processes instead."""
+    """Change the group; `None` leaves it.
+
+    Where the machine has no such group it is the one that the runtime gives the pod's processes instead.
+    """
     if group is not None:
         os.lchown(path, -1, id_maps.nearest(group, "gid_map"))
 
 
 def give_tree(root: Path, group: int, policy: str) -> None:
-    """The whole volume: the group may read and write it, and new files are the group's. `OnRootMismatch` leaves a tree whose root is right already."""
+    """The whole volume: the group may read and write it, and new files are the group's.
+
+    `OnRootMismatch` leaves a tree whose root is right already.
+    """
     if policy == "OnRootMismatch" and is_right(root.stat(), group):
         return
     # The root last: one that was interrupted is not taken for done.

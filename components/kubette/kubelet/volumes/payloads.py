@@ -31,7 +31,10 @@ class UnprocessedError(VolumeError):
     """What the volume is cannot be told yet."""
 
     def described(self, name: str) -> str:
-        return f"Unable to attach or mount volumes: unmounted volumes=[{name}], unattached volumes=[], failed to process volumes=[{name}]: {self}"
+        return (
+            f"Unable to attach or mount volumes: unmounted volumes=[{name}], unattached volumes=[], failed to process "
+            f"volumes=[{name}]: {self}"
+        )
 
 
 def references(volume: Object) -> set[tuple[str, str]]:
@@ -48,10 +51,14 @@ def references(volume: Object) -> set[tuple[str, str]]:
 
 def tokens(volume: Object) -> list[Object]:
     """The service account token sources of a projected volume."""
-    return [s["serviceAccountToken"] for s in get_in(volume, "projected", "sources") or [] if "serviceAccountToken" in s]
+    return [
+        s["serviceAccountToken"] for s in get_in(volume, "projected", "sources") or [] if "serviceAccountToken" in s
+    ]
 
 
-def files(pod: Object, volume: Object, objects: Objects, token_of: Mapping[str, str], allocatable: Mapping[str, str]) -> dict[str, File]:
+def files(
+    pod: Object, volume: Object, objects: Objects, token_of: Mapping[str, str], allocatable: Mapping[str, str]
+) -> dict[str, File]:
     """All files of the volume. `token_of` maps a token source's path to the token. Raises VolumeError."""
     payload: dict[str, File] = {}
     for kind in ("configMap", "secret", "downwardAPI", "projected"):
@@ -67,7 +74,9 @@ def files(pod: Object, volume: Object, objects: Objects, token_of: Mapping[str, 
     return payload
 
 
-def _part(pod: Object, part: Object, mode: int, objects: Objects, token_of: Mapping[str, str], allocatable: Mapping[str, str]) -> dict[str, File]:
+def _part(
+    pod: Object, part: Object, mode: int, objects: Objects, token_of: Mapping[str, str], allocatable: Mapping[str, str]
+) -> dict[str, File]:
     if "configMap" in part:
         source = part["configMap"]
         name = source.get("name", "")

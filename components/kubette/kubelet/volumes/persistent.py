@@ -41,16 +41,23 @@ def is_read_only(volume: Object) -> bool:
 
 
 def check(pod: Object, name: str, held: Claimed, labels: Mapping[str, str], node: str) -> None:
-    """`name` is the volume's in the pod. Raises VolumeError, in upstream's words: nothing else keeps a pod that was not scheduled off a foreign volume."""
+    """`name` is the volume's in the pod.
+
+    Raises VolumeError, in upstream's words: nothing else keeps a pod that was not scheduled off a foreign volume.
+    """
     mode = held.volume["spec"].get("volumeMode") or "Filesystem"
     for container in pod_spec.all_containers(pod):
         for field, wanted in (("volumeMounts", "Filesystem"), ("volumeDevices", "Block")):
             if mode != wanted and any(one["name"] == name for one in container.get(field) or ()):
                 raise VolumeError(f"volume {name} has volumeMode {mode}, but is specified in {field}")
     if held.is_block and not held.is_local:
-        raise VolumeError("only local volumes can be mapped as block devices", "MapVolume.FindMapperPluginBySpec failed")
+        raise VolumeError(
+            "only local volumes can be mapped as block devices", "MapVolume.FindMapperPluginBySpec failed"
+        )
     required = get_in(held.volume["spec"], "nodeAffinity", "required")
-    if required and not any(node_selectors.term_matches(term, labels, node) for term in required.get("nodeSelectorTerms") or ()):
+    if required and not any(
+        node_selectors.term_matches(term, labels, node) for term in required.get("nodeSelectorTerms") or ()
+    ):
         operation = "MapVolume" if held.is_block else "MountVolume"
         raise VolumeError("no matching NodeSelectorTerms", f"{operation}.NodeAffinity check failed")
 

@@ -1,4 +1,6 @@
-"""Pure: what volumes take, as `/stats/summary` and `/metrics` show it (server/stats/volume_stat_calculator.go, metrics/collectors/volume_stats.go)."""
+"""Pure: what volumes take, as `/stats/summary` and `/metrics` show it (server/stats/volume_stat_calculator.go,
+metrics/collectors/volume_stats.go).
+"""
 
 from collections.abc import Iterable
 from dataclasses import dataclass
@@ -48,9 +50,15 @@ def entry(name: str, usage: Usage, held: Claimed | None, now: float) -> Object:
 
 def metrics(claims: Iterable[tuple[Claimed, Usage]]) -> str:
     """`kubelet_volume_stats_*` of the claims that pods here use; nothing without one."""
-    shown = {f'namespace="{meta.namespace(held.claim)}",persistentvolumeclaim="{meta.name(held.claim)}"': usage for held, usage in claims}
+    shown = {
+        f'namespace="{meta.namespace(held.claim)}",persistentvolumeclaim="{meta.name(held.claim)}"': usage
+        for held, usage in claims
+    }
     lines = []
     for name, (text, field) in _METRICS.items() if shown else ():
         lines += [f"# HELP kubelet_volume_stats_{name} [ALPHA] {text}", f"# TYPE kubelet_volume_stats_{name} gauge"]
-        lines += [f"kubelet_volume_stats_{name}{{{labels}}} {getattr(usage, field)}" for labels, usage in sorted(shown.items())]
+        lines += [
+            f"kubelet_volume_stats_{name}{{{labels}}} {getattr(usage, field)}"
+            for labels, usage in sorted(shown.items())
+        ]
     return "".join(f"{line}\n" for line in lines)

@@ -50,12 +50,20 @@ class TokenManager:
             return known.text
         account = pod["spec"].get("serviceAccountName") or "default"
         if self._client is None:
-            raise VolumeError(f'failed to fetch token for service account "{account}": the kubelet runs without an API server')
+            raise VolumeError(
+                f'failed to fetch token for service account "{account}": the kubelet runs without an API server'
+            )
         reference = {"kind": "Pod", "apiVersion": "v1", "name": pod_spec.name(pod), "uid": pod_spec.uid(pod)}
-        spec: dict[str, Any] = {"expirationSeconds": seconds, "boundObjectRef": reference, "audiences": [audience] if audience else []}
+        spec: dict[str, Any] = {
+            "expirationSeconds": seconds,
+            "boundObjectRef": reference,
+            "audiences": [audience] if audience else [],
+        }
         body = {"apiVersion": "authentication.k8s.io/v1", "kind": "TokenRequest", "metadata": {}, "spec": spec}
         try:
-            answer = await self._client.create(resources.SERVICEACCOUNTS, pod_spec.namespace(pod), body, name=account, subresource="token")
+            answer = await self._client.create(
+                resources.SERVICEACCOUNTS, pod_spec.namespace(pod), body, name=account, subresource="token"
+            )
         except (ApiError, TransportError) as error:
             if known is not None and now < known.expires_at:
                 return known.text

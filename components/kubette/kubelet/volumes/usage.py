@@ -8,7 +8,10 @@ from kubette.kubelet.volumes.stats import Usage
 
 
 def of_folder(path: Path) -> Usage:
-    """Counted file by file, links to one file once; the directory itself counts. Raises OSError when it is not there."""
+    """Counted file by file, links to one file once; the directory itself counts.
+
+    Raises OSError when it is not there.
+    """
     root = path.lstat()
     used = root.st_blocks * 512
     inodes = {(root.st_dev, root.st_ino)}

@@ -1,11 +1,12 @@
 """The gateway of a cluster: what stands around the machines of a real one (`ps` shows `kubette: gateway NAME`).
 
-A load balancer for the API (on the switch, and on the host's loopback), the cloud's route controller (Nodes to routes on the switch), the host's node ports
-(Services to listeners on 127.0.0.1), egress (`egress/`), the cluster's storage (`local_path/`) and its `resource_metrics/`.
-All of it follows watches and the supervisor's word on who has power; nothing is polled but the health of
-several control planes and the age of the administrator's kubeconfig.
+A load balancer for the API (on the switch, and on the host's loopback), the cloud's route controller (Nodes to routes
+on the switch), the host's node ports (Services to listeners on 127.0.0.1), egress (`egress/`), the cluster's storage
+(`local_path/`) and its `resource_metrics/`. All of it follows watches and the supervisor's word on who has power;
+nothing is polled but the health of several control planes and the age of the administrator's kubeconfig.
 
-One process in two networks: its threads are in the switch's network namespace, all but one that stayed in the host's and opens sockets there.
+One process in two networks: its threads are in the switch's network namespace, all but one that stayed in the host's
+and opens sockets there.
 """
 
 import asyncio
@@ -40,7 +41,13 @@ LISTEN_BACKLOG = 1024
 CONTROL_BYTES_MAX = 1 << 20
 
 
-def main(cluster_dir: layout.Layout, cluster: spec.Cluster, switch_fd: int, api_socket: socket.socket | None, channel: socket.socket) -> int:
+def main(
+    cluster_dir: layout.Layout,
+    cluster: spec.Cluster,
+    switch_fd: int,
+    api_socket: socket.socket | None,
+    channel: socket.socket,
+) -> int:
     """Run in a fork of the supervisor until SIGTERM, or until the supervisor is gone."""
     run.set_title(f"kubette: gateway {cluster.name}", [])
     _, most = resource.getrlimit(resource.RLIMIT_NOFILE)
@@ -121,12 +128,14 @@ class Gateway:
         self._loop = asyncio.get_running_loop()
         self._wake, self._reload, stop = asyncio.Event(), asyncio.Event(), asyncio.Event()
         self._loop.add_signal_handler(signal.SIGTERM, stop.set)
-        # A thread made now starts in the switch's network, where routes are set (netlink's synchronous calls have no place in a loop).
+        # A thread made now starts in the switch's network, where routes are set (netlink's synchronous calls have no
+        # place in a loop).
         self._switch_side = concurrent.futures.ThreadPoolExecutor(1, thread_name_prefix="switch")
         async with tasks.Scope() as scope:
             self._scope = scope
             await self._open_api()
-            # The machines have the same kernel, and rights as this network's owner: what cannot be enforced here cannot be there.
+            # The machines have the same kernel, and rights as this network's owner: what cannot be enforced here cannot
+            # be there.
             self._policy_refusal = await self._loop.run_in_executor(self._switch_side, nftables.refusal)
             reader, self._writer = await asyncio.open_connection(sock=self._channel, limit=CONTROL_BYTES_MAX)
             scope.start(self._listen_to_supervisor(reader, stop), "supervisor")
@@ -149,7 +158,9 @@ class Gateway:
         for port in self._cluster.host_ports:
             self._scope.start(host_ports.serve(port, host), f"host port {port}")
         if not self._cluster.offline:
-            self._scope.start(backends.keep_open(self._cluster.egress, self._cluster.pod_network, host, changed), "egress")
+            self._scope.start(
+                backends.keep_open(self._cluster.egress, self._cluster.pod_network, host, changed), "egress"
+            )
 
     # The API
 
@@ -180,7 +191,9 @@ class Gateway:
     # Objects
 
     async def _follow_api(self) -> None:
-        """Watch Nodes and Services with the admin's certificate, as soon as it is there; again when told to reload, and when it is another."""
+        """Watch Nodes and Services with the admin's certificate, as soon as it is there; again when told to reload, and
+        when it is another.
+        """
         from kubette.client import reflector, resources, rest
         from kubette.client.kubeconfig import KubeconfigError, from_file
         from kubette.machines.gateway.local_path.provisioner import Provisioner
@@ -196,11 +209,19 @@ class Gateway:
                 await self._reload.wait()
                 continue
             async with rest.Client(config, user_agent="kubette-gateway") as client, tasks.Scope() as watches:
-                for watched, sink, selector in ((resources.NODES, self._nodes, f"!{hollow_nodes.LABEL}"), (resources.SERVICES, self._services, "")):
-                    watches.start(reflector.Reflector(client, watched, sink, label_selector=selector).run(), watched.resource)
+                for watched, sink, selector in (
+                    (resources.NODES, self._nodes, f"!{hollow_nodes.LABEL}"),
+                    (resources.SERVICES, self._services, ""),
+                ):
+                    watches.start(
+                        reflector.Reflector(client, watched, sink, label_selector=selector).run(), watched.resource
+                    )
                 watches.start(Provisioner(client, self._layout, self._cluster).run(), "storage")
                 metrics = MetricsServer(client, spec.LOAD_BALANCER_ADDRESS, spec.METRICS_PORT)
-                watches.start(tasks.guard(metrics.run, lambda error: log.error("Failed to serve resource metrics", err=error)), "metrics")
+                watches.start(
+                    tasks.guard(metrics.run, lambda error: log.error("Failed to serve resource metrics", err=error)),
+                    "metrics",
+                )
                 await self._reload.wait()
 
     async def _watch_admin_file(self) -> None:
@@ -221,7 +242,9 @@ class Gateway:
                 async with asyncio.timeout(retry):
                     await self._wake.wait()
             self._wake.clear()
-            await self._loop.run_in_executor(self._switch_side, self._set_routes, node_ports.wanted_routes(self._nodes.values()))
+            await self._loop.run_in_executor(
+                self._switch_side, self._set_routes, node_ports.wanted_routes(self._nodes.values())
+            )
             await self._set_ports(node_ports.wanted_ports(self._services.values()))
             self._report()
 
@@ -255,7 +278,9 @@ class Gateway:
             except OSError as error:
                 reason = (error.strerror or str(error)).lower()
                 if error.errno == errno.EADDRINUSE:
-                    holder = await self._loop.run_in_executor(self._host_side, port_holder.holder, port.port, port.protocol)
+                    holder = await self._loop.run_in_executor(
+                        self._host_side, port_holder.holder, port.port, port.protocol
+                    )
                     reason = f"it is in use by {holder}"
                 if self._failed_ports.get(port) != reason:
                     log.error(
@@ -292,7 +317,10 @@ class Gateway:
             "nodePorts": [{"port": p.port, "protocol": p.protocol} for p in sorted(self._ports)],
             "wayOut": self._egress,
             "policyRefusal": self._policy_refusal,
-            "failedNodePorts": [{"port": p.port, "protocol": p.protocol, "error": text} for p, text in sorted(self._failed_ports.items())],
+            "failedNodePorts": [
+                {"port": p.port, "protocol": p.protocol, "error": text}
+                for p, text in sorted(self._failed_ports.items())
+            ],
         }
         self._writer.write(json.dumps(status).encode() + b"\n")
 

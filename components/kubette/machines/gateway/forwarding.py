@@ -1,7 +1,7 @@
 """Forwarding of TCP connections and UDP datagrams to machines: one forwarder a listening socket.
 
-Fail-over is at the connection: the candidates are tried in order until one accepts. A connection belongs to the machine it was forwarded to and is cut when that
-machine loses power, as no packet from it would say so.
+Fail-over is at the connection: the candidates are tried in order until one accepts. A connection belongs to the machine
+it was forwarded to and is cut when that machine loses power, as no packet from it would say so.
 """
 
 import asyncio
@@ -23,8 +23,9 @@ Candidates = Callable[[], Sequence[Candidate]]
 class _End(asyncio.Protocol):
     """One end of a forwarded connection; what it receives, its peer sends.
 
-    With `half_close` an end of input is passed on and the other direction stays open until it ends too. TLS has no use for that, and a TLS client
-    would wait long for the farewell of a server that was killed: there the end of one direction ends both.
+    With `half_close` an end of input is passed on and the other direction stays open until it ends too. TLS has no use
+    for that, and a TLS client would wait long for the farewell of a server that was killed: there the end of one
+    direction ends both.
     """
 
     def __init__(self, half_close: bool) -> None:

@@ -1,7 +1,9 @@
-"""Which control-plane machines may get API connections: the health checks of a load balancer, as kubeadm's HA guide sets one up.
+"""Which control-plane machines may get API connections: the health checks of a load balancer, as kubeadm's HA guide
+sets one up.
 
-With one control plane there is nothing to choose and nothing is checked. With several, `/readyz` of each is asked every two seconds: a machine
-that is paused or cut off still accepts TCP connections in its kernel, so that only an answer counts.
+With one control plane there is nothing to choose and nothing is checked. With several, `/readyz` of each is asked every
+two seconds: a machine that is paused or cut off still accepts TCP connections in its kernel, so that only an answer
+counts.
 """
 
 import asyncio
@@ -75,7 +77,10 @@ class LoadBalancer:
         self.note(backend, await _answers(backend, context))
 
     def note(self, backend: Backend, is_well: bool) -> None:
-        """One more health check. Connections leave a server that does not answer once there is one that does: a slow server is better than none."""
+        """One more health check.
+
+        Connections leave a server that does not answer once there is one that does: a slow server is better than none.
+        """
         was_up = backend.is_up
         backend.failures = 0 if is_well else min(backend.failures + 1, FALL)
         if backend.is_up == was_up:

@@ -39,7 +39,14 @@ def wanted_routes(nodes: Iterable[Object]) -> dict[str, str]:
     for node in nodes:
         spec = node.get("spec") or {}
         status = node.get("status") or {}
-        address = next((a["address"] for a in status.get("addresses") or [] if a.get("type") == "InternalIP" and _is_ipv4(a["address"])), "")
+        address = next(
+            (
+                a["address"]
+                for a in status.get("addresses") or []
+                if a.get("type") == "InternalIP" and _is_ipv4(a["address"])
+            ),
+            "",
+        )
         networks = spec.get("podCIDRs") or ([spec["podCIDR"]] if spec.get("podCIDR") else [])
         for network in networks:
             if address and _is_ipv4_network(network):

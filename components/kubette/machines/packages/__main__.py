@@ -1,4 +1,6 @@
-"""`python -m kubette.machines.packages apt-get …`: what the machines' scripts of these names call (see `machines.programs`)."""
+"""`python -m kubette.machines.packages apt-get …`: what the machines' scripts of these names call (see
+`machines.programs`).
+"""
 
 import sys
 

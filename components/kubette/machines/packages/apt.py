@@ -75,11 +75,17 @@ def main(program: str, argv: Sequence[str], root: Path = Path("/")) -> int:
             return 0 if call.has("help") else 1
         operation = OPERATIONS[program].get(call.operation)
         if operation is None:
-            raise AptError(f"E: Invalid operation {call.operation}", f"N: Here {program} knows: {', '.join(OPERATIONS[program])}.")
+            raise AptError(
+                f"E: Invalid operation {call.operation}", f"N: Here {program} knows: {', '.join(OPERATIONS[program])}."
+            )
         if not call.database.exists():
             raise AptError("E: This is not a machine of a cluster: use the system's own apt.")
         if program == "apt" and not sys.stdout.isatty():
-            print("\nWARNING: apt does not have a stable CLI interface. Use with caution in scripts.\n", file=sys.stderr, flush=True)
+            print(
+                "\nWARNING: apt does not have a stable CLI interface. Use with caution in scripts.\n",
+                file=sys.stderr,
+                flush=True,
+            )
         operation(call)
     except AptError as error:
         return _fail(error.lines, error.status)
@@ -209,7 +215,10 @@ def _host_notes(call: Invocation, known: Sequence[str]) -> list[str]:
     strange = [name for word in call.names if (name := word.partition("=")[0]) not in known]
     notes = [f"N: {name} is here already: {path}, the host's." for name in strange if (path := shutil.which(name))]
     if strange:
-        notes.append(f"N: This machine's /usr is the host's, read-only. Its packages are {', '.join(repository.NAMES)}; install others on the host.")
+        notes.append(
+            f"N: This machine's /usr is the host's, read-only. Its packages are {', '.join(repository.NAMES)}; install "
+            "others on the host."
+        )
     return notes
 
 
@@ -272,7 +281,12 @@ def _unpack(database: Database, planned: plan.Plan) -> None:
         if index == 0:
             print(f"(Reading database ... {number} files and directories currently installed.)")
         print(f"Preparing to unpack .../{name}_{version}_{package['Architecture']}.deb ...")
-        print(f"Unpacking {name} ({version}) over ({before[name]}) ..." if name in before else f"Unpacking {name} ({version}) ...", flush=True)
+        print(
+            f"Unpacking {name} ({version}) over ({before[name]}) ..."
+            if name in before
+            else f"Unpacking {name} ({version}) ...",
+            flush=True,
+        )
         database.install(package)
     for offer in planned.changes:
         print(f"Setting up {offer.stanza['Package']} ({offer.version}) ...")
@@ -281,7 +295,9 @@ def _unpack(database: Database, planned: plan.Plan) -> None:
 def _list(call: Invocation) -> None:
     catalog = call.database.catalog()
     print("Listing..." + (" Done" if sys.stdout.isatty() else ""))
-    for line in listing.packages(catalog, call.names, call.has("installed"), call.has("upgradable"), call.has("all-versions")):
+    for line in listing.packages(
+        catalog, call.names, call.has("installed"), call.has("upgradable"), call.has("all-versions")
+    ):
         print(line)
 
 

@@ -1,4 +1,6 @@
-"""Pure: all versions of all packages that a machine knows of: what its lists offer, and what is installed (apt's package cache)."""
+"""Pure: all versions of all packages that a machine knows of: what its lists offer, and what is installed (apt's
+package cache).
+"""
 
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
@@ -42,7 +44,8 @@ class Catalog:
         for name, stanza in self.installed.items():
             found.setdefault(name, {}).setdefault(stanza["Version"], Offer(stanza, ()))
         self._offers = {
-            name: sorted(versions.values(), key=lambda offer: debian_version.key(offer.version), reverse=True) for name, versions in found.items()
+            name: sorted(versions.values(), key=lambda offer: debian_version.key(offer.version), reverse=True)
+            for name, versions in found.items()
         }
 
     @property

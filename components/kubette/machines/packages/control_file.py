@@ -1,4 +1,6 @@
-"""Pure: Debian control data (deb822): stanzas of `Field: value` lines; Packages indexes and dpkg's status file are made of them."""
+"""Pure: Debian control data (deb822): stanzas of `Field: value` lines; Packages indexes and dpkg's status file are made
+of them.
+"""
 
 from collections.abc import Iterable
 
@@ -6,7 +8,10 @@ Stanza = dict[str, str]
 
 
 def parse(text: str) -> list[Stanza]:
-    """The stanzas of a file. Continuation lines keep their leading space; lines that are no field are left out, as apt does."""
+    """The stanzas of a file.
+
+    Continuation lines keep their leading space; lines that are no field are left out, as apt does.
+    """
     stanzas: list[Stanza] = []
     current: Stanza = {}
     field = ""

@@ -63,14 +63,22 @@ class Database:
     def _parts(self) -> list[Path]:
         """The files of sources.list.d whose names apt accepts, in the order in which they count."""
         folder = self._root / "etc/apt/sources.list.d"
-        return sorted(path for path in folder.glob("*") if re.fullmatch(r"[A-Za-z0-9_-][A-Za-z0-9_.-]*", path.name) and path.is_file())
+        return sorted(
+            path
+            for path in folder.glob("*")
+            if re.fullmatch(r"[A-Za-z0-9_-][A-Za-z0-9_.-]*", path.name) and path.is_file()
+        )
 
     def notices(self) -> list[str]:
         """Files beside the sources that are none by their names. Apt is silent about backups."""
         folder = "/etc/apt/sources.list.d/"
-        strange = [path for path in self._parts() if path.suffix not in (".list", ".sources") and not _BACKUP.search(path.name)]
+        strange = [
+            path for path in self._parts() if path.suffix not in (".list", ".sources") and not _BACKUP.search(path.name)
+        ]
         why = {path: "an invalid filename extension" if path.suffix else "no filename extension" for path in strange}
-        return [f"N: Ignoring file '{path.name}' in directory '{folder}' as it has {reason}" for path, reason in why.items()]
+        return [
+            f"N: Ignoring file '{path.name}' in directory '{folder}' as it has {reason}" for path, reason in why.items()
+        ]
 
     def has_keyring(self, source: Source) -> bool:
         """Whether a keyring that a source is to be signed by is there, with something in it, or the key itself."""
@@ -99,13 +107,19 @@ class Database:
 
     def status(self) -> dict[str, Stanza]:
         try:
-            return {stanza["Package"]: stanza for stanza in control_file.parse(self._status.read_text()) if "Package" in stanza}
+            return {
+                stanza["Package"]: stanza
+                for stanza in control_file.parse(self._status.read_text())
+                if "Package" in stanza
+            }
         except FileNotFoundError:
             return {}
 
     def catalog(self) -> Catalog:
         """Raises SourcesError."""
-        indexes = [(source, control_file.parse(text)) for source in self.sources() if (text := self.index(source)) is not None]
+        indexes = [
+            (source, control_file.parse(text)) for source in self.sources() if (text := self.index(source)) is not None
+        ]
         return Catalog(indexes, self.status())
 
     def number_of_files(self) -> int:

@@ -22,7 +22,10 @@ def _number(digits: str) -> tuple[int, str]:
 def _part(text: str) -> tuple[Any, ...]:
     """Alternating runs of other characters and digits, with an end that sorts after `~` and before all else."""
     runs = re.findall(r"(\D*)(\d*)", text)
-    return (*(((*(_order(c) for c in other), 0), _number(digits)) for other, digits in runs if other or digits), ((0,), _number("")))
+    return (
+        *(((*(_order(c) for c in other), 0), _number(digits)) for other, digits in runs if other or digits),
+        ((0,), _number("")),
+    )
 
 
 def _order(character: str) -> int:

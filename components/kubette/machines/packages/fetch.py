@@ -1,6 +1,7 @@
 """`apt update`: the lists of a machine's sources are made anew, or apt says why a source has none.
 
-The repositories of pkgs.k8s.io are the list of releases. A machine has no network beyond its cluster, so that any other host's name does not resolve.
+The repositories of pkgs.k8s.io are the list of releases. A machine has no network beyond its cluster, so that any other
+host's name does not resolve.
 """
 
 from collections.abc import Callable
@@ -16,7 +17,10 @@ _NOT_SECURE = (
     "N: Updating from such a repository can't be done securely, and is therefore disabled by default.",
     "N: See apt-secure(8) manpage for repository creation and user configuration details.",
 )
-_NO_KEY = f"The following signatures couldn't be verified because the public key is not available: NO_PUBKEY {repository.KEY_ID}"
+_NO_KEY = (
+    "The following signatures couldn't be verified because the public key is not available: NO_PUBKEY "
+    f"{repository.KEY_ID}"
+)
 
 
 @dataclass(slots=True)
@@ -40,7 +44,9 @@ class Update:
         self.database.forget_indexes_but(sources)
         if self._bytes:
             seconds = SYSTEM_CLOCK.monotonic() - started
-            self.say(f"Fetched {size(self._bytes)} in {seconds:.0f}s ({size(round(self._bytes / max(seconds, 0.001)))}/s)")
+            self.say(
+                f"Fetched {size(self._bytes)} in {seconds:.0f}s ({size(round(self._bytes / max(seconds, 0.001)))}/s)"
+            )
 
     def _update(self, source: Source) -> None:
         self._number += 1
@@ -58,13 +64,18 @@ class Update:
                 f"E: Failed to fetch {source.release_uri}  403  Forbidden",
                 f"E: The repository '{source.name} InRelease' is not signed.",
                 *_NOT_SECURE,
-                f"N: The lines there are: v1.{releases.OLDEST_MINOR} to v1.{releases.NEWEST_MINOR} of core:/stable: and of core:/prerelease:.",
+                (
+                    f"N: The lines there are: v1.{releases.OLDEST_MINOR} to v1.{releases.NEWEST_MINOR} of "
+                    "core:/stable: and of core:/prerelease:."
+                ),
             )
             return
         if not source.trusted and not self.database.has_keyring(source):
             self.say(f"Err:{item}\n  {_NO_KEY}")
             self._fail(
-                f"W: GPG error: {source.name} InRelease: {_NO_KEY}", f"E: The repository '{source.name} InRelease' is not signed.", *_NOT_SECURE
+                f"W: GPG error: {source.name} InRelease: {_NO_KEY}",
+                f"E: The repository '{source.name} InRelease' is not signed.",
+                *_NOT_SECURE,
             )
             return
         text = control_file.render(served)

@@ -36,7 +36,12 @@ def policy(catalog: Catalog, names: Sequence[str]) -> list[str]:
         if not catalog.offers(name):
             continue
         installed = catalog.installed_version(name)
-        lines += [f"{name}:", f"  Installed: {installed or '(none)'}", f"  Candidate: {catalog.candidate(name).version}", "  Version table:"]
+        lines += [
+            f"{name}:",
+            f"  Installed: {installed or '(none)'}",
+            f"  Candidate: {catalog.candidate(name).version}",
+            "  Version table:",
+        ]
         for offer in catalog.offers(name):
             mark = "***" if offer.version == installed else "   "
             lines.append(f" {mark} {offer.version} {_PRIORITY if offer.sources else _STATUS_PRIORITY}")
@@ -46,7 +51,9 @@ def policy(catalog: Catalog, names: Sequence[str]) -> list[str]:
     return lines
 
 
-def packages(catalog: Catalog, patterns: Sequence[str], installed: bool, upgradable: bool, all_versions: bool) -> list[str]:
+def packages(
+    catalog: Catalog, patterns: Sequence[str], installed: bool, upgradable: bool, all_versions: bool
+) -> list[str]:
     """`apt list`."""
     lines = []
     for name in catalog.names:
@@ -59,7 +66,9 @@ def packages(catalog: Catalog, patterns: Sequence[str], installed: bool, upgrada
         else:
             shown = catalog.candidate(name)
             if installed:
-                shown = next(offer for offer in catalog.offers(name) if offer.version == catalog.installed_version(name))
+                shown = next(
+                    offer for offer in catalog.offers(name) if offer.version == catalog.installed_version(name)
+                )
             lines.append(_row(catalog, name, shown))
     return lines
 
@@ -70,7 +79,13 @@ def _row(catalog: Catalog, name: str, offer: Offer) -> str:
     where = [*(["unknown"] if offer.sources else []), *(["now"] if offer.version == installed else [])]
     state = ""
     if offer.version == installed:
-        state = f" [installed,upgradable to: {candidate}]" if candidate != installed else " [installed]" if offer.sources else " [installed,local]"
+        state = (
+            f" [installed,upgradable to: {candidate}]"
+            if candidate != installed
+            else " [installed]"
+            if offer.sources
+            else " [installed,local]"
+        )
     elif installed and offer.version == candidate:
         state = f" [upgradable from: {installed}]"
     return f"{name}/{','.join(where)} {offer.version} {offer.stanza['Architecture']}{state}"
@@ -79,7 +94,9 @@ def _row(catalog: Catalog, name: str, offer: Offer) -> str:
 def records(catalog: Catalog, names: Sequence[str]) -> str:
     """`apt-cache show`: the stanzas of all versions as the index has them."""
     offers = [offer for name in names for offer in catalog.offers(name)]
-    return control_file.render({field: value for field, value in offer.stanza.items() if field != "Status"} for offer in offers)
+    return control_file.render(
+        {field: value for field, value in offer.stanza.items() if field != "Status"} for offer in offers
+    )
 
 
 def show(catalog: Catalog, names: Sequence[str]) -> str:

@@ -40,8 +40,13 @@ class Plan:
 
     def summary(self) -> list[str]:
         """The lists, and the line that counts."""
-        lines = [f"Selected version '{offer.version}' ({offer.origin}) for '{offer.stanza['Package']}'" for offer in self.selected]
-        lines += [f"{offer.stanza['Package']} is already the newest version ({offer.version})." for offer in self.unchanged]
+        lines = [
+            f"Selected version '{offer.version}' ({offer.origin}) for '{offer.stanza['Package']}'"
+            for offer in self.selected
+        ]
+        lines += [
+            f"{offer.stanza['Package']} is already the newest version ({offer.version})." for offer in self.unchanged
+        ]
         lists = (
             ("The following packages have been kept back:", self.kept_back),
             ("The following NEW packages will be installed:", _names(self.new)),
@@ -54,17 +59,24 @@ class Plan:
                 text = textwrap.wrap(" ".join(sorted(names)), SCREEN_WIDTH - 2, break_on_hyphens=False)
                 lines += [title, *(f"  {line}" for line in text)]
         downgraded = f"{len(self.downgraded)} downgraded, " if self.downgraded else ""
-        lines.append(f"{len(self.upgraded)} upgraded, {len(self.new)} newly installed, {downgraded}0 to remove and {self.not_upgraded} not upgraded.")
+        lines.append(
+            f"{len(self.upgraded)} upgraded, {len(self.new)} newly installed, {downgraded}0 to remove and "
+            f"{self.not_upgraded} not upgraded."
+        )
         return lines
 
     def simulation(self, catalog: Catalog) -> list[str]:
-        """What `--simulate` prints instead of doing it: `Inst NAME [BEFORE] (VERSION ORIGIN [ARCHITECTURE])`, then `Conf …`."""
+        """What `--simulate` prints instead of doing it: `Inst NAME [BEFORE] (VERSION ORIGIN [ARCHITECTURE])`, then
+        `Conf …`.
+        """
         steps = []
         for offer in self.changes:
             name = offer.stanza["Package"]
             before = catalog.installed_version(name)
             steps.append((name, f" [{before}]" if before else "", f"({offer.version} {offer.origin})"))
-        return [f"Inst {name}{before} {what}" for name, before, what in steps] + [f"Conf {name} {what}" for name, _, what in steps]
+        return [f"Inst {name}{before} {what}" for name, before, what in steps] + [
+            f"Conf {name} {what}" for name, _, what in steps
+        ]
 
 
 def _names(offers: list[Offer]) -> list[str]:
@@ -80,7 +92,10 @@ def install(catalog: Catalog, words: Sequence[str]) -> Plan:
 
 
 def _named(catalog: Catalog, words: Sequence[str]) -> tuple[dict[str, Offer], list[Offer]]:
-    """What is meant by `NAME`, or `NAME=VERSION` with shell wildcards; and which of them a wildcard has selected. Raises PlanError."""
+    """What is meant by `NAME`, or `NAME=VERSION` with shell wildcards; and which of them a wildcard has selected.
+
+    Raises PlanError.
+    """
     chosen: dict[str, Offer] = {}
     unavailable: set[str] = set()
     errors: list[str] = []
@@ -116,7 +131,10 @@ def _not_available(name: str) -> str:
 
 
 def upgrade(catalog: Catalog, words: Sequence[str] = ()) -> Plan:
-    """`apt-get upgrade`: the newest of everything that is not on hold, but of what is named the version that is. Raises PlanError."""
+    """`apt-get upgrade`: the newest of everything that is not on hold, but of what is named the version that is.
+
+    Raises PlanError.
+    """
     named, selected = _named(catalog, words)
     others = [name for name in catalog.upgradable() if name not in named]
     plan = _plan(catalog, {name: catalog.candidate(name) for name in others if not catalog.is_held(name)} | named)

@@ -1,7 +1,8 @@
 """Pure: what pkgs.k8s.io serves, line by line: the packages of every release in the list of releases.
 
-`/core:/stable:/v1.31/deb/` holds the releases v1.31.0 and later of that line, `/core:/prerelease:/v1.31/deb/` its alpha, beta and rc releases. The packages
-of a line are the programs that carry the release's version, and the cri-tools and kubernetes-cni that came out with it.
+`/core:/stable:/v1.31/deb/` holds the releases v1.31.0 and later of that line, `/core:/prerelease:/v1.31/deb/` its
+alpha, beta and rc releases. The packages of a line are the programs that carry the release's version, and the cri-tools
+and kubernetes-cni that came out with it.
 """
 
 import re
@@ -48,7 +49,11 @@ def serve(source: Source, architecture: str) -> list[Stanza] | None:
     of_line = [release for release in listed if release.minor == minor]
     if not of_line:
         return None
-    stanzas = [package(name, package_version(r), minor, architecture) for r in of_line for name in ("kubeadm", "kubectl", "kubelet")]
+    stanzas = [
+        package(name, package_version(r), minor, architecture)
+        for r in of_line
+        for name in ("kubeadm", "kubectl", "kubelet")
+    ]
     return [*companion_packages(minor, architecture), *stanzas]
 
 
@@ -61,7 +66,9 @@ def companion_packages(minor: int, architecture: str) -> list[Stanza]:
 
 def package(name: str, package_version: str, minor: int, architecture: str) -> Stanza:
     """The index's stanza of one package."""
-    depends = {"kubelet": "kubernetes-cni (>= 1.2.0)", "kubeadm": "cri-tools (>= 1.30.0)" if minor < 32 else ""}.get(name, "")
+    depends = {"kubelet": "kubernetes-cni (>= 1.2.0)", "kubeadm": "cri-tools (>= 1.30.0)" if minor < 32 else ""}.get(
+        name, ""
+    )
     return {
         "Package": name,
         "Priority": "optional",

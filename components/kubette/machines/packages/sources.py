@@ -47,7 +47,10 @@ class Source:
     @property
     def index_file(self) -> str:
         """The name of its index in /var/lib/apt/lists."""
-        return self.release_uri.partition("://")[2].removesuffix("InRelease").replace("_", "%5f").replace("/", "_") + "Packages"
+        return (
+            self.release_uri.partition("://")[2].removesuffix("InRelease").replace("_", "%5f").replace("/", "_")
+            + "Packages"
+        )
 
 
 def read(text: str, path: str) -> list[Source]:
@@ -130,4 +133,10 @@ def _source(uri: str, suite: str, components: tuple[str, ...], options: Mapping[
         raise SourcesError(f"{malformed} (absolute Suite Component)")
     if not suite.endswith("/") and not components:
         raise SourcesError(f"{malformed} (Component)")
-    return Source(uri, suite, components, options.get("signed-by", "").strip(), options.get("trusted", "").lower() in ("yes", "true", "1"))
+    return Source(
+        uri,
+        suite,
+        components,
+        options.get("signed-by", "").strip(),
+        options.get("trusted", "").lower() in ("yes", "true", "1"),
+    )

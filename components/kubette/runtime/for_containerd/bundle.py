@@ -1,6 +1,8 @@
-"""Before `runc create` of a container from the catalogue: the mounts of its `parts` go into its bundle, in front of all others.
+"""Before `runc create` of a container from the catalogue: the mounts of its `parts` go into its bundle, in front of all
+others.
 
-It runs as a script, in the bundle and without `site`, once a container. Any image may carry the mark, so nothing but a name is taken from it.
+It runs as a script, in the bundle and without `site`, once a container. Any image may carry the mark, so nothing but a
+name is taken from it.
 """
 
 import json
@@ -23,7 +25,10 @@ def complete(bundle: str) -> None:
         os.makedirs(f"{bundle}/usr-{folder}", exist_ok=True)
         os.chmod(f"{bundle}/usr-{folder}", 0o755)
         options.append(f"{folder}dir={bundle}/usr-{folder}")
-    config["mounts"][:0] = [{"destination": "/usr", "type": "overlay", "source": "overlay", "options": options}, *mounts]
+    config["mounts"][:0] = [
+        {"destination": "/usr", "type": "overlay", "source": "overlay", "options": options},
+        *mounts,
+    ]
     if config["root"].get("readonly"):  # not before the volumes have their mount points
         config["linux"]["readonlyPaths"] = [*(config["linux"].get("readonlyPaths") or ()), "/usr"]
     with open(f"{bundle}/config.json", "w") as file:

@@ -1,4 +1,7 @@
-"""Pure: an entry of the catalogue as an OCI image of one layer. The same entry gives the same bytes, on every machine."""
+"""Pure: an entry of the catalogue as an OCI image of one layer.
+
+The same entry gives the same bytes, on every machine.
+"""
 
 import hashlib
 import io
@@ -22,8 +25,14 @@ def _layer(files: dict[str, dict[str, Any]]) -> bytes:
         for path, file in sorted(files.items()):
             member = tarfile.TarInfo(path.lstrip("/"))
             content = file.get("content", "").encode()
-            member.type = tarfile.SYMTYPE if "link" in file else tarfile.REGTYPE if "content" in file else tarfile.DIRTYPE
-            member.linkname, member.size, member.mode = file.get("link", ""), len(content), file.get("mode", 0o644 if member.isreg() else 0o755)
+            member.type = (
+                tarfile.SYMTYPE if "link" in file else tarfile.REGTYPE if "content" in file else tarfile.DIRTYPE
+            )
+            member.linkname, member.size, member.mode = (
+                file.get("link", ""),
+                len(content),
+                file.get("mode", 0o644 if member.isreg() else 0o755),
+            )
             archive.addfile(member, io.BytesIO(content))
     return packed.getvalue()
 
@@ -32,10 +41,15 @@ def _descriptor(kind: str, blob: bytes) -> dict[str, Any]:
     return {"mediaType": f"application/vnd.oci.image.{kind}", "digest": digest(blob), "size": len(blob)}
 
 
-def blobs(image: image_catalogue.Image, tag: str, files: dict[str, dict[str, Any]], architecture: str) -> tuple[bytes, bytes, bytes]:
+def blobs(
+    image: image_catalogue.Image, tag: str, files: dict[str, dict[str, Any]], architecture: str
+) -> tuple[bytes, bytes, bytes]:
     """Manifest, configuration and layer."""
     layer = _layer(files)
-    labels = {"org.opencontainers.image.description": f"provided by {image.described}", "org.opencontainers.image.version": tag}
+    labels = {
+        "org.opencontainers.image.description": f"provided by {image.described}",
+        "org.opencontainers.image.version": tag,
+    }
     if not image_catalogue.is_the_clusters_own(image):
         labels[services.STAND_IN] = image.described
     settings = {
@@ -47,7 +61,12 @@ def blobs(image: image_catalogue.Image, tag: str, files: dict[str, dict[str, Any
         "StopSignal": image.stop_signal,
         "Labels": labels,
     }
-    document = {"architecture": architecture, "os": "linux", "config": settings, "rootfs": {"type": "layers", "diff_ids": [digest(layer)]}}
+    document = {
+        "architecture": architecture,
+        "os": "linux",
+        "config": settings,
+        "rootfs": {"type": "layers", "diff_ids": [digest(layer)]},
+    }
     configuration = json.dumps(document).encode()
     parts = {"config": _descriptor("config.v1+json", configuration), "layers": [_descriptor("layer.v1.tar", layer)]}
     return json.dumps({"schemaVersion": 2, "mediaType": MANIFEST, **parts}).encode(), configuration, layer

@@ -1,4 +1,6 @@
-"""What containers from the catalogue get from the machine, written at each boot: Python may be elsewhere than when their image was pulled."""
+"""What containers from the catalogue get from the machine, written at each boot: Python may be elsewhere than when
+their image was pulled.
+"""
 
 import json
 import os
@@ -47,7 +49,11 @@ def layer_files(image: image_catalogue.Image) -> dict[str, dict[str, Any]]:
     content = _content(image)
     return {
         **{path: {"directory": True, "mode": mode} for path, mode in content.root["directories"].items()},
-        **{f"/{name}": {"link": os.readlink(f"/{name}")} for name in rootfs.SYSTEM_DIRECTORIES if os.path.islink(f"/{name}")},
+        **{
+            f"/{name}": {"link": os.readlink(f"/{name}")}
+            for name in rootfs.SYSTEM_DIRECTORIES
+            if os.path.islink(f"/{name}")
+        },
         **{path: file for path, file in content.root["files"].items() if not _is_part(path, content)},
         bundle.MARK: {"link": name_of(image)},
     }
@@ -66,10 +72,15 @@ def write(images: Iterable[image_catalogue.Image]) -> None:
 
 def _write(folder: Path, content: launch_spec.Content) -> None:
     (folder / "usr").mkdir(parents=True)
-    rootfs.write_files(str(folder), {path: file for path, file in content.root["files"].items() if _is_part(path, content)})
+    rootfs.write_files(
+        str(folder), {path: file for path, file in content.root["files"].items() if _is_part(path, content)}
+    )
     system = [f"/{name}" for name in rootfs.SYSTEM_DIRECTORIES if not os.path.islink(f"/{name}")]
     shared = [*system, *TOOLS, *(f"/etc/{name}" for name in rootfs.SHARED_ETC), *content.root["binds"]]
     sources = {path: path for path in shared if os.path.exists(path)}
     sources |= {path: f"{folder}{path}" for path in content.programs if not path.startswith("/usr/")}
-    mounts = [{"destination": path, "type": "bind", "source": source, "options": ["rbind", "ro"]} for path, source in sources.items()]
+    mounts = [
+        {"destination": path, "type": "bind", "source": source, "options": ["rbind", "ro"]}
+        for path, source in sources.items()
+    ]
     files.write_atomic(folder / "mounts.json", json.dumps(mounts))

@@ -1,4 +1,5 @@
-"""The program `kubette-catalogue`: the catalogue as two mirrors for containerd's hosts.toml (OCI distribution, pulls only).
+"""The program `kubette-catalogue`: the catalogue as two mirrors for containerd's hosts.toml (OCI distribution, pulls
+only).
 
 `/own` has the cluster's own images and is asked before a registry; `/all` is asked when the registry has failed.
 It has stand-ins only while the cluster is offline or the host has no route. `?ns=` names that registry.
@@ -40,7 +41,9 @@ class Mirror:
         digest = asked["name"]
         if ":" not in digest:
             only_own = asked["mirror"] == "own" or not await store_client.why_stand_in()
-            digest = self._pack(reference.Reference(f"{request.query.get('ns')}/{asked['path']}", asked["name"]), only_own)
+            digest = self._pack(
+                reference.Reference(f"{request.query.get('ns')}/{asked['path']}", asked["name"]), only_own
+            )
         if digest not in self._blobs:
             raise web.HTTPNotFound
         kind = packing.MANIFEST if asked["kind"] == "manifests" else "application/octet-stream"
@@ -52,7 +55,10 @@ class Mirror:
         if image is None or (only_own and not image_catalogue.is_the_clusters_own(image)):
             return ""
         architecture = manifests.platform_of(os.uname().machine).split("/")[1]
-        made = {packing.digest(blob): blob for blob in packing.blobs(image, wanted.tag, parts.layer_files(image), architecture)}
+        made = {
+            packing.digest(blob): blob
+            for blob in packing.blobs(image, wanted.tag, parts.layer_files(image), architecture)
+        }
         self._blobs = dict(list(self._blobs.items())[-BLOBS_MAX:]) | made
         return next(iter(made))
 

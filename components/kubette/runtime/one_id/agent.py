@@ -1,4 +1,7 @@
-"""The process beside a container that answers its changes of user. It is of the container's unit, so it survives the runtime and ends with the container."""
+"""The process beside a container that answers its changes of user.
+
+It is of the container's unit, so it survives the runtime and ends with the container.
+"""
 
 import contextlib
 import errno
@@ -26,7 +29,9 @@ class _Wish:
 
 
 def start(path: str) -> None:
-    """Fork the agent; it listens at `path` for filters (`interception.install`) until the last process under one has ended."""
+    """Fork the agent; it listens at `path` for filters (`interception.install`) until the last process under one has
+    ended.
+    """
     import setproctitle
 
     os.makedirs(os.path.dirname(path), mode=0o700, exist_ok=True)

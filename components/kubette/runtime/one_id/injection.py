@@ -37,7 +37,10 @@ _REGISTERS = {"x86_64": _Registers(27, 15, 14, 10, 16, 2), "aarch64": _Registers
 
 
 class Tracee:
-    """Traced within a `with`; the tracer has no children and no other tracee. Raises OSError when the thread ends meanwhile."""
+    """Traced within a `with`; the tracer has no children and no other tracee.
+
+    Raises OSError when the thread ends meanwhile.
+    """
 
     def __init__(self, thread: int) -> None:
         self.pid = thread
@@ -86,7 +89,10 @@ class Tracee:
         return values
 
     def call(self, number: int, argument: int) -> bool:
-        """Put a call in the place of the next one that the stopped thread makes, which it then makes again. Returns whether it succeeded."""
+        """Put a call in the place of the next one that the stopped thread makes, which it then makes again.
+
+        Returns whether it succeeded.
+        """
         at = _REGISTERS[os.uname().machine]
         self._run_to_edge_of_call()
         own = self._transfer(_GET_REGISTERS, _GENERAL, (ctypes.c_int64 * at.size)())

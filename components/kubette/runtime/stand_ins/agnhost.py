@@ -1,6 +1,7 @@
 """agnhost's most used subcommands: pause, netexec, serve-hostname, test-webserver, connect, liveness, help.
 
-agnhost netexec --http-port=8080 --udp-port=8081      /hostname /clientip /echo?msg= /healthz /exit?code= /shell?cmd= /header?key= /hostName
+agnhost netexec --http-port=8080 --udp-port=8081      /hostname /clientip /echo?msg= /healthz /exit?code= /shell?cmd=
+                                                      /header?key= /hostName
 agnhost serve-hostname --port=9376                    the hostname, and nothing else
 agnhost liveness                                      /healthz on 8080: 200 for ten seconds, then 500
 agnhost connect HOST:PORT --timeout=1s                exit 0, or 1 with REFUSED, TIMEOUT, DNS, OTHER on standard error
@@ -45,7 +46,9 @@ def _flags(words: list[str], defaults: dict[str, str]) -> tuple[dict[str, str], 
         name, has_value, value = word.lstrip("-").partition("=")
         if name not in values:
             raise ValueError(f"Error: unknown flag: --{name}")
-        values[name] = value if has_value else words.pop(0) if words and defaults[name] not in ("true", "false") else "true"
+        values[name] = (
+            value if has_value else words.pop(0) if words and defaults[name] not in ("true", "false") else "true"
+        )
     return values, rest
 
 
@@ -56,7 +59,9 @@ def _http(port: int, route: Callable[[str], Route | None]) -> None:
         def do_GET(self) -> None:
             parts = urllib.parse.urlsplit(self.path)
             handler = route(parts.path)
-            status, text = handler(dict(urllib.parse.parse_qsl(parts.query)), self) if handler else (404, "404 page not found\n")
+            status, text = (
+                handler(dict(urllib.parse.parse_qsl(parts.query)), self) if handler else (404, "404 page not found\n")
+            )
             self.send_response(status)
             self.send_header("Content-Type", "text/plain; charset=utf-8")
             self.send_header("Content-Length", str(len(text.encode())))
@@ -73,7 +78,13 @@ def _http(port: int, route: Callable[[str], Route | None]) -> None:
 
 def _shell(query: dict[str, str], _: object) -> tuple[int, str]:
     try:
-        done = subprocess.run(["/bin/sh", "-c", query.get("cmd", "")], capture_output=True, text=True, timeout=_SHELL_TIMEOUT_S, check=False)
+        done = subprocess.run(
+            ["/bin/sh", "-c", query.get("cmd", "")],
+            capture_output=True,
+            text=True,
+            timeout=_SHELL_TIMEOUT_S,
+            check=False,
+        )
     except subprocess.TimeoutExpired as error:
         return 200, json.dumps({"error": str(error)})
     result = {"output": done.stdout + done.stderr}
@@ -113,7 +124,12 @@ def _udp(port: int) -> None:
         while True:
             data, peer = server.recvfrom(2048)
             command, _, argument = data.decode(errors="replace").strip().partition(" ")
-            replies = {"hostname": socket.gethostname(), "hostName": socket.gethostname(), "clientip": f"{peer[0]}:{peer[1]}", "echo": argument}
+            replies = {
+                "hostname": socket.gethostname(),
+                "hostName": socket.gethostname(),
+                "clientip": f"{peer[0]}:{peer[1]}",
+                "echo": argument,
+            }
             if command in replies:
                 server.sendto(replies[command].encode(), peer)
 
@@ -146,7 +162,11 @@ def _liveness(words: list[str]) -> int:
 def _connect(words: list[str]) -> int:
     flags, rest = _flags(words, {"timeout": "0s", "protocol": "tcp"})
     host, _, port = (rest[0] if rest else "").rpartition(":")
-    timeout = float(flags["timeout"].removesuffix("ms")) / 1000 if flags["timeout"].endswith("ms") else float(flags["timeout"].rstrip("s") or 0)
+    timeout = (
+        float(flags["timeout"].removesuffix("ms")) / 1000
+        if flags["timeout"].endswith("ms")
+        else float(flags["timeout"].rstrip("s") or 0)
+    )
     try:
         socket.create_connection((host, int(port)), timeout or None).close()
     except socket.gaierror:

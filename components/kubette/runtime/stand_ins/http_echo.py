@@ -1,4 +1,6 @@
-"""hashicorp/http-echo: every request gets the text of `-text` (or of the environment variable ECHO_TEXT) on `-listen` (:5678)."""
+"""hashicorp/http-echo: every request gets the text of `-text` (or of the environment variable ECHO_TEXT) on `-listen`
+(:5678).
+"""
 
 import http.server
 import os
@@ -55,7 +57,10 @@ def main(argv: Sequence[str] | None = None) -> int:
 
         def log_message(self, format: str, *args: object) -> None:
             print(
-                f"{time.strftime('%Y/%m/%d %H:%M:%S')} {self.headers.get('Host', '')} {self.client_address[0]}:{self.client_address[1]} {format % args}",
+                (
+                    f"{time.strftime('%Y/%m/%d %H:%M:%S')} {self.headers.get('Host', '')} "
+                    f"{self.client_address[0]}:{self.client_address[1]} {format % args}"
+                ),
                 flush=True,
             )
 

@@ -1,4 +1,5 @@
-"""nslookup, where the machine has none: the non-interactive one of BIND, in its words. Pods see it too, since they see the machine's tools.
+"""nslookup, where the machine has none: the non-interactive one of BIND, in its words. Pods see it too, since they see
+the machine's tools.
 
 nslookup [-type=A|AAAA|PTR|SRV|CNAME|MX|NS|TXT|SOA|ANY] [-timeout=S] [-retry=N] [-port=P] NAME|ADDRESS [SERVER]
 """
@@ -14,7 +15,14 @@ import dnslib
 
 USAGE = "Usage: nslookup [-type=TYPE] [-timeout=SECONDS] [-retry=N] [-port=PORT] name [server]"
 TYPES = ("A", "AAAA", "PTR", "SRV", "CNAME", "MX", "NS", "TXT", "SOA", "ANY")
-SAYS = {"CNAME": "canonical name", "PTR": "name", "SRV": "service", "MX": "mail exchanger", "NS": "nameserver", "TXT": "text"}
+SAYS = {
+    "CNAME": "canonical name",
+    "PTR": "name",
+    "SRV": "service",
+    "MX": "mail exchanger",
+    "NS": "nameserver",
+    "TXT": "text",
+}
 
 
 @dataclass
@@ -49,7 +57,9 @@ def parse_resolv_conf(text: str) -> Resolver:
 
 
 def candidates(name: str, resolver: Resolver) -> Iterator[str]:
-    """The names to ask for, in their order: a dot at the end is the whole name, few dots go through the search list first."""
+    """The names to ask for, in their order: a dot at the end is the whole name, few dots go through the search list
+    first.
+    """
     if name.endswith("."):
         yield name.rstrip(".")
         return
@@ -73,7 +83,11 @@ def exchange(query: dnslib.DNSRecord, server: str, resolver: Resolver) -> dnslib
                 continue
         if answer.header.id != query.header.id:
             continue
-        return dnslib.DNSRecord.parse(query.send(server, resolver.port, tcp=True, timeout=resolver.timeout_s)) if answer.header.tc else answer
+        return (
+            dnslib.DNSRecord.parse(query.send(server, resolver.port, tcp=True, timeout=resolver.timeout_s))
+            if answer.header.tc
+            else answer
+        )
     return None
 
 
@@ -86,7 +100,14 @@ def shown(record: dnslib.RR) -> str:
     if kind == "SOA":
         soa = record.rdata
         counts = zip(("serial", "refresh", "retry", "expire", "minimum"), soa.times, strict=True)
-        return "\n".join([name, f"\torigin = {soa.mname}", f"\tmail addr = {soa.rname}", *(f"\t{word} = {count}" for word, count in counts)])
+        return "\n".join(
+            [
+                name,
+                f"\torigin = {soa.mname}",
+                f"\tmail addr = {soa.rname}",
+                *(f"\t{word} = {count}" for word, count in counts),
+            ]
+        )
     return f"{name}\t{SAYS.get(kind, kind)} = {record.rdata}"
 
 
@@ -114,7 +135,9 @@ def look_up(name: str, types: Sequence[str], server: str, resolver: Resolver) ->
             return 0
         if failure == "SERVFAIL":
             break
-    print(f"*** Can't find {last}: No answer\n" if failure == "NOERROR" else f"** server can't find {last}: {failure}\n")
+    print(
+        f"*** Can't find {last}: No answer\n" if failure == "NOERROR" else f"** server can't find {last}: {failure}\n"
+    )
     return 1
 
 
@@ -146,7 +169,9 @@ def main(argv: Sequence[str] | None = None) -> int:
         print(USAGE, file=sys.stderr)
         return 1
     try:
-        server = socket.getaddrinfo(names[1], None)[0][4][0] if len(names) == 2 else (resolver.servers or ["127.0.0.1"])[0]
+        server = (
+            socket.getaddrinfo(names[1], None)[0][4][0] if len(names) == 2 else (resolver.servers or ["127.0.0.1"])[0]
+        )
     except OSError:
         print(f"nslookup: couldn't get address for '{names[1]}': not found", file=sys.stderr)
         return 1

@@ -1,4 +1,7 @@
-"""`/pause` as a container of its own: waits for SIGINT or SIGTERM and reaps whatever it inherits. `-v` prints its version."""
+"""`/pause` as a container of its own: waits for SIGINT or SIGTERM and reaps whatever it inherits.
+
+`-v` prints its version.
+"""
 
 import os
 import signal

@@ -1,9 +1,12 @@
-"""A static web server in the place of nginx and httpd: port 80, the document root, the access log in combined format, the signals.
+"""A static web server in the place of nginx and httpd: port 80, the document root, the access log in combined format,
+the signals.
 
-    nginx -g 'daemon off;'      SIGTERM, SIGINT stop at once; SIGQUIT finishes open requests; SIGHUP reopens nothing and stays; -v -V -t -s as nginx's
+    nginx -g 'daemon off;'      SIGTERM, SIGINT stop at once; SIGQUIT finishes open requests; SIGHUP reopens nothing and
+                                stays; -v -V -t -s as nginx's
     httpd-foreground            SIGTERM stops, SIGWINCH finishes open requests
 
-nginx's configuration is read for what a page needs: `listen`, `root`, `index`, `return`, `location` prefixes, `proxy_pass` is refused at start.
+nginx's configuration is read for what a page needs: `listen`, `root`, `index`, `return`, `location` prefixes,
+`proxy_pass` is refused at start.
 """
 
 import asyncio
@@ -61,14 +64,18 @@ def _tokens(text: str) -> list[str]:
 
 # What changes nothing about a static page served in the foreground.
 _ACCEPTED = {
-    "user", "worker_processes", "error_log", "pid", "events", "http", "include", "default_type", "access_log", "log_format", "sendfile", "tcp_nopush",
-    "keepalive_timeout", "server_name", "error_page", "gzip", "worker_connections", "types", "types_hash_max_size", "charset", "server_tokens", "tcp_nodelay",
+    "user", "worker_processes", "error_log", "pid", "events", "http", "include", "default_type", "access_log",
+    "log_format", "sendfile", "tcp_nopush", "keepalive_timeout", "server_name", "error_page", "gzip",
+    "worker_connections", "types", "types_hash_max_size", "charset", "server_tokens", "tcp_nodelay",
     "client_max_body_size", "multi_accept", "try_files", "expires", "add_header", "load_module", "stub_status",
 }  # fmt: skip
 
 
 def parse_nginx(text: str, where: str) -> list[Site]:
-    """The `server` blocks of a configuration. Raises ConfigurationError for a directive that would matter and is not played."""
+    """The `server` blocks of a configuration.
+
+    Raises ConfigurationError for a directive that would matter and is not played.
+    """
     sites: list[Site] = []
     stack: list[tuple[str, object]] = []
     words: list[str] = []
@@ -118,10 +125,15 @@ def _directive(words: list[str], stack: list[tuple[str, object]], sites: list[Si
     elif name == "autoindex" and isinstance(target, Location):
         target.autoindex = values == ["on"]
     elif name == "return" and isinstance(target, Site | Location):
-        target.answer = (int(values[0]), " ".join(values[1:])) if values[0].isdecimal() and len(values[0]) <= 3 else (302, values[0])
+        target.answer = (
+            (int(values[0]), " ".join(values[1:]))
+            if values[0].isdecimal() and len(values[0]) <= 3
+            else (302, values[0])
+        )
     elif name not in _ACCEPTED:
         raise ConfigurationError(
-            f'nginx: [emerg] unknown directive "{name}" in {where} (this is kubette\'s stand-in for nginx, which serves files only)'
+            f'nginx: [emerg] unknown directive "{name}" in {where} (this is kubette\'s stand-in for nginx, which '
+            "serves files only)"
         )
 
 
@@ -147,7 +159,10 @@ _PHRASES = {
 
 def _page(status: int, product: str) -> Answer:
     title = f"{status} {_PHRASES.get(status, '')}".strip()
-    body = f"<html>\r\n<head><title>{title}</title></head>\r\n<body>\r\n<center><h1>{title}</h1></center>\r\n<hr><center>{product}</center>\r\n</body>\r\n</html>\r\n"
+    body = (
+        f"<html>\r\n<head><title>{title}</title></head>\r\n<body>\r\n<center><h1>{title}</h1></center>\r\n"
+        f"<hr><center>{product}</center>\r\n</body>\r\n</html>\r\n"
+    )
     return Answer(status, body.encode())
 
 
@@ -166,7 +181,9 @@ def answer(site: Site, method: str, target: str, modified_since: str = "") -> An
         status, text = fixed
         if status in (301, 302, 303, 307, 308):
             return Answer(status, b"", headers=(("Location", text.replace("$request_uri", target)),))
-        return Answer(status, text.replace("\\n", "\n").replace("$hostname", socket.gethostname()).encode(), "text/plain")
+        return Answer(
+            status, text.replace("\\n", "\n").replace("$hostname", socket.gethostname()).encode(), "text/plain"
+        )
     if method not in ("GET", "HEAD"):
         return _page(405, site.product)
     root = (place.root if place else "") or site.root
@@ -195,8 +212,15 @@ def answer(site: Site, method: str, target: str, modified_since: str = "") -> An
 
 
 def _listing(directory: str, path: str) -> Answer:
-    links = "".join(f'<a href="{urllib.parse.quote(n)}">{html.escape(n)}</a>\r\n' for n in sorted(os.listdir(directory)))
-    return Answer(200, f"<html>\r\n<head><title>Index of {path}</title></head>\r\n<body><pre>{links}</pre></body>\r\n</html>\r\n".encode())
+    links = "".join(
+        f'<a href="{urllib.parse.quote(n)}">{html.escape(n)}</a>\r\n' for n in sorted(os.listdir(directory))
+    )
+    return Answer(
+        200,
+        (
+            f"<html>\r\n<head><title>Index of {path}</title></head>\r\n<body><pre>{links}</pre></body>\r\n</html>\r\n"
+        ).encode(),
+    )
 
 
 class _Server:
@@ -221,7 +245,10 @@ class _Server:
         for which in graceful:
             loop.add_signal_handler(which, on, True)
         loop.add_signal_handler(signal.SIGHUP, lambda: None)
-        servers = [await asyncio.start_server(self._connection, None, port, limit=HEAD_BYTES_MAX) for port in self._site.ports or [80]]
+        servers = [
+            await asyncio.start_server(self._connection, None, port, limit=HEAD_BYTES_MAX)
+            for port in self._site.ports or [80]
+        ]
         gracefully = await stop
         for server in servers:
             server.close()
@@ -250,7 +277,11 @@ class _Server:
             method, target, version = words if len(words) == 3 else ("", "", "")
             length = headers.get("content-length", "0")
             await reader.readexactly(min(int(length) if length.isdigit() else 0, 1 << 20))
-            result = answer(self._site, method, target, headers.get("if-modified-since", "")) if method else _page(400, self._site.product)
+            result = (
+                answer(self._site, method, target, headers.get("if-modified-since", ""))
+                if method
+                else _page(400, self._site.product)
+            )
             keep = version == "HTTP/1.1" and headers.get("connection", "").lower() != "close"
             lines = [
                 f"HTTP/1.1 {result.status} {_PHRASES.get(result.status, 'Status')}",
@@ -264,10 +295,17 @@ class _Server:
             writer.write("\r\n".join(lines).encode() + b"\r\n\r\n" + (b"" if method == "HEAD" else result.body))
             await writer.drain()
             peer = (writer.get_extra_info("peername") or ("-",))[0].removeprefix("::ffff:")
-            agent, referer, forwarded = headers.get("user-agent", "-"), headers.get("referer", "-"), headers.get("x-forwarded-for", "-")
+            agent, referer, forwarded = (
+                headers.get("user-agent", "-"),
+                headers.get("referer", "-"),
+                headers.get("x-forwarded-for", "-"),
+            )
             stamp = time.strftime("%d/%b/%Y:%H:%M:%S %z")
             tail = f' "{forwarded}"' if self._site.product.startswith("nginx") else ""
-            print(f'{peer} - - [{stamp}] "{head[0]}" {result.status} {len(result.body)} "{referer}" "{agent}"{tail}', flush=True)
+            print(
+                f'{peer} - - [{stamp}] "{head[0]}" {result.status} {len(result.body)} "{referer}" "{agent}"{tail}',
+                flush=True,
+            )
             return keep
         finally:
             self._open -= 1
@@ -283,7 +321,11 @@ def _title(text: str) -> None:
 
 
 def _notice(text: str) -> None:
-    print(f"{time.strftime('%Y/%m/%d %H:%M:%S')} [notice] {os.getpid()}#{os.getpid()}: {text}", file=sys.stderr, flush=True)
+    print(
+        f"{time.strftime('%Y/%m/%d %H:%M:%S')} [notice] {os.getpid()}#{os.getpid()}: {text}",
+        file=sys.stderr,
+        flush=True,
+    )
 
 
 def nginx(argv: Sequence[str] | None = None) -> int:
@@ -301,10 +343,18 @@ def nginx(argv: Sequence[str] | None = None) -> int:
         print(error, file=sys.stderr)
         return 1
     if "-t" in words:
-        print(f"nginx: the configuration file {path} syntax is ok\nnginx: configuration file {path} test is successful", file=sys.stderr)
+        print(
+            f"nginx: the configuration file {path} syntax is ok\nnginx: configuration file {path} test is successful",
+            file=sys.stderr,
+        )
         return 0
     _title("nginx: master process " + " ".join(["nginx", *words]))
-    for line in ('using the "epoll" event method', NGINX_VERSION, f"OS: Linux {os.uname().release}", "start worker processes"):
+    for line in (
+        'using the "epoll" event method',
+        NGINX_VERSION,
+        f"OS: Linux {os.uname().release}",
+        "start worker processes",
+    ):
         _notice(line)
     try:
         with open("/run/nginx.pid", "w") as file:
@@ -354,9 +404,17 @@ def httpd(argv: Sequence[str] | None = None) -> int:
         print(f"Server version: {HTTPD_VERSION} (kubette's stand-in)")
         return 0
     _title(" ".join(["httpd", *words]))
-    print(f"[mpm_event:notice] [pid {os.getpid()}] AH00489: {HTTPD_VERSION} configured -- resuming normal operations", file=sys.stderr, flush=True)
+    print(
+        f"[mpm_event:notice] [pid {os.getpid()}] AH00489: {HTTPD_VERSION} configured -- resuming normal operations",
+        file=sys.stderr,
+        flush=True,
+    )
     site = Site([80], "/usr/local/apache2/htdocs", locations=[Location("/", autoindex=True)], product=HTTPD_VERSION)
-    return _serve(site, [signal.SIGWINCH], "(98)Address already in use: AH00072: make_sock: could not bind to address 0.0.0.0:{port}")
+    return _serve(
+        site,
+        [signal.SIGWINCH],
+        "(98)Address already in use: AH00072: make_sock: could not bind to address 0.0.0.0:{port}",
+    )
 
 
 def httpd_foreground(argv: Sequence[str] | None = None) -> int:
@@ -368,6 +426,9 @@ def _serve(site: Site, graceful: Sequence[signal.Signals], in_use: str) -> int:
     try:
         asyncio.run(_Server(site).run(graceful))
     except OSError as error:
-        print(in_use.format(port=(site.ports or [80])[0], reason=f"{error.errno}: {os.strerror(error.errno or 0)}"), file=sys.stderr)
+        print(
+            in_use.format(port=(site.ports or [80])[0], reason=f"{error.errno}: {os.strerror(error.errno or 0)}"),
+            file=sys.stderr,
+        )
         return 1
     return 0

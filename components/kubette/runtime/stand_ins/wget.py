@@ -1,6 +1,8 @@
-"""BusyBox' wget, for images that have it: one try, and BusyBox' words. What the machine has is GNU's, which tries again for minutes.
+"""BusyBox' wget, for images that have it: one try, and BusyBox' words. What the machine has is GNU's, which tries again
+for minutes.
 
-wget [-cqS] [--spider] [-O FILE] [-o LOGFILE] [--header STR]… [--post-data STR | --post-file FILE] [-Y on/off] [--no-check-certificate] [-P DIR]
+wget [-cqS] [--spider] [-O FILE] [-o LOGFILE] [--header STR]… [--post-data STR | --post-file FILE] [-Y on/off]
+[--no-check-certificate] [-P DIR]
      [-U AGENT] [-T SEC] URL…
 """
 
@@ -18,8 +20,9 @@ USAGE = """Usage: wget [-cqS] [--spider] [-O FILE] [-o LOGFILE] [--header STR]
 \t[--post-data STR | --post-file FILE] [-Y on/off]
 \t[--no-check-certificate] [-P DIR] [-U AGENT] [-T SEC] URL..."""
 LONG = (
-    "spider", "output-document=", "output-file=", "header=", "post-data=", "post-file=", "proxy=", "no-check-certificate", "directory-prefix=", "user-agent=",
-    "timeout=", "quiet", "continue", "server-response", "tries=", "passive-ftp", "no-verbose", "no-clobber", "no-host-directories", "no-parent",
+    "spider", "output-document=", "output-file=", "header=", "post-data=", "post-file=", "proxy=",
+    "no-check-certificate", "directory-prefix=", "user-agent=", "timeout=", "quiet", "continue", "server-response",
+    "tries=", "passive-ftp", "no-verbose", "no-clobber", "no-host-directories", "no-parent",
 )  # fmt: skip
 TIMEOUT_S = 900.0
 REDIRECTS_MAX = 5
@@ -72,7 +75,9 @@ class Transfer:
                     url = urllib.parse.urljoin(parts.geturl(), location)
                     continue
                 if response.status >= 300:
-                    raise WgetError(f"server returned error: HTTP/1.{response.version % 10} {response.status} {response.reason}")
+                    raise WgetError(
+                        f"server returned error: HTTP/1.{response.version % 10} {response.status} {response.reason}"
+                    )
                 self._take(response, name)
                 return
             except TimeoutError:
@@ -110,11 +115,16 @@ class Transfer:
         return connection
 
     def _ask(self, connection: http.client.HTTPConnection, parts: urllib.parse.SplitResult) -> http.client.HTTPResponse:
-        headers = {"User-Agent": self.agent, "Connection": "close"} | {name: value.strip() for name, value in self.headers}
+        headers = {"User-Agent": self.agent, "Connection": "close"} | {
+            name: value.strip() for name, value in self.headers
+        }
         if self.body is not None:
             headers.setdefault("Content-Type", "application/x-www-form-urlencoded")
         connection.request(
-            "GET" if self.body is None else "POST", urllib.parse.urlunsplit(("", "", parts.path or "/", parts.query, "")), self.body, headers
+            "GET" if self.body is None else "POST",
+            urllib.parse.urlunsplit(("", "", parts.path or "/", parts.query, "")),
+            self.body,
+            headers,
         )
         response = connection.getresponse()
         if self.shows_headers:

@@ -33,13 +33,18 @@ async def run(cluster_dir: layout.Layout, revision: int, words: list[str]) -> in
             async with server.serving(past, Path(folder)) as document:
                 document["contexts"][0]["context"]["namespace"] = _namespace(cluster.context)
                 Path(folder, "kubeconfig").write_text(json.dumps(document))
-                return await _kubectl(words, {**os.environ, "KUBECONFIG": f"{folder}/kubeconfig", "KUBECACHEDIR": f"{folder}/cache"})
+                return await _kubectl(
+                    words, {**os.environ, "KUBECONFIG": f"{folder}/kubeconfig", "KUBECACHEDIR": f"{folder}/cache"}
+                )
 
 
 def _namespace(context: str) -> str:
     """The one that the user's kubectl is in."""
     entries = kubeconfig_file.read(kubeconfig_file.default_path(dict(os.environ))).get("contexts") or []
-    return next((get_in(entry, "context", "namespace") for entry in entries if entry.get("name") == context), None) or "default"
+    return (
+        next((get_in(entry, "context", "namespace") for entry in entries if entry.get("name") == context), None)
+        or "default"
+    )
 
 
 async def _kubectl(words: list[str], environment: dict[str, str]) -> int:

@@ -65,7 +65,10 @@ class Past:
         if revision > newest:
             raise RevisionError(f"revision {revision} is a future revision: the newest is {newest}")
         if not await _is_kept(api, revision):
-            raise RevisionError(f"revision {revision} has been compacted: the oldest that etcd still has is {await oldest_revision(api, revision)}")
+            raise RevisionError(
+                f"revision {revision} has been compacted: the oldest that etcd still has is "
+                f"{await oldest_revision(api, revision)}"
+            )
         return cls(api, revision)
 
     async def list(self, resource: Resource, namespace: str = "", **params: str) -> list[Object]:
@@ -77,13 +80,19 @@ class Past:
 
     async def collection(self, path: str, params: Mapping[str, str], accept: str = "") -> Object:
         """A list or a Table, or a page of one."""
-        answer = await self.api.request("GET", path, params if params.get("continue") else {**params, **_exactly(self.revision)}, accept=accept)
+        answer = await self.api.request(
+            "GET", path, params if params.get("continue") else {**params, **_exactly(self.revision)}, accept=accept
+        )
         # What is not stored (metrics, component statuses) is shown as it is now, whatever was asked for.
         if get_in(answer, "metadata", "resourceVersion") != str(self.revision):
-            raise status.bad_request(f"{path.rpartition('/')[2]} of {path.rpartition('/')[0]} are not stored in etcd, and have no past")
+            raise status.bad_request(
+                f"{path.rpartition('/')[2]} of {path.rpartition('/')[0]} are not stored in etcd, and have no past"
+            )
         return answer
 
-    async def member(self, path: str, group_resource: str, name: str, params: Mapping[str, str], accept: str = "") -> Object:
+    async def member(
+        self, path: str, group_resource: str, name: str, params: Mapping[str, str], accept: str = ""
+    ) -> Object:
         """One object of the collection at `path`, or the Table of it."""
         escaped = name.replace("\\", "\\\\").replace(",", "\\,").replace("=", "\\=")
         answer = await self.collection(path, {**params, "fieldSelector": f"metadata.name={escaped}"}, accept)
@@ -96,4 +105,7 @@ class Past:
 
 def items_of(answer: Object) -> list[Object]:
     """A list leaves the kind of its items out."""
-    return [{"apiVersion": answer["apiVersion"], "kind": answer["kind"].removesuffix("List"), **item} for item in answer.get("items") or []]
+    return [
+        {"apiVersion": answer["apiVersion"], "kind": answer["kind"].removesuffix("List"), **item}
+        for item in answer.get("items") or []
+    ]

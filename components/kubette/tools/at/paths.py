@@ -22,7 +22,12 @@ def parse(path: str) -> Target | None:
     if parts[start] == "namespaces" and len(parts) > start + 2 and parts[start + 2] not in ("status", "finalize"):
         start += 2
     resource, *rest = parts[start:]
-    return Target("/" + "/".join(parts[: start + 1]), f"{resource}.{group}".rstrip("."), unquote("".join(rest[:1])), "/".join(rest[1:]))
+    return Target(
+        "/" + "/".join(parts[: start + 1]),
+        f"{resource}.{group}".rstrip("."),
+        unquote("".join(rest[:1])),
+        "/".join(rest[1:]),
+    )
 
 
 def describes_the_api(path: str) -> bool:

@@ -1,4 +1,7 @@
-"""An API server of the past, for the life of one kubectl. It acts with the administrator's rights, so it wants a token, and kubectl sends one only over TLS."""
+"""An API server of the past, for the life of one kubectl.
+
+It acts with the administrator's rights, so it wants a token, and kubectl sends one only over TLS.
+"""
 
 import contextlib
 import datetime
@@ -28,13 +31,17 @@ async def serving(past: Past, folder: Path) -> AsyncIterator[dict[str, Any]]:
     token = secrets.token_urlsafe()
     authority_key, key = pki.new_keys(2, "ECDSA-P256")
     authority = pki.new_authority("kubette-at", authority_key, now)
-    pki.write_pair(folder, "tls", pki.sign(pki.Leaf("tls", "ca", HOST, (), server=True, sans=(HOST,)), key, authority, now), key)
+    pki.write_pair(
+        folder, "tls", pki.sign(pki.Leaf("tls", "ca", HOST, (), server=True, sans=(HOST,)), key, authority, now), key
+    )
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     context.load_cert_chain(folder / "tls.crt", folder / "tls.key")
 
     async def handle(request: web.BaseRequest) -> web.StreamResponse:
         try:
-            if not secrets.compare_digest(request.headers.get("Authorization", "").encode(errors="replace"), f"Bearer {token}".encode()):
+            if not secrets.compare_digest(
+                request.headers.get("Authorization", "").encode(errors="replace"), f"Bearer {token}".encode()
+            ):
                 raise status.unauthorized()
             return await _answer(past, request)
         except TransportError as error:
@@ -46,7 +53,9 @@ async def serving(past: Past, folder: Path) -> AsyncIterator[dict[str, Any]]:
     await runner.setup()
     try:
         await web.TCPSite(runner, HOST, 0, ssl_context=context).start()
-        yield kubeconfigs.with_token(f"https://{HOST}:{runner.addresses[0][1]}", "past", "reader", pki.pem(authority.certificate), token)
+        yield kubeconfigs.with_token(
+            f"https://{HOST}:{runner.addresses[0][1]}", "past", "reader", pki.pem(authority.certificate), token
+        )
     finally:
         await runner.cleanup()
 
@@ -72,18 +81,24 @@ async def _answer(past: Past, request: web.BaseRequest) -> web.StreamResponse:
     return web.Response(body=orjson.dumps(answer), content_type="application/json")
 
 
-async def _replay(past: Past, request: web.BaseRequest, target: paths.Target, params: dict[str, str], accept: str) -> web.StreamResponse:
+async def _replay(
+    past: Past, request: web.BaseRequest, target: paths.Target, params: dict[str, str], accept: str
+) -> web.StreamResponse:
     """A watch tells what came after. One that names no revision begins with what there was."""
     first = b""
     if params.get("resourceVersion", "0") in ("", "0"):
-        then = await past.collection(target.collection, {key: params[key] for key in params.keys() & {"fieldSelector", "labelSelector"}}, accept)
+        then = await past.collection(
+            target.collection, {key: params[key] for key in params.keys() & {"fieldSelector", "labelSelector"}}, accept
+        )
         objects = [{**then, "rows": [row]} for row in then["rows"] or []] if "rows" in then else items_of(then)
         first = b"".join(orjson.dumps({"type": "ADDED", "object": one}) + b"\n" for one in objects)
         params = {**params, "resourceVersion": str(past.revision)}
     return await _pass_on(past, request, target.collection, params, accept, first)
 
 
-async def _pass_on(past: Past, request: web.BaseRequest, path: str, params: dict[str, str], accept: str, first: bytes = b"") -> web.StreamResponse:
+async def _pass_on(
+    past: Past, request: web.BaseRequest, path: str, params: dict[str, str], accept: str, first: bytes = b""
+) -> web.StreamResponse:
     async with await past.api.open_stream("GET", path, params, accept=accept) as theirs:
         ours = web.StreamResponse(headers={"Content-Type": theirs.headers.get("Content-Type", "application/json")})
         # Whichever side hangs up, the other is told by the end of the stream.

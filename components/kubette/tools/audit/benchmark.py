@@ -1,4 +1,5 @@
-"""Pure: the checks, by the numbers of the CIS Kubernetes Benchmark v1.12, from its first section to 5.1; the words are ours.
+"""Pure: the checks, by the numbers of the CIS Kubernetes Benchmark v1.12, from its first section to 5.1; the words are
+ours.
 
 The later sections are about the workloads that somebody runs, not about the cluster.
 """
@@ -7,7 +8,17 @@ from kubette.tools.audit import file_checks, flag_checks, role_checks
 from kubette.tools.audit.check import Check, by_hand
 from kubette.tools.audit.facts import API_SERVER, CONTROLLER_MANAGER, ETCD, KUBELET, PROXY, SCHEDULER
 from kubette.tools.audit.file_checks import mode, owner
-from kubette.tools.audit.flag_checks import absent, at_least, given, matching, strong_ciphers, switch, told, with_item, without_item
+from kubette.tools.audit.flag_checks import (
+    absent,
+    at_least,
+    given,
+    matching,
+    strong_ciphers,
+    switch,
+    told,
+    with_item,
+    without_item,
+)
 from kubette.tools.audit.role_checks import any_of, right
 
 NAME = "CIS Kubernetes Benchmark v1.12"
@@ -48,7 +59,12 @@ _CONTROL_PLANE_FILES = (
     *_private(("1.1.3", "1.1.4"), "Manifest or unit of the controller manager", f"{CONTROLLER_MANAGER} start"),
     *_private(("1.1.5", "1.1.6"), "Manifest or unit of the scheduler", f"{SCHEDULER} start"),
     *_private(("1.1.7", "1.1.8"), "Manifest or unit of etcd", f"{ETCD} start"),
-    *_private(("1.1.9", "1.1.10"), "Configuration of the pod network", "cni", judgement="whether it holds a secret depends on the plugin"),
+    *_private(
+        ("1.1.9", "1.1.10"),
+        "Configuration of the pod network",
+        "cni",
+        judgement="whether it holds a secret depends on the plugin",
+    ),
     Check("1.1.11", "Data of etcd: mode 700 at most", mode("etcd data", 0o700)),
     Check("1.1.12", "Data of etcd: owned by a user of its own", file_checks.etcd_owns_its_data),
     *_private(("1.1.13", "1.1.14"), "Kubeconfigs of administrators", "admin"),
@@ -63,61 +79,119 @@ _API_SERVER = (
     Check(
         "1.2.1",
         "Nobody is served without credentials",
-        told(API_SERVER, switch("anonymous-auth", False, default=True), judgement="probes and kubeadm join ask so; RBAC limits what they get"),
+        told(
+            API_SERVER,
+            switch("anonymous-auth", False, default=True),
+            judgement="probes and kubeadm join ask so; RBAC limits what they get",
+        ),
     ),
     Check("1.2.2", "There is no file of static tokens", told(API_SERVER, absent("token-auth-file"))),
     Check(
         "1.2.3",
         "Services cannot claim external addresses",
-        told(API_SERVER, with_item(_ON, "DenyServiceExternalIPs"), judgement="it would refuse every Service with externalIPs"),
+        told(
+            API_SERVER,
+            with_item(_ON, "DenyServiceExternalIPs"),
+            judgement="it would refuse every Service with externalIPs",
+        ),
     ),
-    Check("1.2.4", "It shows kubelets a certificate", told(API_SERVER, given("kubelet-client-certificate"), given("kubelet-client-key"))),
+    Check(
+        "1.2.4",
+        "It shows kubelets a certificate",
+        told(API_SERVER, given("kubelet-client-certificate"), given("kubelet-client-key")),
+    ),
     Check(
         "1.2.5",
         "It verifies the certificates of kubelets",
-        told(API_SERVER, given("kubelet-certificate-authority"), kubeadm="kubelets sign their own; give them serverTLSBootstrap first"),
+        told(
+            API_SERVER,
+            given("kubelet-certificate-authority"),
+            kubeadm="kubelets sign their own; give them serverTLSBootstrap first",
+        ),
     ),
     Check(
         "1.2.6",
         "Not every request is allowed",
         told(API_SERVER, without_item("authorization-mode", "AlwaysAllow", default="AlwaysAllow", instead="Node,RBAC")),
     ),
-    Check("1.2.7", "Kubelets are authorized by what their node needs", told(API_SERVER, with_item("authorization-mode", "Node"))),
+    Check(
+        "1.2.7",
+        "Kubelets are authorized by what their node needs",
+        told(API_SERVER, with_item("authorization-mode", "Node")),
+    ),
     Check("1.2.8", "Roles decide", told(API_SERVER, with_item("authorization-mode", "RBAC"))),
     Check(
         "1.2.9",
         "Events have a rate limit",
-        told(API_SERVER, with_item(_ON, "EventRateLimit"), judgement="it needs limits of your choice, in --admission-control-config-file"),
+        told(
+            API_SERVER,
+            with_item(_ON, "EventRateLimit"),
+            judgement="it needs limits of your choice, in --admission-control-config-file",
+        ),
     ),
     Check("1.2.10", "The plugin AlwaysAdmit is off", told(API_SERVER, without_item(_ON, "AlwaysAdmit"))),
     Check(
         "1.2.11",
         "Every start of a container pulls its image",
-        told(API_SERVER, with_item(_ON, "AlwaysPullImages"), judgement="images that were loaded from archives could not be used"),
+        told(
+            API_SERVER,
+            with_item(_ON, "AlwaysPullImages"),
+            judgement="images that were loaded from archives could not be used",
+        ),
     ),
     Check("1.2.12", "The plugin ServiceAccount is on", told(API_SERVER, without_item(_OFF, "ServiceAccount"))),
     Check("1.2.13", "The plugin NamespaceLifecycle is on", told(API_SERVER, without_item(_OFF, "NamespaceLifecycle"))),
     Check("1.2.14", "The plugin NodeRestriction is on", told(API_SERVER, with_item(_ON, "NodeRestriction"))),
     Check("1.2.15", "Profiling is off", told(API_SERVER, _NO_PROFILING, kubeadm=_NO_PROFILER)),
-    Check("1.2.16", "There is an audit log", told(API_SERVER, given("audit-log-path"), kubeadm="only kubette up asks for one")),
-    Check("1.2.17", "Old audit logs are kept for 30 days", told(API_SERVER, at_least("audit-log-maxage", 30), judgement=_SHARED_DISK)),
-    Check("1.2.18", "Ten old audit logs are kept", told(API_SERVER, at_least("audit-log-maxbackup", 10), judgement=_SHARED_DISK)),
-    Check("1.2.19", "An audit log may grow to 100 MB", told(API_SERVER, at_least("audit-log-maxsize", 100), judgement=_SHARED_DISK)),
+    Check(
+        "1.2.16",
+        "There is an audit log",
+        told(API_SERVER, given("audit-log-path"), kubeadm="only kubette up asks for one"),
+    ),
+    Check(
+        "1.2.17",
+        "Old audit logs are kept for 30 days",
+        told(API_SERVER, at_least("audit-log-maxage", 30), judgement=_SHARED_DISK),
+    ),
+    Check(
+        "1.2.18",
+        "Ten old audit logs are kept",
+        told(API_SERVER, at_least("audit-log-maxbackup", 10), judgement=_SHARED_DISK),
+    ),
+    Check(
+        "1.2.19",
+        "An audit log may grow to 100 MB",
+        told(API_SERVER, at_least("audit-log-maxsize", 100), judgement=_SHARED_DISK),
+    ),
     Check(
         "1.2.20",
         "Requests have a deadline",
-        told(API_SERVER, matching("request-timeout", r"|.*[1-9].*", "60s"), judgement="how long a request may take is yours to say"),
+        told(
+            API_SERVER,
+            matching("request-timeout", r"|.*[1-9].*", "60s"),
+            judgement="how long a request may take is yours to say",
+        ),
     ),
-    Check("1.2.21", "A token ends with its Secret", told(API_SERVER, switch("service-account-lookup", True, default=True))),
+    Check(
+        "1.2.21", "A token ends with its Secret", told(API_SERVER, switch("service-account-lookup", True, default=True))
+    ),
     Check("1.2.22", "Tokens are verified by a key of their own", told(API_SERVER, given("service-account-key-file"))),
     Check("1.2.23", "It shows etcd a certificate", told(API_SERVER, given("etcd-certfile"), given("etcd-keyfile"))),
-    Check("1.2.24", "It serves with a certificate that it was given", told(API_SERVER, given("tls-cert-file"), given("tls-private-key-file"))),
+    Check(
+        "1.2.24",
+        "It serves with a certificate that it was given",
+        told(API_SERVER, given("tls-cert-file"), given("tls-private-key-file")),
+    ),
     Check("1.2.25", "It knows the authority of its clients", told(API_SERVER, given("client-ca-file"))),
     Check("1.2.26", "It verifies the certificate of etcd", told(API_SERVER, given("etcd-cafile"))),
     Check(
         "1.2.27",
         "What it stores can be encrypted",
-        told(API_SERVER, given("encryption-provider-config"), judgement="kubeadm stores Secrets in the clear; a key is yours to keep"),
+        told(
+            API_SERVER,
+            given("encryption-provider-config"),
+            judgement="kubeadm stores Secrets in the clear; a key is yours to keep",
+        ),
     ),
     Check("1.2.28", "Secrets are encrypted by a strong provider", flag_checks.secrets_are_encrypted),
     Check("1.2.29", "It speaks strong cipher suites only", told(API_SERVER, strong_ciphers(), judgement=_OPENSSL)),
@@ -136,14 +210,28 @@ _MANAGERS = (
     Check(
         "1.3.1",
         "Pods that have ended are collected",
-        told(CONTROLLER_MANAGER, given("terminated-pod-gc-threshold", "NUMBER"), judgement="without it 12500 are kept, which may suit you"),
+        told(
+            CONTROLLER_MANAGER,
+            given("terminated-pod-gc-threshold", "NUMBER"),
+            judgement="without it 12500 are kept, which may suit you",
+        ),
     ),
     Check("1.3.2", "Profiling is off", told(CONTROLLER_MANAGER, _NO_PROFILING, kubeadm=_NO_PROFILER)),
-    Check("1.3.3", "Each controller has its own account", told(CONTROLLER_MANAGER, switch("use-service-account-credentials", True, default=False))),
-    Check("1.3.4", "It has the key that signs tokens", told(CONTROLLER_MANAGER, given("service-account-private-key-file"))),
+    Check(
+        "1.3.3",
+        "Each controller has its own account",
+        told(CONTROLLER_MANAGER, switch("use-service-account-credentials", True, default=False)),
+    ),
+    Check(
+        "1.3.4", "It has the key that signs tokens", told(CONTROLLER_MANAGER, given("service-account-private-key-file"))
+    ),
     Check("1.3.5", "Pods are given the authority of the API", told(CONTROLLER_MANAGER, given("root-ca-file"))),
     Check("1.3.6", "Serving certificates of kubelets can be renewed", told(CONTROLLER_MANAGER, _ROTATION)),
-    Check("1.3.7", "It listens on loopback alone", told(CONTROLLER_MANAGER, matching("bind-address", _LOOPBACK, "127.0.0.1"))),
+    Check(
+        "1.3.7",
+        "It listens on loopback alone",
+        told(CONTROLLER_MANAGER, matching("bind-address", _LOOPBACK, "127.0.0.1")),
+    ),
     Check("1.4.1", "Profiling is off", told(SCHEDULER, _NO_PROFILING, kubeadm=_NO_PROFILER)),
     Check("1.4.2", "It listens on loopback alone", told(SCHEDULER, matching("bind-address", _LOOPBACK, "127.0.0.1"))),
 )
@@ -154,51 +242,94 @@ _ETCD = (
     Check("2.3", "It makes itself no certificate for clients", told(ETCD, switch("auto-tls", False, default=False))),
     Check("2.4", "Members speak TLS", told(ETCD, given("peer-cert-file"), given("peer-key-file"))),
     Check("2.5", "Members must show a certificate", told(ETCD, switch("peer-client-cert-auth", True, default=False))),
-    Check("2.6", "It makes itself no certificate for members", told(ETCD, switch("peer-auto-tls", False, default=False))),
+    Check(
+        "2.6", "It makes itself no certificate for members", told(ETCD, switch("peer-auto-tls", False, default=False))
+    ),
     Check("2.7", "It has an authority of its own", flag_checks.etcd_has_its_own_authority),
 )
 
 _LOG_IN = "give each person a credential of a short life, and rights by a binding, which can be taken away"
 _USERS = (
-    Check("3.1.1", "People use no client certificates", by_hand("a certificate cannot be revoked, and your kubeconfig has one", _LOG_IN)),
+    Check(
+        "3.1.1",
+        "People use no client certificates",
+        by_hand("a certificate cannot be revoked, and your kubeconfig has one", _LOG_IN),
+    ),
     Check("3.1.2", "People use no tokens of service accounts", by_hand("who holds a token is not recorded", _LOG_IN)),
     Check("3.1.3", "People use no bootstrap tokens", by_hand("who holds a token is not recorded", _LOG_IN)),
-    Check("3.2.1", "There is an audit policy", told(API_SERVER, given("audit-policy-file"), kubeadm="only kubette up asks for one")),
+    Check(
+        "3.2.1",
+        "There is an audit policy",
+        told(API_SERVER, given("audit-policy-file"), kubeadm="only kubette up asks for one"),
+    ),
     Check(
         "3.2.2",
         "The audit policy records what matters",
-        by_hand("that of kubette up records who changed what, and no reads", "add a rule of level Metadata for reads of Secrets to the policy"),
+        by_hand(
+            "that of kubette up records who changed what, and no reads",
+            "add a rule of level Metadata for reads of Secrets to the policy",
+        ),
     ),
 )
 
 _NODES = (
-    *_private(("4.1.1", "4.1.2"), "Unit of the kubelet", f"{KUBELET} start", kubeadm=f"its package has that mode; {_NO_SECRET}"),
+    *_private(
+        ("4.1.1", "4.1.2"),
+        "Unit of the kubelet",
+        f"{KUBELET} start",
+        kubeadm=f"its package has that mode; {_NO_SECRET}",
+    ),
     *_private(("4.1.3", "4.1.4"), "Kubeconfig of kube-proxy", f"{PROXY} kubeconfig"),
     *_private(("4.1.5", "4.1.6"), "Kubeconfig of the kubelet", f"{KUBELET} kubeconfig"),
     Check("4.1.7", "Authority of the kubelet's clients: mode 644 at most", mode("kubelet authority", 0o644)),
     Check("4.1.8", "Authority of the kubelet's clients: owned by root", owner("kubelet authority")),
     *_private(("4.1.9", "4.1.10"), "Configuration of the kubelet", f"{KUBELET} config", kubeadm=_NO_SECRET),
-    Check("4.2.1", "Nobody is served without credentials", told(KUBELET, switch("anonymous-auth", False, default=False))),
-    Check("4.2.2", "Not every request is allowed", told(KUBELET, without_item("authorization-mode", "AlwaysAllow", instead="Webhook"))),
+    Check(
+        "4.2.1", "Nobody is served without credentials", told(KUBELET, switch("anonymous-auth", False, default=False))
+    ),
+    Check(
+        "4.2.2",
+        "Not every request is allowed",
+        told(KUBELET, without_item("authorization-mode", "AlwaysAllow", instead="Webhook")),
+    ),
     Check("4.2.3", "It knows the authority of its clients", told(KUBELET, given("client-ca-file"))),
     Check("4.2.4", "The read-only port is closed", told(KUBELET, matching("read-only-port", "0?", "0"))),
-    Check("4.2.5", "Idle streams are closed", told(KUBELET, matching("streaming-connection-idle-timeout", r"|.*[1-9].*", "4h"))),
-    Check("4.2.6", "It may make its chains of iptables", told(KUBELET, switch("make-iptables-util-chains", True, default=True))),
+    Check(
+        "4.2.5",
+        "Idle streams are closed",
+        told(KUBELET, matching("streaming-connection-idle-timeout", r"|.*[1-9].*", "4h")),
+    ),
+    Check(
+        "4.2.6",
+        "It may make its chains of iptables",
+        told(KUBELET, switch("make-iptables-util-chains", True, default=True)),
+    ),
     Check(
         "4.2.7",
         "A node has the name of its machine",
-        told(KUBELET, absent("hostname-override"), judgement="another name is right where the certificates have it too"),
+        told(
+            KUBELET, absent("hostname-override"), judgement="another name is right where the certificates have it too"
+        ),
     ),
     Check("4.2.8", "Events are not throttled away", told(KUBELET, at_least("event-qps", 0, default=50))),
     Check(
         "4.2.9",
         "It serves with a certificate that it was given",
-        told(KUBELET, given("tls-cert-file"), given("tls-private-key-file"), judgement="it signs its own, or with serverTLSBootstrap asks for one"),
+        told(
+            KUBELET,
+            given("tls-cert-file"),
+            given("tls-private-key-file"),
+            judgement="it signs its own, or with serverTLSBootstrap asks for one",
+        ),
     ),
     Check(
         "4.2.10",
         "It renews its client certificate",
-        told(KUBELET, switch("rotate-certificates", True, default=False), unset="the benchmark asks it of kubelets that got theirs by request"),
+        told(
+            KUBELET,
+            switch("rotate-certificates", True, default=False),
+            unset="the benchmark asks it of kubelets that got theirs by request",
+        ),
     ),
     Check("4.2.11", "Its serving certificate can be renewed", told(KUBELET, _ROTATION)),
     Check("4.2.12", "It speaks strong cipher suites only", told(KUBELET, strong_ciphers(), judgement=_OPENSSL)),
@@ -210,10 +341,16 @@ _NODES = (
     Check(
         "4.2.14",
         "Containers get a seccomp filter unasked",
-        told(KUBELET, switch("seccomp-default", True, default=False), judgement="it is off in Kubernetes too, and may break workloads"),
+        told(
+            KUBELET,
+            switch("seccomp-default", True, default=False),
+            judgement="it is off in Kubernetes too, and may break workloads",
+        ),
     ),
     Check(
-        "4.3.1", "Metrics are on loopback alone", told(PROXY, matching("metrics-bind-address", rf"|\[?({_LOOPBACK})\]?(:\d+)?", "127.0.0.1:10249"))
+        "4.3.1",
+        "Metrics are on loopback alone",
+        told(PROXY, matching("metrics-bind-address", rf"|\[?({_LOOPBACK})\]?(:\d+)?", "127.0.0.1:10249")),
     ),
 )
 
@@ -226,7 +363,10 @@ _ROLES = (
     Check(
         "5.1.6",
         "Only pods that need a token have one",
-        by_hand("which programs speak to the API is not known", "set automountServiceAccountToken: false in the pods that do not"),
+        by_hand(
+            "which programs speak to the API is not known",
+            "set automountServiceAccountToken: false in the pods that do not",
+        ),
     ),
     Check("5.1.7", "The group system:masters is for emergencies", role_checks.masters),
     Check(
@@ -237,9 +377,15 @@ _ROLES = (
             right("impersonate", "", "users groups serviceaccounts", "impersonate"),
         ),
     ),
-    Check("5.1.9", "Few create persistent volumes", right("create", "", "persistentvolumes", "create PersistentVolumes")),
+    Check(
+        "5.1.9", "Few create persistent volumes", right("create", "", "persistentvolumes", "create PersistentVolumes")
+    ),
     Check("5.1.10", "Few reach kubelets", right("get create", "", "nodes/proxy", "use the API of kubelets")),
-    Check("5.1.11", "Few approve certificates", right("update patch", _CERTIFICATES, "certificatesigningrequests/approval", "approve certificates")),
+    Check(
+        "5.1.11",
+        "Few approve certificates",
+        right("update patch", _CERTIFICATES, "certificatesigningrequests/approval", "approve certificates"),
+    ),
     Check(
         "5.1.12",
         "Few change webhooks",
@@ -250,7 +396,9 @@ _ROLES = (
             "change admission webhooks",
         ),
     ),
-    Check("5.1.13", "Few create tokens", right("create", "", "serviceaccounts/token", "create tokens of service accounts")),
+    Check(
+        "5.1.13", "Few create tokens", right("create", "", "serviceaccounts/token", "create tokens of service accounts")
+    ),
 )
 
 CHECKS = (*_CONTROL_PLANE_FILES, *_API_SERVER, *_MANAGERS, *_ETCD, *_USERS, *_NODES, *_ROLES)

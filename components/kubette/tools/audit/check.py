@@ -18,7 +18,10 @@ class Status(enum.StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class Shortfall:
-    """One place that is not as the benchmark wants it. With an `excuse`, the reason why that may be right here, it is a warning."""
+    """One place that is not as the benchmark wants it.
+
+    With an `excuse`, the reason why that may be right here, it is a warning.
+    """
 
     where: str
     seen: str

@@ -17,7 +17,10 @@ MANIFESTS = "/etc/kubernetes/manifests"
 
 @dataclass(frozen=True, slots=True)
 class File:
-    """A file or directory as its machine sees it. `owner` and `group` are names, or numbers where the machine has no name."""
+    """A file or directory as its machine sees it.
+
+    `owner` and `group` are names, or numbers where the machine has no name.
+    """
 
     path: str
     mode: int
@@ -43,19 +46,25 @@ class Process:
 
 @dataclass(frozen=True, slots=True)
 class Machine:
-    """`files` has them by what they are for: `pki`, `cni`, `admin`, `etcd data`, `COMPONENT start|config|kubeconfig`, `kubelet authority`."""
+    """`files` has them by what they are for: `pki`, `cni`, `admin`, `etcd data`, `COMPONENT start|config|kubeconfig`,
+    `kubelet authority`.
+    """
 
     name: str
     processes: Mapping[str, Process] = field(default_factory=dict)
     files: Mapping[str, tuple[File, ...]] = field(default_factory=dict)
-    authorities: Mapping[str, frozenset[str]] = field(default_factory=dict)  # component → fingerprints of those whose clients it trusts
-    admin_groups: Mapping[str, tuple[str, ...]] = field(default_factory=dict)  # path of an administrator's kubeconfig → its groups
+    # component → fingerprints of those whose clients it trusts
+    authorities: Mapping[str, frozenset[str]] = field(default_factory=dict)
+    # path of an administrator's kubeconfig → its groups
+    admin_groups: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
     secrets_provider: str = ""  # the one that Secrets are written with
 
 
 @dataclass(frozen=True, slots=True)
 class Facts:
-    """`objects` are roles, bindings and service accounts, None when the API did not tell; `defaults` is the policy that Kubernetes itself makes."""
+    """`objects` are roles, bindings and service accounts, None when the API did not tell; `defaults` is the policy that
+    Kubernetes itself makes.
+    """
 
     style: str = "kubeadm"
     machines: tuple[Machine, ...] = ()

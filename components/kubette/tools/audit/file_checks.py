@@ -10,7 +10,12 @@ _READABLE = 0o644
 
 
 def _files(facts: Facts, purpose: str, endings: tuple[str, ...] = ("",)) -> Iterator[tuple[str, File]]:
-    return ((machine.name, file) for machine in facts.machines for file in machine.files.get(purpose, ()) if file.path.endswith(endings))
+    return (
+        (machine.name, file)
+        for machine in facts.machines
+        for file in machine.files.get(purpose, ())
+        if file.path.endswith(endings)
+    )
 
 
 def mode(purpose: str, most: int, *endings: str, kubeadm: str = "", judgement: str = "") -> Look:
@@ -21,7 +26,11 @@ def mode(purpose: str, most: int, *endings: str, kubeadm: str = "", judgement: s
         for machine, file in _files(facts, purpose, endings or ("",)):
             seen = f"{file.path} has mode {file.mode:o}"
             remedy = _chmod(file.path, most)
-            yield Shortfall(machine, seen, remedy, "" if file.mode & ~_READABLE else excuse) if file.mode & ~most else None
+            yield (
+                Shortfall(machine, seen, remedy, "" if file.mode & ~_READABLE else excuse)
+                if file.mode & ~most
+                else None
+            )
 
     return look
 
@@ -29,7 +38,10 @@ def mode(purpose: str, most: int, *endings: str, kubeadm: str = "", judgement: s
 def _chmod(path: str, wanted: int) -> str:
     """A machine's /usr is read-only; a unit of the same name in /etc takes the place of one there."""
     if path.startswith("/usr/lib/systemd/"):
-        return f"install -D -m {wanted:o} {shlex.quote(path)} {shlex.quote(path.replace('/usr/lib', '/etc', 1))}; systemctl daemon-reload"
+        return (
+            f"install -D -m {wanted:o} {shlex.quote(path)} {shlex.quote(path.replace('/usr/lib', '/etc', 1))}; "
+            "systemctl daemon-reload"
+        )
     return f"chmod {wanted:o} {shlex.quote(path)}"
 
 
@@ -37,7 +49,10 @@ def owner(purpose: str) -> Look:
     """root's; or, on a control plane that does not run as root, of the user that one of its components runs as."""
 
     def look(facts: Facts) -> Iterator[Shortfall | None]:
-        users = {machine.name: {process.user for process in machine.processes.values()} - {"root"} for machine in facts.machines}
+        users = {
+            machine.name: {process.user for process in machine.processes.values()} - {"root"}
+            for machine in facts.machines
+        }
         for machine, file in _files(facts, purpose):
             is_right = (file.owner, file.group) == ("root", "root") or file.owner in users[machine]
             yield None if is_right else _owned(machine, file, f"chown root:root {shlex.quote(file.path)}")

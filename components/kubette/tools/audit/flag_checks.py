@@ -15,7 +15,10 @@ _ENCRYPTING = ("aescbc", "kms", "secretbox")
 
 @dataclass(frozen=True, slots=True)
 class Wish:
-    """What is wanted of one flag. `holds` gets its value, empty when it is not set; `mended` makes a good value of it, empty for "take it away"."""
+    """What is wanted of one flag.
+
+    `holds` gets its value, empty when it is not set; `mended` makes a good value of it, empty for "take it away".
+    """
 
     flag: str
     holds: Callable[[str], bool]
@@ -27,7 +30,9 @@ def _items(value: str) -> list[str]:
 
 
 def switch(flag: str, wanted: bool, *, default: bool) -> Wish:
-    return Wish(flag, lambda value: (value.lower() in _TRUE if value else default) == wanted, lambda _: str(wanted).lower())
+    return Wish(
+        flag, lambda value: (value.lower() in _TRUE if value else default) == wanted, lambda _: str(wanted).lower()
+    )
 
 
 def given(flag: str, example: str = "FILE") -> Wish:
@@ -39,7 +44,11 @@ def absent(flag: str) -> Wish:
 
 
 def at_least(flag: str, least: int, *, default: int = 0) -> Wish:
-    return Wish(flag, lambda value: (int(value) if value.isdecimal() else -1 if value else default) >= least, lambda _: str(least))
+    return Wish(
+        flag,
+        lambda value: (int(value) if value.isdecimal() else -1 if value else default) >= least,
+        lambda _: str(least),
+    )
 
 
 def matching(flag: str, pattern: str, good: str) -> Wish:
@@ -52,18 +61,26 @@ def with_item(flag: str, item: str) -> Wish:
 
 def without_item(flag: str, item: str, *, default: str = "", instead: str = "") -> Wish:
     return Wish(
-        flag, lambda value: item not in _items(value or default), lambda value: ",".join(one for one in _items(value) if one != item) or instead
+        flag,
+        lambda value: item not in _items(value or default),
+        lambda value: ",".join(one for one in _items(value) if one != item) or instead,
     )
 
 
 def strong_ciphers() -> Wish:
     """Those with forward secrecy that authenticate what they encrypt."""
     good = "TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256,TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256"
-    return Wish("tls-cipher-suites", lambda value: bool(value) and all(map(_STRONG_CIPHER.fullmatch, _items(value))), lambda _: good)
+    return Wish(
+        "tls-cipher-suites",
+        lambda value: bool(value) and all(map(_STRONG_CIPHER.fullmatch, _items(value))),
+        lambda _: good,
+    )
 
 
 def told(component: str, *wishes: Wish, judgement: str = "", unset: str = "", kubeadm: str = "") -> Look:
-    """Excuses: `judgement` for any value, `unset` for a flag that is not there, `kubeadm` for one that is not there because kubeadm sets none."""
+    """Excuses: `judgement` for any value, `unset` for a flag that is not there, `kubeadm` for one that is not there
+    because kubeadm sets none.
+    """
 
     def look(facts: Facts) -> Iterator[Shortfall | None]:
         for machine, process in facts.running(component):
@@ -105,9 +122,16 @@ def _file_of_flags(process: Process) -> str:
 def secrets_are_encrypted(facts: Facts) -> Iterator[Shortfall | None]:
     for machine, process in facts.running(API_SERVER):
         if file := process.settings.get("encryption-provider-config"):
-            remedy = f"make one of {', '.join(_ENCRYPTING)} the first provider for secrets in {file}, then write every Secret again"
+            remedy = (
+                f"make one of {', '.join(_ENCRYPTING)} the first provider for secrets in {file}, then write "
+                "every Secret again"
+            )
             seen = f"Secrets are written by the provider {machine.secrets_provider or 'identity'}"
-            yield None if machine.secrets_provider in _ENCRYPTING else Shortfall(machine.name, seen, remedy, "the choice of a provider is yours")
+            yield (
+                None
+                if machine.secrets_provider in _ENCRYPTING
+                else Shortfall(machine.name, seen, remedy, "the choice of a provider is yours")
+            )
 
 
 def etcd_has_its_own_authority(facts: Facts) -> Iterator[Shortfall | None]:
@@ -117,6 +141,10 @@ def etcd_has_its_own_authority(facts: Facts) -> Iterator[Shortfall | None]:
             yield _shortfall(machine, process, "trusted-ca-file", "FILE", "")
         elif of_the_api.intersection(machine.authorities.get(ETCD, ())):
             seen = "etcd trusts the authority of the API's clients: every kubelet's certificate opens it"
-            yield Shortfall(machine.name, seen, "issue the certificates of etcd and of its clients by an authority that signs nothing else")
+            yield Shortfall(
+                machine.name,
+                seen,
+                "issue the certificates of etcd and of its clients by an authority that signs nothing else",
+            )
         else:
             yield None

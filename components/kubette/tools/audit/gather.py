@@ -1,4 +1,7 @@
-"""Collects the facts of an audit: a survey on each machine, all at once, and the roles from the API. What cannot be had is named, never passed over."""
+"""Collects the facts of an audit: a survey on each machine, all at once, and the roles from the API.
+
+What cannot be had is named, never passed over.
+"""
 
 import asyncio
 import functools
@@ -15,7 +18,13 @@ from kubette.tools.audit.facts import API_SERVER, CONTROLLER_MANAGER, ETCD, KUBE
 
 SURVEY_TIMEOUT_S = 60.0
 API_TIMEOUT_S = 20.0
-LISTED = (resources.CLUSTERROLES, resources.CLUSTERROLEBINDINGS, resources.ROLES, resources.ROLEBINDINGS, resources.SERVICEACCOUNTS)
+LISTED = (
+    resources.CLUSTERROLES,
+    resources.CLUSTERROLEBINDINGS,
+    resources.ROLES,
+    resources.ROLEBINDINGS,
+    resources.SERVICEACCOUNTS,
+)
 
 
 def gather(cluster_dir: layout.Layout, cluster: spec.Cluster) -> Facts:
@@ -32,10 +41,16 @@ def gather(cluster_dir: layout.Layout, cluster: spec.Cluster) -> Facts:
         if done is None:
             unexamined.append(f"machine {machine.name} is {states[machine.name]['state']}")
         elif done.code:
-            unexamined.append(f"machine {machine.name} did not answer: {done.output.strip().rpartition(chr(10))[2] or 'time is up'}")
+            unexamined.append(
+                f"machine {machine.name} did not answer: {done.output.strip().rpartition(chr(10))[2] or 'time is up'}"
+            )
         else:
             machines.append(survey.read(done.output))
-            unexamined += [f"{one} does not run on {machine.name}" for one in _expected(cluster, machine) if one not in machines[-1].processes]
+            unexamined += [
+                f"{one} does not run on {machine.name}"
+                for one in _expected(cluster, machine)
+                if one not in machines[-1].processes
+            ]
     objects = None
     try:
         objects = asyncio.run(_list(admin_kubeconfig.of_cluster(cluster_dir, cluster)))
@@ -54,4 +69,6 @@ def _expected(cluster: spec.Cluster, machine: spec.Machine) -> list[str]:
 
 async def _list(path: Path) -> tuple[Object, ...]:
     async with rest.Client(kubeconfig.from_file(str(path)), user_agent="kubette", timeout_s=API_TIMEOUT_S) as api:
-        return tuple([{**one, "kind": resource.kind} for resource in LISTED for one in (await api.list_all(resource))[0]])
+        return tuple(
+            [{**one, "kind": resource.kind} for resource in LISTED for one in (await api.list_all(resource))[0]]
+        )

@@ -29,7 +29,9 @@ def text(cluster: str, results: Sequence[Result], unexamined: Sequence[str]) -> 
 
 
 def _lines(result: Result) -> Iterator[str]:
-    yield f"[{result.status}] {result.number} {result.title}" + (" (nothing here to judge)" if result.status is Status.INFO else "")
+    yield f"[{result.status}] {result.number} {result.title}" + (
+        " (nothing here to judge)" if result.status is Status.INFO else ""
+    )
     alike: dict[Shortfall, list[str]] = {}  # what is the same in many places is said once
     for one in result.shortfalls:
         alike.setdefault(Shortfall("", one.seen, one.remedy, one.excuse), []).append(one.where)

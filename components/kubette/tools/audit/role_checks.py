@@ -1,6 +1,7 @@
 """Pure: looks at who holds dangerous rights, beyond the policy that Kubernetes itself makes.
 
-Whether somebody needs a right is a person's judgement, so a warning. It is a failure when everybody has it, or when it came by a change to a default role.
+Whether somebody needs a right is a person's judgement, so a warning. It is a failure when everybody has it, or when it
+came by a change to a default role.
 """
 
 from collections.abc import Callable, Iterable, Iterator
@@ -11,7 +12,12 @@ from kubette.apimachinery.objects import Object
 from kubette.tools.audit.check import Look, Shortfall
 from kubette.tools.audit.facts import Facts
 
-_EVERYBODY = ("Group system:authenticated", "Group system:unauthenticated", "Group system:serviceaccounts", "User system:anonymous")
+_EVERYBODY = (
+    "Group system:authenticated",
+    "Group system:unauthenticated",
+    "Group system:serviceaccounts",
+    "User system:anonymous",
+)
 _NEEDED = "whether it is needed is yours to judge"
 _ADMIN = "cluster-admin"
 _MASTERS = "system:masters"
@@ -37,7 +43,9 @@ class Grant:
     @property
     def is_to_everybody(self) -> bool:
         """The account `default` is that of every pod which names none."""
-        return self.subject in _EVERYBODY or (self.subject.startswith("ServiceAccount ") and self.subject.endswith("/default"))
+        return self.subject in _EVERYBODY or (
+            self.subject.startswith("ServiceAccount ") and self.subject.endswith("/default")
+        )
 
 
 def _name(obj: Object) -> Name:
@@ -73,7 +81,9 @@ def _widened(facts: Facts, has: Callable[[Object], bool], what: str) -> Iterator
     defaults = _roles(facts.defaults)
     for name, role in _roles(facts.objects or ()).items():
         if name in defaults and "aggregationRule" not in defaults[name] and has(role) and not has(defaults[name]):
-            yield Shortfall(str(name), f"this default role was changed, and {what}", f"take the rule away: kubectl edit {name}")
+            yield Shortfall(
+                str(name), f"this default role was changed, and {what}", f"take the rule away: kubectl edit {name}"
+            )
 
 
 def _of_the_api(look: Callable[[Facts], Iterable[Shortfall]]) -> Look:
@@ -82,10 +92,16 @@ def _of_the_api(look: Callable[[Facts], Iterable[Shortfall]]) -> Look:
 
 def right(verbs: str, group: str, resources: str, what: str) -> Look:
     """Any of these verbs on any of these resources, be it for one name alone. `what` goes on from "may"."""
-    wanted = [{"verbs": [verb], "apiGroups": [group], "resources": [resource]} for verb in verbs.split() for resource in resources.split()]
+    wanted = [
+        {"verbs": [verb], "apiGroups": [group], "resources": [resource]}
+        for verb in verbs.split()
+        for resource in resources.split()
+    ]
 
     def has(role: Object) -> bool:
-        rules = [{key: value for key, value in rule.items() if key != "resourceNames"} for rule in role.get("rules") or ()]
+        rules = [
+            {key: value for key, value in rule.items() if key != "resourceNames"} for rule in role.get("rules") or ()
+        ]
         return len(policy_rules.uncovered(rules, wanted)) < len(wanted)
 
     def look(facts: Facts) -> Iterator[Shortfall]:
@@ -105,13 +121,19 @@ def any_of(*looks: Look) -> Look:
 
 @_of_the_api
 def administrators(facts: Facts) -> Iterator[Shortfall]:
-    return (_granted(grant, f"is {_ADMIN}") for grant in _added_grants(facts) if grant.role == Name("ClusterRole", _ADMIN))
+    return (
+        _granted(grant, f"is {_ADMIN}") for grant in _added_grants(facts) if grant.role == Name("ClusterRole", _ADMIN)
+    )
 
 
 @_of_the_api
 def wildcards(facts: Facts) -> Iterator[Shortfall]:
     def of(role: Object) -> list[Object]:
-        return [rule for rule in role.get("rules") or () if any("*" in (rule.get(key) or ()) for key in ("verbs", "apiGroups", "resources"))]
+        return [
+            rule
+            for rule in role.get("rules") or ()
+            if any("*" in (rule.get(key) or ()) for key in ("verbs", "apiGroups", "resources"))
+        ]
 
     defaults = _roles(facts.defaults)
     of_everybody = {grant.role for grant in _grants(facts.objects or ()) if grant.is_to_everybody}
@@ -121,16 +143,27 @@ def wildcards(facts: Facts) -> Iterator[Shortfall]:
             if made is None or policy_rules.uncovered(made["rules"], [rule]):
                 is_wrong = name in of_everybody or (made is not None and "aggregationRule" not in made)
                 remedy = f"name what is needed: kubectl edit {name}"
-                yield Shortfall(str(name), f"it has the rule {policy_rules.describe(rule)}", remedy, "" if is_wrong else _NEEDED)
+                yield Shortfall(
+                    str(name), f"it has the rule {policy_rules.describe(rule)}", remedy, "" if is_wrong else _NEEDED
+                )
 
 
 @_of_the_api
 def default_accounts(facts: Facts) -> Iterator[Shortfall]:
     for account in facts.objects or ():
         name = _name(account)
-        if (name.kind, name.name) == ("ServiceAccount", "default") and account.get("automountServiceAccountToken") is not False:
-            remedy = """kubectl patch serviceaccount default -n NAMESPACE -p '{"automountServiceAccountToken": false}'"""
-            yield Shortfall(name.namespace, "pods get the token of the account default", remedy, "Kubernetes makes these accounts so")
+        if (name.kind, name.name) == ("ServiceAccount", "default") and account.get(
+            "automountServiceAccountToken"
+        ) is not False:
+            remedy = (
+                """kubectl patch serviceaccount default -n NAMESPACE -p '{"automountServiceAccountToken": false}'"""
+            )
+            yield Shortfall(
+                name.namespace,
+                "pods get the token of the account default",
+                remedy,
+                "Kubernetes makes these accounts so",
+            )
 
 
 def masters(facts: Facts) -> Iterator[Shortfall | None]:

@@ -1,4 +1,6 @@
-"""Pure: what a component was told, by flag, environment or configuration file, as one table by the names of its flags."""
+"""Pure: what a component was told, by flag, environment or configuration file,
+as one table by the names of its flags.
+"""
 
 from collections.abc import Mapping, Sequence
 from typing import Any
@@ -38,7 +40,13 @@ FIELDS: dict[str, dict[str, str]] = {
 # A kubelet without a configuration file has the defaults of its oldest releases.
 _KUBELET_WITHOUT_FILE = {"anonymous-auth": "true", "authorization-mode": "AlwaysAllow", "read-only-port": "10255"}
 # Flags whose repetitions add up; of all others the last one counts.
-_LISTS = ("authorization-mode", "disable-admission-plugins", "enable-admission-plugins", "feature-gates", "tls-cipher-suites")
+_LISTS = (
+    "authorization-mode",
+    "disable-admission-plugins",
+    "enable-admission-plugins",
+    "feature-gates",
+    "tls-cipher-suites",
+)
 
 
 def flags_of(command: Sequence[str]) -> dict[str, str]:
@@ -54,7 +62,9 @@ def flags_of(command: Sequence[str]) -> dict[str, str]:
     return found
 
 
-def effective(component: str, flags: Mapping[str, str], environment: Mapping[str, str], document: Object | None) -> dict[str, str]:
+def effective(
+    component: str, flags: Mapping[str, str], environment: Mapping[str, str], document: Object | None
+) -> dict[str, str]:
     """A kubelet's flags overrule its file; the other components heed a file alone in what it can say."""
     fields = FIELDS.get(component, {})
     said = {flag: text for flag, path in fields.items() if (text := _text(_field(document, path)))}
@@ -64,7 +74,11 @@ def effective(component: str, flags: Mapping[str, str], environment: Mapping[str
         return {**(_KUBELET_WITHOUT_FILE if document is None else said), **flags}
     if document is not None:
         return {flag: value for flag, value in flags.items() if flag not in fields} | said
-    variables = {name.removeprefix("ETCD_").lower().replace("_", "-"): value for name, value in environment.items() if name.startswith("ETCD_")}
+    variables = {
+        name.removeprefix("ETCD_").lower().replace("_", "-"): value
+        for name, value in environment.items()
+        if name.startswith("ETCD_")
+    }
     return {**(variables if component == ETCD else {}), **flags}
 
 

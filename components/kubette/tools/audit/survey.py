@@ -1,4 +1,7 @@
-"""What one machine is like, seen from inside, where owners, links and processes are what its programs see. Nothing here judges; no key leaves it."""
+"""What one machine is like, seen from inside, where owners, links and processes are what its programs see.
+
+Nothing here judges; no key leaves it.
+"""
 
 import base64
 import contextlib
@@ -63,7 +66,9 @@ def _machine(name: str) -> Machine:
         "keys": [path for path in pki if path.endswith(".key")],
     }
     for component, process in processes.items():
-        paths["keys"] += [_outside(process, value) for flag, value in process.settings.items() if _KEY_FLAGS.fullmatch(flag)]
+        paths["keys"] += [
+            _outside(process, value) for flag, value in process.settings.items() if _KEY_FLAGS.fullmatch(flag)
+        ]
         paths[f"{component} start"] = list(process.started_by)
         if process.started_by:  # what the pod of a DaemonSet reads is no file of the machine
             paths[f"{component} config"] = [_outside(process, process.config_file)]
@@ -77,9 +82,15 @@ def _machine(name: str) -> Machine:
         name,
         processes,
         files,
-        {component: _fingerprints(_path(processes[component], flag)) for component, flag in _AUTHORITY_FLAGS.items() if component in processes},
+        {
+            component: _fingerprints(_path(processes[component], flag))
+            for component, flag in _AUTHORITY_FLAGS.items()
+            if component in processes
+        },
         {file.path: _groups(file.path) for file in files["admin"]},
-        _secrets_provider(_path(processes[API_SERVER], "encryption-provider-config")) if API_SERVER in processes else "",
+        _secrets_provider(_path(processes[API_SERVER], "encryption-provider-config"))
+        if API_SERVER in processes
+        else "",
     )
 
 
@@ -89,7 +100,8 @@ def _processes() -> Iterator[Process]:
     for folder in sorted(Path("/proc").glob("[0-9]*"), key=lambda path: -int(path.name)):
         with contextlib.suppress(OSError):  # it has ended meanwhile
             words = _words(folder / "cmdline")
-            command = words[0].split() if len(words) == 1 else words  # a title that was written over the arguments is one word
+            # a title that was written over the arguments is one word
+            command = words[0].split() if len(words) == 1 else words
             if command and os.path.basename(command[0]) in COMPONENTS and os.readlink(folder / "ns/net") == network:
                 yield _process(folder, command)
 
@@ -102,7 +114,9 @@ def _process(folder: Path, command: list[str]) -> Process:
     component = os.path.basename(command[0])
     flags = settings.flags_of(command)
     environment = dict(word.partition("=")[::2] for word in _words(folder / "environ"))
-    config = flags.get(settings.CONFIG_FLAGS.get(component, ""), environment.get("ETCD_CONFIG_FILE", "") if component == ETCD else "")
+    config = flags.get(
+        settings.CONFIG_FLAGS.get(component, ""), environment.get("ETCD_CONFIG_FILE", "") if component == ETCD else ""
+    )
     document = _document(f"{folder}/root/{config}") if config else None
     if component == KUBELET and flags.get("config-dir"):
         for drop_in in sorted(Path(flags["config-dir"]).rglob("*.conf")):
@@ -181,7 +195,9 @@ def _groups(kubeconfig: str) -> tuple[str, ...]:
     for user in _entries(_document(kubeconfig), "users"):
         with contextlib.suppress(LookupError, TypeError, ValueError):
             certificate = x509.load_pem_x509_certificate(base64.b64decode(user["user"]["client-certificate-data"]))
-            groups += [str(one.value) for one in certificate.subject.get_attributes_for_oid(x509.NameOID.ORGANIZATION_NAME)]
+            groups += [
+                str(one.value) for one in certificate.subject.get_attributes_for_oid(x509.NameOID.ORGANIZATION_NAME)
+            ]
     return tuple(groups)
 
 

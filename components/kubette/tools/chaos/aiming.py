@@ -7,7 +7,9 @@ from kubette.tools.chaos.targets import Process, Site
 
 def is_machine(site: Site, request: Request) -> bool:
     """`kill machine cp1`, or just `kill cp1`."""
-    return request.target == names.MACHINE or all(names.maybe_machine(site.cluster, word) for word in request.target.split(","))
+    return request.target == names.MACHINE or all(
+        names.maybe_machine(site.cluster, word) for word in request.target.split(",")
+    )
 
 
 def machines(site: Site, request: Request) -> tuple[str, ...]:
@@ -33,7 +35,9 @@ def matching(site: Site, request: Request, among: tuple[str, ...] | None) -> lis
     if not slash:
         return targets.topmost(each for each in everything if each.name == kind)
     if kind in ("pod", "pods", "po"):
-        return targets.topmost(each for each in everything if each.pod and (each.pod.namespace, each.pod.name) == (request.namespace, name))
+        return targets.topmost(
+            each for each in everything if each.pod and (each.pod.namespace, each.pod.name) == (request.namespace, name)
+        )
     if kind == "pid":
         return [each for each in everything if str(each.inner_pid) == name]
     raise names.ChaosError(f'unknown kind of target "{kind}": there are pod/NAME and pid/NUMBER')
@@ -43,7 +47,9 @@ def processes(site: Site, request: Request) -> list[Process]:
     """At least one on each machine that is meant. Raises ChaosError."""
     if request.target == names.GATEWAY and request.machines:
         raise names.ChaosError("the gateway is on no machine")
-    named = (questions.leader(site, request.target),) if request.leader else names.machines(site.cluster, request.machines)
+    named = (
+        (questions.leader(site, request.target),) if request.leader else names.machines(site.cluster, request.machines)
+    )
     for machine in named:
         site.init_pid(machine)
     found = matching(site, request, named or None)
@@ -51,8 +57,12 @@ def processes(site: Site, request: Request) -> list[Process]:
     if lacking := [machine for machine in named if machine not in where]:
         raise names.ChaosError(f"{request.target} does not run on {', '.join(lacking)}")
     if not found:
-        inside = f' in namespace "{request.namespace}"' if request.target.startswith("po") and "/" in request.target else ""
-        raise names.ChaosError(f"{request.target} runs on no machine{inside}; the components are {', '.join(names.COMPONENTS)}")
+        inside = (
+            f' in namespace "{request.namespace}"' if request.target.startswith("po") and "/" in request.target else ""
+        )
+        raise names.ChaosError(
+            f"{request.target} runs on no machine{inside}; the components are {', '.join(names.COMPONENTS)}"
+        )
     if len(where) > 1 and not named and not request.all:
         choices = "--leader or --all" if request.target in (names.ETCD, *names.ELECTED) else "--all"
         raise names.ChaosError(f"{request.target} runs on {', '.join(where)}: name a machine, or say {choices}")

@@ -89,7 +89,12 @@ class Chaos:
         `component` is a component such as `etcd`, another program's name, `pod/NAME` in `namespace`, or a machine.
         If it runs on several machines, choose with `machine`, `leader` or `all`. `signal` defaults to `KILL`.
         """
-        return self._at("kill", component, machine, _flags(leader=leader, all=all, namespace=namespace, signal=signal, for_=_time(for_)))
+        return self._at(
+            "kill",
+            component,
+            machine,
+            _flags(leader=leader, all=all, namespace=namespace, signal=signal, for_=_time(for_)),
+        )
 
     def pause(
         self,
@@ -102,16 +107,30 @@ class Chaos:
         for_: Amount = None,
     ) -> Fault:
         """Freeze a process or a machine until the fault is healed. The target is chosen as for `kill`."""
-        return self._at("pause", component, machine, _flags(leader=leader, all=all, namespace=namespace, for_=_time(for_)))
+        return self._at(
+            "pause", component, machine, _flags(leader=leader, all=all, namespace=namespace, for_=_time(for_))
+        )
 
     def resume(
-        self, component: str, *, machine: Machines | None = None, leader: bool = False, all: bool = False, namespace: str | None = None
+        self,
+        component: str,
+        *,
+        machine: Machines | None = None,
+        leader: bool = False,
+        all: bool = False,
+        namespace: str | None = None,
     ) -> Fault:
         """Heal the pause of a target, and return that fault."""
         return self._at("resume", component, machine, _flags(leader=leader, all=all, namespace=namespace))
 
     def restart(
-        self, component: str, *, machine: Machines | None = None, leader: bool = False, all: bool = False, namespace: str | None = None
+        self,
+        component: str,
+        *,
+        machine: Machines | None = None,
+        leader: bool = False,
+        all: bool = False,
+        namespace: str | None = None,
     ) -> Fault:
         """Restart a process or reboot a machine, and return when it serves again."""
         return self._at("restart", component, machine, _flags(leader=leader, all=all, namespace=namespace))
@@ -163,9 +182,20 @@ class Chaos:
 
         `delay` and `jitter` are times. The other effects are shares of the packets. `seed` makes them repeatable.
         """
-        shares = _flags(loss=_share(loss), reorder=_share(reorder), duplicate=_share(duplicate), corrupt=_share(corrupt), reset=_share(reset))
+        shares = _flags(
+            loss=_share(loss),
+            reorder=_share(reorder),
+            duplicate=_share(duplicate),
+            corrupt=_share(corrupt),
+            reset=_share(reset),
+        )
         return self.inject(
-            ["link", *_sides(a, b), *shares, *_flags(delay=_time(delay), jitter=_time(jitter), one_way=one_way, seed=seed, for_=_time(for_))]
+            [
+                "link",
+                *_sides(a, b),
+                *shares,
+                *_flags(delay=_time(delay), jitter=_time(jitter), one_way=one_way, seed=seed, for_=_time(for_)),
+            ]
         )
 
     def disk(
@@ -185,9 +215,18 @@ class Chaos:
         `path` limits the fault to a directory, or names the file. `delay` is for `slow`, `offset` and `seed` are for
         `flip`, and `bytes` is for `cut`.
         """
-        return self.inject(["disk", machine, fault, *_flags(path=path, delay=_time(delay), offset=offset, bytes=bytes, seed=seed, for_=_time(for_))])
+        return self.inject(
+            [
+                "disk",
+                machine,
+                fault,
+                *_flags(path=path, delay=_time(delay), offset=offset, bytes=bytes, seed=seed, for_=_time(for_)),
+            ]
+        )
 
-    def clock(self, step: Amount = None, *, machine: Machines | None = None, drift: Amount = None, for_: Amount = None) -> Fault:
+    def clock(
+        self, step: Amount = None, *, machine: Machines | None = None, drift: Amount = None, for_: Amount = None
+    ) -> Fault:
         """Step the time of day of some or all machines by `step`, such as `"+1h"` or `-0.3`, or let it `drift`."""
         words = [word for word in (machine and _joined(machine), _time(step)) if isinstance(word, str)]
         return self.inject(["clock", *words, *_flags(drift=_share(drift), for_=_time(for_))])
@@ -210,7 +249,11 @@ class Chaos:
         wanted = [record["id"] for record in self.in_force()] if ids is None else list(ids)
         self._call("Heal", ids=wanted)
         # From the journal, for some may have ended by themselves.
-        return [record for record in fault_journal.read(self.cluster_dir) if record["event"] == fault_journal.HEALED and record["id"] in wanted]
+        return [
+            record
+            for record in fault_journal.read(self.cluster_dir)
+            if record["event"] == fault_journal.HEALED and record["id"] in wanted
+        ]
 
     def leader(self, component: str = names.ETCD) -> str:
         """Return the name of the machine on which etcd, kube-controller-manager or kube-scheduler leads."""
@@ -249,7 +292,9 @@ class Chaos:
 
     def _start_daemon(self) -> socket.socket:
         command = [sys.executable, "-P", "-m", "kubette.tools.chaos.daemon", str(self.cluster_dir.root)]
-        started = subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, text=True, start_new_session=True, check=False)
+        started = subprocess.run(
+            command, stdin=subprocess.DEVNULL, capture_output=True, text=True, start_new_session=True, check=False
+        )
         daemon = None if started.returncode else targets.wait_for(self._connect, START_TIMEOUT_S)
         if daemon is None:
             raise ChaosError(started.stderr.strip().rpartition("\n")[2] or "the chaos daemon did not start")
@@ -278,5 +323,9 @@ def _share(amount: Amount) -> str | None:
 
 
 def _flags(**given: object) -> list[str]:
-    named = {f"--{name.rstrip('_').replace('_', '-')}": value for name, value in given.items() if value is not None and value is not False}
+    named = {
+        f"--{name.rstrip('_').replace('_', '-')}": value
+        for name, value in given.items()
+        if value is not None and value is not False
+    }
     return [flag if value is True else f"{flag}={value}" for flag, value in named.items()]

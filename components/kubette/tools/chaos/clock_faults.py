@@ -1,4 +1,7 @@
-"""A machine whose time of day is wrong: stepped, or drifting. What measures durations does not notice, as with a real clock that is set."""
+"""A machine whose time of day is wrong: stepped, or drifting.
+
+What measures durations does not notice, as with a real clock that is set.
+"""
 
 from pathlib import Path
 
@@ -43,7 +46,11 @@ class WrongClock(Fault):
 
     def undo(self) -> str:
         for machine, since in self.memo["since"].items():
-            self._add(machine, -self.request.step_s - self.request.drift * (SYSTEM_CLOCK.host_wall() - since), -self.request.drift)
+            self._add(
+                machine,
+                -self.request.step_s - self.request.drift * (SYSTEM_CLOCK.host_wall() - since),
+                -self.request.drift,
+            )
         return f"the clock of {', '.join(self.machines)} is as it was"
 
 

@@ -1,7 +1,9 @@
-"""The daemon that injects a cluster's faults (`ps` shows `kubette: chaos NAME`): started by the first fault, gone with the cluster.
+"""The daemon that injects a cluster's faults (`ps` shows `kubette: chaos NAME`): started by the first fault, gone with
+the cluster.
 
-It is inside the cluster's user namespace, where an ordinary user is root of the machines, and outside of every machine: no component knows of faults,
-and none has a switch for them. On its socket a client sends one JSON object `{"method", "params"}` and reads `{"result"}` or `{"error"}`.
+It is inside the cluster's user namespace, where an ordinary user is root of the machines, and outside of every machine:
+no component knows of faults, and none has a switch for them. On its socket a client sends one JSON object
+`{"method", "params"}` and reads `{"result"}` or `{"error"}`.
 """
 
 import contextlib
@@ -27,7 +29,18 @@ from kubette.component_base.flags import FlagError
 from kubette.machines import client, layout, machine, namespaces, spec
 from kubette.stdx import descriptors
 from kubette.stdx.clock import SYSTEM_CLOCK
-from kubette.tools.chaos import aiming, clock_faults, disk_faults, limit_faults, names, network_faults, process_faults, questions, recovery, request
+from kubette.tools.chaos import (
+    aiming,
+    clock_faults,
+    disk_faults,
+    limit_faults,
+    names,
+    network_faults,
+    process_faults,
+    questions,
+    recovery,
+    request,
+)
 from kubette.tools.chaos.fault import Fault
 from kubette.tools.chaos.targets import Site
 
@@ -146,13 +159,17 @@ class Daemon:
         found = [
             number
             for number, held in list(self._in_force.items())
-            if (held.fault.request.verb, held.fault.component) == ("pause", names.MACHINE if is_machine else asked.target)
+            if (held.fault.request.verb, held.fault.component)
+            == ("pause", names.MACHINE if is_machine else asked.target)
             and (not machines or machines & set(held.fault.machines))
             and (held.fault.request.leader or not asked.leader)
             and held.fault.request.namespace == asked.namespace
         ]
         if not found:
-            raise names.ChaosError(f"no fault has paused {' on '.join([asked.target, *asked.machines[:1]])}; kubette chaos list shows those in force")
+            raise names.ChaosError(
+                f"no fault has paused {' on '.join([asked.target, *asked.machines[:1]])}; kubette chaos list "
+                "shows those in force"
+            )
         return found
 
     def _attend(self, held: InForce) -> None:
@@ -177,12 +194,23 @@ class Daemon:
         kills = [held for held in chosen if process_faults.posts_of(held.fault)]
         records = [self._undo(held) for held in chosen if held not in kills]
         for held in list(kills):
-            if other := next((each for each in list(self._in_force.values()) if process_faults.keeps_away(each.fault, held.fault)), None):
+            if other := next(
+                (each for each in list(self._in_force.values()) if process_faults.keeps_away(each.fault, held.fault)),
+                None,
+            ):
                 kills.remove(held)
                 self._before.update(process_faults.posts_of(held.fault))
-                records.append(self._undo(held, held.fault.ended() or f"it is waited for when fault {other.record['id']} is healed"))
+                records.append(
+                    self._undo(
+                        held, held.fault.ended() or f"it is waited for when fault {other.record['id']} is healed"
+                    )
+                )
         try:
-            recovery.bring_back(self._site, {post for held in kills for post in process_faults.posts_of(held.fault)}, until_serving=False)
+            recovery.bring_back(
+                self._site,
+                {post for held in kills for post in process_faults.posts_of(held.fault)},
+                until_serving=False,
+            )
         except names.ChaosError as error:
             for held in kills:
                 self._undo(held, str(error))
@@ -214,13 +242,21 @@ class Daemon:
         """Of a daemon that was killed."""
         for record in reversed(fault_journal.in_force(self._site.cluster_dir)):
             fault = self._make(request.parse(shlex.split(record["command"])[2:]))
-            fault.machines, fault.peers, fault.component, fault.memo = record["machines"], record["peers"], record["component"], record["memo"]
+            fault.machines, fault.peers, fault.component, fault.memo = (
+                record["machines"],
+                record["peers"],
+                record["component"],
+                record["memo"],
+            )
             self._in_force[record["id"]] = held = InForce(fault, record, threading.Lock())
             with contextlib.suppress(*_TOLD):
                 self._undo(held, "its daemon was killed")
 
     def close(self) -> None:
-        """Wrong clocks and damaged files would outlast the power. The other faults are gone with it, and there is nobody to ask."""
+        """Wrong clocks and damaged files would outlast the power.
+
+        The other faults are gone with it, and there is nobody to ask.
+        """
         for held in reversed(list(self._in_force.values())):
             with contextlib.suppress(*_TOLD):
                 self._undo(held, WENT_DOWN)
@@ -230,7 +266,9 @@ class Daemon:
 
 def _cause(error: Exception) -> str:
     return (
-        f"{error.strerror.lower()}{f' ({error.filename})' if error.filename else ''}" if isinstance(error, OSError) and error.strerror else str(error)
+        f"{error.strerror.lower()}{f' ({error.filename})' if error.filename else ''}"
+        if isinstance(error, OSError) and error.strerror
+        else str(error)
     )
 
 

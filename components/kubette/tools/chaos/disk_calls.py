@@ -1,4 +1,6 @@
-"""Pure: the system calls that a bad disk shows in, what it answers to each, and where on a machine's disk a process's file is."""
+"""Pure: the system calls that a bad disk shows in, what it answers to each, and where on a machine's disk a process's
+file is.
+"""
 
 import errno
 import posixpath
@@ -35,7 +37,8 @@ class Call:
 
 # With their numbers on x86_64 and on aarch64.
 _CALLS: tuple[tuple[Call, tuple[int, ...], tuple[int, ...]], ...] = (
-    (Call(Does.WRITE, 0), (1, 18, 20, 296, 328, 40, 285), (64, 68, 66, 70, 287, 71, 47)),  # write, its four relatives, sendfile, fallocate
+    # write, its four relatives, sendfile, fallocate
+    (Call(Does.WRITE, 0), (1, 18, 20, 296, 328, 40, 285), (64, 68, 66, 70, 287, 71, 47)),
     (Call(Does.WRITE, 2), (275, 326), (76, 285)),  # splice, copy_file_range
     (Call(Does.SYNC, 0), (74, 75, 277, 306), (82, 83, 84, 267)),  # fsync, fdatasync, sync_file_range, syncfs
     (Call(Does.OPEN, None, 0), (2,), ()),  # open
@@ -46,15 +49,18 @@ _CALLS: tuple[tuple[Call, tuple[int, ...], tuple[int, ...]], ...] = (
     (Call(Does.MAKE, 1, 2), (266,), (36,)),  # symlinkat
     (Call(Does.MAKE, 2, 3), (265,), (37,)),  # linkat
     (Call(Does.CHANGE, 0), (77, 91, 93), (46, 52, 55)),  # ftruncate, fchmod, fchown
-    (Call(Does.CHANGE, None, 0), (87, 84, 82, 76, 90, 92, 94), (45,)),  # unlink, rmdir, rename, truncate, chmod, chown, lchown
-    (Call(Does.CHANGE, 0, 1), (263, 264, 316, 268, 260, 280), (35, 38, 276, 53, 54, 88)),  # the same with "at", utimensat
+    # unlink, rmdir, rename, truncate, chmod, chown, lchown
+    (Call(Does.CHANGE, None, 0), (87, 84, 82, 76, 90, 92, 94), (45,)),
+    # the same with "at", utimensat
+    (Call(Does.CHANGE, 0, 1), (263, 264, 316, 268, 260, 280), (35, 38, 276, 53, 54, 88)),
     (Call(Does.MEASURE, None, 0), (137,), (43,)),  # statfs
     (Call(Does.MEASURE, 0), (138,), (44,)),  # fstatfs
 )
 ARCHITECTURES = {"x86_64": 0xC000003E, "aarch64": 0xC00000B7}  # as the kernel's audit names them
 ERRORS = {"full": errno.ENOSPC, "read-only": errno.EROFS, "fsync-fails": errno.EIO, "slow": 0}
 _CONCERNS = {
-    "full": {Does.WRITE, Does.MAKE, Does.MEASURE},  # as where files are copied on write: also what overwrites needs room
+    # as where files are copied on write: also what overwrites needs room
+    "full": {Does.WRITE, Does.MAKE, Does.MEASURE},
     "read-only": {Does.WRITE, Does.OPEN, Does.MAKE, Does.CHANGE},
     "fsync-fails": {Does.SYNC},
     "slow": {Does.SYNC},
@@ -63,7 +69,12 @@ _CONCERNS = {
 
 def concerned(mode: str, architecture: str) -> dict[int, Call]:
     """By their numbers."""
-    return {number: call for call, x86, arm in _CALLS if call.does in _CONCERNS[mode] for number in (x86 if architecture == "x86_64" else arm)}
+    return {
+        number: call
+        for call, x86, arm in _CALLS
+        if call.does in _CONCERNS[mode]
+        for number in (x86 if architecture == "x86_64" else arm)
+    }
 
 
 def only_reads(call: Call, following: int) -> bool:
@@ -101,7 +112,9 @@ def is_below(path: str, folder: str) -> bool:
 
 
 def on_machine(disk: Mount, mount: Mount, path: str) -> str:
-    """A path as some process sees it, as a path of the machine whose root is `disk`; empty for what is elsewhere (in memory, or the host's)."""
+    """A path as some process sees it, as a path of the machine whose root is `disk`; empty for what is elsewhere (in
+    memory, or the host's).
+    """
     within = posixpath.normpath(posixpath.join(mount.root, posixpath.relpath(path, mount.point)))
     if mount.device == disk.device:
         return "/" + within.removeprefix(disk.root).lstrip("/") if is_below(within, disk.root) else ""

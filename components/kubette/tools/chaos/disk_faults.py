@@ -51,7 +51,10 @@ class BadDisk(DiskFault):
     def aim(self) -> None:
         super().aim()
         if platform.machine() not in disk_calls.ARCHITECTURES:
-            raise names.ChaosError(f"the system calls of {platform.machine()} are not known, only those of {', '.join(disk_calls.ARCHITECTURES)}")
+            raise names.ChaosError(
+                f"the system calls of {platform.machine()} are not known, only those of "
+                f"{', '.join(disk_calls.ARCHITECTURES)}"
+            )
         self._init_pid = self.site.init_pid(self.machines[0])
         if not (folder := self.on_host(self.request.path or "/")).is_dir():
             raise names.ChaosError(f"{self.machines[0]} has no folder {self.request.path} on its disk")
@@ -62,14 +65,31 @@ class BadDisk(DiskFault):
     def hit(self) -> str:
         mode = self.request.mode
         delay_s = self.request.delay or SLOW_S
-        command = [sys.executable, "-P", "-m", "kubette.tools.chaos.tracer", str(self._init_pid), mode, self._folder, str(delay_s)]
+        command = [
+            sys.executable,
+            "-P",
+            "-m",
+            "kubette.tools.chaos.tracer",
+            str(self._init_pid),
+            mode,
+            self._folder,
+            str(delay_s),
+        ]
         self.mark_time()
         self._tracer = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, bufsize=0)
         assert self._tracer.stdout is not None
-        probe = json.loads(self._tracer.stdout.readline() or "{}") if select.select([self._tracer.stdout], [], [], PROBE_TIMEOUT_S)[0] else {}
+        probe = (
+            json.loads(self._tracer.stdout.readline() or "{}")
+            if select.select([self._tracer.stdout], [], [], PROBE_TIMEOUT_S)[0]
+            else {}
+        )
         if "error" not in probe:
             raise names.ChaosError(probe.get("failure", "a probe did not get onto the machine"))
-        met = f"failed: {os.strerror(probe['error']).lower()}" if probe["error"] else f"took {format_duration(round(probe['seconds'], 3))}"
+        met = (
+            f"failed: {os.strerror(probe['error']).lower()}"
+            if probe["error"]
+            else f"took {format_duration(round(probe['seconds'], 3))}"
+        )
         told = f"{probe['doing']} a file in {self._folder} on {self.machines[0]} {met}"
         if probe["error"] != disk_calls.ERRORS[mode] or (mode == "slow" and probe["seconds"] < delay_s):
             raise names.ChaosError(f"{told}; is that folder on its disk?")
@@ -83,9 +103,16 @@ class BadDisk(DiskFault):
         except subprocess.TimeoutExpired:
             self._tracer.kill()
             printed = self._tracer.communicate()[0]
-        hits: dict[str, int] = next((line["hits"] for line in map(json.loads, printed.splitlines()) if "hits" in line), {})
-        counted = ", ".join(f"{count} of {name}" for name, count in sorted(hits.items(), key=lambda hit: -hit[1]) if name != "kubette")
-        return f"the disk is well; calls that {'waited' if self.request.mode == 'slow' else 'failed'}: {counted or 'none but the probe'}"
+        hits: dict[str, int] = next(
+            (line["hits"] for line in map(json.loads, printed.splitlines()) if "hits" in line), {}
+        )
+        counted = ", ".join(
+            f"{count} of {name}" for name, count in sorted(hits.items(), key=lambda hit: -hit[1]) if name != "kubette"
+        )
+        return (
+            f"the disk is well; calls that {'waited' if self.request.mode == 'slow' else 'failed'}: "
+            f"{counted or 'none but the probe'}"
+        )
 
     def ended(self) -> str:
         if self._tracer is None or (code := self._tracer.poll()) is None:
@@ -161,7 +188,9 @@ class Flip(Damage):
         return f"byte {at} of {self.memo['path']} on {self.machines[0]} was {before:#04x} and is {after:#04x}"
 
     def maybe_repair(self, fd: int) -> bool:
-        return self.context(fd, self.memo["at"] + 1) == self.memo["context"] and bool(os.pwrite(fd, bytes([self.memo["before"]]), self.memo["at"]))
+        return self.context(fd, self.memo["at"] + 1) == self.memo["context"] and bool(
+            os.pwrite(fd, bytes([self.memo["before"]]), self.memo["at"])
+        )
 
 
 class Cut(Damage):
@@ -170,10 +199,16 @@ class Cut(Damage):
             size = os.fstat(fd).st_size
             written = written_bytes(fd)
             if self.request.bytes > min(written, CUT_BYTES_MAX):
-                raise names.ChaosError(f"{self.memo['path']} has {written} bytes, and at most {CUT_BYTES_MAX} can be cut")
+                raise names.ChaosError(
+                    f"{self.memo['path']} has {written} bytes, and at most {CUT_BYTES_MAX} can be cut"
+                )
             at = written - self.request.bytes
             self.memo["kept"] = f"cut-{os.urandom(4).hex()}"
-            files.write_atomic(fault_journal.folder(self.site.cluster_dir) / self.memo["kept"], os.pread(fd, self.request.bytes, at), mode=0o600)
+            files.write_atomic(
+                fault_journal.folder(self.site.cluster_dir) / self.memo["kept"],
+                os.pread(fd, self.request.bytes, at),
+                mode=0o600,
+            )
             self.mark_time()
             os.ftruncate(fd, at)
             self.memo |= {"at": at, "size": size, "context": self.context(fd, at)}

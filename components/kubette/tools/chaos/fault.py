@@ -10,7 +10,9 @@ from kubette.tools.chaos.targets import Site
 
 
 class Fault(abc.ABC):
-    """One fault. All that `undo` needs is in `machines` and `memo`, which go into the journal: a later daemon can heal what a killed one left."""
+    """One fault. All that `undo` needs is in `machines` and `memo`, which go into the journal: a later daemon can heal
+    what a killed one left.
+    """
 
     def __init__(self, site: Site, request: Request) -> None:
         self.site = site

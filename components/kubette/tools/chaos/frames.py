@@ -1,7 +1,7 @@
 """Pure: IPv4 packets as a packet socket with PACKET_VNET_HDR hands them over, and what a bad link does to them.
 
-Before the Ethernet header stands virtio's, which says what the sender has left to a network card: the checksum, and cutting a large packet into
-segments. Between veth devices nobody ever does either, and the receiver checks nothing.
+Before the Ethernet header stands virtio's, which says what the sender has left to a network card: the checksum, and
+cutting a large packet into segments. Between veth devices nobody ever does either, and the receiver checks nothing.
 """
 
 import random
@@ -71,7 +71,9 @@ class Frame:
         destination = data[_IP + 16 : _IP + 20]
         return (
             _reset(to + by, source + destination, data[tcp : tcp + 4], data[tcp + 4 : tcp + 8]),
-            _reset(by + to, destination + source, data[tcp + 2 : tcp + 4] + data[tcp : tcp + 2], data[tcp + 8 : tcp + 12]),
+            _reset(
+                by + to, destination + source, data[tcp + 2 : tcp + 4] + data[tcp : tcp + 2], data[tcp + 8 : tcp + 12]
+            ),
         )
 
 

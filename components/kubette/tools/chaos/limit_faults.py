@@ -1,7 +1,7 @@
 """Limits of CPU, memory and descriptors, kept from outside: an ordinary user has no cgroups on most hosts.
 
-The CPU is rationed by stopping and continuing the process, as cpulimit does; memory is measured, and the largest process killed, as the kernel's
-OOM killer would. A process that takes the target's place is limited too.
+The CPU is rationed by stopping and continuing the process, as cpulimit does; memory is measured, and the largest
+process killed, as the kernel's OOM killer would. A process that takes the target's place is limited too.
 """
 
 import contextlib
@@ -44,7 +44,9 @@ class Limit(Fault):
             for machine in self.machines:
                 self.site.init_pid(machine)
         else:
-            self.machines = tuple(dict.fromkeys(each.machine for each in aiming.processes(self.site, self.request) if each.machine))
+            self.machines = tuple(
+                dict.fromkeys(each.machine for each in aiming.processes(self.site, self.request) if each.machine)
+            )
             self.component = self.request.target
         self.memo["descriptors"] = {}  # the limits that there were, by pid
         self._killed: list[Process] = []
@@ -65,14 +67,18 @@ class Limit(Fault):
             has = max(len(os.listdir(f"/proc/{each.pid}/fd")) for each in found if each.state)
             self._limit_descriptors(found)
             if not self.memo["descriptors"]:
-                raise names.ChaosError(f"{self.component} may not have more than {limit.descriptors} descriptors as it is")
+                raise names.ChaosError(
+                    f"{self.component} may not have more than {limit.descriptors} descriptors as it is"
+                )
             proofs.append(f"has {has} descriptors and may have {limit.descriptors}")
         if limit.memory:
             used = self._limit_memory(found)
             if not targets.wait_for(lambda: not any(each.state for each in self._killed), PROOF_TIMEOUT_S):
                 raise names.ChaosError(f"{self._killed[0]} lives after SIGKILL")
             proofs.append(
-                f"used {_size(used)} of {_size(limit.memory)} and was killed" if self._killed else f"uses {_size(used)} of {_size(limit.memory)}"
+                f"used {_size(used)} of {_size(limit.memory)} and was killed"
+                if self._killed
+                else f"uses {_size(used)} of {_size(limit.memory)}"
             )
         if limit.cpu:
             self._stop(found)
@@ -137,6 +143,10 @@ class Limit(Fault):
             with contextlib.suppress(ProcessLookupError):
                 soft, hard = resource.prlimit(each.pid, resource.RLIMIT_NOFILE)
                 if soft == self.request.descriptors:  # one that is not known has inherited it
-                    resource.prlimit(each.pid, resource.RLIMIT_NOFILE, (min(before.get(str(each.pid), max(before.values())), hard), hard))
+                    resource.prlimit(
+                        each.pid,
+                        resource.RLIMIT_NOFILE,
+                        (min(before.get(str(each.pid), max(before.values())), hard), hard),
+                    )
         kills = len(self._killed) if self._warden else 0
         return "the limit is lifted" + (f"; kills for memory: {kills}" if self.request.memory else "")

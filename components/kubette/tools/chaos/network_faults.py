@@ -1,4 +1,7 @@
-"""Partitions and bad links. Both are made in the switch, each by a table of its own: no machine can see them in its rules, or lose them by a reboot."""
+"""Partitions and bad links.
+
+Both are made in the switch, each by a table of its own: no machine can see them in its rules, or lose them by a reboot.
+"""
 
 import contextlib
 import itertools
@@ -22,7 +25,13 @@ BURST_PAUSE_S = 0.005
 # a bridge's hooks have the same numbers
 _ENTERING = nft.PREROUTING
 _SENT_BY_SWITCH = nft.OUTPUT
-_SAID = {"loss": "lost", "reorder": "overtaken", "duplicate": "doubled", "corrupt": "corrupted", "reset": "answered by resets"}
+_SAID = {
+    "loss": "lost",
+    "reorder": "overtaken",
+    "duplicate": "doubled",
+    "corrupt": "corrupted",
+    "reset": "answered by resets",
+}
 
 
 class NetworkFault(Fault):
@@ -33,7 +42,10 @@ class NetworkFault(Fault):
         routes = gateway.get("routes", {})
         self.left = sides.addresses(cluster, routes, self.machines, self.peers)
         self.right = sides.addresses(cluster, routes, self.peers, self.machines)
-        ends = {name: probes.End(name, targets.network_of(pid), cluster.machine(name).address) for name, pid in self.site.powered().items()}
+        ends = {
+            name: probes.End(name, targets.network_of(pid), cluster.machine(name).address)
+            for name, pid in self.site.powered().items()
+        }
         ends[names.GATEWAY] = probes.End(names.GATEWAY, self.site.switch(), spec.SWITCH_ADDRESS)
         left = [ends[name] for name in self.machines if name in ends][:PROBED_MAX]
         right = [ends[name] for name in self.peers if name in ends][:PROBED_MAX]
@@ -64,12 +76,16 @@ class NetworkFault(Fault):
             table.hooked_chain(f"hook{hook}", hook, nft.FILTER)
             for number in range(len(directions)):
                 between = nft.source() + nft.is_in(f"from{number}") + nft.destination() + nft.is_in(f"to{number}")
-                table.rule(f"hook{hook}", nft.frame_type(), nft.equals(b"\x08\x00"), condition, between, nft.verdict(nft.DROP))
+                table.rule(
+                    f"hook{hook}", nft.frame_type(), nft.equals(b"\x08\x00"), condition, between, nft.verdict(nft.DROP)
+                )
         self.mark_time()
         try:
             self.in_switch(table.commit)
         except OSError as error:
-            raise names.ChaosError(f"this kernel's packet filter does not work on bridges (CONFIG_NF_TABLES_BRIDGE): {error.strerror}") from error
+            raise names.ChaosError(
+                f"this kernel's packet filter does not work on bridges (CONFIG_NF_TABLES_BRIDGE): {error.strerror}"
+            ) from error
 
     def undo(self) -> str:
         table = self._table()
@@ -96,17 +112,26 @@ class Link(NetworkFault):
     def hit(self) -> str:
         self._directions = sides.directions(self.left, self.right, self.request.one_way)
         self.site.links[self.memo["number"]] = self._directions
-        if any(number != self.memo["number"] and sides.overlap(other, self._directions) for number, other in list(self.site.links.items())):
+        if any(
+            number != self.memo["number"] and sides.overlap(other, self._directions)
+            for number, other in list(self.site.links.items())
+        ):
             raise names.ChaosError("that link is bad already; one command can have several effects")
         sender, receiver = next(way for way in self.ways if f"{way[0].name} to {way[1].name}" in self.open_before)
         with contextlib.ExitStack() as stack:
-            is_reset = stack.enter_context(probes.connection(sender, receiver, PROOF_TIMEOUT_S)) if self.request.reset else None
+            is_reset = (
+                stack.enter_context(probes.connection(sender, receiver, PROOF_TIMEOUT_S))
+                if self.request.reset
+                else None
+            )
             dice = random.Random(self.request.seed)
             self._wire = self.in_switch(lambda: wire.Wire(self.memo["number"], self.request, self._directions, dice))
             self._forwarder = threading.Thread(target=self._wire.carry, args=(self.over,), daemon=True)
             self._forwarder.start()
             not_from_a_wire = nft.frame_source() + nft.differs(wire.MAC_PREFIX)
-            self.drop(self._directions, {_ENTERING: not_from_a_wire, _SENT_BY_SWITCH: nft.source() + nft.is_in("gateway")})
+            self.drop(
+                self._directions, {_ENTERING: not_from_a_wire, _SENT_BY_SWITCH: nft.source() + nft.is_in("gateway")}
+            )
             return self._prove(probes.Datagrams(sender, receiver, stack), is_reset)
 
     def _prove(self, probe: probes.Datagrams, is_reset: Callable[[], bool] | None) -> str:
@@ -132,8 +157,12 @@ class Link(NetworkFault):
             if SYSTEM_CLOCK.monotonic() > deadline:
                 raise names.ChaosError(f"none of {probe.sent} probes from {probe.way} showed --{lacking[0]}")
         said = [f"{seen[name]} were {_SAID[name]}" for name in wanted if name in _SAID and name != "reset"]
-        said += [f"the median took {format_duration(round(probe.median_delay_s, 3))}"] if link.delay or link.jitter else []
-        return f"of {probe.sent} probes from {probe.way} " + ", ".join([*said, *(["one met a reset"] if link.reset else [])])
+        said += (
+            [f"the median took {format_duration(round(probe.median_delay_s, 3))}"] if link.delay or link.jitter else []
+        )
+        return f"of {probe.sent} probes from {probe.way} " + ", ".join(
+            [*said, *(["one met a reset"] if link.reset else [])]
+        )
 
     def undo(self) -> str:
         said = super().undo()
@@ -142,7 +171,10 @@ class Link(NetworkFault):
             self._forwarder.join()
             counts = self._wire.counts
             said = ", ".join(
-                [f"it carried {counts['packets']} packets", *(f"{counts[name]} were {word}" for name, word in _SAID.items() if counts[name])]
+                [
+                    f"it carried {counts['packets']} packets",
+                    *(f"{counts[name]} were {word}" for name, word in _SAID.items() if counts[name]),
+                ]
             )
         self.in_switch(lambda: wire.remove_cable(self.memo["number"]))
         return said

@@ -75,7 +75,9 @@ def from_document(given: Any, cluster: spec.Cluster, seed: int | None, spare_see
             try:
                 words = _chosen(step["fault"], cluster, dice)
             except (FlagError, names.ChaosError, spec.SpecError) as error:
-                raise ShapeError(f"steps[{index}].fault: Invalid value: {json.dumps(shlex.join(step['fault']))}: {error}") from None
+                raise ShapeError(
+                    f"steps[{index}].fault: Invalid value: {json.dumps(shlex.join(step['fault']))}: {error}"
+                ) from None
             steps.append(Step(words, round(turn * length_s + at_s, 6), step.get("for", length_s - at_s)))
     return Plan(seed, tuple(sorted(steps, key=lambda step: step.at_s)))
 
@@ -87,7 +89,10 @@ def _chosen(words: Sequence[str], cluster: spec.Cluster, dice: random.Random) ->
     asked = request.parse(words)
     if asked.for_s or asked.words != tuple(words):
         raise FlagError("--for, --name and --output have no place in a step")
-    among = {names.ETCD: cluster.etcd_members, **dict.fromkeys((names.API_SERVER, *names.ELECTED), cluster.servers)}.get(asked.target)
+    among = {
+        names.ETCD: cluster.etcd_members,
+        **dict.fromkeys((names.API_SERVER, *names.ELECTED), cluster.servers),
+    }.get(asked.target)
     named = [word for word in (*asked.machines, *asked.peers) if word not in (ANY, names.GATEWAY)]
     free = [each.name for each in among or (cluster.nodes if asked.target in names.COMPONENTS else cluster.machines)]
     free = [name for name in free if name not in names.machines(cluster, named)]
@@ -106,13 +111,19 @@ def _chosen(words: Sequence[str], cluster: spec.Cluster, dice: random.Random) ->
 
 
 def document(plan: Plan) -> dict[str, Any]:
-    steps = [{"at": format_duration(step.at_s), "for": format_duration(step.for_s), "fault": shlex.join(step.words)} for step in plan.steps]
+    steps = [
+        {"at": format_duration(step.at_s), "for": format_duration(step.for_s), "fault": shlex.join(step.words)}
+        for step in plan.steps
+    ]
     return {"seed": plan.seed, "steps": steps}
 
 
 def text(plan: Plan) -> str:
     """YAML, a step a line."""
-    lines = [f"- {{at: {step['at']}, for: {step['for']}, fault: {json.dumps(step['fault'])}}}" for step in document(plan)["steps"]]
+    lines = [
+        f"- {{at: {step['at']}, for: {step['for']}, fault: {json.dumps(step['fault'])}}}"
+        for step in document(plan)["steps"]
+    ]
     return "\n".join([f"seed: {plan.seed}", "steps:", *lines])
 
 
@@ -122,5 +133,7 @@ def timeline(plan: Plan) -> list[tuple[float, bool, list[int]]]:
     for index, step in enumerate(plan.steps):
         moments[step.at_s, 1, 2 * index] = [index]
         # One that lasts no time is healed before the next hits.
-        moments.setdefault((step.end_s, 0, 0) if step.end_s > step.at_s else (step.at_s, 1, 2 * index + 1), []).append(index)
+        moments.setdefault((step.end_s, 0, 0) if step.end_s > step.at_s else (step.at_s, 1, 2 * index + 1), []).append(
+            index
+        )
     return [(at_s, bool(phase) and order % 2 == 0, steps) for (at_s, phase, order), steps in sorted(moments.items())]

@@ -1,4 +1,7 @@
-"""Carries a plan out. A busy host makes it late, never different: the order stays, and each fault lasts at least its time."""
+"""Carries a plan out.
+
+A busy host makes it late, never different: the order stays, and each fault lasts at least its time.
+"""
 
 import random
 import shlex
@@ -22,15 +25,21 @@ SLEEP_S_MAX = 3600.0
 def read(path: str, cluster: spec.Cluster, seed: int | None = None) -> plan.Plan:
     """Raises ChaosError."""
     try:
-        return plan.from_document(config_file.read_document(path, strict=True), cluster, seed, random.randrange(plan.SEEDS))
+        return plan.from_document(
+            config_file.read_document(path, strict=True), cluster, seed, random.randrange(plan.SEEDS)
+        )
     except config_file.ConfigFileError as error:
         raise names.ChaosError(str(error)) from error
     except config_shape.ShapeError as error:
         raise names.ChaosError(f"{path}: {error}") from error
 
 
-def storm(cluster: spec.Cluster, seed: int | None, length_s: float, kinds: Sequence[str], keeps_quorum: bool) -> plan.Plan:
-    return plan_storm(cluster, random.randrange(plan.SEEDS) if seed is None else seed, length_s or STORM_S, kinds, keeps_quorum)
+def storm(
+    cluster: spec.Cluster, seed: int | None, length_s: float, kinds: Sequence[str], keeps_quorum: bool
+) -> plan.Plan:
+    return plan_storm(
+        cluster, random.randrange(plan.SEEDS) if seed is None else seed, length_s or STORM_S, kinds, keeps_quorum
+    )
 
 
 def check_whole(chaos: Chaos) -> None:

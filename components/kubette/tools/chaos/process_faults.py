@@ -36,7 +36,9 @@ class Kill(ProcessFault):
 
     def aim(self) -> None:
         super().aim()
-        self.memo["posts"] = [dataclasses.asdict(post) for each in self.victims if (post := recovery.post_of(self.site, each))]
+        self.memo["posts"] = [
+            dataclasses.asdict(post) for each in self.victims if (post := recovery.post_of(self.site, each))
+        ]
 
     def hit(self) -> str:
         is_restart = self.request.verb == "restart"
@@ -67,7 +69,8 @@ class Restart(Kill):
         super().aim()
         if len(self.memo["posts"]) < len(self.victims):
             raise names.ChaosError(
-                f"nobody would start {self.request.target} again: it is neither a service nor a container that is always restarted"
+                f"nobody would start {self.request.target} again: it is neither a service nor a container that is "
+                "always restarted"
             )
 
 
@@ -79,7 +82,9 @@ def posts_of(fault: Fault) -> list[recovery.Post]:
 def keeps_away(other: Fault, kill: Fault) -> bool:
     """Whether a killed process may be unable to come back while the other fault lasts."""
     is_on_starter = other.component in (names.MACHINE, "kubelet", "containerd") and not isinstance(other, Kill)
-    return (is_on_starter or other.request.verb == "disk" or bool(other.request.memory)) and not set(other.machines).isdisjoint(kill.machines)
+    return (is_on_starter or other.request.verb == "disk" or bool(other.request.memory)) and not set(
+        other.machines
+    ).isdisjoint(kill.machines)
 
 
 class Pause(ProcessFault):
@@ -136,7 +141,11 @@ class Power(Fault):
 
     def _away(self) -> list[str]:
         _, state, back = self.SWITCHES[self.request.verb]
-        return [name for name, now in self.site.machines().items() if back and name in self.machines and now["state"] == state]
+        return [
+            name
+            for name, now in self.site.machines().items()
+            if back and name in self.machines and now["state"] == state
+        ]
 
     def undo(self) -> str:
         for name in self._away():

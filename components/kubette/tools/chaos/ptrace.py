@@ -89,7 +89,9 @@ def refuse(task: int, error: int) -> None:
         return
     registers = (ctypes.c_int64 * 34)()
     no_call = (ctypes.c_int32 * 1)(-1)
-    whole, number = ((ctypes.c_size_t * 2)(ctypes.addressof(each), ctypes.sizeof(each)) for each in (registers, no_call))
+    whole, number = (
+        (ctypes.c_size_t * 2)(ctypes.addressof(each), ctypes.sizeof(each)) for each in (registers, no_call)
+    )
     _request(_GETREGSET, task, _NT_PRSTATUS, ctypes.addressof(whole))
     registers[0] = -error
     _request(_SETREGSET, task, _NT_PRSTATUS, ctypes.addressof(whole))

@@ -1,4 +1,7 @@
-"""What only the components know: who leads, and whether they serve. They are asked from their own machines, so that no partition is in the way."""
+"""What only the components know: who leads, and whether they serve.
+
+They are asked from their own machines, so that no partition is in the way.
+"""
 
 import asyncio
 import concurrent.futures
@@ -55,7 +58,9 @@ def _ask_etcd(member: Process, path: str, request: dict[str, Any]) -> dict[str, 
     url = flags.get("listen-client-urls", "http://127.0.0.1:2379").split(",")[0]
     pair = [f"/proc/{member.pid}/root/{flags[name]}" if flags.get(name) else "" for name in ("cert-file", "key-file")]
     try:
-        status, content = _ask(member, url + path, tls.client_context("", pair[0], pair[1], verify=False), json.dumps(request))
+        status, content = _ask(
+            member, url + path, tls.client_context("", pair[0], pair[1], verify=False), json.dumps(request)
+        )
         return dict(json.loads(content)) if status == 200 else {}
     except (StartupError, ValueError):
         return {}
@@ -67,7 +72,9 @@ def read_object(site: Site, path: str) -> dict[str, Any]:
     from kubette.client import kubeconfig, rest, transport
 
     async def get() -> dict[str, Any]:
-        config = kubeconfig.from_file(str(site.cluster_dir.machine_root(site.cluster.control_planes[0].name) / site.cluster.admin_kubeconfig))
+        config = kubeconfig.from_file(
+            str(site.cluster_dir.machine_root(site.cluster.control_planes[0].name) / site.cluster.admin_kubeconfig)
+        )
         config = dataclasses.replace(config, server=f"https://127.0.0.1:{spec.API_PORT}", tls_server_name="kubernetes")
         async with rest.Client(config, user_agent="kubette-chaos") as api, asyncio.timeout(ANSWER_TIMEOUT_S):
             return dict(await api.request("GET", path))
@@ -88,7 +95,9 @@ def leader(site: Site, component: str) -> str:
     if not site.components(component):
         raise names.ChaosError(f"{component} runs on no machine")
     seen: set[str] = set()
-    found = targets.wait_for(lambda: _etcd_leader(site) if component == names.ETCD else _renewer(site, component, seen), ELECTION_TIMEOUT_S)
+    found = targets.wait_for(
+        lambda: _etcd_leader(site) if component == names.ETCD else _renewer(site, component, seen), ELECTION_TIMEOUT_S
+    )
     if not found:
         raise names.ChaosError(f"{component} has had no leader for {ELECTION_TIMEOUT_S:.0f} s")
     return found
@@ -97,7 +106,11 @@ def leader(site: Site, component: str) -> str:
 def _etcd_leader(site: Site) -> str:
     members = site.components(names.ETCD, [each.name for each in site.cluster.etcd_members])
     with concurrent.futures.ThreadPoolExecutor() as threads:
-        statuses = list(threads.map(lambda member: {} if member.state == "T" else _ask_etcd(member, "/v3/maintenance/status", {}), members))
+        statuses = list(
+            threads.map(
+                lambda member: {} if member.state == "T" else _ask_etcd(member, "/v3/maintenance/status", {}), members
+            )
+        )
     # A leader that is cut off believes in itself a little longer, in a term that the others have left behind.
     term = max((int(status.get("raftTerm", 0)) for status in statuses), default=0)
     for member, status in zip(members, statuses, strict=True):
@@ -111,7 +124,9 @@ def _renewer(site: Site, component: str, seen: set[str]) -> str:
     lease = read_object(site, f"/apis/coordination.k8s.io/v1/namespaces/kube-system/leases/{component}").get("spec", {})
     if renewed := lease.get("renewTime"):
         seen.add(renewed)
-    return names.maybe_machine(site.cluster, lease.get("holderIdentity", "").rpartition("_")[0]) if len(seen) > 1 else ""
+    return (
+        names.maybe_machine(site.cluster, lease.get("holderIdentity", "").rpartition("_")[0]) if len(seen) > 1 else ""
+    )
 
 
 def serves(process: Process) -> bool:
@@ -121,4 +136,7 @@ def serves(process: Process) -> bool:
     if process.name == names.ETCD:
         return bool(_ask_etcd(process, "/v3/kv/range", {"key": "AA=="}))  # a read that needs a majority
     # 401 and 403: it answers, but not to strangers.
-    return process.name not in _HEALTH or 0 < _ask(process, _HEALTH[process.name], tls.client_context(verify=False))[0] < 500
+    return (
+        process.name not in _HEALTH
+        or 0 < _ask(process, _HEALTH[process.name], tls.client_context(verify=False))[0] < 500
+    )

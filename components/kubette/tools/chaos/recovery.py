@@ -1,7 +1,8 @@
 """After a fault: the processes that it cost are brought back, and waited for until they serve.
 
-They would come back by themselves, but the kubelet waits up to five minutes before it starts a container that has ended again and again, and init waits
-RestartSec. So what an administrator would type is done: `crictl rm` of the ended container, from whose end the back-off counts, or `systemctl start`.
+They would come back by themselves, but the kubelet waits up to five minutes before it starts a container that has ended
+again and again, and init waits RestartSec. So what an administrator would type is done: `crictl rm` of the ended
+container, from whose end the back-off counts, or `systemctl start`.
 """
 
 import asyncio
@@ -21,13 +22,17 @@ from kubette.tools.chaos.targets import Process, Site
 
 RETURN_TIMEOUT_S = 120.0
 BY_ITSELF_S = 0.5  # a container's first restart is immediate, and keeps the log of its predecessor
-HASTEN_AGAIN_S = 2.0  # at least; half as long as has been waited, for it costs a host that may be slow because it is busy
+# at least; half as long as has been waited, for it costs a host that may be slow because it is busy
+HASTEN_AGAIN_S = 2.0
 COMMAND_TIMEOUT_S = 30.0
 
 
 @dataclass(frozen=True, slots=True)
 class Post:
-    """A place that the kubelet, init or the supervisor keeps filled with a process. `is_victim`: a fault ended it, whatever its exit status says."""
+    """A place that the kubelet, init or the supervisor keeps filled with a process.
+
+    `is_victim`: a fault ended it, whatever its exit status says.
+    """
 
     machine: str
     name: str
@@ -63,10 +68,14 @@ def post_of(site: Site, victim: Process) -> Post | None:
             units = _ask_init(site.init_pid(victim.machine), "ListUnits", patterns=["*.service"])
         except OSError:
             return None
-        unit = next((each["Id"] for each in units if each.get("MainPID") == victim.inner_pid and not each.get("Transient")), "")
+        unit = next(
+            (each["Id"] for each in units if each.get("MainPID") == victim.inner_pid and not each.get("Transient")), ""
+        )
         return Post(victim.machine, victim.name, unit=unit, is_victim=True) if unit else None
     if not victim.is_component:
-        pod = questions.read_object(site, f"/api/v1/namespaces/{victim.pod.namespace}/pods/{victim.pod.name}").get("spec", {})
+        pod = questions.read_object(site, f"/api/v1/namespaces/{victim.pod.namespace}/pods/{victim.pod.name}").get(
+            "spec", {}
+        )
         if pod.get("restartPolicy") != "Always" or victim.container not in [each["name"] for each in pod["containers"]]:
             return None
     return Post(victim.machine, victim.name, victim.pod.uid, victim.container, is_victim=True)
@@ -75,7 +84,9 @@ def post_of(site: Site, victim: Process) -> Post | None:
 def census(site: Site) -> set[Post]:
     """The posts of the cluster's own components that are filled now."""
     return {
-        Post(each.machine, each.name, each.pod.uid, each.container) if each.pod else Post(each.machine, each.name, unit=f"{each.name}.service")
+        Post(each.machine, each.name, each.pod.uid, each.container)
+        if each.pod
+        else Post(each.machine, each.name, unit=f"{each.name}.service")
         for each in site.processes()
         if each.is_component
     }
@@ -87,10 +98,16 @@ def holders(site: Site, posts: Iterable[Post]) -> dict[Post, Process | None]:
     return {post: next((each for each in present if post.is_held_by(each)), None) for post in wanted}
 
 
-def bring_back(site: Site, posts: Iterable[Post], until_serving: bool, is_in_vain: Callable[[], bool] = lambda: False) -> None:
+def bring_back(
+    site: Site, posts: Iterable[Post], until_serving: bool, is_in_vain: Callable[[], bool] = lambda: False
+) -> None:
     """Raises ChaosError for what does not come back. The wait `is_in_vain` once the next fault has hit."""
     waiting = sorted(
-        posts, key=lambda post: (names.COMPONENTS.index(post.name) if post.name in names.COMPONENTS else len(names.COMPONENTS), post.machine)
+        posts,
+        key=lambda post: (
+            names.COMPONENTS.index(post.name) if post.name in names.COMPONENTS else len(names.COMPONENTS),
+            post.machine,
+        ),
     )
     began = SYSTEM_CLOCK.monotonic()
     hasten_at: dict[Post, float] = {}
@@ -101,20 +118,25 @@ def bring_back(site: Site, posts: Iterable[Post], until_serving: bool, is_in_vai
             return True
         running = site.running()
         held.update(holders(site, waiting))
-        # In order: an API server is neither asked nor hastened before etcd serves. On a machine that boots, most are there by their turn.
+        # In order: an API server is neither asked nor hastened before etcd serves. On a machine that boots, most are
+        # there by their turn.
         while waiting and (process := held[waiting[0]]) and (not until_serving or questions.serves(process)):
             waiting.pop(0)
         for post in [post for post in waiting if post.machine and not held[post] and post.name == waiting[0].name]:
             if post.machine not in running or _is_given_up(post, running[post.machine]):
                 waiting.remove(post)
-            elif SYSTEM_CLOCK.monotonic() >= hasten_at.setdefault(post, SYSTEM_CLOCK.monotonic() + (BY_ITSELF_S if post.container else 0.0)):
+            elif SYSTEM_CLOCK.monotonic() >= hasten_at.setdefault(
+                post, SYSTEM_CLOCK.monotonic() + (BY_ITSELF_S if post.container else 0.0)
+            ):
                 _hasten(post, running[post.machine])
                 hasten_at[post] = SYSTEM_CLOCK.monotonic() + max(HASTEN_AGAIN_S, (SYSTEM_CLOCK.monotonic() - began) / 2)
         return not waiting
 
     if not targets.wait_for(look, RETURN_TIMEOUT_S):
         what = "does not serve" if held[waiting[0]] else "has not come back"
-        raise names.ChaosError(f"{waiting[0]} {what} after {RETURN_TIMEOUT_S:.0f} s; kubette doctor looks for the cause")
+        raise names.ChaosError(
+            f"{waiting[0]} {what} after {RETURN_TIMEOUT_S:.0f} s; kubette doctor looks for the cause"
+        )
 
 
 def _is_given_up(post: Post, init_pid: int) -> bool:
@@ -138,7 +160,9 @@ def _hasten(post: Post, init_pid: int) -> None:
         else:
             # A process of its own: whoever enters a machine must have no threads.
             command = [sys.executable, "-P", "-m", __name__, str(init_pid), post.pod_uid, post.container]
-            subprocess.run(command, stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL, timeout=COMMAND_TIMEOUT_S, check=False)
+            subprocess.run(
+                command, stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL, timeout=COMMAND_TIMEOUT_S, check=False
+            )
     except (OSError, init_client.InitError, subprocess.TimeoutExpired):
         return
 
@@ -158,7 +182,8 @@ def _remove_ended(arguments: Sequence[str]) -> int:
         ended = [
             each["id"]
             for each in json.loads(listed.read_text())["containers"]
-            if (each["labels"].get("io.kubernetes.pod.uid"), each["metadata"]["name"], each["state"]) == (pod_uid, container, "CONTAINER_EXITED")
+            if (each["labels"].get("io.kubernetes.pod.uid"), each["metadata"]["name"], each["state"])
+            == (pod_uid, container, "CONTAINER_EXITED")
         ]
         return programs.call(["crictl", "rm", *ended]) if ended else 0
 

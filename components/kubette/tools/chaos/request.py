@@ -1,4 +1,7 @@
-"""Pure: a fault as a command line asks for it. The Python API and plans say the same words, so all three are checked here, once."""
+"""Pure: a fault as a command line asks for it.
+
+The Python API and plans say the same words, so all three are checked here, once.
+"""
 
 import dataclasses
 import math
@@ -127,35 +130,67 @@ def flags() -> FlagSet:
         "",
         *(f"  {usage(verb)}" for verb in VERBS),
         "",
-        "A TARGET is a component (etcd, kubelet, ...), any other program, pod/NAME, pid/NUMBER, a machine, or the gateway.",
+        (
+            "A TARGET is a component (etcd, kubelet, ...), any other program, pod/NAME, pid/NUMBER, a "
+            "machine, or the gateway."
+        ),
         "MACHINES are names with commas between them; cp1 is the first control plane, w1 the first worker.",
     ]
     made = FlagSet("kubette chaos", "\n".join(lines), positional=True, options_type=Options)
     made.string("name", DEFAULT_NAME, "The cluster's name.")
     made.string("output", "", "Output format: json.", shorthand="o")
-    made.custom("for", 0.0, _positive_duration, "Heal the fault after this time; of a storm: how long it lasts (1m unless told).", "duration")
+    made.custom(
+        "for",
+        0.0,
+        _positive_duration,
+        "Heal the fault after this time; of a storm: how long it lasts (1m unless told).",
+        "duration",
+    )
     made.custom("seed", None, _natural, "The same seed makes the same choices.", "uint")
     made.strings("machine", (), "The machines on which the target is meant.")
-    made.bool("leader", False, "The leader among etcd, kube-controller-manager or kube-scheduler; with the target machine, that of etcd's leader.")
+    made.bool(
+        "leader",
+        False,
+        (
+            "The leader among etcd, kube-controller-manager or kube-scheduler; with the target machine, that "
+            "of etcd's leader."
+        ),
+    )
     made.bool("all", False, "The target on every machine that has it; with list, the healed faults too.")
     made.string("namespace", "default", "The namespace of pod/NAME.", shorthand="n")
     made.custom("signal", "KILL", _signal, f"What kill sends: {', '.join(SIGNALS)}.", "string")
     made.bool("one-way", False, "Only what the machines before the slash send to those behind it.")
     made.custom("loss", 0.0, _share, "The share of packets that a link loses.", "percent")
-    made.custom("delay", 0.0, _delay, "How long a link holds each packet, or a slow disk each sync (500ms unless told).", "duration")
+    made.custom(
+        "delay",
+        0.0,
+        _delay,
+        "How long a link holds each packet, or a slow disk each sync (500ms unless told).",
+        "duration",
+    )
     made.custom("jitter", 0.0, _delay, "A link holds each packet up to this much longer, by chance.", "duration")
     made.custom("reorder", 0.0, _share, "The share of packets that later ones overtake.", "percent")
     made.custom("duplicate", 0.0, _share, "The share of packets that arrive twice.", "percent")
     made.custom("corrupt", 0.0, _share, "The share of packets with a flipped bit that no checksum notices.", "percent")
-    made.custom("reset", 0.0, _share, "The share of TCP packets with data at which their connection is reset.", "percent")
-    made.string("path", "", "The folder of the machine that a disk fault is limited to; the file of flip and cut (etcd's log unless told).")
+    made.custom(
+        "reset", 0.0, _share, "The share of TCP packets with data at which their connection is reset.", "percent"
+    )
+    made.string(
+        "path",
+        "",
+        "The folder of the machine that a disk fault is limited to; the file of flip and cut (etcd's log unless told).",
+    )
     made.custom("offset", None, _natural, "The byte in which flip flips a bit; by chance unless told.", "uint")
     made.custom("bytes", 1, _size, "How much cut takes from the end of what was written.", "quantity")
     made.custom("drift", 0.0, _drift, "By how much a clock runs fast (10%) or slow (-10%).", "percent")
     made.custom("cpu", 0.0, _share, "The share of the time in which the target may run.", "percent")
     made.custom("memory", 0, _size, "The target is killed when it uses more.", "quantity")
     made.custom("descriptors", 0, _size, "How many files and sockets the target may have open.", "uint")
-    made.strings("faults", (), "The kinds that a storm chooses from: kill, pause, restart, machine, partition, link, disk, clock, limit.")
+    made.strings(
+        "faults",
+        (),
+        "The kinds that a storm chooses from: kill, pause, restart, machine, partition, link, disk, clock, limit.",
+    )
     made.bool("lose-quorum", False, "A storm may also take the majority of etcd's members away.")
     made.bool("dry-run", False, "Print the plan of a storm or a file, with every choice made, and break nothing.")
     return made
@@ -174,7 +209,9 @@ def parse_options(words: Sequence[str]) -> Options:
         raise FlagError(f'unknown command "{options.verb}" for "kubette chaos"')
     _only(options, VERBS[options.verb][1], options.verb)
     if options.output not in ("", "json"):
-        raise FlagError(f'unable to match a printer suitable for the output format "{options.output}", allowed formats are: json')
+        raise FlagError(
+            f'unable to match a printer suitable for the output format "{options.output}", allowed formats are: json'
+        )
     return options
 
 
@@ -183,7 +220,9 @@ def parse(words: Sequence[str]) -> Request:
     options = parse_options(words)
     if options.verb not in FAULTS:
         raise FlagError(f'"{options.verb}" is no fault: there are {", ".join(FAULTS)}')
-    given = {field.name: getattr(options, field.name) for field in dataclasses.fields(Request) if field.name in vars(options)}
+    given = {
+        field.name: getattr(options, field.name) for field in dataclasses.fields(Request) if field.name in vars(options)
+    }
     read = {"partition": _sides, "link": _sides, "disk": _disk, "clock": _clock}.get(options.verb, _target)
     needed = {"link": EFFECTS, "limit": LIMITS}.get(options.verb)
     arguments = read(options)
@@ -196,7 +235,11 @@ def _of_the_fault(words: Sequence[str]) -> tuple[str, ...]:
     """Without what says which cluster is meant, and how to print."""
     apart = ("--name", "--output", "-o")
     pairs = zip(("", *words), words, strict=False)
-    return tuple(word for before, word in pairs if before not in apart and word not in apart and not word.startswith(("--name=", "--output=", "-o")))
+    return tuple(
+        word
+        for before, word in pairs
+        if before not in apart and word not in apart and not word.startswith(("--name=", "--output=", "-o"))
+    )
 
 
 def _only(options: Options, meaningful: Sequence[str], to: str) -> None:
@@ -221,7 +264,12 @@ def _target(options: Options) -> dict[str, Any]:
 
 def _sides(options: Options) -> dict[str, Any]:
     left, slash, right = " ".join(options.args).partition("/")
-    if not _list([left]) or "/" in right or (slash and not _list([right])) or re.search(r"[^,\s]\s+[^,\s]", f"{left},{right}"):
+    if (
+        not _list([left])
+        or "/" in right
+        or (slash and not _list([right]))
+        or re.search(r"[^,\s]\s+[^,\s]", f"{left},{right}")
+    ):
         raise FlagError(f"expected '{usage(options.verb)}', as in: kubette chaos {options.verb} cp1 / cp2,cp3")
     return {"machines": _list([left]), "peers": _list([right])}
 

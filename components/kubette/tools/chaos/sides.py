@@ -1,4 +1,7 @@
-"""Pure: the two sides of a partition or a link as addresses. A machine is its own address and the network of its pods."""
+"""Pure: the two sides of a partition or a link as addresses.
+
+A machine is its own address and the network of its pods.
+"""
 
 import ipaddress
 from collections.abc import Iterable, Mapping, Sequence
@@ -34,14 +37,20 @@ def ranges(networks: Iterable[str]) -> Ranges:
     return tuple(merged)
 
 
-def resolve(cluster: spec.Cluster, left: Sequence[str], right: Sequence[str]) -> tuple[tuple[str, ...], tuple[str, ...]]:
+def resolve(
+    cluster: spec.Cluster, left: Sequence[str], right: Sequence[str]
+) -> tuple[tuple[str, ...], tuple[str, ...]]:
     """Full names; without a right side it is everybody else. Raises ChaosError, SpecError."""
 
     def full(words: Sequence[str]) -> tuple[str, ...]:
-        return names.machines(cluster, [word for word in words if word != names.GATEWAY]) + ((names.GATEWAY,) if names.GATEWAY in words else ())
+        return names.machines(cluster, [word for word in words if word != names.GATEWAY]) + (
+            (names.GATEWAY,) if names.GATEWAY in words else ()
+        )
 
     one = full(left)
-    other = full(right) or tuple(name for name in (*(each.name for each in cluster.machines), names.GATEWAY) if name not in one)
+    other = full(right) or tuple(
+        name for name in (*(each.name for each in cluster.machines), names.GATEWAY) if name not in one
+    )
     if both := [name for name in one if name in other]:
         raise names.ChaosError(f"{both[0]} is on both sides")
     if not other:
@@ -70,4 +79,8 @@ def overlap(these: Iterable[Direction], those: Sequence[Direction]) -> bool:
     def meet(one: Ranges, other: Ranges) -> bool:
         return any(low <= other_high and other_low <= high for low, high in one for other_low, other_high in other)
 
-    return any(meet(this.sources, that.sources) and meet(this.destinations, that.destinations) for this in these for that in those)
+    return any(
+        meet(this.sources, that.sources) and meet(this.destinations, that.destinations)
+        for this in these
+        for that in those
+    )

@@ -1,7 +1,8 @@
 """Pure: a storm: a plan that a seed makes for a cluster of a given shape.
 
-It goes in rounds of one or two faults, on different machines, that are healed together; a round begins when the cluster has recovered from the last.
-So each fault finds what it aims at, and it is known beforehand how many of etcd's members can be away at once.
+It goes in rounds of one or two faults, on different machines, that are healed together; a round begins when the cluster
+has recovered from the last. So each fault finds what it aims at, and it is known beforehand how many of etcd's members
+can be away at once.
 """
 
 import random
@@ -18,7 +19,15 @@ PAIR_CHANCE = 0.3
 TRIES_MAX = 200
 # These are never the second of a round: they need the rest of the cluster for their proof.
 FIRST_ONLY = ("restart", "partition", "link")
-LINKS = ("--loss=10%", "--loss=30% --duplicate=10%", "--delay=50ms --jitter=50ms", "--delay=300ms", "--reorder=25%", "--corrupt=2%", "--reset=2%")
+LINKS = (
+    "--loss=10%",
+    "--loss=30% --duplicate=10%",
+    "--delay=50ms --jitter=50ms",
+    "--delay=300ms",
+    "--reorder=25%",
+    "--corrupt=2%",
+    "--reset=2%",
+)
 DISKS = ("full", "read-only", "fsync-fails", "slow --delay=100ms", "slow --delay=500ms")
 CLOCK_STEPS = ("+300ms", "-300ms", "+30s", "-30s", "+2m")
 LIMITS = ("--cpu=5%", "--cpu=25%", "--descriptors=16", "--memory=1Mi")
@@ -73,10 +82,14 @@ class Dice:
         machine = self._dice.choice(self._machines)
         if not (others := [name for name in self._members if name != machine]):
             return None
-        return Blow(f"{verb} {machine} / {','.join(others)} {flags}", frozenset([machine]), int(machine in self._members))
+        return Blow(
+            f"{verb} {machine} / {','.join(others)} {flags}", frozenset([machine]), int(machine in self._members)
+        )
 
 
-def plan_storm(cluster: spec.Cluster, seed: int, length_s: float, kinds: Sequence[str] = (), keeps_quorum: bool = True) -> Plan:
+def plan_storm(
+    cluster: spec.Cluster, seed: int, length_s: float, kinds: Sequence[str] = (), keeps_quorum: bool = True
+) -> Plan:
     """A longer storm begins like a shorter one of the same seed. Raises ChaosError."""
     dice = random.Random(seed)
     makers = Dice(cluster, dice).kinds
@@ -88,7 +101,12 @@ def plan_storm(cluster: spec.Cluster, seed: int, length_s: float, kinds: Sequenc
     def roll(among: Sequence[str], taken: Collection[str], members: int) -> Blow | None:
         for _ in range(TRIES_MAX if among else 0):
             blow = makers[dice.choice(among)]()
-            if blow and blow.members <= members and blow.machines.isdisjoint(taken) and not (taken and "--leader" in blow.line):
+            if (
+                blow
+                and blow.members <= members
+                and blow.machines.isdisjoint(taken)
+                and not (taken and "--leader" in blow.line)
+            ):
                 return blow
         return None
 
@@ -99,10 +117,15 @@ def plan_storm(cluster: spec.Cluster, seed: int, length_s: float, kinds: Sequenc
             raise names.ChaosError(f"the storm is too long: a plan has at most {STEPS_MAX} steps")
         if (first := roll(allowed, (), spare)) is None:
             raise names.ChaosError(
-                f"this cluster has no room for {', '.join(allowed)}" + (" without losing etcd's quorum; see --lose-quorum" if keeps_quorum else "")
+                f"this cluster has no room for {', '.join(allowed)}"
+                + (" without losing etcd's quorum; see --lose-quorum" if keeps_quorum else "")
             )
         is_pair = dice.random() < PAIR_CHANCE
-        second = roll([kind for kind in allowed if kind not in FIRST_ONLY], first.machines, spare - first.members) if is_pair else None
+        second = (
+            roll([kind for kind in allowed if kind not in FIRST_ONLY], first.machines, spare - first.members)
+            if is_pair
+            else None
+        )
         hold_s = min(float(dice.randint(*HOLD_S)), length_s - at_s)
         steps += [Step(tuple(blow.line.split()), at_s, hold_s) for blow in (first, second) if blow]
         at_s += hold_s + dice.randint(*CALM_S)

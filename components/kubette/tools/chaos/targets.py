@@ -30,7 +30,9 @@ class Pod:
 
 @dataclass(frozen=True, slots=True)
 class Process:
-    """`pid` is the host's number, `inner_pid` the machine's; `started` tells it from a later process with the same number."""
+    """`pid` is the host's number, `inner_pid` the machine's; `started` tells it from a later process with the same
+    number.
+    """
 
     machine: str
     name: str
@@ -42,7 +44,11 @@ class Process:
     container: str = ""
 
     def __str__(self) -> str:
-        return f"{self.name} (pid {self.inner_pid}) on {self.machine}" if self.machine else f"the {self.name} (pid {self.pid})"
+        return (
+            f"{self.name} (pid {self.inner_pid}) on {self.machine}"
+            if self.machine
+            else f"the {self.name} (pid {self.pid})"
+        )
 
     @property
     def state(self) -> str:
@@ -106,7 +112,10 @@ def network_of(pid: int) -> str:
 
 
 def in_network(path: str, work: Callable[[], T]) -> T:
-    """`work`, done by a thread in that network namespace; sockets that it opens stay there. For whoever is in the cluster's user namespace."""
+    """`work`, done by a thread in that network namespace; sockets that it opens stay there.
+
+    For whoever is in the cluster's user namespace.
+    """
 
     def entered() -> T:
         with open(path, "rb") as network:
@@ -152,7 +161,10 @@ class Site:
         return int(status["pid"])
 
     def switch(self) -> str:
-        """Its network namespace, the only one that the supervisor holds open. Not the gateway's: a new gateway is in the host's network for a moment."""
+        """Its network namespace, the only one that the supervisor holds open.
+
+        Not the gateway's: a new gateway is in the host's network for a moment.
+        """
         for fd in Path(f"/proc/{self.call('Status')['pid']}/fd").iterdir():
             with contextlib.suppress(FileNotFoundError):
                 if os.readlink(fd).startswith("net:["):
@@ -166,7 +178,12 @@ class Site:
     def processes(self, machines: Iterable[str] | None = None) -> list[Process]:
         """All processes of these machines, or of every running one."""
         running = self.running()
-        return [found for name in (running if machines is None else machines) if name in running for found in _of_machine(name, running[name])]
+        return [
+            found
+            for name in (running if machines is None else machines)
+            if name in running
+            for found in _of_machine(name, running[name])
+        ]
 
     def components(self, name: str, machines: Iterable[str] | None = None) -> list[Process]:
         return topmost(each for each in self.processes(machines) if each.name == name and each.is_component)

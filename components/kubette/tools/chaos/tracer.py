@@ -1,7 +1,9 @@
-"""A machine's bad disk: a process that traces all of the machine's, and fails or holds back the calls that would reach the disk, as `strace -e inject` does.
+"""A machine's bad disk: a process that traces all of the machine's, and fails or holds back the calls that would reach
+the disk, as `strace -e inject` does.
 
-So it needs no device, no mount and no privilege, hits files that are open already, and works on any program. When it ends, for whatever reason, the
-kernel lets all go on untraced. It ends when its standard input does. It prints two lines of JSON: what a probe met, and at the end whose calls were hit.
+So it needs no device, no mount and no privilege, hits files that are open already, and works on any program. When it
+ends, for whatever reason, the kernel lets all go on untraced. It ends when its standard input does. It prints two lines
+of JSON: what a probe met, and at the end whose calls were hit.
 """
 
 import collections
@@ -52,7 +54,9 @@ class Tracer:
     def seize_machine(self) -> None:
         """Raises OSError."""
         seized: set[int] = set()
-        while fresh := [task for pid in processes.of_machine(self._init_pid) for task in _tasks(pid) if task not in seized]:
+        while fresh := [
+            task for pid in processes.of_machine(self._init_pid) for task in _tasks(pid) if task not in seized
+        ]:
             for task in fresh:
                 _seize(task)
             seized.update(fresh)
@@ -91,7 +95,11 @@ class Tracer:
             if buffer := self._measuring.pop(task, 0):
                 with contextlib.suppress(OSError), open(f"/proc/{task}/mem", "r+b", buffering=0) as memory:
                     os.pwrite(memory.fileno(), bytes(16), buffer + _FREE_BLOCKS)
-        elif (call := self._calls.get(entry.number)) and entry.architecture == self._architecture and self._is_hit(task, call, entry.arguments):
+        elif (
+            (call := self._calls.get(entry.number))
+            and entry.architecture == self._architecture
+            and self._is_hit(task, call, entry.arguments)
+        ):
             if call.does is Does.MEASURE:
                 self._measuring[task] = entry.arguments[call.following]
             else:
@@ -117,7 +125,9 @@ class Tracer:
                 if stat.S_IFMT(os.fstat(fd).st_mode) not in (stat.S_IFREG, stat.S_IFDIR):
                     return False
                 path = os.path.join(os.readlink(f"/proc/self/fd/{fd}"), last)
-                mount = self._mount(task, int(re.findall(r"mnt_id:\s*(\d+)", Path(f"/proc/self/fdinfo/{fd}").read_text())[0]))
+                mount = self._mount(
+                    task, int(re.findall(r"mnt_id:\s*(\d+)", Path(f"/proc/self/fdinfo/{fd}").read_text())[0])
+                )
             finally:
                 os.close(fd)
         except (OSError, OverflowError):  # the kernel will refuse it by itself
@@ -173,7 +183,11 @@ def _seize(task: int) -> None:
         # One that has ended needs no tracer, and the child of a traced one has us already.
         status = _status(task)
         if status and status["State"][0] not in "ZX" and status["TracerPid"] != str(os.getpid()):
-            why = "it has a debugger" if status["TracerPid"] != "0" else "this host forbids ptrace (kernel.yama.ptrace_scope, or a seccomp profile)"
+            why = (
+                "it has a debugger"
+                if status["TracerPid"] != "0"
+                else "this host forbids ptrace (kernel.yama.ptrace_scope, or a seccomp profile)"
+            )
             raise OSError(error.errno, f"cannot trace {status['Name']}: {why}") from None
 
 

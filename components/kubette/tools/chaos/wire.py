@@ -1,8 +1,9 @@
 """A bad link in user space, since not every kernel has netem.
 
-A packet socket on the switch sees every frame before the packet filter does. The filter drops those of the link, and what becomes of each here
-(`frames.compute_fate`) goes back into the switch through a cable of the link's own, under a hardware address that the filter lets pass. Connections
-that exist are hit like new ones, of any protocol, and both ends see each other's true addresses.
+A packet socket on the switch sees every frame before the packet filter does. The filter drops those of the link, and
+what becomes of each here (`frames.compute_fate`) goes back into the switch through a cable of the link's own, under a
+hardware address that the filter lets pass. Connections that exist are hit like new ones, of any protocol, and both ends
+see each other's true addresses.
 """
 
 import collections
@@ -54,13 +55,23 @@ def _program(directions: Sequence[sides.Direction], bridge: int) -> list[tuple[i
     lines = [
         *((_LOAD_HALF, 0, 0, 12), (_IF_EQUAL, 1, 0, _ETH_P_IP), _IGNORE),
         *((_LOAD, 0, 0, 6), (_SHIFT_RIGHT, 0, 0, 8), (_IF_EQUAL, 0, 1, int.from_bytes(MAC_PREFIX)), _IGNORE),
-        *((_LOAD, 0, 0, _PACKET_TYPE), (_IF_EQUAL, 0, 6, socket.PACKET_OUTGOING), (_LOAD, 0, 0, _DEVICE), (_IF_EQUAL, 0, 3, bridge)),
+        *(
+            (_LOAD, 0, 0, _PACKET_TYPE),
+            (_IF_EQUAL, 0, 6, socket.PACKET_OUTGOING),
+            (_LOAD, 0, 0, _DEVICE),
+            (_IF_EQUAL, 0, 3, bridge),
+        ),
         *((_LOAD, 0, 0, _SOURCE), (_IF_EQUAL, 2, 0, switch), (_IF_EQUAL, 1, 0, balancer), _IGNORE),
     ]
     for direction in directions:
         for source, destination in itertools.product(direction.sources, direction.destinations):
             lines += [(_LOAD, 0, 0, _SOURCE), (_IF_AT_LEAST, 0, 5, source[0]), (_IF_ABOVE, 4, 0, source[1])]
-            lines += [(_LOAD, 0, 0, _DESTINATION), (_IF_AT_LEAST, 0, 2, destination[0]), (_IF_ABOVE, 1, 0, destination[1]), _TAKE]
+            lines += [
+                (_LOAD, 0, 0, _DESTINATION),
+                (_IF_AT_LEAST, 0, 2, destination[0]),
+                (_IF_ABOVE, 1, 0, destination[1]),
+                _TAKE,
+            ]
     return [*lines, _IGNORE]
 
 
@@ -102,7 +113,12 @@ class Wire:
         self.counts: collections.Counter[str] = collections.Counter()
         with network.open_netlink() as netlink:
             netlink.link("add", ifname=f"wire{number}", kind="veth", peer=f"plug{number}")
-            netlink.link("set", index=socket.if_nametoindex(f"plug{number}"), master=socket.if_nametoindex(network.BRIDGE), state="up")
+            netlink.link(
+                "set",
+                index=socket.if_nametoindex(f"plug{number}"),
+                master=socket.if_nametoindex(network.BRIDGE),
+                state="up",
+            )
             netlink.link("set", index=socket.if_nametoindex(f"wire{number}"), state="up")
         self._cable = _packet_socket()
         self._cable.bind((f"wire{number}", 0))

@@ -26,10 +26,17 @@ class ApiServer:
         self._namespace = run
         self._transport = transport.Transport(config, AGENT)
         self._watches = rest.Client(config, AGENT)
-        self._session = aiohttp.ClientSession(timeout=aiohttp.ClientTimeout(total=CALL_TIMEOUT_S), middlewares=(self._once,))
+        self._session = aiohttp.ClientSession(
+            timeout=aiohttp.ClientTimeout(total=CALL_TIMEOUT_S), middlewares=(self._once,)
+        )
 
     async def prepare(self) -> None:
-        await self._ask("POST", NAMESPACES.path(), {"metadata": {"name": self._namespace, "labels": {LABEL: AGENT}}}, expected=(409,))
+        await self._ask(
+            "POST",
+            NAMESPACES.path(),
+            {"metadata": {"name": self._namespace, "labels": {LABEL: AGENT}}},
+            expected=(409,),
+        )
 
     async def get(self, key: str) -> Answer:
         code, found = await self._ask("GET", self._path(key), expected=(404,))
@@ -39,14 +46,18 @@ class ApiServer:
     async def put(self, key: str, value: str) -> Answer:
         """An apply, the one write that asks for nothing to be there or not."""
         path = f"{self._path(key)}?fieldManager={AGENT}&force=true"
-        version = _version((await self._ask("PATCH", path, _object(key, value), content_type=rest.PatchType.APPLY.value))[1])
+        version = _version(
+            (await self._ask("PATCH", path, _object(key, value), content_type=rest.PatchType.APPLY.value))[1]
+        )
         return Answer(None, version.revision, version)
 
     async def cas(self, key: str, expected: Version, value: str) -> Answer:
         if expected.value is None:
             code, found = await self._ask("POST", self._path(""), _object(key, value), expected=(409,))
         else:
-            code, found = await self._ask("PUT", self._path(key), _object(key, value, resourceVersion=str(expected.revision)), expected=(404, 409))
+            code, found = await self._ask(
+                "PUT", self._path(key), _object(key, value, resourceVersion=str(expected.revision)), expected=(404, 409)
+            )
         return Answer(False, 0) if code >= 400 else Answer(True, _version(found).revision, _version(found))
 
     async def delete(self, key: str) -> Answer:
@@ -55,15 +66,26 @@ class ApiServer:
 
     async def list(self, may_be_old: bool) -> Answer:
         _, found = await self._ask("GET", f"{self._path('')}?labelSelector={_OURS}" + "&resourceVersion=0" * may_be_old)
-        return Answer({each["metadata"]["name"]: _version(each).value for each in found["items"] or ()}, int(found["metadata"]["resourceVersion"]))
+        return Answer(
+            {each["metadata"]["name"]: _version(each).value for each in found["items"] or ()},
+            int(found["metadata"]["resourceVersion"]),
+        )
 
     async def watch(self, start: int) -> AsyncGenerator[Changes | None, None]:
         try:
-            async with self._watches.watch(CONFIGMAPS, self._namespace, resource_version=str(start - 1), label_selector=_OURS) as events:
+            async with self._watches.watch(
+                CONFIGMAPS, self._namespace, resource_version=str(start - 1), label_selector=_OURS
+            ) as events:
                 yield None
                 async for kind, found in events:
                     value, revision = _version(found)
-                    event = revision, found["metadata"].get("name"), None if kind == "DELETED" else value, revision * (kind == "ADDED"), None
+                    event = (
+                        revision,
+                        found["metadata"].get("name"),
+                        None if kind == "DELETED" else value,
+                        revision * (kind == "ADDED"),
+                        None,
+                    )
                     yield Changes(revision, [] if kind == "BOOKMARK" else [event])
         except rest.FAILURES as error:
             raise (Expired() if isinstance(error, ApiError) and error.code == 410 else NoAnswer(str(error))) from error
@@ -79,13 +101,22 @@ class ApiServer:
         return CONFIGMAPS.path(self._namespace, key)
 
     async def _ask(
-        self, method: str, path: str, body: Any = None, expected: tuple[int, ...] = (), content_type: str = "application/json"
+        self,
+        method: str,
+        path: str,
+        body: Any = None,
+        expected: tuple[int, ...] = (),
+        content_type: str = "application/json",
     ) -> tuple[int, Any]:
         config = self._transport.config
-        headers = {"User-Agent": AGENT, "Content-Type": content_type} | ({"Authorization": f"Bearer {config.token}"} if config.token else {})
+        headers = {"User-Agent": AGENT, "Content-Type": content_type} | (
+            {"Authorization": f"Bearer {config.token}"} if config.token else {}
+        )
         data = None if body is None else json.dumps(body)
         try:
-            async with self._session.request(method, config.server + path, data=data, headers=headers, ssl=self._transport.tls_context()) as answer:
+            async with self._session.request(
+                method, config.server + path, data=data, headers=headers, ssl=self._transport.tls_context()
+            ) as answer:
                 code, raw = answer.status, await answer.read()
         except (TimeoutError, aiohttp.ClientError, OSError) as error:
             raise NoAnswer(self._transport.describe(error)) from error
@@ -96,7 +127,10 @@ class ApiServer:
         raise NoAnswer(rest.api_error(code, raw).message, definite=400 <= code < 500)
 
     async def _once(self, request: aiohttp.ClientRequest, send: aiohttp.ClientHandlerType) -> aiohttp.ClientResponse:
-        """aiohttp sends a PUT or DELETE again when its connection breaks, and tells only of the second try. It does not know this error."""
+        """aiohttp sends a PUT or DELETE again when its connection breaks, and tells only of the second try.
+
+        It does not know this error.
+        """
         try:
             return await send(request)
         except (aiohttp.ClientError, OSError) as error:
@@ -104,7 +138,12 @@ class ApiServer:
 
 
 def _object(key: str, value: str, **metadata: str) -> dict[str, Any]:
-    return {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": key, "labels": {LABEL: AGENT}, **metadata}, "data": {"value": value}}
+    return {
+        "apiVersion": "v1",
+        "kind": "ConfigMap",
+        "metadata": {"name": key, "labels": {LABEL: AGENT}, **metadata},
+        "data": {"value": value},
+    }
 
 
 def _version(found: dict[str, Any]) -> Version:

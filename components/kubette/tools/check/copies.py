@@ -1,4 +1,7 @@
-"""Copies that must be alike: the members of etcd among each other, and the cache of each API server with etcd. Always compared at one revision."""
+"""Copies that must be alike: the members of etcd among each other, and the cache of each API server with etcd.
+
+Always compared at one revision.
+"""
 
 import asyncio
 import zlib
@@ -23,8 +26,13 @@ async def hashes(members: Mapping[str, Client]) -> Sight:
     """HashKV of each member."""
     sight = Sight()
     # A linearizable read brings a member up to date: the oldest of the answers is a revision that all have.
-    reached = await asyncio.gather(*(member.range(b"\0", limit=1, keys_only=True) for member in members.values()), return_exceptions=True)
-    revisions = {name: answer.header.revision for name, answer in _answers(dict(zip(members, reached, strict=True)), sight).items()}
+    reached = await asyncio.gather(
+        *(member.range(b"\0", limit=1, keys_only=True) for member in members.values()), return_exceptions=True
+    )
+    revisions = {
+        name: answer.header.revision
+        for name, answer in _answers(dict(zip(members, reached, strict=True)), sight).items()
+    }
     revision = min(revisions.values(), default=0)
     hashed = await asyncio.gather(*(members[name].hash_kv(revision) for name in revisions), return_exceptions=True)
     found = _answers(dict(zip(revisions, hashed, strict=True)), sight)
@@ -33,7 +41,10 @@ async def hashes(members: Mapping[str, Client]) -> Sight:
         sight.unseen.append("the members have compacted to different revisions")
     elif len({answer.hash for answer in found.values()}) > 1:
         lines = [f"{name}: hash {answer.hash} at revision {revision}" for name, answer in found.items()]
-        sight.wrong["the members' hashes differ"] = [*lines, *await _different_pairs({name: members[name] for name in found}, revision)]
+        sight.wrong["the members' hashes differ"] = [
+            *lines,
+            *await _different_pairs({name: members[name] for name in found}, revision),
+        ]
     return sight
 
 
@@ -53,11 +64,16 @@ async def _different_pairs(members: Mapping[str, Client], revision: int) -> list
         for name, member in members.items():
             pairs = await _pairs(member, b"\0", b"\0", revision, keys_only=False)
             held[name] = {
-                each.key: f"has revision {each.mod_revision}, {len(each.value)} bytes with CRC {zlib.crc32(each.value):08x}" for each in pairs
+                each.key: (
+                    f"has revision {each.mod_revision}, {len(each.value)} bytes with CRC {zlib.crc32(each.value):08x}"
+                )
+                for each in pairs
             }
     except EtcdError as error:
         return [f"cannot compare their keys: {error}"]
-    keys = sorted(key for key in set[bytes]().union(*held.values()) if len({each.get(key) for each in held.values()}) > 1)
+    keys = sorted(
+        key for key in set[bytes]().union(*held.values()) if len({each.get(key) for each in held.values()}) > 1
+    )
     return [
         f"{key.decode(errors='backslashreplace')}: {name} {each.get(key, 'does not have it')}"
         for key in keys[:DIFFERENCES_SHOWN]
@@ -68,7 +84,9 @@ async def _different_pairs(members: Mapping[str, Client], revision: int) -> list
 async def _pairs(etcd: Client, key: bytes, end: bytes, revision: int, keys_only: bool) -> list[KeyValue]:
     pairs: list[KeyValue] = []
     while True:
-        page = await etcd.range(key, end, revision=revision, keys_only=keys_only, limit=PAGE if keys_only else PAGE // 10)
+        page = await etcd.range(
+            key, end, revision=revision, keys_only=keys_only, limit=PAGE if keys_only else PAGE // 10
+        )
         pairs += page.kvs
         if not page.more:
             return pairs
@@ -78,7 +96,9 @@ async def _pairs(etcd: Client, key: bytes, end: bytes, revision: int, keys_only:
 async def caches(servers: Mapping[str, rest.Client], etcd: Client, etcd_prefix: str = "/registry") -> Sight:
     """Names and resource versions of every stored resource, as upstream's consistency check has it."""
     sight = Sight()
-    objects = await asyncio.gather(*(_cache(name, server, etcd, etcd_prefix.rstrip("/"), sight) for name, server in servers.items()))
+    objects = await asyncio.gather(
+        *(_cache(name, server, etcd, etcd_prefix.rstrip("/"), sight) for name, server in servers.items())
+    )
     compared = [each for each in objects if each is not None]
     sight.seen = f"{count(max(compared), 'object')} on {count(len(compared), 'server')}" if compared else ""
     return sight
@@ -93,15 +113,22 @@ async def _cache(name: str, server: rest.Client, etcd: Client, etcd_prefix: str,
             query = {"resourceVersion": str(now), "resourceVersionMatch": "NotOlderThan"}
             listed = await server.request("GET", resource.path(), query, accept=rest.METADATA_LIST)
             revision, start = int(listed["metadata"]["resourceVersion"]), f"{etcd_prefix}{prefix}/".encode()
-            cached = {_key(each["metadata"]): int(each["metadata"]["resourceVersion"]) for each in listed["items"] or ()}
-            stored = {each.key[len(start) :].decode(): each.mod_revision for each in await _pairs(etcd, start, prefix_end(start), revision, True)}
+            cached = {
+                _key(each["metadata"]): int(each["metadata"]["resourceVersion"]) for each in listed["items"] or ()
+            }
+            stored = {
+                each.key[len(start) :].decode(): each.mod_revision
+                for each in await _pairs(etcd, start, prefix_end(start), revision, True)
+            }
             objects += len(stored)
             if lines := [
                 f"{key} at revision {revision}: the cache {_has(cached, key)}, etcd {_has(stored, key)}"
                 for key in sorted({*cached, *stored})
                 if cached.get(key) != stored.get(key)
             ]:
-                sight.wrong[f"the cache of {resource.group_resource} on {name} is not what etcd holds"] = lines[:DIFFERENCES_SHOWN]
+                sight.wrong[f"the cache of {resource.group_resource} on {name} is not what etcd holds"] = lines[
+                    :DIFFERENCES_SHOWN
+                ]
     except (*rest.FAILURES, EtcdError) as error:
         sight.unseen.append(f"{'etcd' if isinstance(error, EtcdError) else f'the API server on {name}'}: {error}")
         return None
@@ -112,7 +139,9 @@ async def _stored(server: rest.Client) -> dict[str, Resource]:
     """By their keys' prefix below the server's own; aggregated APIs keep their objects elsewhere."""
     definitions, _ = await server.list_all(CUSTOMRESOURCEDEFINITIONS, metadata_only=True)
     custom = {each["metadata"]["name"] for each in definitions}
-    prefixes = {kind.group_resource: kind.storage_prefix.removeprefix("/registry") for kind in kinds.KINDS if kind.stored}
+    prefixes = {
+        kind.group_resource: kind.storage_prefix.removeprefix("/registry") for kind in kinds.KINDS if kind.stored
+    }
     stored: dict[str, Resource] = {}
     for resource in (each.resource for each in (await discovery.discover(server)).resources if "list" in each.verbs):
         if resource.group_resource in prefixes:

@@ -58,9 +58,16 @@ class EtcdServer:
 
     async def cas(self, key: str, expected: Version, value: str) -> Answer:
         """By revision, as an API server does: every value is written once, so that it means the same."""
-        same = [pb.Compare(key=self._prefix + each.encode(), target=pb.Compare.MOD, mod_revision=expected.revision) for each in keys_of(key)]
+        same = [
+            pb.Compare(key=self._prefix + each.encode(), target=pb.Compare.MOD, mod_revision=expected.revision)
+            for each in keys_of(key)
+        ]
         answer = await _asked(self._client.txn(pb.TxnRequest(compare=same, success=self._puts(key, value))))
-        return Answer(answer.succeeded, answer.header.revision, Version(value, answer.header.revision) if answer.succeeded else None)
+        return Answer(
+            answer.succeeded,
+            answer.header.revision,
+            Version(value, answer.header.revision) if answer.succeeded else None,
+        )
 
     async def delete(self, key: str) -> Answer:
         answer = await _asked(self._client.delete(*self._range(key)))
@@ -74,16 +81,26 @@ class EtcdServer:
 
     async def watch(self, start: int) -> AsyncGenerator[Changes | None, None]:
         """On the bare stream: the client's own watcher would hide breaks."""
-        request = pb.WatchCreateRequest(key=self._prefix, range_end=prefix_end(self._prefix), start_revision=start, prev_kv=True)
+        request = pb.WatchCreateRequest(
+            key=self._prefix, range_end=prefix_end(self._prefix), start_revision=start, prev_kv=True
+        )
         channels = Channels(*self._access)
         count = 0
         try:
-            call = await _asked(channels.stream(0, "/etcdserverpb.Watch/Watch", pb.WatchRequest(create_request=request).SerializeToString()))
+            call = await _asked(
+                channels.stream(
+                    0, "/etcdserverpb.Watch/Watch", pb.WatchRequest(create_request=request).SerializeToString()
+                )
+            )
             while (body := await _asked(call.read())) is not None:
                 response = pb.WatchResponse.FromString(body)
                 if response.canceled:
                     raise Expired if response.compact_revision else NoAnswer(response.cancel_reason)
-                yield None if response.created else Changes(response.header.revision, [self._event(each) for each in response.events])
+                yield (
+                    None
+                    if response.created
+                    else Changes(response.header.revision, [self._event(each) for each in response.events])
+                )
                 count += bool(response.events)
                 if response.events and count % BOOKMARK_EVERY == 0:
                     call.write(pb.WatchRequest(progress_request=pb.WatchProgressRequest()).SerializeToString())
@@ -101,7 +118,10 @@ class EtcdServer:
         return key, b"" if len(keys_of(register)) == 1 else prefix_end(key)
 
     def _puts(self, register: str, value: str) -> tuple[pb.RequestOp, ...]:
-        return tuple(pb.RequestOp(request_put=pb.PutRequest(key=self._prefix + key.encode(), value=value.encode())) for key in keys_of(register))
+        return tuple(
+            pb.RequestOp(request_put=pb.PutRequest(key=self._prefix + key.encode(), value=value.encode()))
+            for key in keys_of(register)
+        )
 
     def _key(self, pair: kv_pb2.KeyValue) -> str:
         return _text(pair.key.removeprefix(self._prefix))
@@ -116,7 +136,8 @@ async def _asked(call: Awaitable[T]) -> T:
     try:
         return await call
     except EtcdError as error:
-        # Not every refusal is of no effect: upstream's member applies the write that fills its quota, and answers "no space".
+        # Not every refusal is of no effect: upstream's member applies the write that fills its quota, and answers "no
+        # space".
         raise NoAnswer(error.message, definite=error.never_sent) from error
 
 

@@ -1,6 +1,8 @@
-"""Pure: a history: what clients asked and were answered, what watches showed, what was seen of the cluster. As a file it is one JSON object a line.
+"""Pure: a history: what clients asked and were answered, what watches showed, what was seen of the cluster. As a file
+it is one JSON object a line.
 
-Times are seconds since the recording began. Judging needs nothing but this, so that a history can be kept and judged again anywhere.
+Times are seconds since the recording began. Judging needs nothing but this, so that a history can be kept and judged
+again anywhere.
 """
 
 import json
@@ -28,7 +30,8 @@ class Begin(NamedTuple):
 
 
 class Call(NamedTuple):
-    """A register's operation (see `linearizability.Operation`), or a read of all keys: `list`, or `peek`, which may be old.
+    """A register's operation (see `linearizability.Operation`), or a read of all keys: `list`, or `peek`, which may be
+    old.
 
     `revision` is where the store was when the call took effect, 0 if it did not say.
     """
@@ -65,7 +68,10 @@ class Opened(NamedTuple):
 
 
 class Shown(NamedTuple):
-    """One message of a watch; without events a bookmark. An event is (revision, key, value, revision of creation, previous value)."""
+    """One message of a watch; without events a bookmark.
+
+    An event is (revision, key, value, revision of creation, previous value).
+    """
 
     store: str
     watch: str
@@ -84,7 +90,10 @@ class Overdue(NamedTuple):
 
 
 class Look(NamedTuple):
-    """One look at the cluster for a promise. Each of `wrong` is lines, the first of which says what; `unseen` is what could not be looked at, and why."""
+    """One look at the cluster for a promise.
+
+    Each of `wrong` is lines, the first of which says what; `unseen` is what could not be looked at, and why.
+    """
 
     promise: str
     time: float
@@ -107,7 +116,9 @@ class End(NamedTuple):
 
 
 Line = Begin | Call | Opened | Shown | Overdue | Look | Fault | End
-_TYPES: dict[str, Any] = {kind.__name__.lower(): kind for kind in (Begin, Call, Opened, Shown, Overdue, Look, Fault, End)}
+_TYPES: dict[str, Any] = {
+    kind.__name__.lower(): kind for kind in (Begin, Call, Opened, Shown, Overdue, Look, Fault, End)
+}
 
 
 @dataclass(slots=True)
@@ -121,7 +132,9 @@ class History:
 
 
 def keys_of(register: str) -> tuple[str, ...]:
-    """A register whose name ends with a slash is two keys, which transactions keep alike: half a transaction would show."""
+    """A register whose name ends with a slash is two keys, which transactions keep alike: half a transaction would
+    show.
+    """
     return (register + "a", register + "b") if register.endswith("/") else (register,)
 
 
@@ -144,7 +157,9 @@ def parse(texts: Iterable[str]) -> History:
         try:
             line = _decode(text)
             if has_ended or isinstance(line, Begin) != (history is None):
-                raise HistoryError('a history has one line of the type "begin", its first, and one of the type "end", its last')
+                raise HistoryError(
+                    'a history has one line of the type "begin", its first, and one of the type "end", its last'
+                )
             if isinstance(line, Begin) and line.format != FORMAT:
                 raise HistoryError(f"format {line.format} is not known to this release, which reads format {FORMAT}")
             if isinstance(line, Shown | Overdue) and (line.store, line.watch) not in watches:
@@ -168,7 +183,9 @@ def parse(texts: Iterable[str]) -> History:
             watches.add((line.store, line.watch))
             history.watched.append(line)
     if history is None or not has_ended:
-        raise HistoryError("it is empty" if history is None else 'it has no line of the type "end": the recording was cut off')
+        raise HistoryError(
+            "it is empty" if history is None else 'it has no line of the type "end": the recording was cut off'
+        )
     return history
 
 
@@ -210,7 +227,9 @@ _Test = Callable[[Any], bool]
 
 
 def _is_text(value: Any) -> bool:
-    return isinstance(value, str) and not any("\ud800" <= letter <= "\udfff" for letter in ("" if value.isascii() else value))
+    return isinstance(value, str) and not any(
+        "\ud800" <= letter <= "\udfff" for letter in ("" if value.isascii() else value)
+    )
 
 
 def _is_value(value: Any) -> bool:
@@ -238,7 +257,11 @@ def _list_of(test: _Test) -> _Test:
 
 
 def _row_of(*tests: _Test) -> _Test:
-    return lambda value: isinstance(value, list) and len(value) == len(tests) and all(test(each) for test, each in zip(tests, value, strict=True))
+    return lambda value: (
+        isinstance(value, list)
+        and len(value) == len(tests)
+        and all(test(each) for test, each in zip(tests, value, strict=True))
+    )
 
 
 # Of each kind of call: its argument, its result.

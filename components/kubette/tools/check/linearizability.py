@@ -1,11 +1,12 @@
-"""Pure: is there one order of the operations that explains every answer? (Herlihy and Wing; searched as Wing, Gong and Lowe do.)
+"""Pure: is there one order of the operations that explains every answer? (Herlihy and Wing; searched as Wing, Gong and
+Lowe do.)
 
-A history is what clients recorded: when each call began, when it returned, what it answered. An operation that was not answered
-(a timeout, a dead server) may have happened, once, at any time after its call, or never. One whose error says that it did *not*
-happen (a definite one) does not belong into the history.
+A history is what clients recorded: when each call began, when it returned, what it answered. An operation that was not
+answered (a timeout, a dead server) may have happened, once, at any time after its call, or never. One whose error says
+that it did *not* happen (a definite one) does not belong into the history.
 
-Each `key` is checked alone, which is sound: a history is linearizable if that of every object is. What several keys must agree on
-(a bank of accounts) is one key with a model of its own.
+Each `key` is checked alone, which is sound: a history is linearizable if that of every object is. What several keys
+must agree on (a bank of accounts) is one key with a model of its own.
 """
 
 from collections.abc import Callable, Iterable, Sequence
@@ -15,8 +16,8 @@ from typing import Any, NamedTuple
 class Operation(NamedTuple):
     """One call of one client. Times are of one clock; `ret` is None when nobody knows whether it happened.
 
-    Kinds of the register: `get` (answers the value, None for none), `put` (of `argument`), `delete` (answers how many keys went;
-    None: not told), `cas` (of an (expected, new) pair, None for no value; answers whether it did).
+    Kinds of the register: `get` (answers the value, None for none), `put` (of `argument`), `delete` (answers how many
+    keys went; None: not told), `cas` (of an (expected, new) pair, None for no value; answers whether it did).
     """
 
     client: object
@@ -76,8 +77,9 @@ class Refusal(NamedTuple):
     words: str
 
 
-# A possibility: the state, and which of the operations under way have happened already (a set of bits). A return is explained by
-# letting it, and before it any of the others under way, happen now, at the latest; one that has no return is kept for when it is needed.
+# A possibility: the state, and which of the operations under way have happened already (a set of bits). A return is
+# explained by letting it, and before it any of the others under way, happen now, at the latest; one that has no return
+# is kept for when it is needed.
 _Possibility = tuple[Any, int]
 
 
@@ -104,14 +106,17 @@ def refusal(operations: Sequence[Operation], model: Model = register, initial: A
     return None
 
 
-def _explained(before: Iterable[_Possibility], position: int, under_way: dict[int, Operation], unknown: int, model: Model) -> set[_Possibility]:
+def _explained(
+    before: Iterable[_Possibility], position: int, under_way: dict[int, Operation], unknown: int, model: Model
+) -> set[_Possibility]:
     """Every possibility in which the operation at `place` has happened; its bit is cleared, for it is over."""
     bit = 1 << position
     reads = [(1 << other, each) for other, each in under_way.items() if each.kind in READS and each.ret is not None]
     writes = [(1 << other, each) for other, each in under_way.items() if each.kind not in READS]
     found: set[_Possibility] = set()
     seen: dict[_Possibility, list[int]] = {}
-    # By the number of operations that happened: what uses up fewer unknown ones comes first, and what is otherwise the same is left out.
+    # By the number of operations that happened: what uses up fewer unknown ones comes first, and what is otherwise the
+    # same is left out.
     level = {_with_reads(state, done, reads, model) for state, done in before}
     while level:
         following: set[_Possibility] = set()
@@ -124,7 +129,11 @@ def _explained(before: Iterable[_Possibility], position: int, under_way: dict[in
                 found.add((state, done & ~bit))
                 continue
             for other, operation in writes:
-                if not done & other and (after := model(state, operation)) is not REFUSED and (after != state or operation.ret is not None):
+                if (
+                    not done & other
+                    and (after := model(state, operation)) is not REFUSED
+                    and (after != state or operation.ret is not None)
+                ):
                     following.add(_with_reads(after, done | other, reads, model) if reads else (after, done | other))
         level = following
         if len(seen) + len(level) > MAX_STATES:
@@ -159,7 +168,12 @@ def _told(operation: Operation, before: Iterable[_Possibility], under_way: Itera
     states = sorted({repr(state) for state, _ in before})
     others = [f"  {_shown(each)}" for each in under_way if each is not operation]
     return "\n".join(
-        [f"no order explains {_shown(operation)}", f"possible before it: {', '.join(states[:8])}{' …' if states[8:] else ''}", "under way:", *others]
+        [
+            f"no order explains {_shown(operation)}",
+            f"possible before it: {', '.join(states[:8])}{' …' if states[8:] else ''}",
+            "under way:",
+            *others,
+        ]
     )
 
 

@@ -1,4 +1,6 @@
-"""Where a machine leads Services' addresses now, read on the machine itself: from the kernel, whichever mode has written there, or from a kube-proxy that relays."""
+"""Where a machine leads Services' addresses now, read on the machine itself: from the kernel, whichever mode has
+written there, or from a kube-proxy that relays.
+"""
 
 import http.client
 import json
@@ -36,7 +38,9 @@ def read(metrics_port: int = METRICS_PORT) -> dict[str, Routes]:
 def _iptables() -> Routes:
     if not shutil.which("iptables-save"):
         return {}
-    saved = subprocess.run(["iptables-save", "-t", "nat"], capture_output=True, text=True, errors="replace", check=False)
+    saved = subprocess.run(
+        ["iptables-save", "-t", "nat"], capture_output=True, text=True, errors="replace", check=False
+    )
     return service_rules.of_iptables(saved.stdout)
 
 
@@ -47,13 +51,20 @@ def _nftables() -> Routes:
     except OSError:  # a kernel without nf_tables
         return {}
     jumps = {name: leads.chains for name, leads in chains.items()}
-    destinations = {name: [f"{address}:{port}" for address, port in leads.destinations] for name, leads in chains.items()}
+    destinations = {
+        name: [f"{address}:{port}" for address, port in leads.destinations] for name, leads in chains.items()
+    }
     hooked = service_rules.reached("nat-prerouting", jumps, {})[0] & service_rules.reached("nat-output", jumps, {})[0]
     routes: Routes = {}
-    for name in {name for chain in hooked & set(chains) for name in chains[chain].maps} & {"service-ips", "service-nodeports"}:
+    for name in {name for chain in hooked & set(chains) for name in chains[chain].maps} & {
+        "service-ips",
+        "service-nodeports",
+    }:
         for key, chain in maps[name].items():
             address = socket.inet_ntoa(key[:4]) if name == "service-ips" else ""
-            routes[f"{_PROTOCOLS.get(key[-8])} {address}:{int.from_bytes(key[-4:-2])}"] = service_rules.reached(chain, jumps, destinations)[1]
+            routes[f"{_PROTOCOLS.get(key[-8])} {address}:{int.from_bytes(key[-4:-2])}"] = service_rules.reached(
+                chain, jumps, destinations
+            )[1]
     return routes
 
 

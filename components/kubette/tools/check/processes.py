@@ -1,4 +1,5 @@
-"""What runs on the machines, by the host's /proc: no kubelet or runtime is asked, for a process that they have lost is what is looked for.
+"""What runs on the machines, by the host's /proc: no kubelet or runtime is asked, for a process that they have lost is
+what is looked for.
 
 Every container has its termination log mounted from a directory that names its pod and itself, whatever the runtime.
 """
@@ -11,21 +12,38 @@ from pathlib import Path
 from kubette.machines import layout
 from kubette.tools.check.running import Running
 
-COMPONENTS = ("etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler", "kubelet", "kube-proxy", "containerd")
+COMPONENTS = (
+    "etcd",
+    "kube-apiserver",
+    "kube-controller-manager",
+    "kube-scheduler",
+    "kubelet",
+    "kube-proxy",
+    "containerd",
+)
 _CONTAINER = re.compile(r"/pods/([0-9a-f-]+)/containers/([^/ ]+)/")
 
 
 def running(cluster_dir: layout.Layout, inits: Mapping[str, int]) -> list[Running]:
-    """On the machines with these PID 1s. All that is answered was alive at one moment: a process and its successor are not both in it."""
+    """On the machines with these PID 1s.
+
+    All that is answered was alive at one moment: a process and its successor are not both in it.
+    """
     children: dict[int, list[tuple[int, int]]] = {}
     for pid in (int(name) for name in os.listdir("/proc") if name.isdigit()):
         if (state := _state(pid)) is not None:
             children.setdefault(state[0], []).append((pid, state[1]))
-    found = [each for machine, init in inits.items() for each in _of_machine(machine, init, children, _pod_names(cluster_dir.machine_root(machine)))]
+    found = [
+        each
+        for machine, init in inits.items()
+        for each in _of_machine(machine, init, children, _pod_names(cluster_dir.machine_root(machine)))
+    ]
     return [each for each in found if (state := _state(each.pid)) is not None and state[1] == each.started]
 
 
-def _of_machine(machine: str, init: int, children: Mapping[int, list[tuple[int, int]]], pods: Mapping[str, str]) -> Iterator[Running]:
+def _of_machine(
+    machine: str, init: int, children: Mapping[int, list[tuple[int, int]]], pods: Mapping[str, str]
+) -> Iterator[Running]:
     trees: set[str] = set()
     waiting = list(children.get(init, ()))
     # Oldest first: what `kubectl exec` has started in a container is not a second one.

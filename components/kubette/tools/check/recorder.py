@@ -1,4 +1,6 @@
-"""Records a history of a running cluster: clients and watches of etcd and of the API, looks at its state meanwhile and afterwards, and the faults beside them."""
+"""Records a history of a running cluster: clients and watches of etcd and of the API, looks at its state meanwhile and
+afterwards, and the faults beside them.
+"""
 
 import asyncio
 import contextlib
@@ -63,7 +65,10 @@ class _Recorder:
             history.ETCD: [EtcdServer(name, access, run) for name, access in self._site.members.items()],
             history.API: [ApiServer(name, config, run) for name, config in self._site.servers.items()],
         }
-        workloads = [Workload(store, servers, self._write, self._now, plan.pause_s, random.Random()) for store, servers in stores.items()]
+        workloads = [
+            Workload(store, servers, self._write, self._now, plan.pause_s, random.Random())
+            for store, servers in stores.items()
+        ]
         async with Scope() as scope:
             working = [scope.start(each.run(stop, plan.settle_s)) for each in workloads]
             scope.start(self._keep_looking("twins", self._survey.twins, TWINS_EVERY_S))
@@ -80,7 +85,9 @@ class _Recorder:
         await self._look_last()
         for entry in fault_journal.read(self._site.cluster_dir):
             if entry["time"] >= self._started:
-                self._write(history.Fault(round(entry["time"] - self._started, 3), f"{entry['event']}: {entry['command']}"))
+                self._write(
+                    history.Fault(round(entry["time"] - self._started, 3), f"{entry['event']}: {entry['command']}")
+                )
         self._write(history.End(self._now()))
         self._file.flush()
 

@@ -1,8 +1,9 @@
 """Pure: what happened in one store, revision by revision, as far as its clients can know.
 
-An acknowledged write names its revision. The others (without an answer, or the API's deletions, whose answer names none) get theirs from the first watch that shows
-them, once; from then on all watches and reads must agree. Where no watch was open such a write may have gone unseen: from there on its register is in doubt, and
-only the register's own order is checked.
+An acknowledged write names its revision. The others (without an answer, or the API's deletions, whose answer names
+none) get theirs from the first watch that shows them, once; from then on all watches and reads must agree. Where no
+watch was open such a write may have gone unseen: from there on its register is in doubt, and only the register's own
+order is checked.
 """
 
 import bisect
@@ -18,11 +19,15 @@ class Answered:
     """The answers that name a revision, by time."""
 
     def __init__(self, calls: Iterable[Call]) -> None:
-        told = sorted(((call.ret, call) for call in calls if call.ret is not None and call.revision), key=lambda each: each[0])
+        told = sorted(
+            ((call.ret, call) for call in calls if call.ret is not None and call.revision), key=lambda each: each[0]
+        )
         self._times = [time for time, _ in told]
         self._newest: list[Call] = []
         for _, call in told:
-            self._newest.append(self._newest[-1] if self._newest and self._newest[-1].revision >= call.revision else call)
+            self._newest.append(
+                self._newest[-1] if self._newest and self._newest[-1].revision >= call.revision else call
+            )
 
     def newest_before(self, time: float) -> Call | None:
         position = bisect.bisect_left(self._times, time)
@@ -86,14 +91,21 @@ class Replay:
                 before = live.pop(key, None)
                 event = Event(revision, key.encode(), None, 0, before.value if before else None)
                 if write.value is not None:
-                    live[key] = event = event._replace(value=write.value.encode(), create_revision=before.create_revision if before else revision)
+                    live[key] = event = event._replace(
+                        value=write.value.encode(), create_revision=before.create_revision if before else revision
+                    )
                 events[revision].append(event)
         return events
 
 
 def _unwatched(records: Sequence[Record]) -> Iterator[tuple[int, int]]:
-    """The first and last revision of each stretch that no watch has shown. Before the first watch nothing is written."""
-    spans = sorted((record.segments[0].start, max((event.revision for event in record.events()), default=0)) for record in records)
+    """The first and last revision of each stretch that no watch has shown.
+
+    Before the first watch nothing is written.
+    """
+    spans = sorted(
+        (record.segments[0].start, max((event.revision for event in record.events()), default=0)) for record in records
+    )
     following = spans[0][0] if spans else 0
     for first, last in spans:
         if first > following:

@@ -34,14 +34,21 @@ def text(history: History, verdicts: Sequence[Verdict]) -> str:
             count = len(verdict.violations)
             violation = min(verdict.violations, key=lambda each: len(each.history))
             among = "" if count == 1 else f" (the shortest of {count}{' or more' * (count == VIOLATIONS_MAX)})"
-            lines += ["", f"Not true: {verdict.promise}.", f"  {violation.what}{among}", *(f"    {line}" for line in violation.history)]
+            lines += [
+                "",
+                f"Not true: {verdict.promise}.",
+                f"  {violation.what}{among}",
+                *(f"    {line}" for line in violation.history),
+            ]
             if faults := _before(history.faults, violation):
                 lines += ["  the last faults before it:", *(f"    {fault.time:9.3f} {fault.what}" for fault in faults)]
     counts = [sum(outcome(verdict) == code for verdict in verdicts) for code in (VIOLATED, UNDECIDED)]
     summary = {
         HOLDS: f"no violation of {len(verdicts)} promises",
         VIOLATED: f"{counts[0]} of {len(verdicts)} promises violated",
-        UNDECIDED: f"no violation seen, but {counts[1]} of {len(verdicts)} promises could not be checked" if verdicts else "nothing to judge",
+        UNDECIDED: f"no violation seen, but {counts[1]} of {len(verdicts)} promises could not be checked"
+        if verdicts
+        else "nothing to judge",
     }[outcome(*verdicts)]
     subject = f'Cluster "{history.begin.cluster}"' if history.begin.cluster else "History"
     return "\n".join([*lines, "", f"{subject}, {history.duration_s:.0f} s: {summary}."])

@@ -8,7 +8,9 @@ from kubette.tools.check.sight import Sight, count
 
 
 class Running(NamedTuple):
-    """The first process of a container, or that of a component which is no container: then `name` is its command line, and it has no pod."""
+    """The first process of a container, or that of a component which is no container: then `name` is its command line,
+    and it has no pod.
+    """
 
     machine: str
     pid: int  # as the host numbers it
@@ -18,11 +20,15 @@ class Running(NamedTuple):
     uid: str = ""
 
     def __str__(self) -> str:
-        return f"process {self.pid} on {self.machine}: " + (f"container {self.name} of pod {self.pod}, uid {self.uid}" if self.uid else self.name)
+        return f"process {self.pid} on {self.machine}: " + (
+            f"container {self.name} of pod {self.pod}, uid {self.uid}" if self.uid else self.name
+        )
 
 
 def twins(running: Sequence[Running]) -> Sight:
-    """One container of one pod's name twice, wherever (a StatefulSet promises that too), or one component twice on a machine."""
+    """One container of one pod's name twice, wherever (a StatefulSet promises that too), or one component twice on a
+    machine.
+    """
     alike: dict[tuple[str, str], list[Running]] = {}
     for each in running:
         alike.setdefault((each.pod or each.machine, each.name), []).append(each)
@@ -37,8 +43,13 @@ def orphans(objects: Mapping[tuple[str, str], Sequence[Object]], running: Iterab
     for (_, kind), listed in objects.items():
         for metadata in (each["metadata"] for each in listed):
             owners = metadata.get("ownerReferences") or ()
-            # The collector leaves alone what has an owner of a kind that it does not know, and has done its part with what is being deleted.
-            if owners and not metadata.get("deletionTimestamp") and all(_kind(each) in objects and each["uid"] not in uids for each in owners):
+            # The collector leaves alone what has an owner of a kind that it does not know, and has done its part with
+            # what is being deleted.
+            if (
+                owners
+                and not metadata.get("deletionTimestamp")
+                and all(_kind(each) in objects and each["uid"] not in uids for each in owners)
+            ):
                 lines = [f"there is no {each['kind']} {each['name']} with the uid {each['uid']}" for each in owners]
                 sight.wrong[f"{kind} {_name(metadata)} has outlived its owners"] = lines
     nodes = {each["metadata"]["uid"]: each.get("spec", {}).get("nodeName") for each in objects.get(("", "Pod"), ())}
@@ -50,7 +61,11 @@ def orphans(objects: Mapping[tuple[str, str], Sequence[Object]], running: Iterab
 
 
 def _title(one: Running) -> str:
-    return f"container {one.name} of pod {one.pod}" if one.uid else f"{one.name.split()[0].rpartition('/')[2]} on {one.machine}"
+    return (
+        f"container {one.name} of pod {one.pod}"
+        if one.uid
+        else f"{one.name.split()[0].rpartition('/')[2]} on {one.machine}"
+    )
 
 
 def _kind(owner: Object) -> tuple[str, str]:

@@ -15,7 +15,9 @@ Routes = dict[str, list[str]]  # from "tcp 10.96.0.1:443", or a node port's "tcp
 
 
 class Wanted(NamedTuple):
-    """With hints, or traffic that stays on the node, several answers are right: all of `must`, and nothing but `may`."""
+    """With hints, or traffic that stays on the node, several answers are right:
+    all of `must`, and nothing but `may`.
+    """
 
     service: str
     must: set[str]
@@ -35,7 +37,10 @@ def misfits(node: str, routes: Routes, services: Iterable[Object], slices: Seque
             if found:
                 wrong[f"{node} has rules for {entrance}, which is no Service's"] = [leads]
         elif not want.must <= found <= want.may or (want.needs_any and not found):
-            wrong[f"{node} leads {entrance} of Service {want.service} astray"] = [leads, f"its EndpointSlices say {_listed(want.may)}"]
+            wrong[f"{node} leads {entrance} of Service {want.service} astray"] = [
+                leads,
+                f"its EndpointSlices say {_listed(want.may)}",
+            ]
     return wrong
 
 
@@ -48,14 +53,19 @@ def _wanted(node: str, services: Iterable[Object], slices: Sequence[Object]) -> 
     for each in slices:
         labels = each["metadata"].get("labels") or {}
         if each["addressType"] == "IPv4" and _is_ours(labels) and "service.kubernetes.io/headless" not in labels:
-            by_service.setdefault(f"{each['metadata']['namespace']}/{labels.get('kubernetes.io/service-name')}", []).append(each)
+            by_service.setdefault(
+                f"{each['metadata']['namespace']}/{labels.get('kubernetes.io/service-name')}", []
+            ).append(each)
     for service in services:
         spec = service["spec"]
         name = f"{service['metadata']['namespace']}/{service['metadata']['name']}"
         if spec.get("clusterIP") in (None, "", "None") or not _is_ours(service["metadata"].get("labels") or {}):
             continue
         ingress = get_in(service, "status", "loadBalancer", "ingress") or ()
-        outside = [*(spec.get("externalIPs") or ()), *(each["ip"] for each in ingress if each.get("ip") and each.get("ipMode", "VIP") == "VIP")]
+        outside = [
+            *(spec.get("externalIPs") or ()),
+            *(each["ip"] for each in ingress if each.get("ip") and each.get("ipMode", "VIP") == "VIP"),
+        ]
         for port in spec.get("ports") or ():
             endpoints = list(_endpoints(port, by_service.get(name, ())))
             everywhere = _usable(endpoints)
@@ -64,9 +74,14 @@ def _wanted(node: str, services: Iterable[Object], slices: Sequence[Object]) -> 
             spread = Wanted(name, set() if has_hints else everywhere, everywhere, bool(everywhere))
             protocol = port.get("protocol", "TCP").lower()
             is_local = spec.get("internalTrafficPolicy") == "Local"
-            yield f"{protocol} {spec['clusterIP']}:{port['port']}", Wanted(name, here, here, False) if is_local else spread
+            yield (
+                f"{protocol} {spec['clusterIP']}:{port['port']}",
+                Wanted(name, here, here, False) if is_local else spread,
+            )
             # Where strangers are kept on the node, its own pods may still be led anywhere.
-            external = Wanted(name, here, here | everywhere, False) if spec.get("externalTrafficPolicy") == "Local" else spread
+            external = (
+                Wanted(name, here, here | everywhere, False) if spec.get("externalTrafficPolicy") == "Local" else spread
+            )
             yield from ((f"{protocol} {address}:{port['port']}", external) for address in outside if ":" not in address)
             if port.get("nodePort"):
                 yield f"{protocol} :{port['nodePort']}", external
@@ -79,8 +94,15 @@ def _is_ours(labels: Mapping[str, str]) -> bool:
 def _endpoints(port: Object, slices: Iterable[Object]) -> Iterator[tuple[str, Object]]:
     for each in slices:
         for own in each.get("ports") or ():
-            if own.get("port") and (own.get("name") or "", own.get("protocol", "TCP")) == (port.get("name") or "", port.get("protocol", "TCP")):
-                yield from ((f"{address}:{own['port']}", endpoint) for endpoint in each.get("endpoints") or () for address in endpoint["addresses"])
+            if own.get("port") and (own.get("name") or "", own.get("protocol", "TCP")) == (
+                port.get("name") or "",
+                port.get("protocol", "TCP"),
+            ):
+                yield from (
+                    (f"{address}:{own['port']}", endpoint)
+                    for endpoint in each.get("endpoints") or ()
+                    for address in endpoint["addresses"]
+                )
 
 
 def _usable(endpoints: Sequence[tuple[str, Object]]) -> set[str]:
@@ -90,7 +112,9 @@ def _usable(endpoints: Sequence[tuple[str, Object]]) -> set[str]:
     return ready or {where for where, each in conditions if each.get("serving") and each.get("terminating")}
 
 
-def reached(chain: str, jumps: Mapping[str, Iterable[str]], destinations: Mapping[str, Iterable[str]]) -> tuple[set[str], list[str]]:
+def reached(
+    chain: str, jumps: Mapping[str, Iterable[str]], destinations: Mapping[str, Iterable[str]]
+) -> tuple[set[str], list[str]]:
     """The chains that a packet may pass from this one on, and where it may end."""
     passed = {chain}
     fresh = {chain}

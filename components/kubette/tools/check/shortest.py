@@ -1,7 +1,8 @@
 """Pure: of a register's history that no order explains, a part from which nothing more can be left out.
 
-Leaving out at will proves nothing: without its write every read is wrong. So only what cannot make a good history bad is left out: what was called after the
-answer that is refused, reads, and writes that no remaining operation may have seen. If the rest has no order, the whole has none.
+Leaving out at will proves nothing: without its write every read is wrong. So only what cannot make a good history bad
+is left out: what was called after the answer that is refused, reads, and writes that no remaining operation may have
+seen. If the rest has no order, the whole has none.
 """
 
 from collections.abc import Sequence
@@ -47,7 +48,10 @@ def may_have_seen(operation: Operation, known: Sequence[Operation]) -> set[int]:
     if is_exact and seen is not None:
         return {position for position, each in writes.items() if _leaves(each) == seen}
     # It only tells that there was nothing, or something else: any write that can have been the last before it will do.
-    overwritten = max((each.call for each in writes.values() if each.ret is not None and each.ret < operation.call), default=float("-inf"))
+    overwritten = max(
+        (each.call for each in writes.values() if each.ret is not None and each.ret < operation.call),
+        default=float("-inf"),
+    )
     return {
         position
         for position, each in writes.items()
@@ -58,7 +62,9 @@ def may_have_seen(operation: Operation, known: Sequence[Operation]) -> set[int]:
 
 
 def _may_change(operation: Operation) -> bool:
-    return operation.kind != "get" and (operation.ret is None or operation.kind == "put" or operation.result not in (0, False))
+    return operation.kind != "get" and (
+        operation.ret is None or operation.kind == "put" or operation.result not in (0, False)
+    )
 
 
 def _leaves(write: Operation) -> object:

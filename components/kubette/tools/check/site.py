@@ -1,4 +1,5 @@
-"""A running cluster as its checker reaches it: each member of etcd and each API server by its own address, from the switch.
+"""A running cluster as its checker reaches it: each member of etcd and each API server by its own address, from the
+switch.
 
 The switch is where the load balancer stands: no machine's death or partition takes the observer along.
 """
@@ -38,7 +39,9 @@ class Site:
     @property
     def etcd(self) -> Access:
         """With all endpoints."""
-        return next(iter(self.members.values()))._replace(urls=tuple(url for each in self.members.values() for url in each.urls))
+        return next(iter(self.members.values()))._replace(
+            urls=tuple(url for each in self.members.values() for url in each.urls)
+        )
 
     def machines(self) -> dict[str, tuple[str, int]]:
         """State and PID 1 of those that have power. Raises ControlError."""
@@ -58,7 +61,10 @@ def of(cluster_dir: layout.Layout) -> Site:
         admin = kubeconfig.from_file(str(admin_kubeconfig.of_cluster(cluster_dir, cluster)))
     except kubeconfig.KubeconfigError as error:
         raise CommandError(str(error)) from None
-    commands = {each: manifests.commands(machine_files.read(cluster_dir.machine_root(each.name)), {}) for each in cluster.servers}
+    commands = {
+        each: manifests.commands(machine_files.read(cluster_dir.machine_root(each.name)), {})
+        for each in cluster.servers
+    }
     flags = {
         machine: dict(re.findall(r"--([\w-]+)[= ](\S+)", " ".join(found["kube-apiserver"])))
         for machine, found in commands.items()
@@ -66,10 +72,13 @@ def of(cluster_dir: layout.Layout) -> Site:
         if "kube-apiserver" in found
     }
     if not flags:
-        raise CommandError(f'cluster "{cluster.name}" has no API server: no control plane has a manifest or a unit of it')
+        raise CommandError(
+            f'cluster "{cluster.name}" has no API server: no control plane has a manifest or a unit of it'
+        )
     first, told = next(iter(flags.items()))
     files = [
-        str(cluster_dir.machine_root(first.name)) + told[name] if name in told else "" for name in ("etcd-cafile", "etcd-certfile", "etcd-keyfile")
+        str(cluster_dir.machine_root(first.name)) + told[name] if name in told else ""
+        for name in ("etcd-cafile", "etcd-certfile", "etcd-keyfile")
     ]
     scheme = "http" if told.get("etcd-servers", "").startswith("http://") else "https"
     servers = list(flags) if cluster.by_hand else cluster.servers
@@ -105,12 +114,16 @@ class Errand:
         return self._said.decode(errors="replace").lstrip("\0")
 
 
-Work = Callable[[asyncio.Event, Callable[[], None]], Awaitable[None]]  # gets the event that asks it to end, and what it calls when it has begun
+# gets the event that asks it to end, and what it calls when it has begun
+Work = Callable[[asyncio.Event, Callable[[], None]], Awaitable[None]]
 
 
 @contextlib.contextmanager
 def at_switch(cluster_dir: layout.Layout, work: Work) -> Iterator[Errand]:
-    """`work` runs until it ends or the block is left, and is asked to end also when this process dies. Raises CommandError with its failure."""
+    """`work` runs until it ends or the block is left, and is asked to end also when this process dies.
+
+    Raises CommandError with its failure.
+    """
     with client.Control(cluster_dir) as control:
         gateway = get_in(control.status(), "gateway", "pid")
     if not gateway:

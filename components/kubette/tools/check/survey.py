@@ -1,6 +1,7 @@
 """Looks at a cluster, one for each promise about its state.
 
-Copies and twins are wrong at once. Orphans and rules are put right by controllers in their time: they count only when every look for `settle_s` has seen them.
+Copies and twins are wrong at once. Orphans and rules are put right by controllers in their time: they count only when
+every look for `settle_s` has seen them.
 """
 
 import asyncio
@@ -24,7 +25,9 @@ Eye = Callable[[], Awaitable[Sight]]
 
 
 async def settled(eye: Eye, settle_s: float, may_pass: bool, now: Callable[[], float]) -> Sight:
-    """Looks again while something cannot be seen, and, if what is wrong `may_pass`, while anything that was wrong at first still is."""
+    """Looks again while something cannot be seen, and, if what is wrong `may_pass`, while anything that was wrong at
+    first still is.
+    """
     give_up = now() + settle_s
     lasting: set[str] | None = None
     while True:
@@ -41,7 +44,13 @@ async def settled(eye: Eye, settle_s: float, may_pass: bool, now: Callable[[], f
 
 
 def noted(promise: str, time: float, sight: Sight) -> Look:
-    return Look(promise, time, sight.seen, [[what, *lines] for what, lines in sight.wrong.items()], list(dict.fromkeys(sight.unseen)))
+    return Look(
+        promise,
+        time,
+        sight.seen,
+        [[what, *lines] for what, lines in sight.wrong.items()],
+        list(dict.fromkeys(sight.unseen)),
+    )
 
 
 class Survey:
@@ -52,13 +61,19 @@ class Survey:
 
     async def hashes(self) -> Sight:
         async with contextlib.AsyncExitStack() as stack:
-            members = {name: await stack.enter_async_context(access.client(LOOK_TIMEOUT_S)) for name, access in self._site.members.items()}
+            members = {
+                name: await stack.enter_async_context(access.client(LOOK_TIMEOUT_S))
+                for name, access in self._site.members.items()
+            }
             return await copies.hashes(members)
 
     async def caches(self) -> Sight:
         async with contextlib.AsyncExitStack() as stack:
             etcd = await stack.enter_async_context(self._site.etcd.client())
-            servers = {name: rest.Client(config, AGENT, timeout_s=LOOK_TIMEOUT_S) for name, config in self._site.servers.items()}
+            servers = {
+                name: rest.Client(config, AGENT, timeout_s=LOOK_TIMEOUT_S)
+                for name, config in self._site.servers.items()
+            }
             for server in servers.values():
                 await stack.enter_async_context(server)
             return await copies.caches(servers, etcd, self._site.etcd_prefix)
@@ -84,8 +99,12 @@ class Survey:
     async def rules(self) -> Sight:
         try:
             async with self._api() as api:
-                services, slices = [(await api.list_all(each))[0] for each in (resources.SERVICES, resources.ENDPOINTSLICES)]
-                nodes = {each["metadata"]["name"] for each in (await api.list_all(resources.NODES, metadata_only=True))[0]}
+                services, slices = [
+                    (await api.list_all(each))[0] for each in (resources.SERVICES, resources.ENDPOINTSLICES)
+                ]
+                nodes = {
+                    each["metadata"]["name"] for each in (await api.list_all(resources.NODES, metadata_only=True))[0]
+                }
         except rest.FAILURES as error:
             return Sight(unseen=[f"the API: {error}"])
         sight = Sight()
@@ -95,27 +114,40 @@ class Survey:
         async for name, done in _on_all({name: pid for name, (state, pid) in machines.items() if state == "running"}):
             told = {} if done.code else json.loads(done.output.splitlines()[-1])
             if not told:
-                why = (done.output.strip().splitlines() or ["no answer"])[-1] if done.code else "it has no rules, and no kube-proxy answers"
+                why = (
+                    (done.output.strip().splitlines() or ["no answer"])[-1]
+                    if done.code
+                    else "it has no rules, and no kube-proxy answers"
+                )
                 sight.unseen.append(f"{name}: {why}")
             for mode, routes in told.items():
                 modes.setdefault(mode, []).append(name)
-                sight.wrong |= {f"{what} ({mode})": lines for what, lines in service_rules.misfits(name, routes, services, slices).items()}
+                sight.wrong |= {
+                    f"{what} ({mode})": lines
+                    for what, lines in service_rules.misfits(name, routes, services, slices).items()
+                }
         if modes:
-            sight.seen = f"{count(len(services), 'Service')}; " + ", ".join(f"{mode} on {count(len(names), 'node')}" for mode, names in modes.items())
+            sight.seen = f"{count(len(services), 'Service')}; " + ", ".join(
+                f"{mode} on {count(len(names), 'node')}" for mode, names in modes.items()
+            )
         return sight
 
     def _api(self) -> rest.Client:
         return rest.Client(self._site.balanced, AGENT, timeout_s=LOOK_TIMEOUT_S)
 
     def _running(self) -> list[running.Running]:
-        return processes.running(self._site.cluster_dir, {name: pid for name, (_, pid) in self._site.machines().items()})
+        return processes.running(
+            self._site.cluster_dir, {name: pid for name, (_, pid) in self._site.machines().items()}
+        )
 
 
 async def _on_all(inits: Mapping[str, int]) -> AsyncIterator[tuple[str, on_machines.Done]]:
     names = list(inits)
     loop = asyncio.get_running_loop()
     for first in range(0, len(names), MACHINES_AT_ONCE):
-        started = {name: on_machines.start(inits[name], node_rules.tell) for name in names[first : first + MACHINES_AT_ONCE]}
+        started = {
+            name: on_machines.start(inits[name], node_rules.tell) for name in names[first : first + MACHINES_AT_ONCE]
+        }
         give_up = loop.time() + LOOK_TIMEOUT_S
         for name, one in started.items():
             # Not in a thread: who forks has none.

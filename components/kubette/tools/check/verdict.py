@@ -66,7 +66,9 @@ def _of_looks(name: str, looks: Sequence[Look]) -> Verdict:
     return Verdict(name, LOOKS.get(name, name), looks[-1].seen, _first(found.values()), looks[-1].unseen)
 
 
-def _of_store(store: str, calls: Sequence[Call], watched: Sequence[Opened | Shown | Overdue], trouble: Sequence[str]) -> Iterator[Verdict]:
+def _of_store(
+    store: str, calls: Sequence[Call], watched: Sequence[Opened | Shown | Overdue], trouble: Sequence[str]
+) -> Iterator[Verdict]:
     records = _records(watched)
     replay = Replay(calls, list(records.values()))
     name = STORES[store]
@@ -76,11 +78,22 @@ def _of_store(store: str, calls: Sequence[Call], watched: Sequence[Opened | Show
     seen = f"{count(len(calls), 'call')}, {unanswered} without an answer"
     yield Verdict(f"{store}-order", f"{name} is linearizable", seen, disorder, undecided if calls else trouble)
     acknowledged = sum(call.ret is not None and call.may_have_changed for call in calls)
-    yield Verdict(f"{store}-writes", f"{name} has lost no acknowledged write", count(acknowledged, "write"), _first(_states(calls, replay)), trouble)
+    yield Verdict(
+        f"{store}-writes",
+        f"{name} has lost no acknowledged write",
+        count(acknowledged, "write"),
+        _first(_states(calls, replay)),
+        trouble,
+    )
     if records:
         events = sum(len(line.events) for line in watched if isinstance(line, Shown))
-        seen = f"{count(events, 'event')} over {count(sum(len(record.segments) for record in records.values()), 'connection')}"
-        broken = (violation for watch, record in records.items() for violation in _watch(watch, record, watched, replay))
+        seen = (
+            f"{count(events, 'event')} over "
+            f"{count(sum(len(record.segments) for record in records.values()), 'connection')}"
+        )
+        broken = (
+            violation for watch, record in records.items() for violation in _watch(watch, record, watched, replay)
+        )
         yield Verdict(f"{store}-watches", f"watches of {name} show every change, once, in order", seen, _first(broken))
 
 
@@ -96,7 +109,9 @@ def _registers(calls: Sequence[Call], undecided: list[str]) -> Iterator[Violatio
     for position, call in enumerate(calls):
         if call.kind in WRITES or (call.kind == "get" and call.ret is not None):
             result = None if call.ret is None else call.result
-            by_key.setdefault(call.key, []).append(Operation(position, call.key, call.kind, call.argument, result, call.call, call.ret))
+            by_key.setdefault(call.key, []).append(
+                Operation(position, call.key, call.kind, call.argument, result, call.call, call.ret)
+            )
     for key, operations in by_key.items():
         try:
             refused = linearizability.refusal(operations)
@@ -104,8 +119,14 @@ def _registers(calls: Sequence[Call], undecided: list[str]) -> Iterator[Violatio
             undecided.append(f"{key} has too many calls without an answer at once")
             continue
         if refused is not None:
-            part = [calls[each.client] for each in shortest.of(operations, refused.operation) if isinstance(each.client, int)]
-            yield Violation(refused.operation.ret or 0.0, f"no order of these calls explains the answers about {key}", _lines(*part))
+            part = [
+                calls[each.client]
+                for each in shortest.of(operations, refused.operation)
+                if isinstance(each.client, int)
+            ]
+            yield Violation(
+                refused.operation.ret or 0.0, f"no order of these calls explains the answers about {key}", _lines(*part)
+            )
 
 
 def _revisions(calls: Sequence[Call], replay: Replay) -> Iterator[Violation]:
@@ -115,10 +136,18 @@ def _revisions(calls: Sequence[Call], replay: Replay) -> Iterator[Violation]:
     for call in calls:
         before = replay.answered.newest_before(call.call)
         if before and call.revision and call.kind != "peek" and call.revision < before.revision + call.may_have_changed:
-            yield Violation(call.call, f"an answer of revision {call.revision} came after one of {before.revision}", _lines(before, call))
+            yield Violation(
+                call.call,
+                f"an answer of revision {call.revision} came after one of {before.revision}",
+                _lines(before, call),
+            )
     for revision, write in replay.writes.items():
         first = replay.events[revision][0]
-        if write.kind == "cas" and first.previous != _bytes(write.argument[0]) and not replay.is_in_doubt(write.key, revision - 1):
+        if (
+            write.kind == "cas"
+            and first.previous != _bytes(write.argument[0])
+            and not replay.is_in_doubt(write.key, revision - 1)
+        ):
             what = f"revision {revision} has overwritten a value that its client had not seen"
             yield Violation(write.call, what, _lines(replay.last_write(write.key, revision - 1), write))
 
@@ -154,9 +183,14 @@ def _records(watched: Iterable[Opened | Shown | Overdue]) -> dict[str, Record]:
     records: dict[str, Record] = {}
     for line in watched:
         if isinstance(line, Opened):
-            records.setdefault(line.watch, Record(b"", b"\xff", with_previous=line.store == ETCD)).segments.append(Segment(line.start))
+            records.setdefault(line.watch, Record(b"", b"\xff", with_previous=line.store == ETCD)).segments.append(
+                Segment(line.start)
+            )
         elif isinstance(line, Shown):
-            events = (Event(revision, key.encode(), _bytes(value), created, _bytes(before)) for revision, key, value, created, before in line.events)
+            events = (
+                Event(revision, key.encode(), _bytes(value), created, _bytes(before))
+                for revision, key, value, created, before in line.events
+            )
             records[line.watch].segments[-1].responses.append(Response(tuple(events), line.revision))
     return records
 
@@ -165,15 +199,20 @@ def _bytes(value: str | None) -> bytes | None:
     return None if value is None else value.encode()
 
 
-def _watch(watch: str, record: Record, watched: Sequence[Opened | Shown | Overdue], replay: Replay) -> Iterator[Violation]:
+def _watch(
+    watch: str, record: Record, watched: Sequence[Opened | Shown | Overdue], replay: Replay
+) -> Iterator[Violation]:
     lines = [line for line in watched if line.watch == watch]
     # What a key was before the revision that a watch begins at may have been compacted.
     starts = {segment.start for segment in record.segments}
-    forgotten = {(event.revision, event.key) for event in record.events() if event.previous is None and event.revision in starts}
+    forgotten = {
+        (event.revision, event.key) for event in record.events() if event.previous is None and event.revision in starts
+    }
     told: set[int] = set()
     for broken in watch_checks.broken(replay.events, record):
         is_excused = broken.promise == "history" and (
-            replay.is_in_doubt(broken.key.decode(), broken.revision) or (broken.how.endswith("None") and (broken.revision, broken.key) in forgotten)
+            replay.is_in_doubt(broken.key.decode(), broken.revision)
+            or (broken.how.endswith("None") and (broken.revision, broken.key) in forgotten)
         )
         if not is_excused and broken.revision not in told:
             told.add(broken.revision)
@@ -183,20 +222,32 @@ def _watch(watch: str, record: Record, watched: Sequence[Opened | Shown | Overdu
     for position, line in enumerate(lines):
         if isinstance(line, Overdue):
             what = f"watch {watch} is silent about revision {line.revision}, which its server has"
-            yield Violation(line.time, what, _lines(replay.writes.get(line.revision), *_with_opening(lines, [position - 1]), line))
+            yield Violation(
+                line.time, what, _lines(replay.writes.get(line.revision), *_with_opening(lines, [position - 1]), line)
+            )
 
 
 def _around(lines: Sequence[Opened | Shown | Overdue], revision: int) -> list[Opened | Shown | Overdue]:
     """The messages with that revision, or else where it belongs; each with its neighbour."""
-    shown = {position: [event[0] for event in line.events] or [line.revision] for position, line in enumerate(lines) if isinstance(line, Shown)}
+    shown = {
+        position: [event[0] for event in line.events] or [line.revision]
+        for position, line in enumerate(lines)
+        if isinstance(line, Shown)
+    }
     positions = [position for position, revisions in shown.items() if revision in revisions][:3]
-    positions = positions or [next((position for position, revisions in shown.items() if max(revisions) > revision), max(shown))]
+    positions = positions or [
+        next((position for position, revisions in shown.items() if max(revisions) > revision), max(shown))
+    ]
     before = [position for position in shown if position < positions[0]][-1:]
-    backwards = [position for position, revisions in shown.items() if position > positions[0] and max(revisions) < revision][:1]
+    backwards = [
+        position for position, revisions in shown.items() if position > positions[0] and max(revisions) < revision
+    ][:1]
     return _with_opening(lines, sorted({*before, *positions, *backwards}))
 
 
-def _with_opening(lines: Sequence[Opened | Shown | Overdue], positions: Sequence[int]) -> list[Opened | Shown | Overdue]:
+def _with_opening(
+    lines: Sequence[Opened | Shown | Overdue], positions: Sequence[int]
+) -> list[Opened | Shown | Overdue]:
     openings = {max(at for at in range(position + 1) if isinstance(lines[at], Opened)) for position in positions}
     return [lines[position] for position in sorted({*positions, *openings})]
 
@@ -219,7 +270,10 @@ def _row(line: Call | Opened | Shown | Overdue) -> tuple[float, str, str, str]:
         what = f"still waits for revision {line.revision}"
     else:
         events = [f"{revision}: {key} = {_value(value)}" for revision, key, value, _, _ in line.events]
-        what = "is shown " + (", ".join(events if len(events) < 7 else [*events[:3], "…", *events[-3:]]) or f"a bookmark at {line.revision}")
+        what = "is shown " + (
+            ", ".join(events if len(events) < 7 else [*events[:3], "…", *events[-3:]])
+            or f"a bookmark at {line.revision}"
+        )
     return line.time, "", f"watch {line.watch}", what
 
 
@@ -236,7 +290,9 @@ def _call(call: Call) -> str:
         answer = {0: "was not there", 1: "done"}.get(call.result, "done in part")
     elif isinstance(call.result, dict):
         answer = count(len(call.result), "key")
-    return f"{asked} → {'no answer' if call.ret is None else answer}" + (f", revision {call.revision}" if call.revision else "")
+    return f"{asked} → {'no answer' if call.ret is None else answer}" + (
+        f", revision {call.revision}" if call.revision else ""
+    )
 
 
 def _value(value: object) -> str:

@@ -1,7 +1,9 @@
-"""Pure: what a watch showed, against what happened: order, uniqueness, completeness, atomicity, resumption, bookmarks and previous values.
+"""Pure: what a watch showed, against what happened: order, uniqueness, completeness, atomicity, resumption, bookmarks
+and previous values.
 
-A record is what one client saw of one range of keys: segments, one for each time it (re)connected, with the revision that it asked to begin at. What happened is
-known from elsewhere: from reads of every revision, or from the answers that a lone writer got.
+A record is what one client saw of one range of keys: segments, one for each time it (re)connected, with the revision
+that it asked to begin at. What happened is known from elsewhere: from reads of every revision, or from the answers that
+a lone writer got.
 """
 
 import itertools
@@ -11,7 +13,10 @@ from typing import NamedTuple
 
 
 class Event(NamedTuple):
-    """A key was written, or is gone (`value` is None). `previous` is what it was before: None if it was not there, or if nobody told."""
+    """A key was written, or is gone (`value` is None).
+
+    `previous` is what it was before: None if it was not there, or if nobody told.
+    """
 
     revision: int
     key: bytes
@@ -112,7 +117,11 @@ def broken(history: History, record: Record) -> Iterator[Broken]:
 
 
 def _watched(history: History, record: Record, first: int, last: int) -> list[Event]:
-    revisions = range(first, last + 1) if last - first < len(history) else sorted(each for each in history if first <= each <= last)
+    revisions = (
+        range(first, last + 1)
+        if last - first < len(history)
+        else sorted(each for each in history if first <= each <= last)
+    )
     return [
         event
         for revision in revisions
@@ -172,8 +181,17 @@ def _told_right(history: History, record: Record, event: Event) -> Iterator[Brok
     if happened is None:
         return  # the check of completeness has said so
     at = f"{event.key!r} at revision {event.revision}"
-    if event.value is not None and (event.create_revision == event.revision) != (happened.create_revision == happened.revision):
-        yield Broken("history", f"{at} was created at {happened.create_revision}, said: {event.create_revision}", event.revision, event.key)
+    if event.value is not None and (event.create_revision == event.revision) != (
+        happened.create_revision == happened.revision
+    ):
+        yield Broken(
+            "history",
+            f"{at} was created at {happened.create_revision}, said: {event.create_revision}",
+            event.revision,
+            event.key,
+        )
     is_lost = event.previous is None and event.revision - 1 <= record.compacted
     if record.with_previous and event.previous != happened.previous and not is_lost:
-        yield Broken("history", f"{at} was {happened.previous!r} before, said: {event.previous!r}", event.revision, event.key)
+        yield Broken(
+            "history", f"{at} was {happened.previous!r} before, said: {event.previous!r}", event.revision, event.key
+        )

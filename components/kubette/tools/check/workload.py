@@ -1,7 +1,8 @@
 """Clients and watches of one store, spread over its servers, which write down all that they ask and see.
 
-Clients read, write, compare and swap, delete and list a few registers; every value is written once. After some calls they go on to new registers and delete the old,
-so that what is unknown about one does not burden the search for an order for ever, and the store does not grow.
+Clients read, write, compare and swap, delete and list a few registers; every value is written once. After some calls
+they go on to new registers and delete the old, so that what is unknown about one does not burden the search for an
+order for ever, and the store does not grow.
 """
 
 import asyncio
@@ -42,7 +43,13 @@ class Workload:
     """`pause_s` is the mean time between two calls of one client."""
 
     def __init__(
-        self, store: str, servers: Sequence[Server], write: Callable[[Line], None], now: Callable[[], float], pause_s: float, rng: random.Random
+        self,
+        store: str,
+        servers: Sequence[Server],
+        write: Callable[[Line], None],
+        now: Callable[[], float],
+        pause_s: float,
+        rng: random.Random,
     ) -> None:
         self._store = store
         self._servers = servers
@@ -62,7 +69,10 @@ class Workload:
         self.has_begun = asyncio.Event()
 
     async def run(self, stop: asyncio.Event, settle_s: float) -> None:
-        """Until `stop`; then a last write, which every watch must show, and a last list. `settle_s` is the patience with a store that does not answer."""
+        """Until `stop`; then a last write, which every watch must show, and a last list.
+
+        `settle_s` is the patience with a store that does not answer.
+        """
         try:
             await self._insist(self._begin, settle_s)
             async with Scope() as scope:
@@ -70,7 +80,9 @@ class Workload:
                 for watch in watches:
                     scope.start(self._follow(watch))
                 self.has_begun.set()
-                await asyncio.gather(*(self._work(number, stop) for number in range(max(CLIENTS_MIN, len(self._servers)))))
+                await asyncio.gather(
+                    *(self._work(number, stop) for number in range(max(CLIENTS_MIN, len(self._servers))))
+                )
                 await self._conclude(watches, settle_s)
             await self._insist(lambda server: server.clean(), settle_s)
         except NoAnswer as error:
@@ -112,12 +124,21 @@ class Workload:
         self._generation = next(self._turns) // (REGISTERS * CALLS_PER_REGISTER)
         (kind,) = self._rng.choices(tuple(MIX), tuple(MIX.values()))
         position = self._rng.randrange(REGISTERS)
-        return kind, "" if kind in ("list", "peek") else f"r{self._generation}-{position}" + "/" * (self._store == ETCD and position == 0)
+        return kind, "" if kind in ("list", "peek") else f"r{self._generation}-{position}" + "/" * (
+            self._store == ETCD and position == 0
+        )
 
     async def _call(self, server: Server, client: str, kind: str, key: str) -> Answer:
         expected = self._seen.get(key, Version())
         value = f"v{next(self._values)}"
-        asked = Call(self._store, client, kind, self._now(), key=key, argument={"put": value, "cas": (expected.value, value)}.get(kind))
+        asked = Call(
+            self._store,
+            client,
+            kind,
+            self._now(),
+            key=key,
+            argument={"put": value, "cas": (expected.value, value)}.get(kind),
+        )
         try:
             answer = await _ask(server, kind, key, expected, value)
         except NoAnswer as error:
@@ -139,7 +160,10 @@ class Workload:
     # Watches
 
     async def _follow(self, watch: _Watch) -> None:
-        """When a connection ends it goes on at the next server, where it was. If none has that revision any more, a new watch begins at the present."""
+        """When a connection ends it goes on at the next server, where it was.
+
+        If none has that revision any more, a new watch begins at the present.
+        """
         count = len(self._servers)
         position = watch.home or 0
         is_refused = False
@@ -186,7 +210,12 @@ class Workload:
             await self._insist(lambda server: self._call(server, f"last@{server.name}", "list", ""), settle_s)
         for watch in watches:
             # A connection to a machine that has lost its power looks like one to a server that is silent.
-            if watch.server and watch.stay and not watch.stay.expired() and self._has_failed(watch.server, since=watch.opened):
+            if (
+                watch.server
+                and watch.stay
+                and not watch.stay.expired()
+                and self._has_failed(watch.server, since=watch.opened)
+            ):
                 watch.stay.reschedule(0)
         waiting = [watch for watch in watches if watch.home is not None and answers[watch.home]]
         began = self._now()

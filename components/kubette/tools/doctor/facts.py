@@ -1,7 +1,7 @@
 """Pure: what the doctor knows of a cluster when it begins to think; `gather` collects it, tests write it down.
 
-Whatever could not be read is absent, and a condition that needs it finds nothing: a cluster whose API server is away has no `objects`, a machine
-without power has files but no units.
+Whatever could not be read is absent, and a condition that needs it finds nothing: a cluster whose API server is away
+has no `objects`, a machine without power has files but no units.
 """
 
 from collections.abc import Iterator, Mapping
@@ -26,7 +26,11 @@ class File:
 
 @dataclass(frozen=True, slots=True)
 class Certificate:
-    """One certificate. `path` is its file, or `FILE (client certificate)` inside a kubeconfig; `signer` the path of the CA of this machine that signed it."""
+    """One certificate.
+
+    `path` is its file, or `FILE (client certificate)` inside a kubeconfig; `signer` the path of the CA of this machine
+    that signed it.
+    """
 
     path: str
     subject: str
@@ -73,7 +77,10 @@ class Container:
 
 @dataclass(frozen=True, slots=True)
 class Etcd:
-    """What etcdctl said on a machine: members and their answers; `error` when it got none. `lacks` is a key that every set-up cluster has, if it is not there."""
+    """What etcdctl said on a machine: members and their answers; `error` when it got none.
+
+    `lacks` is a key that every set-up cluster has, if it is not there.
+    """
 
     members: tuple[Object, ...] = ()
     statuses: tuple[Object, ...] = ()  # of the endpoints that answered
@@ -95,12 +102,14 @@ class Machine:
     folders: Mapping[str, File] = field(default_factory=dict)
     manifests: tuple[Manifest, ...] = ()
     certificates: tuple[Certificate, ...] = ()
-    keys: Mapping[str, str] = field(default_factory=dict)  # path of a private or public key → fingerprint of the public key
+    # path of a private or public key → fingerprint of the public key
+    keys: Mapping[str, str] = field(default_factory=dict)
     units: Mapping[str, Mapping[str, str]] = field(default_factory=dict)
     journals: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
     containers: tuple[Container, ...] = ()
     commands: Mapping[str, tuple[str, ...]] = field(default_factory=dict)  # component → its command line, as configured
-    programs: Mapping[str, tuple[str, ...]] = field(default_factory=dict)  # component → the flags it knows, asked when one is unknown
+    # component → the flags it knows, asked when one is unknown
+    programs: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
     etcd: Etcd | None = None
 
     @property
@@ -125,7 +134,9 @@ class Machine:
         if self.manifest(component):
             return f"{MANIFESTS}/{component}.yaml"
         unit = f"/etc/systemd/system/{component}.service"
-        return next((path for path, file in sorted(self.files.items()) if path.startswith(unit) and text in file.text), unit)
+        return next(
+            (path for path, file in sorted(self.files.items()) if path.startswith(unit) and text in file.text), unit
+        )
 
     def container(self, name: str) -> Container | None:
         return next((c for c in self.containers if c.name == name and c.namespace == "kube-system"), None)
@@ -133,7 +144,10 @@ class Machine:
 
 @dataclass(frozen=True, slots=True)
 class Facts:
-    """All of it. `now` is Unix time. `objects` is resource → list, without those it refused to list, None when it did not answer; `api_error` says how."""
+    """All of it. `now` is Unix time.
+
+    `objects` is resource → list, without those it refused to list, None when it did not answer; `api_error` says how.
+    """
 
     now: float
     style: str = "kubeadm"
@@ -147,7 +161,9 @@ class Facts:
 
     def knows(self, resource: str) -> bool:
         """Whether it means something that an object is not listed."""
-        return resource in (self.objects or {}) and not any(machine.etcd and machine.etcd.lacks for machine in self.machines)
+        return resource in (self.objects or {}) and not any(
+            machine.etcd and machine.etcd.lacks for machine in self.machines
+        )
 
     def listed(self, resource: str) -> list[Object]:
         """Nothing when the API server is away."""

@@ -1,4 +1,5 @@
-"""Collects the facts: from the machines' files as the host sees them, from one script on each machine that has power, from the API server if it answers.
+"""Collects the facts: from the machines' files as the host sees them, from one script on each machine that has power,
+from the API server if it answers.
 
 Everything that cannot be had is left out; nothing here judges.
 """
@@ -41,8 +42,20 @@ LISTED: tuple[Resource, ...] = (
     resources.CERTIFICATESIGNINGREQUESTS,
     Resource("networking.k8s.io", "v1", "networkpolicies", "NetworkPolicy"),
     Resource("apiregistration.k8s.io", "v1", "apiservices", "APIService", namespaced=False),
-    Resource("admissionregistration.k8s.io", "v1", "validatingwebhookconfigurations", "ValidatingWebhookConfiguration", namespaced=False),
-    Resource("admissionregistration.k8s.io", "v1", "mutatingwebhookconfigurations", "MutatingWebhookConfiguration", namespaced=False),
+    Resource(
+        "admissionregistration.k8s.io",
+        "v1",
+        "validatingwebhookconfigurations",
+        "ValidatingWebhookConfiguration",
+        namespaced=False,
+    ),
+    Resource(
+        "admissionregistration.k8s.io",
+        "v1",
+        "mutatingwebhookconfigurations",
+        "MutatingWebhookConfiguration",
+        namespaced=False,
+    ),
 )
 
 
@@ -62,11 +75,25 @@ def gather(cluster_dir: layout.Layout, cluster: spec.Cluster) -> Facts:
         SCRIPT_TIMEOUT_S,
     )
     objects, version, error = _api(cluster_dir, cluster) if states else (None, "", "the cluster is stopped")
-    machines = tuple(_machine(cluster_dir.machine_root(m.name), m, states.get(m.name), reports.get(m.name)) for m in cluster.nodes)
-    return Facts(clocks.now(cluster_dir), cluster.style, version, cluster.endpoint, bool(states), machines, objects, error, surroundings)
+    machines = tuple(
+        _machine(cluster_dir.machine_root(m.name), m, states.get(m.name), reports.get(m.name)) for m in cluster.nodes
+    )
+    return Facts(
+        clocks.now(cluster_dir),
+        cluster.style,
+        version,
+        cluster.endpoint,
+        bool(states),
+        machines,
+        objects,
+        error,
+        surroundings,
+    )
 
 
-def _machine(root: Path, machine: spec.Machine, state: Mapping[str, Any] | None, report: machine_report.Report | None) -> Machine:
+def _machine(
+    root: Path, machine: spec.Machine, state: Mapping[str, Any] | None, report: machine_report.Report | None
+) -> Machine:
     files = machine_files.read(root)
     certificates, keys = pki.read({path: file.text for path, file in files.items() if file.text})
     report = report or machine_report.Report()
@@ -78,7 +105,11 @@ def _machine(root: Path, machine: spec.Machine, state: Mapping[str, Any] | None,
         str(state["reason"] or "") if state else "",
         files,
         _folders(root),
-        tuple(manifests.read(path, file.text) for path, file in sorted(files.items()) if path.startswith(MANIFESTS + "/") and "/." not in path),
+        tuple(
+            manifests.read(path, file.text)
+            for path, file in sorted(files.items())
+            if path.startswith(MANIFESTS + "/") and "/." not in path
+        ),
         certificates,
         keys,
         report.units,
@@ -96,7 +127,9 @@ def _folders(root: Path) -> dict[str, File]:
     for path in (root / "etc/kubernetes/manifests", *root.glob("var/lib/etcd*"), *root.glob("opt/etcd*")):
         try:
             status = path.stat()
-            found["/" + path.relative_to(root).as_posix()] = File("\n".join(sorted(os.listdir(path))), stat.S_IMODE(status.st_mode), status.st_uid)
+            found["/" + path.relative_to(root).as_posix()] = File(
+                "\n".join(sorted(os.listdir(path))), stat.S_IMODE(status.st_mode), status.st_uid
+            )
         except OSError:
             continue
     return found

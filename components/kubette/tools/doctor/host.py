@@ -42,7 +42,10 @@ FEATURES = (
         "resource limits",
         host_trials.resource_limits,
         "Limits that need a missing controller have no effect, and pods that have one get a warning.",
-        "With cgroup v2 and systemd, start the cluster with `systemd-run --user --scope -p Delegate=yes kubette up`. Otherwise start it as root.",
+        (
+            "With cgroup v2 and systemd, start the cluster with `systemd-run --user --scope -p Delegate=yes kubette "
+            "up`. Otherwise start it as root."
+        ),
     ),
     Feature(
         "image layers",

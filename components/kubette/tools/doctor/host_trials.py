@@ -25,7 +25,10 @@ def _make_network() -> str:
             try:
                 netlink.link("add", ifname=f"{kind}0", kind=kind, **details)
             except NetlinkError as error:
-                return f"the kernel cannot make a {kind} device ({os.strerror(error.code)}). To allow it: sudo modprobe {kind}"
+                return (
+                    f"the kernel cannot make a {kind} device ({os.strerror(error.code)}). To allow it: "
+                    f"sudo modprobe {kind}"
+                )
     return ""
 
 

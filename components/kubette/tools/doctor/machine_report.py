@@ -1,4 +1,6 @@
-"""What one machine tells about itself: a process on each, all machines at once, prints sections (`tell`), and they are read here."""
+"""What one machine tells about itself: a process on each, all machines at once, prints sections (`tell`), and they are
+read here.
+"""
 
 import contextlib
 import functools
@@ -18,7 +20,9 @@ from kubette.stdx.mappings import get_in
 from kubette.tools.doctor.facts import CONTROL_PLANE, Container, Etcd
 
 UNITS = ("kubelet", "containerd", "kube-proxy", *CONTROL_PLANE)
-PROPERTIES = "Id,LoadState,ActiveState,SubState,Result,NRestarts,NeedDaemonReload,UnitFileState,ExecMainStatus,FragmentPath,User"
+PROPERTIES = (
+    "Id,LoadState,ActiveState,SubState,Result,NRestarts,NeedDaemonReload,UnitFileState,ExecMainStatus,FragmentPath,User"
+)
 JOURNAL_LINES = 200
 LOG_LINES = 20
 _MARK = "=====kubette:"
@@ -87,7 +91,9 @@ def _section(name: str) -> None:
 
 
 def _tell_etcd(client: Mapping[str, str], programs: Programs) -> None:
-    """A member of this machine is asked where its own file says that it listens; where there is none, etcd is asked as the API server's flags say."""
+    """A member of this machine is asked where its own file says that it listens; where there is none, etcd is asked as
+    the API server's flags say.
+    """
     member = _text(client["member"])
     if member:
         endpoints = _flag(member, "listen-client-urls", "//127.0.0.1") or "https://127.0.0.1:2379"
@@ -135,7 +141,9 @@ def _asked(wanted: Wanted) -> tuple[str, ...]:
 def of_all(pids: Mapping[str, int], wanted: Mapping[str, Wanted], timeout_s: float) -> dict[str, Report]:
     """The reports of the machines that could be entered."""
     programs = Programs()
-    started = {name: on_machines.start(pid, functools.partial(tell, wanted[name], programs)) for name, pid in pids.items()}
+    started = {
+        name: on_machines.start(pid, functools.partial(tell, wanted[name], programs)) for name, pid in pids.items()
+    }
     reports = {name: read(on_machines.finish(one, timeout_s).output) for name, one in started.items()}
     for name, report in reports.items():
         for component in sorted(c for c in CONTROL_PLANE if _UNKNOWN_FLAG.search("\n".join(_words_of(report, c)))):
@@ -150,7 +158,10 @@ def _with_program(report: Report, component: str, flags: tuple[str, ...]) -> Rep
 
 
 def _words_of(report: Report, component: str) -> tuple[str, ...]:
-    return (*report.journals.get(component, ()), *(line for c in report.containers if c.name == component for line in c.log))
+    return (
+        *report.journals.get(component, ()),
+        *(line for c in report.containers if c.name == component for line in c.log),
+    )
 
 
 def read(output: str) -> Report:
@@ -162,10 +173,17 @@ def read(output: str) -> Report:
             current = sections.setdefault(line.removeprefix(_MARK), [])
         else:
             current.append(line)
-    units = [dict(pair.partition("=")[::2] for pair in block.splitlines()) for block in "\n".join(sections.get("units", [])).split("\n\n")]
+    units = [
+        dict(pair.partition("=")[::2] for pair in block.splitlines())
+        for block in "\n".join(sections.get("units", [])).split("\n\n")
+    ]
     return Report(
         units={unit["Id"].removesuffix(".service"): unit for unit in units if unit.get("Id")},
-        journals={name.removeprefix("journal "): tuple(lines) for name, lines in sections.items() if name.startswith("journal ")},
+        journals={
+            name.removeprefix("journal "): tuple(lines)
+            for name, lines in sections.items()
+            if name.startswith("journal ")
+        },
         containers=_containers(sections),
         etcd=_etcd(sections) if "members" in sections else None,
     )
@@ -179,7 +197,9 @@ def _json(lines: list[str]) -> Any:
 
 
 def _containers(sections: Mapping[str, list[str]]) -> tuple[Container, ...]:
-    """The newest attempt of each container, and what the last two attempts wrote (a new one has written nothing yet)."""
+    """The newest attempt of each container, and what the last two attempts wrote
+    (a new one has written nothing yet).
+    """
     newest: dict[tuple[str, str], dict[str, Any]] = {}
     for each in (_json(sections.get("containers", [])) or {}).get("containers") or []:
         labels = each["labels"]
@@ -197,7 +217,13 @@ def _containers(sections: Mapping[str, list[str]]) -> tuple[Container, ...]:
         found.append(Container(name, pod, namespace, each["state"], attempt, tuple(map(_content, log)), stand_in))
     # A static pod that was edited is a new pod: the newest of its name counts.
     found.sort(
-        key=lambda c: -max(int(e["createdAt"]) for (_, n), e in newest.items() if n == c.name and e["labels"]["io.kubernetes.pod.name"] == c.pod)
+        key=lambda c: (
+            -max(
+                int(e["createdAt"])
+                for (_, n), e in newest.items()
+                if n == c.name and e["labels"]["io.kubernetes.pod.name"] == c.pod
+            )
+        )
     )
     return tuple({(c.namespace, c.pod, c.name): c for c in reversed(found)}.values())
 
@@ -210,7 +236,9 @@ def _content(line: str) -> str:
 
 def _etcd(sections: Mapping[str, list[str]]) -> Etcd:
     # Warnings may stand before the answer.
-    members = next((found for line in sections["members"] if isinstance(found := _json([line]), dict) and "members" in found), None)
+    members = next(
+        (found for line in sections["members"] if isinstance(found := _json([line]), dict) and "members" in found), None
+    )
     if members is None:
         lines = [line for line in sections["members"] if line.strip()]
         return Etcd(error=lines[-1].strip() if lines else "no answer")

@@ -33,7 +33,11 @@ def parse(path: str, text: str) -> Manifest:
     if not isinstance(document, dict):
         return Manifest(path, error="it is not a mapping: a Pod is expected")
     if document.get("kind") != "Pod" or document.get("apiVersion") != "v1":
-        return Manifest(path, document, f'expected a Pod of v1, got kind "{document.get("kind", "")}" of "{document.get("apiVersion", "")}"')
+        return Manifest(
+            path,
+            document,
+            f'expected a Pod of v1, got kind "{document.get("kind", "")}" of "{document.get("apiVersion", "")}"',
+        )
     return Manifest(path, document)
 
 

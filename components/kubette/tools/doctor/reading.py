@@ -54,7 +54,9 @@ class BootstrapToken:
 def bootstrap_tokens(secrets: Iterable[Object]) -> list[BootstrapToken]:
     """Those among `secrets`."""
     found = []
-    for data in (secret.get("data") or {} for secret in secrets if secret.get("type") == "bootstrap.kubernetes.io/token"):
+    for data in (
+        secret.get("data") or {} for secret in secrets if secret.get("type") == "bootstrap.kubernetes.io/token"
+    ):
         identity = base64.b64decode(data.get("token-id") or "").decode(errors="replace")
         expiration = base64.b64decode(data.get("expiration") or "").decode(errors="replace")
         found.append(BootstrapToken(identity, moment(expiration) if expiration else math.inf))
@@ -76,7 +78,12 @@ def last_error(lines: Iterable[str]) -> str:
     """The last line that tells of a failure: of a klog line its `err`, unquoted, where it has one."""
     told = ""
     for line in lines:
-        if re.match(r"^[EF]\d{4} ", line) or re.match(r"(?i)(error|fatal|panic)\b", line) or '"level":"fatal"' in line or '"level":"error"' in line:
+        if (
+            re.match(r"^[EF]\d{4} ", line)
+            or re.match(r"(?i)(error|fatal|panic)\b", line)
+            or '"level":"fatal"' in line
+            or '"level":"error"' in line
+        ):
             told = line
     quoted = _ERR.search(told)
     if quoted and told[0] in "EF":

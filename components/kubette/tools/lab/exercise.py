@@ -15,8 +15,8 @@
     - run: …
       missing: …
 
-A setup and a reset may use what `helpers.sh` defines. The first line that fails ends a setup or a solution; a reset goes on, and says at its end what
-failed. A step that is the word `reboot` pulls the machine through a reboot.
+A setup and a reset may use what `helpers.sh` defines. The first line that fails ends a setup or a solution; a reset
+goes on, and says at its end what failed. A step that is the word `reboot` pulls the machine through a reboot.
 """
 
 import difflib
@@ -105,7 +105,9 @@ def parse(name: str, document: Any) -> Exercise:
         not isinstance(one, dict) or not {"run", "missing"} <= one.keys() <= {"run", "missing", "at"} for one in given
     ):
         raise ExerciseError(f"{name}: a check is a mapping of run, missing and perhaps at")
-    checks = tuple(Check(str(one["run"]).strip(), str(one["missing"]).strip(), str(one.get("at", FIRST))) for one in given)
+    checks = tuple(
+        Check(str(one["run"]).strip(), str(one["missing"]).strip(), str(one.get("at", FIRST))) for one in given
+    )
     if not checks or not document["hints"]:
         raise ExerciseError(f"{name}: no {'check' if not checks else 'hints'}")
     return Exercise(

@@ -1,4 +1,5 @@
-"""A learner at work on one cluster: which exercise is under way, and the connection to the shell on which its commands are typed.
+"""A learner at work on one cluster: which exercise is under way, and the connection to the shell on which its commands
+are typed.
 
 The state is `lab.json` beside the cluster's other files; there is one exercise at a time.
 """
@@ -47,12 +48,15 @@ class Session:
             self._file.unlink(missing_ok=True)
 
     def refusal(self, exercise: Exercise) -> str:
-        return exercise.refusal(self.cluster.style, [m.name for m in self.cluster.machines], len(self.cluster.control_planes))
+        return exercise.refusal(
+            self.cluster.style, [m.name for m in self.cluster.machines], len(self.cluster.control_planes)
+        )
 
     def type(self, at: str, shell: str, timeout_s: float = SCRIPT_TIMEOUT_S) -> on_machines.Done:
         """Type lines into a shell of a machine.
 
-        kubectl works there, also where nobody has copied the administrator's kubeconfig yet (a cluster that was made by hand).
+        kubectl works there, also where nobody has copied the administrator's kubeconfig yet (a cluster that was made by
+        hand).
         """
         admin = f"/{self.cluster.admin_kubeconfig}"
         shell = f"[ -e ~/.kube/config ] || [ ! -e {admin} ] || export KUBECONFIG={admin}\n{shell}"
@@ -62,7 +66,10 @@ class Session:
         return at or self.cluster.control_planes[0].name
 
     def run(self, exercise: Exercise, which: str, shown: Callable[[str], None] = lambda _: None) -> str:
-        """The setup, the solution or the reset, step by step; the answer is which lines failed, and what they said. `shown` gets what was typed and printed."""
+        """The setup, the solution or the reset, step by step; the answer is which lines failed, and what they said.
+
+        `shown` gets what was typed and printed.
+        """
         is_strict = which != "reset"
         failed: list[str] = []
         for step in exercise.steps(which, self.cluster.style):
@@ -84,7 +91,9 @@ class Session:
     def missing(self, exercise: Exercise) -> list[str]:
         """What is still to be done."""
         scripts = checking(exercise.checks)
-        return missing(exercise.checks, "".join(self.type(at, script, CHECK_TIMEOUT_S).output for at, script in scripts.items()))
+        return missing(
+            exercise.checks, "".join(self.type(at, script, CHECK_TIMEOUT_S).output for at, script in scripts.items())
+        )
 
     def wait(self, exercise: Exercise, is_reached: Callable[[list[str]], bool], timeout_s: float) -> list[str]:
         """What is missing as soon as that is as it should be, or in the end."""

@@ -9,7 +9,10 @@ from dataclasses import dataclass
 _MARK = "=====kubette-lab"
 _SAID = re.compile(rf"{_MARK} (line|code) (\d+)\n")
 # One line, the one before the first that is typed. By a descriptor of its own: a command's output may go elsewhere.
-_TELL = f"exec 9>&1; begins=$LINENO; trap 'echo \"{_MARK} code $?\" >&9' ERR; trap 'echo \"{_MARK} line $((LINENO - begins))\" >&9' DEBUG\n"
+_TELL = (
+    f"exec 9>&1; begins=$LINENO; trap 'echo \"{_MARK} code $?\" >&9' ERR; trap 'echo \"{_MARK} line $((LINENO - "
+    "begins))\" >&9' DEBUG\n"
+)
 
 
 @dataclass(slots=True)
@@ -21,7 +24,9 @@ class Typed:
     code: int = 0
 
     def __str__(self) -> str:
-        return f"{self.text.splitlines()[0]}: exit code {self.code}" + "".join(f"\n  {line}" for line in self.output.strip().splitlines()[-5:])
+        return f"{self.text.splitlines()[0]}: exit code {self.code}" + "".join(
+            f"\n  {line}" for line in self.output.strip().splitlines()[-5:]
+        )
 
 
 def script(lines: str, helpers: str = "", is_strict: bool = True) -> str:

@@ -33,9 +33,15 @@ class Census:
             self._starting_since[uid] = min(now, timestamps.parse_time(meta.creation_timestamp(obj)) + 1)
         if status.get("phase") in ("Running", "Succeeded") and uid in self._starting_since:
             self.startups.append(now - self._starting_since.pop(uid))
-        is_ready = (meta.is_condition_true(obj, "Ready") or status.get("phase") == "Succeeded") and not meta.is_being_deleted(obj)
+        is_ready = (
+            meta.is_condition_true(obj, "Ready") or status.get("phase") == "Succeeded"
+        ) and not meta.is_being_deleted(obj)
         self.counts.subtract(self._reached.get(uid, ()))
-        self._reached[uid] = [stage for stage, has in (("created", True), ("scheduled", obj["spec"].get("nodeName")), ("ready", is_ready)) if has]
+        self._reached[uid] = [
+            stage
+            for stage, has in (("created", True), ("scheduled", obj["spec"].get("nodeName")), ("ready", is_ready))
+            if has
+        ]
         self.counts.update(self._reached[uid])
 
     def _forget(self, uid: str) -> None:

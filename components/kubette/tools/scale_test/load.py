@@ -34,7 +34,10 @@ async def run(connection: ClientConfig, test: Object, progress: Progress, keep: 
         kinds = {}
         for name, body in test["objects"].items():
             if (found := served.by_kind(body["apiVersion"], body["kind"])) is None or not found.namespaced:
-                raise CommandError(f'objects.{name}: the cluster has no namespaced kind "{body["kind"]}" in version "{body["apiVersion"]}"')
+                raise CommandError(
+                    f'objects.{name}: the cluster has no namespaced kind "{body["kind"]}" in version '
+                    f'"{body["apiVersion"]}"'
+                )
             kinds[name] = dataclasses.replace(found, version=body["apiVersion"].rpartition("/")[2])
         namespace = meta.name(await api.create(resources.NAMESPACES, "", {"metadata": {"generateName": "scale-test-"}}))
         try:
@@ -46,7 +49,9 @@ async def run(connection: ClientConfig, test: Object, progress: Progress, keep: 
 
 
 class _Run:
-    def __init__(self, api: Client, namespace: str, test: Object, kinds: dict[str, Resource], progress: Progress) -> None:
+    def __init__(
+        self, api: Client, namespace: str, test: Object, kinds: dict[str, Resource], progress: Progress
+    ) -> None:
         self._api = api
         self._namespace = namespace
         self._test = test
@@ -68,7 +73,11 @@ class _Run:
         before = await self._histograms()
         done = []
         async with Scope() as scope:
-            for work in (Reflector(self._api, resources.PODS, self._census, self._namespace).run(), self._sample(), self._probe()):
+            for work in (
+                Reflector(self._api, resources.PODS, self._census, self._namespace).run(),
+                self._sample(),
+                self._probe(),
+            ):
                 scope.start(work)
             for step in self._test["steps"]:
                 done.append(await self._step(step))
@@ -76,12 +85,24 @@ class _Run:
                     break
             calls = service_levels.calls(before, await self._histograms())
         self._samples.append({"at": self._now(), **self._census.counts})
-        levels = service_levels.judge(calls, self._judged_startups, [one["seconds"] for one in self._answers], self._test["limits"])
+        levels = service_levels.judge(
+            calls, self._judged_startups, [one["seconds"] for one in self._answers], self._test["limits"]
+        )
         passed = not done[-1]["error"] and not any(one["missed"] for one in levels)
-        return {"passed": passed, "nodes": nodes, "steps": done, "levels": levels, "calls": calls, "pods": self._samples, "answers": self._answers}
+        return {
+            "passed": passed,
+            "nodes": nodes,
+            "steps": done,
+            "levels": levels,
+            "calls": calls,
+            "pods": self._samples,
+            "answers": self._answers,
+        }
 
     async def _histograms(self) -> service_levels.Histograms:
-        return service_levels.histograms((await self._api.request_bytes("GET", "/metrics", accept="text/plain")).decode())
+        return service_levels.histograms(
+            (await self._api.request_bytes("GET", "/metrics", accept="text/plain")).decode()
+        )
 
     async def _sample(self) -> None:
         while True:
@@ -161,4 +182,6 @@ class _Run:
     async def _has_arrived(self, step: Object) -> bool:
         if any(count != step["pods"] for count in self._census.counts.values()):
             return False
-        return "patch" not in step or all(map(steps.is_rolled_out, (await self._api.list_all(self._kinds[step["object"]], self._namespace))[0]))
+        return "patch" not in step or all(
+            map(steps.is_rolled_out, (await self._api.list_all(self._kinds[step["object"]], self._namespace))[0])
+        )

@@ -15,13 +15,19 @@ _COLOURS = ("#0072b2", "#e69f00", "#009e73")
 def svg(result: Object) -> str:
     end_s = result["pods"][-1]["at"]
     parts = [
-        '<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 900 590" font-family="sans-serif" font-size="12"><rect width="900" height="590" fill="white"/>'
+        (
+            '<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 900 590" font-family="sans-serif" '
+            'font-size="12"><rect width="900" height="590" fill="white"/>'
+        )
     ]
     parts += _panel(f"Pods on {result['nodes']} nodes", result["pods"], ("created", "scheduled", "ready"), 240, end_s)
     parts += _panel("A new client's answer", result["answers"], ("seconds",), 550, end_s)
     for index, step in enumerate(result["steps"]):
         x = _LEFT + _WIDTH * step["at"] / end_s
-        parts += [f'<path d="M{x:.0f} 40V550" stroke="#999" stroke-dasharray="3"/>', _text(x + 3, 278 + 14 * (index % 3), step["name"])]
+        parts += [
+            f'<path d="M{x:.0f} 40V550" stroke="#999" stroke-dasharray="3"/>',
+            _text(x + 3, 278 + 14 * (index % 3), step["name"]),
+        ]
     return "\n".join([*parts, "</svg>\n"])
 
 
@@ -30,11 +36,16 @@ def _panel(title: str, samples: list[Object], fields: tuple[str, ...], bottom: i
     yield _text(_LEFT, bottom - _HEIGHT - 12, title, 'font-weight="bold"')
     for mark in marks:
         y = bottom - _HEIGHT * mark / marks[-1]
-        yield f'<path d="M{_LEFT} {y:.0f}h{_WIDTH}" stroke="#ddd"/>' + _text(_LEFT - 6, y + 4, f"{mark:g}", 'text-anchor="end"')
+        yield f'<path d="M{_LEFT} {y:.0f}h{_WIDTH}" stroke="#ddd"/>' + _text(
+            _LEFT - 6, y + 4, f"{mark:g}", 'text-anchor="end"'
+        )
     for mark in _marks(end_s)[:-1]:
         yield _text(_LEFT + _WIDTH * mark / end_s, bottom + 16, f"{mark:g} s", 'text-anchor="middle"')
     for index, (field, colour) in enumerate(zip(fields, _COLOURS, strict=False)):
-        points = " ".join(f"{_LEFT + _WIDTH * one['at'] / end_s:.1f},{bottom - _HEIGHT * one[field] / marks[-1]:.1f}" for one in samples)
+        points = " ".join(
+            f"{_LEFT + _WIDTH * one['at'] / end_s:.1f},{bottom - _HEIGHT * one[field] / marks[-1]:.1f}"
+            for one in samples
+        )
         yield f'<polyline points="{points}" fill="none" stroke="{colour}" stroke-width="2"/>'
         yield _text(_LEFT + 220 + 80 * index, bottom - _HEIGHT - 12, field, f'fill="{colour}"')
 

@@ -10,7 +10,15 @@ def text(result: dict[str, Any]) -> str:
     for one in result["steps"]:
         rate = f"{one['started'] / one['seconds']:.0f}"
         steps.append(
-            (one["name"], _time(one["seconds"]), str(one["ready"]), str(one["started"]), rate, _time(one["startupP50"]), _time(one["startupP99"]))
+            (
+                one["name"],
+                _time(one["seconds"]),
+                str(one["ready"]),
+                str(one["started"]),
+                rate,
+                _time(one["startupP50"]),
+                _time(one["startupP99"]),
+            )
         )
     levels = [("SERVICE LEVEL", "MEASURED", "LIMIT", "RESULT", "OF")]
     for one in result["levels"]:

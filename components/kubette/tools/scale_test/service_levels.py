@@ -1,4 +1,6 @@
-"""Pure: the service levels (kubernetes/community, sig-scalability/slos), from the API server's own histograms and from what the test saw."""
+"""Pure: the service levels (kubernetes/community, sig-scalability/slos), from the API server's own histograms and from
+what the test saw.
+"""
 
 import math
 import re
@@ -17,7 +19,11 @@ LEVELS = {
     "podStartup": ("pod startup, p99", 5.0),
     "newClient": ("a new client's answer, slowest", 1.0),
 }
-_LEVEL_OF_VERB = {**dict.fromkeys(("POST", "PUT", "PATCH", "APPLY", "DELETE"), "mutatingCalls"), "GET": "readCalls", "LIST": "listCalls"}
+_LEVEL_OF_VERB = {
+    **dict.fromkeys(("POST", "PUT", "PATCH", "APPLY", "DELETE"), "mutatingCalls"),
+    "GET": "readCalls",
+    "LIST": "listCalls",
+}
 _STREAMS = ("log", "exec", "attach", "portforward", "proxy")
 _BUCKET = re.compile(r"^apiserver_request_sli_duration_seconds_bucket\{(.*)\} (\S+)$", re.MULTILINE)
 
@@ -27,7 +33,11 @@ def histograms(metrics: str) -> Histograms:
     for text, count in _BUCKET.findall(metrics):
         labels = dict(re.findall(r'(\w+)="([^"]*)"', text))
         if labels.get("resource") and labels["verb"] in _LEVEL_OF_VERB and labels.get("subresource") not in _STREAMS:
-            call = labels["verb"], f"{labels['resource']}/{labels.get('subresource', '')}".rstrip("/"), labels.get("scope", "")
+            call = (
+                labels["verb"],
+                f"{labels['resource']}/{labels.get('subresource', '')}".rstrip("/"),
+                labels.get("scope", ""),
+            )
             found.setdefault(call, Counter())[float(labels["le"])] += int(float(count))
     return found
 
@@ -39,7 +49,15 @@ def calls(before: Histograms, after: Histograms) -> list[Object]:
         made = {bound: count - before.get(call, Counter())[bound] for bound, count in sorted(buckets.items())}
         if made[math.inf] > 0:
             verb, resource, scope = call
-            found.append({"verb": verb, "resource": resource, "scope": scope, "count": made[math.inf], "p99": _interpolated(made, 0.99)})
+            found.append(
+                {
+                    "verb": verb,
+                    "resource": resource,
+                    "scope": scope,
+                    "count": made[math.inf],
+                    "p99": _interpolated(made, 0.99),
+                }
+            )
     return sorted(found, key=lambda one: -one["p99"])
 
 
@@ -61,14 +79,34 @@ def percentile(values: Sequence[float], share: float) -> float | None:
     return sorted(values)[math.ceil(share * len(values)) - 1] if values else None
 
 
-def judge(made: Sequence[Object], startups: Sequence[float], answers: Sequence[float], limits: dict[str, float]) -> list[Object]:
-    """A level of calls is that of its slowest kind. One of which nothing was seen has no `seconds`, and is not missed."""
-    worst = {"podStartup": (percentile(startups, 0.99), f"{len(startups)} pods"), "newClient": (percentile(answers, 1), f"{len(answers)} tries")}
+def judge(
+    made: Sequence[Object], startups: Sequence[float], answers: Sequence[float], limits: dict[str, float]
+) -> list[Object]:
+    """A level of calls is that of its slowest kind.
+
+    One of which nothing was seen has no `seconds`, and is not missed.
+    """
+    worst = {
+        "podStartup": (percentile(startups, 0.99), f"{len(startups)} pods"),
+        "newClient": (percentile(answers, 1), f"{len(answers)} tries"),
+    }
     for call in made:
-        if (call["verb"], call["scope"]) not in (("DELETE", "namespace"), ("DELETE", "cluster")):  # the level is about single objects
-            worst.setdefault(_LEVEL_OF_VERB[call["verb"]], (call["p99"], f"{call['count']} x {call['verb']} {call['resource']}"))
+        # the level is about single objects
+        if (call["verb"], call["scope"]) not in (("DELETE", "namespace"), ("DELETE", "cluster")):
+            worst.setdefault(
+                _LEVEL_OF_VERB[call["verb"]], (call["p99"], f"{call['count']} x {call['verb']} {call['resource']}")
+            )
     levels = []
     for name, (title, default) in LEVELS.items():
         (seconds, of), limit = worst.get(name, (None, "")), limits.get(name, default)
-        levels.append({"name": name, "title": title, "seconds": seconds, "limit": limit, "of": of, "missed": seconds is not None and seconds > limit})
+        levels.append(
+            {
+                "name": name,
+                "title": title,
+                "seconds": seconds,
+                "limit": limit,
+                "of": of,
+                "missed": seconds is not None and seconds > limit,
+            }
+        )
     return levels

@@ -1,4 +1,6 @@
-"""Pure: what a restore would do to the objects of a cluster: which are newer than the snapshot, by resource and name."""
+"""Pure: what a restore would do to the objects of a cluster:
+which are newer than the snapshot, by resource and name.
+"""
 
 import base64
 import json
@@ -13,7 +15,11 @@ Revisions = dict[str, tuple[int, int]]  # key → create_revision and mod_revisi
 # Written all the time by the cluster itself; counted, not listed.
 RESTLESS = ("events", "leases.coordination.k8s.io", "masterleases", "ranges")
 _PREFIXES = sorted(
-    {(kind.storage_prefix.strip("/"), kind.group_resource) for kind in KINDS if kind.stored and kind.stored_gv.group == kind.group},
+    {
+        (kind.storage_prefix.strip("/"), kind.group_resource)
+        for kind in KINDS
+        if kind.stored and kind.stored_gv.group == kind.group
+    },
     key=lambda pair: -len(pair[0]),
 )
 
@@ -31,11 +37,17 @@ class Loss:
 def revisions(answer: str) -> Revisions:
     """What `etcdctl get --prefix --keys-only -w json` says."""
     found = json.loads(answer).get("kvs") or []
-    return {base64.b64decode(kv["key"]).decode(errors="replace"): (kv["create_revision"], kv["mod_revision"]) for kv in found}
+    return {
+        base64.b64decode(kv["key"]).decode(errors="replace"): (kv["create_revision"], kv["mod_revision"])
+        for kv in found
+    }
 
 
 def object_of(key: str) -> tuple[str, str]:
-    """A key's resource and the object's name: `/registry/pods/default/web` → `pods`, `default/web`. A key of something else is its own name."""
+    """A key's resource and the object's name: `/registry/pods/default/web` → `pods`, `default/web`.
+
+    A key of something else is its own name.
+    """
     path = key.strip("/")
     for prefix, resource in _PREFIXES:
         if path.startswith(prefix + "/"):

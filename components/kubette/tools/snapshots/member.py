@@ -28,7 +28,9 @@ class Member:
     @property
     def certificates(self) -> list[str]:
         """For a client."""
-        return [f"--cacert={self.ca_file}", f"--cert={self.cert_file}", f"--key={self.key_file}"] if self.cert_file else []
+        return (
+            [f"--cacert={self.ca_file}", f"--cert={self.cert_file}", f"--key={self.key_file}"] if self.cert_file else []
+        )
 
     def etcdctl(self, *words: str, url: str = "", into: str = "") -> Call:
         return Call([ETCDCTL, f"--endpoints={url or self.client_url}", *self.certificates, *words], into)

@@ -1,8 +1,10 @@
-"""Pure: the lines that are carried out on machines to save, to verify and to restore a snapshot of etcd, and what their answers mean.
+"""Pure: the lines that are carried out on machines to save, to verify and to restore a snapshot of etcd, and what their
+answers mean.
 
-A restore is a row of steps, one after the other, each on all its machines at once. Every script may be carried out again: whoever is interrupted goes on with the step that
-was not finished. No member may start with the new data while one still runs with the old, so all are stopped before the directories are changed; and API servers are
-stopped all that time, for they remember what they have seen.
+A restore is a row of steps, one after the other, each on all its machines at once. Every script may be carried out
+again: whoever is interrupted goes on with the step that was not finished. No member may start with the new data while
+one still runs with the old, so all are stopped before the directories are changed; and API servers are stopped all that
+time, for they remember what they have seen.
 """
 
 import json
@@ -23,7 +25,8 @@ LIVE = "live.json"
 SCRATCH = "scratch.json"
 NOW = "now.json"
 THEN = "then.json"
-READY = "curl -sfk -m 5 https://127.0.0.1:6443/readyz"  # of the machine itself: kubectl's own kubeconfig may go through a balancer
+# of the machine itself: kubectl's own kubeconfig may go through a balancer
+READY = "curl -sfk -m 5 https://127.0.0.1:6443/readyz"
 KEYS = ("get", "", "--prefix", "--keys-only", "-w", "json")
 
 
@@ -80,7 +83,10 @@ def sum_calls(member: Member, work: str, into: str, revision: int, url: str = ""
 
 
 def scratch_script(member: Member, work: str, revision: int, keys_into: str = "") -> list[Line]:
-    """Restores the snapshot into a member of nobody's cluster and asks that one. With `keys_into` its keys are listed in that file."""
+    """Restores the snapshot into a member of nobody's cluster and asks that one.
+
+    With `keys_into` its keys are listed in that file.
+    """
     client = f"{member.client_url.partition('://')[0]}://127.0.0.1:{SCRATCH_CLIENT}"
     peer = f"http://127.0.0.1:{SCRATCH_PEER}"
     whose = [
@@ -89,7 +95,12 @@ def scratch_script(member: Member, work: str, revision: int, keys_into: str = ""
     ]
     urls = [f"--listen-client-urls={client}", f"--advertise-client-urls={client}", f"--listen-peer-urls={peer}"]
     certificates = (
-        [f"--trusted-ca-file={member.ca_file}", "--client-cert-auth", f"--cert-file={member.cert_file}", f"--key-file={member.key_file}"]
+        [
+            f"--trusted-ca-file={member.ca_file}",
+            "--client-cert-auth",
+            f"--cert-file={member.cert_file}",
+            f"--key-file={member.key_file}",
+        ]
         if member.cert_file
         else []
     )
@@ -128,7 +139,9 @@ def difference(status: Status, live: Sum, scratch: Sum) -> str:
     if live.compacted != scratch.compacted:
         return f"etcd was compacted meanwhile (to revision {live.compacted}): nothing can be said; try again"
     if scratch.hash != live.hash:
-        return f"restored its keys have hash {scratch.hash:x} at revision {status.revision}, and etcd's have {live.hash:x}"
+        return (
+            f"restored its keys have hash {scratch.hash:x} at revision {status.revision}, and etcd's have {live.hash:x}"
+        )
     return ""
 
 
@@ -136,7 +149,10 @@ def refusal(members: Sequence[Member], states: Mapping[str, str]) -> str:
     """Why a restore must not begin; empty when it may."""
     away = [member.machine for member in members if states.get(member.machine) != "running"]
     if away:
-        return f'machine "{away[0]}" is {states.get(away[0], "off")}: its member of etcd would come back with the old data; kubette machine start {away[0]}'
+        return (
+            f'machine "{away[0]}" is {states.get(away[0], "off")}: its member of etcd would come back with the old '
+            f"data; kubette machine start {away[0]}"
+        )
     return ""
 
 
@@ -146,17 +162,32 @@ def restore(members: Sequence[Member], servers: Sequence[str], are_units: bool, 
     initial = ",".join(f"{member.name}={member.peer_url}" for member in members)
     return [
         Step(
-            "restore", "Restoring the snapshot into new data directories", {m.machine: _restore_script(m, initial, identity, work) for m in members}
+            "restore",
+            "Restoring the snapshot into new data directories",
+            {m.machine: _restore_script(m, initial, identity, work) for m in members},
         ),
-        Step("stop-apiserver", "Stopping the API servers", {name: _stop("kube-apiserver", are_units) for name in servers}),
+        Step(
+            "stop-apiserver", "Stopping the API servers", {name: _stop("kube-apiserver", are_units) for name in servers}
+        ),
         Step("stop-etcd", "Stopping etcd", {m.machine: _stop("etcd", m.is_unit) for m in members}),
-        Step("switch", "Putting the new data directories in the place of the old", {m.machine: _switch_script(m, identity) for m in members}),
-        Step("start-etcd", "Starting etcd", {m.machine: [*_start("etcd", m.is_unit), Until(m.etcdctl(*ANSWERS))] for m in members}),
+        Step(
+            "switch",
+            "Putting the new data directories in the place of the old",
+            {m.machine: _switch_script(m, identity) for m in members},
+        ),
+        Step(
+            "start-etcd",
+            "Starting etcd",
+            {m.machine: [*_start("etcd", m.is_unit), Until(m.etcdctl(*ANSWERS))] for m in members},
+        ),
         Step("check", "Comparing with the snapshot", {m.machine: _check_script(m, keys, work) for m in members}),
         Step(
             "start-apiserver",
             "Starting the API servers",
-            {name: [*_start("kube-apiserver", are_units), f"until {READY} >/dev/null; do sleep 0.3; done"] for name in servers},
+            {
+                name: [*_start("kube-apiserver", are_units), f"until {READY} >/dev/null; do sleep 0.3; done"]
+                for name in servers
+            },
         ),
     ]
 
@@ -174,7 +205,11 @@ def _restore_script(member: Member, initial: str, identity: str, work: str) -> l
     """A token of its own gives the members other ids than any member had before: one of the old cluster cannot join."""
     new = _new(member, identity)
     data = member.data_dir
-    whose = [f"--name={member.name}", f"--initial-cluster={initial}", f"--initial-advertise-peer-urls={member.peer_url}"]
+    whose = [
+        f"--name={member.name}",
+        f"--initial-cluster={initial}",
+        f"--initial-advertise-peer-urls={member.peer_url}",
+    ]
     how = [f"--initial-cluster-token=restored-{identity}", f"--bump-revision={BUMP_REVISION}", "--mark-compacted"]
     return [
         f"rm -rf {new} {new}.part",
@@ -198,7 +233,10 @@ def _check_script(member: Member, keys: int, work: str) -> list[Line]:
     file = f"{work}/count"
     return [
         member.etcdctl("get", "", "--prefix", "--keys-only", "--limit=1", "-w", "fields", into=file),
-        f"""found=$(sed -n 's/^"Count" : //p' {file}); [ "$found" = {keys} ] || {{ echo "etcd has $found keys, and the snapshot {keys}"; exit 1; }}""",
+        (
+            f"""found=$(sed -n 's/^"Count" : //p' {file}); [ "$found" = {keys} ] || {{ echo "etcd has $found keys, """
+            f"""and the snapshot {keys}"; exit 1; }}"""
+        ),
     ]
 
 
@@ -213,7 +251,11 @@ until [ -z "$(crictl ps -q --name '^{component}$')" ]; do sleep 0.2; done"""
 
 
 def _start(component: str, is_unit: bool) -> list[Line]:
-    return [f"systemctl start {component}" if is_unit else f"[ ! -e {ASIDE}/{component}.yaml ] || mv {ASIDE}/{component}.yaml {MANIFESTS}/"]
+    return [
+        f"systemctl start {component}"
+        if is_unit
+        else f"[ ! -e {ASIDE}/{component}.yaml ] || mv {ASIDE}/{component}.yaml {MANIFESTS}/"
+    ]
 
 
 def chosen(members: Sequence[Member], healthy: Mapping[str, bool]) -> Member:

@@ -17,17 +17,34 @@ def read(machine: str, files: Mapping[str, File]) -> Member:
     if command is None:
         raise CommandError(f'machine "{machine}" has no etcd: neither {MANIFESTS}/etcd.yaml nor an etcd.service')
     flags = flags_of(command)
-    if lacking := next((name for name in ("name", "data-dir", "initial-advertise-peer-urls") if not flags.get(name)), ""):
-        raise CommandError(f'etcd of machine "{machine}" is started without --{lacking}: where it is, and who, cannot be known')
+    if lacking := next(
+        (name for name in ("name", "data-dir", "initial-advertise-peer-urls") if not flags.get(name)), ""
+    ):
+        raise CommandError(
+            f'etcd of machine "{machine}" is started without --{lacking}: where it is, and who, cannot be known'
+        )
     if flags.get("wal-dir"):
         raise CommandError(f'etcd of machine "{machine}" keeps its log elsewhere (--wal-dir): not supported')
     manifest = files.get(f"{MANIFESTS}/etcd.yaml")
-    data_dir = flags["data-dir"] if manifest is None else _on_machine(manifests.parse("", manifest.text).document, flags["data-dir"])
+    data_dir = (
+        flags["data-dir"]
+        if manifest is None
+        else _on_machine(manifests.parse("", manifest.text).document, flags["data-dir"])
+    )
     urls = flags.get("listen-client-urls", "").split(",")
-    local = next((url for url in urls if urlsplit(url).hostname in ("127.0.0.1", "localhost")), urls[0]) or "http://127.0.0.1:2379"
+    local = (
+        next((url for url in urls if urlsplit(url).hostname in ("127.0.0.1", "localhost")), urls[0])
+        or "http://127.0.0.1:2379"
+    )
     certificates = (flags.get("trusted-ca-file", ""), flags.get("cert-file", ""), flags.get("key-file", ""))
     return Member(
-        machine, flags["name"], manifest is None, data_dir.rstrip("/"), flags["initial-advertise-peer-urls"].split(",")[0], local, *certificates
+        machine,
+        flags["name"],
+        manifest is None,
+        data_dir.rstrip("/"),
+        flags["initial-advertise-peer-urls"].split(",")[0],
+        local,
+        *certificates,
     )
 
 

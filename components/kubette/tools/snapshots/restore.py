@@ -87,7 +87,9 @@ def _snapshot(cluster_dir: layout.Layout, file: str | None) -> Path:
     return kept[-1]
 
 
-def _begin(cluster_dir: layout.Layout, machines: shell.Machines, members: list[Member], request: Request, progress: Progress) -> Journal | None:
+def _begin(
+    cluster_dir: layout.Layout, machines: shell.Machines, members: list[Member], request: Request, progress: Progress
+) -> Journal | None:
     """Look at the snapshot and at what there is now, say so, ask. None when it is not to be done."""
     snapshot = _snapshot(cluster_dir, request.file)
     journal = Journal(f"{SYSTEM_CLOCK.wall():.0f}-{os.getpid()}", str(snapshot), 0)
@@ -143,7 +145,9 @@ def _say_steps(steps: list[plan.Step]) -> None:
     print("What would be done:", *(f"  {step.title} ({', '.join(step.scripts)})" for step in steps), sep="\n")
 
 
-def _carry_out(cluster_dir: layout.Layout, machines: shell.Machines, members: list[Member], journal: Journal, progress: Progress) -> None:
+def _carry_out(
+    cluster_dir: layout.Layout, machines: shell.Machines, members: list[Member], journal: Journal, progress: Progress
+) -> None:
     for step in _steps(machines, members, journal):
         if step.name in journal.done:
             continue
@@ -151,7 +155,9 @@ def _carry_out(cluster_dir: layout.Layout, machines: shell.Machines, members: li
             with progress.phase(step.title):
                 machines.carry_out(step.scripts)
         except CommandError as error:
-            raise CommandError(f"cannot finish the restore, {step.title.lower()}: {error}\nkubette restore goes on from here") from error
+            raise CommandError(
+                f"cannot finish the restore, {step.title.lower()}: {error}\nkubette restore goes on from here"
+            ) from error
         journal.done.append(step.name)
         _save(cluster_dir, journal)
     _file(cluster_dir).unlink()

@@ -55,12 +55,19 @@ class Machines:
         """On all its machines at once. Raises CommandError with the words of the first that fails."""
         for name, done in self._all(scripts, SCRIPT_TIMEOUT_S).items():
             if done.code != 0:
-                why = f"did not end within {SCRIPT_TIMEOUT_S:.0f} s" if done.code == on_machines.TIMED_OUT else f"exit code {done.code}"
+                why = (
+                    f"did not end within {SCRIPT_TIMEOUT_S:.0f} s"
+                    if done.code == on_machines.TIMED_OUT
+                    else f"exit code {done.code}"
+                )
                 raise CommandError("\n".join([f"on {name}: {why}", *done.output.splitlines()[-TAIL_LINES:]]))
 
     def _all(self, scripts: Mapping[str, Sequence[Line]], timeout_s: float) -> dict[str, on_machines.Done]:
         programs = Programs()
-        started = {name: on_machines.start(self._pids[name], functools.partial(script.carry_out, lines, programs)) for name, lines in scripts.items()}
+        started = {
+            name: on_machines.start(self._pids[name], functools.partial(script.carry_out, lines, programs))
+            for name, lines in scripts.items()
+        }
         return {name: on_machines.finish(one, timeout_s) for name, one in started.items()}
 
     def path(self, machine: str, inside: str) -> Path:
@@ -88,7 +95,10 @@ class Machines:
 
 
 def copy_whole(source: Path, target: Path) -> None:
-    """The copy appears whole, readable by its owner alone: a snapshot holds every secret of the cluster. Raises OSError."""
+    """The copy appears whole, readable by its owner alone: a snapshot holds every secret of the cluster.
+
+    Raises OSError.
+    """
     part = target.with_name(f".{target.name}.part")
     try:
         fd = os.open(part, os.O_WRONLY | os.O_CREAT | os.O_TRUNC | os.O_CLOEXEC, 0o600)

@@ -32,7 +32,9 @@ def user(event: Object) -> str:
 
 def succeeded(event: Object) -> bool:
     return (
-        event["stage"] == COMPLETE and 200 <= int(get_in(event, "responseStatus", "code", default=0)) < 300 and "dryRun=" not in event["requestURI"]
+        event["stage"] == COMPLETE
+        and 200 <= int(get_in(event, "responseStatus", "code", default=0)) < 300
+        and "dryRun=" not in event["requestURI"]
     )
 
 

@@ -1,6 +1,8 @@
-"""What etcd's write-ahead log on disk says of a few keys: at which index each was written. Read beside the member that writes it, which is not asked.
+"""What etcd's write-ahead log on disk says of a few keys: at which index each was written. Read beside the member that
+writes it, which is not asked.
 
-The format is etcd's (wal/encoder.go): an 8-byte word of length and padding before each record. A record that is not whole yet ends what is read.
+The format is etcd's (wal/encoder.go): an 8-byte word of length and padding before each record. A record that is not
+whole yet ends what is read.
 """
 
 import struct
@@ -72,6 +74,10 @@ def _read(index: int, term: int, request: Any, keys: Collection[str]) -> Write |
     put = request.txn.success[0].request_put
     key = put.key.decode(errors="replace")
     try:
-        return Write(index, term, key, request.txn.compare[0].mod_revision, orjson.loads(put.value)) if key in keys else None
+        return (
+            Write(index, term, key, request.txn.compare[0].mod_revision, orjson.loads(put.value))
+            if key in keys
+            else None
+        )
     except orjson.JSONDecodeError:
         return None

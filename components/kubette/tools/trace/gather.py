@@ -1,4 +1,6 @@
-"""Collects what was written down of a pod: the object, its owners and events from the API; audit logs and etcd's log from the machines' own disks."""
+"""Collects what was written down of a pod: the object, its owners and events from the API; audit logs and etcd's log
+from the machines' own disks.
+"""
 
 import asyncio
 import re
@@ -27,7 +29,14 @@ KINDS = {
     "Job": resources.JOBS,
     "CronJob": resources.CRONJOBS,
 }
-_SHORT = {"po": "Pod", "deploy": "Deployment", "rs": "ReplicaSet", "sts": "StatefulSet", "ds": "DaemonSet", "cj": "CronJob"}
+_SHORT = {
+    "po": "Pod",
+    "deploy": "Deployment",
+    "rs": "ReplicaSet",
+    "sts": "StatefulSet",
+    "ds": "DaemonSet",
+    "cj": "CronJob",
+}
 _NAMES = {name: kind for kind, resource in KINDS.items() for name in (kind.lower(), resource.resource)} | _SHORT
 _OWNERS_MAX = 4
 _FILES = {"kubeadm": "etc/kubernetes/manifests/{}.yaml", "systemd": "etc/systemd/system/{}.service"}
@@ -39,7 +48,8 @@ def parse_target(text: str) -> tuple[str, str]:
     kind, name = (_NAMES.get(word.lower(), ""), name) if slash else ("Pod", word)
     if not kind or not name:
         raise CommandError(
-            f'cannot trace "{text}": expected pod/NAME, or one of {", ".join(kind.lower() for kind in KINDS)}/NAME, whose newest pod is meant'
+            f'cannot trace "{text}": expected pod/NAME, or one of {", ".join(kind.lower() for kind in KINDS)}/NAME, '
+            "whose newest pod is meant"
         )
     return kind, name
 
@@ -47,7 +57,9 @@ def parse_target(text: str) -> tuple[str, str]:
 def records(cluster_dir: layout.Layout, cluster: spec.Cluster, kind: str, namespace: str, name: str) -> story.Records:
     """Raises CommandError when the API cannot be asked or has no such object."""
     try:
-        pod, owners, events = asyncio.run(_ask(admin_kubeconfig.of_cluster(cluster_dir, cluster), kind, namespace, name))
+        pod, owners, events = asyncio.run(
+            _ask(admin_kubeconfig.of_cluster(cluster_dir, cluster), kind, namespace, name)
+        )
     except status.ApiError as error:
         raise CommandError(str(error)) from None
     except rest.FAILURES as error:
@@ -55,7 +67,9 @@ def records(cluster_dir: layout.Layout, cluster: spec.Cluster, kind: str, namesp
     objects = [pod, *owners]
     audit, begins, trouble = _audit(cluster_dir, cluster, [meta.name(one) for one in objects])
     keys = {story.etcd_key(one) for one in objects}
-    writes = next((found for m in cluster.etcd_members if (found := etcd_log.writes(_wal(cluster_dir, cluster, m), keys))), [])
+    writes = next(
+        (found for m in cluster.etcd_members if (found := etcd_log.writes(_wal(cluster_dir, cluster, m), keys))), []
+    )
     return story.Records(pod, tuple(owners), tuple(events), tuple(audit), tuple(writes), begins, trouble)
 
 
@@ -64,12 +78,18 @@ async def _ask(config: Path, kind: str, namespace: str, name: str) -> tuple[Obje
         found = await _get(api, kind, namespace, name)
         pod = found if kind == "Pod" else await _newest_pod(api, found)
         owners: list[Object] = []
-        while len(owners) < _OWNERS_MAX and (reference := meta.controller_of([pod, *owners][-1])) is not None and reference["kind"] in KINDS:
+        while (
+            len(owners) < _OWNERS_MAX
+            and (reference := meta.controller_of([pod, *owners][-1])) is not None
+            and reference["kind"] in KINDS
+        ):
             try:
                 owners.append(await _get(api, reference["kind"], namespace, reference["name"]))
             except status.ApiError:
                 break  # it is gone; the pod is not yet
-        events = (await api.list_all(resources.EVENTS, namespace, field_selector=f"involvedObject.uid={meta.uid(pod)}"))[0]
+        events = (
+            await api.list_all(resources.EVENTS, namespace, field_selector=f"involvedObject.uid={meta.uid(pod)}")
+        )[0]
         return pod, owners, list(events)
 
 
@@ -116,13 +136,24 @@ def _flag(file: Path, flag: str) -> str:
 
 def audit_log(cluster_dir: layout.Layout, cluster: spec.Cluster, machine: spec.Machine) -> tuple[str, str]:
     """The file of a control plane that its API server writes the audit to, and why it does not."""
-    path, policy = (_flag(_file(cluster_dir, machine, cluster.style, "kube-apiserver"), flag) for flag in ("audit-log-path", "audit-policy-file"))
+    path, policy = (
+        _flag(_file(cluster_dir, machine, cluster.style, "kube-apiserver"), flag)
+        for flag in ("audit-log-path", "audit-policy-file")
+    )
     if path and policy and path != "-":
         return path, ""
-    return "", f"the API server on {machine.name} runs without {'a file as --audit-log-path' if policy else '--audit-policy-file'}"
+    return (
+        "",
+        (
+            f"the API server on {machine.name} runs without "
+            f"{'a file as --audit-log-path' if policy else '--audit-policy-file'}"
+        ),
+    )
 
 
-def _audit(cluster_dir: layout.Layout, cluster: spec.Cluster, names: list[str]) -> tuple[list[Object], float | None, str]:
+def _audit(
+    cluster_dir: layout.Layout, cluster: spec.Cluster, names: list[str]
+) -> tuple[list[Object], float | None, str]:
     """The records that may be about these names, the time of the oldest record of all, and why there is none."""
     wanted = [f'"name":"{name}"'.encode() for name in names]
     found: list[Object] = []
@@ -138,8 +169,12 @@ def _audit(cluster_dir: layout.Layout, cluster: spec.Cluster, names: list[str]) 
             for number, file in enumerate(files):
                 for place_in_file, line in enumerate(_lines(file)):
                     if number == place_in_file == 0:
-                        begins += [timestamps.parse_time(record["requestReceivedTimestamp"]) for record in _parsed(line)]
-                    if any(name in line for name in wanted) or (b'"verb":"watch"' in line and b'"resource":"pods"' in line):
+                        begins += [
+                            timestamps.parse_time(record["requestReceivedTimestamp"]) for record in _parsed(line)
+                        ]
+                    if any(name in line for name in wanted) or (
+                        b'"verb":"watch"' in line and b'"resource":"pods"' in line
+                    ):
                         found += _parsed(line)
         except OSError as error:
             troubles.append(f"{path} on {machine.name} cannot be read: {(error.strerror or str(error)).lower()}")

@@ -1,9 +1,12 @@
-"""Pure: the way of one pod through the cluster, put together from what was written down of it: audit records, events, and etcd's log.
+"""Pure: the way of one pod through the cluster, put together from what was written down of it: audit records, events,
+and etcd's log.
 
-asked for → authenticated → authorized → admitted → written → noticed by the scheduler → bound → noticed by the kubelet → pulled → started → reported
+asked for → authenticated → authorized → admitted → written → noticed by the scheduler → bound → noticed by the kubelet
+→ pulled → started → reported
 
-A time is what its record says: the API server's for requests (its annotations say how long each part took), that of the component for an event (upstream's
-event names end with their nanosecond). What nobody writes down, that a watcher has seen something, is the first thing that it then did.
+A time is what its record says: the API server's for requests (its annotations say how long each part took), that of the
+component for an event (upstream's event names end with their nanosecond). What nobody writes down, that a watcher has
+seen something, is the first thing that it then did.
 """
 
 from collections.abc import Iterable, Iterator, Sequence
@@ -26,7 +29,9 @@ class MissingRecords(Exception):
 
 @dataclass(frozen=True, slots=True)
 class Write:
-    """One conditional write of a key in etcd's log: it took place if the key was at revision `expected` then (0: if there was none)."""
+    """One conditional write of a key in etcd's log: it took place if the key was at revision `expected` then (0: if
+    there was none).
+    """
 
     index: int
     term: int
@@ -48,7 +53,10 @@ class Written:
 
 @dataclass(frozen=True, slots=True)
 class Records:
-    """`owners` are the pod's controllers, the nearest first. `begins` is when the oldest record of the audit was made, None without any."""
+    """`owners` are the pod's controllers, the nearest first.
+
+    `begins` is when the oldest record of the audit was made, None without any.
+    """
 
     pod: Object
     owners: tuple[Object, ...] = ()
@@ -79,18 +87,22 @@ def etcd_key(obj: Object) -> str:
 def took_place(writes: Iterable[Write], obj: Object) -> list[Written]:
     """The writes of this very object that took place, in order.
 
-    Each names the revision it replaces. Of several that name the same one the first in the log was done and the others were not; and what a write made is what
-    the next names.
+    Each names the revision it replaces. Of several that name the same one the first in the log was done and the others
+    were not; and what a write made is what the next names.
     """
     key = etcd_key(obj)
     uid = meta.uid(obj)
     now = int(meta.resource_version(obj))
     done: dict[int, Write] = {}
     for write in sorted(writes, key=lambda write: write.index):
-        if write.key == key and meta.uid(write.value) == uid and write.expected < now:  # what came after the object was read is not its story
+        # what came after the object was read is not its story
+        if write.key == key and meta.uid(write.value) == uid and write.expected < now:
             done.setdefault(write.expected, write)
     made = [*list(done)[1:], now]
-    return [Written(write.index, write.term, write.expected, revision, write.value) for write, revision in zip(done.values(), made, strict=False)]
+    return [
+        Written(write.index, write.term, write.expected, revision, write.value)
+        for write, revision in zip(done.values(), made, strict=False)
+    ]
 
 
 def _creating(written: Sequence[Written]) -> Written | None:
@@ -106,11 +118,13 @@ def tell(records: Records) -> list[Step]:
     steps = _owners(records, audit.received(made))
     written = took_place(records.writes, pod)
     on_the_node = list(_on_the_node(records, made, written))
-    # An effect is not before its cause: a watcher may act upon a write before the answer to the one who wrote it is complete.
+    # An effect is not before its cause: a watcher may act upon a write before the answer to the one who wrote it is
+    # complete.
     scheduling = list(_scheduling(records, made, written, _first(on_the_node)))
     steps += _request(made, pod, _creating(written), _first(scheduling))
     steps += [*scheduling, *on_the_node]
-    return sorted(steps, key=lambda step: step.time)  # stable: what is of the same moment stays in the order of the picture
+    # stable: what is of the same moment stays in the order of the picture
+    return sorted(steps, key=lambda step: step.time)
 
 
 def _first(steps: Sequence[Step]) -> float:
@@ -179,7 +193,15 @@ def _owners(records: Records, seen: float) -> list[Step]:
         name = meta.name(owner)
         written = _creating(took_place(records.writes, owner))
         details = _details(written, auditID=made["auditID"])
-        steps.append(Step(min(audit.completed(made), seen), f"{kind} written", audit.user(made), f"{kind}/{name}: {_place(written)}", details))
+        steps.append(
+            Step(
+                min(audit.completed(made), seen),
+                f"{kind} written",
+                audit.user(made),
+                f"{kind}/{name}: {_place(written)}",
+                details,
+            )
+        )
         seen = min(seen, audit.received(made))
     return steps[::-1]
 
@@ -197,17 +219,34 @@ def _request(made: Object, pod: Object, written: Written | None, seen: float) ->
     agent = str(made.get("userAgent", "")).partition(" ")[0]
     audit_id = {"auditID": made["auditID"]}
     method = "PATCH" if made["verb"] == "patch" else "POST"
-    yield Step(received, "asked for", name, f"{method} {made['requestURI'].partition('?')[0]} by {agent} from {address}", audit_id)
+    yield Step(
+        received,
+        "asked for",
+        name,
+        f"{method} {made['requestURI'].partition('?')[0]} by {agent} from {address}",
+        audit_id,
+    )
     groups = ", ".join(user.get("groups") or ())
     yield Step(authenticated, "authenticated", "kube-apiserver", f"{audit.credential(user)}; groups {groups}")
     if "impersonatedUser" in made:
         yield Step(authenticated, "impersonating", name, f"acts as {audit.user(made)}")
     reason = annotations.get(audit.REASON) or audit.unsaid_reason(user)
     yield Step(
-        authorized, "authorized", "kube-apiserver", f"{annotations.get(audit.DECISION, 'allow')}{': ' if reason else ''}{reason}", {"reason": reason}
+        authorized,
+        "authorized",
+        "kube-apiserver",
+        f"{annotations.get(audit.DECISION, 'allow')}{': ' if reason else ''}{reason}",
+        {"reason": reason},
     )
-    yield Step(admitted, "admitted", "kube-apiserver", "; ".join(admission_marks(written.value if written is not None else pod)) or "unchanged")
-    yield Step(completed, "written", "etcd", f"{etcd_key(pod)}: {_place(written)}", _details(written, key=etcd_key(pod)))
+    yield Step(
+        admitted,
+        "admitted",
+        "kube-apiserver",
+        "; ".join(admission_marks(written.value if written is not None else pod)) or "unchanged",
+    )
+    yield Step(
+        completed, "written", "etcd", f"{etcd_key(pod)}: {_place(written)}", _details(written, key=etcd_key(pod))
+    )
 
 
 def admission_marks(pod: Object) -> list[str]:
@@ -219,7 +258,11 @@ def admission_marks(pod: Object) -> list[str]:
         marks.append(f"ServiceAccount: {spec['serviceAccountName']}" + (f", volume {volume}" if volume else ""))
     if "priority" in spec:
         marks.append(f"Priority: {spec['priority']}")
-    seconds = {t.get("tolerationSeconds") for t in spec.get("tolerations") or () if str(t.get("key", "")).startswith("node.kubernetes.io/")}
+    seconds = {
+        t.get("tolerationSeconds")
+        for t in spec.get("tolerations") or ()
+        if str(t.get("key", "")).startswith("node.kubernetes.io/")
+    }
     if seconds - {None}:
         marks.append(f"DefaultTolerationSeconds: {', '.join(f'{s}s' for s in sorted(seconds - {None}))}")
     return marks
@@ -248,7 +291,9 @@ def _scheduling(records: Records, made: Object, written: Sequence[Written], seen
     bindings = [
         event
         for event in records.audit
-        if audit.succeeded(event) and event["verb"] == "create" and _is_about(event, "pods", meta.namespace(pod), meta.name(pod), "binding")
+        if audit.succeeded(event)
+        and event["verb"] == "create"
+        and _is_about(event, "pods", meta.namespace(pod), meta.name(pod), "binding")
     ]
     bindings = [event for event in bindings if audit.received(event) >= audit.received(made)]
     if not bindings:
@@ -260,7 +305,11 @@ def _scheduling(records: Records, made: Object, written: Sequence[Written], seen
     bound = next((one for one in written if get_in(one.value, "spec", "nodeName")), None)
     node = get_in(pod, "spec", "nodeName", default="")
     yield Step(
-        max(audit.received(binding), min(audit.completed(binding), seen)), "bound", who, f"to {node}: {_place(bound)}", _details(bound, node=node)
+        max(audit.received(binding), min(audit.completed(binding), seen)),
+        "bound",
+        who,
+        f"to {node}: {_place(bound)}",
+        _details(bound, node=node),
     )
 
 
@@ -270,7 +319,11 @@ def _on_the_node(records: Records, made: Object, written: Sequence[Written]) -> 
     if not node:
         return
     kubelet = NODE_PREFIX + node
-    events = [event for event in _events(records) if (event.get("reportingComponent") or get_in(event, "source", "component")) == "kubelet"]
+    events = [
+        event
+        for event in _events(records)
+        if (event.get("reportingComponent") or get_in(event, "source", "component")) == "kubelet"
+    ]
     patches = [
         event
         for event in records.audit
@@ -308,7 +361,9 @@ def _on_the_node(records: Records, made: Object, written: Sequence[Written]) -> 
 
 def _all_running(pod: Object) -> bool:
     statuses = get_in(pod, "status", "containerStatuses") or []
-    return bool(statuses) and all("running" in (one.get("state") or {}) or "terminated" in (one.get("state") or {}) for one in statuses)
+    return bool(statuses) and all(
+        "running" in (one.get("state") or {}) or "terminated" in (one.get("state") or {}) for one in statuses
+    )
 
 
 def _events(records: Records, *reasons: str) -> list[Object]:
@@ -324,7 +379,9 @@ def _reporter(event: Object) -> str:
 def _message(event: Object) -> str:
     """Its text; of one that stands for several how many there were, and until when."""
     count = int(event.get("count") or 1)
-    return f"{event.get('message', '')}" + (f" ({count} times until {str(event['lastTimestamp'])[11:19]})" if count > 1 else "")
+    return f"{event.get('message', '')}" + (
+        f" ({count} times until {str(event['lastTimestamp'])[11:19]})" if count > 1 else ""
+    )
 
 
 def event_time(event: Object) -> float:
@@ -347,12 +404,20 @@ def render(pod: Object, steps: Sequence[Step]) -> str:
     zero = next(step.time for step in steps if step.name == "asked for")
     rows = [
         ("TIME", "MS", "STEP", "BY", "WHAT"),
-        *((timestamps.format_micro_time(s.time)[11:-1], f"{(s.time - zero) * 1000:+.1f}", s.name, s.by, s.what) for s in steps),
+        *(
+            (timestamps.format_micro_time(s.time)[11:-1], f"{(s.time - zero) * 1000:+.1f}", s.name, s.by, s.what)
+            for s in steps
+        ),
     ]
     widths = [max(len(row[column]) for row in rows) for column in range(4)]
     lines = [f"pod/{meta.name(pod)} in namespace {meta.namespace(pod)}, {timestamps.format_time(zero)[:10]} (UTC)", ""]
     for time, ms, name, by, what in rows:
-        lines.append(f"{time.ljust(widths[0])}   {ms.rjust(widths[1])}   {name.ljust(widths[2])}   {by.ljust(widths[3])}   {what}".rstrip())
+        lines.append(
+            (
+                f"{time.ljust(widths[0])}   {ms.rjust(widths[1])}   {name.ljust(widths[2])}   "
+                f"{by.ljust(widths[3])}   {what}"
+            ).rstrip()
+        )
     return "\n".join(lines)
 
 

@@ -77,8 +77,13 @@ def words(line: str, values: Mapping[str, object]) -> Sequence[str]:
         given = values.get(blank[1])
         text = "" if given is None else str(given)
         if not _VALUE.fullmatch(text):
-            raise CommandError(f'invalid {blank[1]} "{text[:100]}": expected letters, digits and . _ : , -, with a letter or digit first')
+            raise CommandError(
+                f'invalid {blank[1]} "{text[:100]}": expected letters, digits and . _ : , -, with a '
+                "letter or digit first"
+            )
         return text
 
-    wanted = _OPTIONAL.sub(lambda part: part[1] if all(values.get(name, "") != "" for name in _BLANK.findall(part[1])) else "", line)
+    wanted = _OPTIONAL.sub(
+        lambda part: part[1] if all(values.get(name, "") != "" for name in _BLANK.findall(part[1])) else "", line
+    )
     return _BLANK.sub(value, wanted).split(" ")

@@ -1,4 +1,6 @@
-"""Keeps the world's nodes, pods, workloads, services and leaders equal to the API's, by watches; and says whether the API answers."""
+"""Keeps the world's nodes, pods, workloads, services and leaders equal to the API's, by watches; and says whether the
+API answers.
+"""
 
 import asyncio
 import contextlib
@@ -17,8 +19,17 @@ from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.tools.ui import summaries
 from kubette.tools.ui.world import World
 
-SHOWN = (resources.NODES, resources.PODS, resources.DEPLOYMENTS, resources.STATEFULSETS, resources.DAEMONSETS, resources.SERVICES, resources.LEASES)
-ON_THE_WAY = (resources.REPLICASETS, resources.JOBS, resources.ENDPOINTSLICES)  # only a request's way leads through them
+SHOWN = (
+    resources.NODES,
+    resources.PODS,
+    resources.DEPLOYMENTS,
+    resources.STATEFULSETS,
+    resources.DAEMONSETS,
+    resources.SERVICES,
+    resources.LEASES,
+)
+# only a request's way leads through them
+ON_THE_WAY = (resources.REPLICASETS, resources.JOBS, resources.ENDPOINTSLICES)
 ASK_EVERY_S = 2.0
 ASK_TIMEOUT_S = 5.0
 RENEW_S = 120.0
@@ -60,7 +71,9 @@ class ApiWatch:
             try:
                 for resource in (*SHOWN, *ON_THE_WAY):
                     namespace = "kube-system" if resource is resources.LEASES else ""
-                    scope.start(self._reflect(Reflector(api, resource, _Sink(resource, self._world, self.taps), namespace)))
+                    scope.start(
+                        self._reflect(Reflector(api, resource, _Sink(resource, self._world, self.taps), namespace))
+                    )
                 while self._cluster_dir.kubeconfig.read_bytes() == text:
                     self._say(await _trouble(api))
                     await asyncio.sleep(ASK_EVERY_S)
@@ -68,7 +81,10 @@ class ApiWatch:
                 self.api = None
 
     async def _reflect(self, reflector: Reflector) -> None:
-        """A server that is paused, or cut off from etcd, keeps its watches open and says nothing. So they are opened anew from where they were, often after a fault."""
+        """A server that is paused, or cut off from etcd, keeps its watches open and says nothing.
+
+        So they are opened anew from where they were, often after a fault.
+        """
         while True:
             async with tasks.Scope() as scope:
                 scope.start(reflector.run())

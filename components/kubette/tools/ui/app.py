@@ -41,7 +41,9 @@ def run(cluster_dir: layout.Layout, cluster: spec.Cluster, sockets: MachineSocke
     try:
         listener = socket.create_server(("127.0.0.1", port))
     except OSError as error:
-        raise CommandError(f"cannot listen on 127.0.0.1:{port}: {os.strerror(error.errno or 0).lower()}; choose another with --port") from None
+        raise CommandError(
+            f"cannot listen on 127.0.0.1:{port}: {os.strerror(error.errno or 0).lower()}; choose another with --port"
+        ) from None
     logs.set_sink(_Unsaid())
     token = secrets.token_hex(16)
     url = f"http://127.0.0.1:{listener.getsockname()[1]}/{token}/"
@@ -51,7 +53,14 @@ def run(cluster_dir: layout.Layout, cluster: spec.Cluster, sockets: MachineSocke
     return 0
 
 
-async def _serve(cluster_dir: layout.Layout, cluster: spec.Cluster, sockets: MachineSockets, listener: socket.socket, token: str, url: str) -> None:
+async def _serve(
+    cluster_dir: layout.Layout,
+    cluster: spec.Cluster,
+    sockets: MachineSockets,
+    listener: socket.socket,
+    token: str,
+    url: str,
+) -> None:
     world = World(SYSTEM_CLOCK.wall())
     api = ApiWatch(cluster_dir, world)
     machines = MachineWatch(cluster_dir, cluster, world)
@@ -70,7 +79,13 @@ async def _serve(cluster_dir: layout.Layout, cluster: spec.Cluster, sockets: Mac
             for part in (api, machines, etcd, recorder):
                 scope.start(tasks.guard(part.run, _report))
             await web.SockSite(runner, listener).start()
-            print(f'Cluster "{cluster.name}" is shown at\n{url}\nWhoever has this address can do all that you can. Ctrl-C ends it.', flush=True)
+            print(
+                (
+                    f'Cluster "{cluster.name}" is shown at\n{url}\n'
+                    "Whoever has this address can do all that you can. Ctrl-C ends it."
+                ),
+                flush=True,
+            )
             await ended.wait()
         finally:
             await runner.cleanup()
@@ -88,6 +103,10 @@ def _opened(url: str) -> Iterator[None]:
         page.write_text(f'<!doctype html><title>kubette</title><meta http-equiv="refresh" content="0;url={url}">\n')
         silent = subprocess.DEVNULL
         subprocess.Popen(
-            [sys.executable, "-P", "-m", "webbrowser", page.as_uri()], stdin=silent, stdout=silent, stderr=silent, start_new_session=True
+            [sys.executable, "-P", "-m", "webbrowser", page.as_uri()],
+            stdin=silent,
+            stdout=silent,
+            stderr=silent,
+            start_new_session=True,
         )
         yield

@@ -1,4 +1,6 @@
-"""Keeps the world's etcd members: what each says of itself. etcd has no watch of its own status, so each is asked, on a connection that stays open."""
+"""Keeps the world's etcd members: what each says of itself. etcd has no watch of its own status, so each is asked, on a
+connection that stays open.
+"""
 
 import asyncio
 import contextlib
@@ -17,7 +19,8 @@ from kubette.tools.ui.world import Thing, World
 
 ASK_EVERY_S = 0.5
 _URL = "https://127.0.0.1:2379"
-# Without the ending. A member's own certificate is a client's too; where the user may not read it, the API server's will do.
+# Without the ending. A member's own certificate is a client's too; where the user may not read it, the API server's
+# will do.
 _OWN_PAIRS = ("etc/kubernetes/pki/etcd/server", "etc/etcd/etcd-server")
 _API_SERVERS_PAIR = "etc/kubernetes/pki/apiserver-etcd-client"
 
@@ -37,7 +40,9 @@ class EtcdWatch:
             await scope.wait()
 
     async def entries(self, member: str, after: int) -> list[dict[str, Any]]:
-        """When the member wrote and applied its entries since it was first asked; none of a member that does not tell."""
+        """When the member wrote and applied its entries since it was first asked;
+        none of a member that does not tell.
+        """
         if member in self._sessions:
             with contextlib.suppress(*machine_ports.FAILURES, LookupError):
                 async with self._sessions[member].get(f"{_URL}/debug/entries", params={"after": after}) as answer:
@@ -65,10 +70,17 @@ class EtcdWatch:
         if known is None:
             self._world.find(key, member, SYSTEM_CLOCK.wall())
         else:
-            self._world.put(key, member, SYSTEM_CLOCK.wall(), is_counting=(known["role"], known["term"]) == (member["role"], member["term"]))
+            self._world.put(
+                key,
+                member,
+                SYSTEM_CLOCK.wall(),
+                is_counting=(known["role"], known["term"]) == (member["role"], member["term"]),
+            )
 
     def _tls(self, name: str) -> ssl.SSLContext:
-        """The server's certificate is not looked at: its CA would come from the machine whose loopback this is, and its dates are by that machine's clock."""
+        """The server's certificate is not looked at: its CA would come from the machine whose loopback this is, and its
+        dates are by that machine's clock.
+        """
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
         context.check_hostname = False
         context.verify_mode = ssl.CERT_NONE
@@ -84,7 +96,18 @@ def _member(name: str, status: dict[str, Any]) -> Thing:
     header = status.get("header") or {}
     leader = str(status.get("leader", "0"))
     role = (
-        "no leader" if leader == "0" else "leader" if leader == str(header.get("member_id")) else "learner" if status.get("isLearner") else "follower"
+        "no leader"
+        if leader == "0"
+        else "leader"
+        if leader == str(header.get("member_id"))
+        else "learner"
+        if status.get("isLearner")
+        else "follower"
     )
     numbers = {"term": status.get("raftTerm"), "commit": status.get("raftIndex"), "revision": header.get("revision")}
-    return {"kind": "member", "name": name, "role": role, **{word: int(number or 0) for word, number in numbers.items()}}
+    return {
+        "kind": "member",
+        "name": name,
+        "role": role,
+        **{word: int(number or 0) for word, number in numbers.items()},
+    }

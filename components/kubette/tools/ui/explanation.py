@@ -1,4 +1,6 @@
-"""Why one pod does not run: its warnings, the last lines of the container that fails, and what the doctor's conditions make of it."""
+"""Why one pod does not run: its warnings, the last lines of the container that fails, and what the doctor's conditions
+make of it.
+"""
 
 import asyncio
 import contextlib
@@ -23,14 +25,28 @@ async def of_pod(api: rest.Client, namespace: str, name: str, now: float) -> Obj
     pod = await api.get(resources.PODS, namespace, name)
     (events, _), nodes, (config_maps, _), (secrets, _), log = await asyncio.gather(
         api.list_all(resources.EVENTS, namespace, field_selector=f"involvedObject.uid={meta.uid(pod)}"),
-        api.list(resources.NODES, limit=NODES_MAX, field_selector=f"metadata.name={node}" if (node := pod["spec"].get("nodeName")) else ""),
+        api.list(
+            resources.NODES,
+            limit=NODES_MAX,
+            field_selector=f"metadata.name={node}" if (node := pod["spec"].get("nodeName")) else "",
+        ),
         api.list_all(resources.CONFIGMAPS, namespace, metadata_only=True),
         api.list_all(resources.SECRETS, namespace, metadata_only=True),
         _log(api, pod),
     )
-    objects = {"pods": [_as_waiting(pod)], "events": events, "nodes": nodes.get("items") or [], "configmaps": config_maps, "secrets": secrets}
+    objects = {
+        "pods": [_as_waiting(pod)],
+        "events": events,
+        "nodes": nodes.get("items") or [],
+        "configmaps": config_maps,
+        "secrets": secrets,
+    }
     causes = finding.examine(Facts(now, style="", objects=objects), conditions.CONDITIONS)
-    return {"events": warnings(events), "log": log, "causes": [{"why": each.why, "remedy": each.remedy} for each in causes]}
+    return {
+        "events": warnings(events),
+        "log": log,
+        "causes": [{"why": each.why, "remedy": each.remedy} for each in causes],
+    }
 
 
 def warnings(events: list[Object]) -> list[Object]:
@@ -40,7 +56,11 @@ def warnings(events: list[Object]) -> list[Object]:
         if event.get("type") == "Warning":
             reason = event.get("reason", "")
             count = event.get("count") or get_in(event, "series", "count") or 1
-            lines[reason] = {"reason": reason, "message": event.get("message", ""), "count": count + lines.get(reason, {}).get("count", 0)}
+            lines[reason] = {
+                "reason": reason,
+                "message": event.get("message", ""),
+                "count": count + lines.get(reason, {}).get("count", 0),
+            }
     return list(lines.values())
 
 

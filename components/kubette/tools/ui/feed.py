@@ -1,4 +1,5 @@
-"""What one open page is sent: the whole world once, then what has changed, a few times a second at most. A page that is slow gets fewer messages, not old ones.
+"""What one open page is sent: the whole world once, then what has changed, a few times a second at most. A page that is
+slow gets fewer messages, not old ones.
 
 It may say `{"at": TIME | null, "step": -1 | 0 | 1}` for a moment of the past, and `{"record": BOOLEAN}`.
 """

@@ -1,9 +1,10 @@
-"""Pure: the way of what a person asked of the API, and of all that followed from it, told from what was recorded meanwhile.
+"""Pure: the way of what a person asked of the API, and of all that followed from it, told from what was recorded
+meanwhile.
 
 kubectl → API server → etcd → watch → controller → scheduler → kubelet → runtime → proxy
 
-Every time is one that its component wrote down, turned from that machine's clock to the host's. What belongs to the request is what is tied to
-its object: by owners, or as an endpoint.
+Every time is one that its component wrote down, turned from that machine's clock to the host's. What belongs to the
+request is what is tied to its object: by owners, or as an endpoint.
 """
 
 from collections.abc import Iterator
@@ -39,12 +40,15 @@ class Records:
 
     requests: list[tuple[str, Object]] = field(default_factory=list)  # audit records
     entries: dict[int, dict[str, Object]] = field(default_factory=dict)  # by index and member
-    seen: dict[tuple[Ref, int], tuple[float, Object]] = field(default_factory=dict)  # by revision: when a watch brought it, and the object
+    # by revision: when a watch brought it, and the object
+    seen: dict[tuple[Ref, int], tuple[float, Object]] = field(default_factory=dict)
     events: dict[str, Object] = field(default_factory=dict)
-    units: dict[str, tuple[str, Object]] = field(default_factory=dict)  # of containers and sandboxes that were started, by name
+    # of containers and sandboxes that were started, by name
+    units: dict[str, tuple[str, Object]] = field(default_factory=dict)
     syncs: dict[str, list[float]] = field(default_factory=dict)  # when kube-proxy had written its rules
     leaders: dict[str, str] = field(default_factory=dict)  # the machine of the scheduler and of the controller manager
-    clocks: dict[str, Setting] = field(default_factory=dict)  # as they were at the beginning; without a name the cluster's
+    # as they were at the beginning; without a name the cluster's
+    clocks: dict[str, Setting] = field(default_factory=dict)
 
     def host_time(self, machine: str, time: float) -> float:
         clock = self.clocks.get(machine) or self.clocks.get("", UNSET)
@@ -72,9 +76,17 @@ def is_of_a_person(request: Object) -> bool:
 
 def is_change(request: Object) -> bool:
     about = request.get("objectRef") or {}
-    is_question = about.get("resource", "").endswith("reviews") or about.get("subresource") in ("exec", "attach", "portforward", "proxy", "token")
+    is_question = about.get("resource", "").endswith("reviews") or about.get("subresource") in (
+        "exec",
+        "attach",
+        "portforward",
+        "proxy",
+        "token",
+    )
     is_real = request["stage"] == audit.COMPLETE and "dryRun=" not in request["requestURI"]
-    return bool(is_real and request["verb"] in CHANGING and about.get("resource") not in (None, "events") and not is_question)
+    return bool(
+        is_real and request["verb"] in CHANGING and about.get("resource") not in (None, "events") and not is_question
+    )
 
 
 def tell(records: Records) -> list[Object]:
@@ -92,12 +104,20 @@ def tell(records: Records) -> list[Object]:
     effects = [step.time for step in steps]
     steps = [step for machine, request in asked for step in _request(records, machine, request, effects)] + steps
     begins = steps[0].time
-    return [{**asdict(step), "about": step.about._asdict()} for step in sorted(steps, key=lambda step: step.time) if step.time >= begins][:STEPS_MAX]
+    return [
+        {**asdict(step), "about": step.about._asdict()}
+        for step in sorted(steps, key=lambda step: step.time)
+        if step.time >= begins
+    ][:STEPS_MAX]
 
 
 def _ref(request: Object) -> Ref:
     about = request["objectRef"]
-    return Ref(about["resource"], "" if about["resource"] == "namespaces" else about.get("namespace", ""), about.get("name", ""))
+    return Ref(
+        about["resource"],
+        "" if about["resource"] == "namespaces" else about.get("namespace", ""),
+        about.get("name", ""),
+    )
 
 
 def _named(ref: Ref) -> str:
@@ -131,7 +151,10 @@ def _written(records: Records, machine: str, request: Object) -> dict[str, Objec
     begins, ends = (records.host_time(machine, time) for time in (audit.received(request), audit.completed(request)))
     for _, members in sorted(records.entries.items()):
         if any(entry.get("key", "").endswith(ending) for entry in members.values()):
-            first = min((records.host_time(name, entry["appended"]) for name, entry in members.items() if "appended" in entry), default=0.0)
+            first = min(
+                (records.host_time(name, entry["appended"]) for name, entry in members.items() if "appended" in entry),
+                default=0.0,
+            )
             if begins <= first <= ends:
                 return members
     return {}
@@ -152,7 +175,13 @@ def _request(records: Records, machine: str, request: Object, effects: list[floa
         return Step(time, lane, title, detail, "kube-apiserver", machine, ref, _line(request), source)
 
     client = str(request.get("userAgent", "")).partition("/")[0] or "a client"
-    yield step(received, "kubectl", f"Asks to {request['verb']} {_named(ref)}", f"{request['requestURI'].partition('?')[0]}, by {client}", "request")
+    yield step(
+        received,
+        "kubectl",
+        f"Asks to {request['verb']} {_named(ref)}",
+        f"{request['requestURI'].partition('?')[0]}, by {client}",
+        "request",
+    )
     time = received + audit.took(request, "authentication")
     yield step(time, "API server", "Authenticated", audit.credential(user), "authentication")
     time += audit.took(request, "authorization")
@@ -162,31 +191,75 @@ def _request(records: Records, machine: str, request: Object, effects: list[floa
     members = _written(records, machine, request)
     if audit.succeeded(request):
         took = audit.took(request, "admission")
-        yield step(time + took, "API server", "Admitted", f"defaults, admission and validation took {took * 1000:.1f} ms", "admission")
+        yield step(
+            time + took,
+            "API server",
+            "Admitted",
+            f"defaults, admission and validation took {took * 1000:.1f} ms",
+            "admission",
+        )
         in_etcd = sorted(_in_etcd(records, members, ref), key=lambda each: each.time)
         yield from in_etcd
         if seen := records.seen.get((ref, _revision(members))):
-            # Nobody writes down that a watch has brought something: it had by the time that this page saw it, or that a watcher acted.
+            # Nobody writes down that a watch has brought something: it had by the time that this page saw it, or that a
+            # watcher acted.
             committed = next((each.time for each in in_etcd if each.source == "quorum"), received)
             time = min([seen[0], *(effect for effect in effects if effect > committed)])
             detail = f"revision {_revision(members)} goes to all who watch {ref.resource}"
-            record = _line({"object": {"kind": seen[1].get("kind"), "name": ref.name, "resourceVersion": meta.resource_version(seen[1])}})
+            record = _line(
+                {
+                    "object": {
+                        "kind": seen[1].get("kind"),
+                        "name": ref.name,
+                        "resourceVersion": meta.resource_version(seen[1]),
+                    }
+                }
+            )
             yield Step(time, "watch", "Watchers are told", detail, "kube-apiserver", machine, ref, record, "watch")
     title = f"{'Answered' if audit.succeeded(request) else 'Refused'}: {answer.get('code')}"
-    yield step(records.host_time(machine, audit.completed(request)), "kubectl", title, answer.get("message") or answer.get("reason", ""), "answer")
+    yield step(
+        records.host_time(machine, audit.completed(request)),
+        "kubectl",
+        title,
+        answer.get("message") or answer.get("reason", ""),
+        "answer",
+    )
 
 
 def _in_etcd(records: Records, members: dict[str, Object], ref: Ref) -> Iterator[Step]:
     for name, entry in members.items():
         told = []
         if entry["leader"] and "appended" in entry:
-            told.append(("appended", "Proposed", f"the leader appends entry {entry['index']} in term {entry['term']}", "proposal"))
+            told.append(
+                (
+                    "appended",
+                    "Proposed",
+                    f"the leader appends entry {entry['index']} in term {entry['term']}",
+                    "proposal",
+                )
+            )
         if "synced" in entry and "appended" in entry:
-            told.append(("synced", f"fsync on {name}", f"written and synced in {(entry['synced'] - entry['appended']) * 1000:.1f} ms", "fsync"))
+            told.append(
+                (
+                    "synced",
+                    f"fsync on {name}",
+                    f"written and synced in {(entry['synced'] - entry['appended']) * 1000:.1f} ms",
+                    "fsync",
+                )
+            )
         if entry["leader"] and "committed" in entry:
-            told.append(("committed", "Quorum", f"a majority has it on disk: committed as revision {_revision(members)}", "quorum"))
+            told.append(
+                (
+                    "committed",
+                    "Quorum",
+                    f"a majority has it on disk: committed as revision {_revision(members)}",
+                    "quorum",
+                )
+            )
         for stage, title, detail, source in told:
-            yield Step(records.host_time(name, entry[stage]), "etcd", title, detail, "etcd", name, ref, _line(entry), source)
+            yield Step(
+                records.host_time(name, entry[stage]), "etcd", title, detail, "etcd", name, ref, _line(entry), source
+            )
 
 
 def _consequence(records: Records, machine: str, request: Object) -> Iterator[Step]:
@@ -203,12 +276,32 @@ def _consequence(records: Records, machine: str, request: Object) -> Iterator[St
         node = get_in(obj, "spec", "nodeName", default="a node")
         process = "kube-scheduler"
         yield Step(
-            time, "scheduler", f"Binds {ref.name} to {node}", stored, process, records.leaders.get(process, ""), ref, _line(request), "scheduler"
+            time,
+            "scheduler",
+            f"Binds {ref.name} to {node}",
+            stored,
+            process,
+            records.leaders.get(process, ""),
+            ref,
+            _line(request),
+            "scheduler",
         )
     elif user.startswith(story.NODE_PREFIX):
-        state = "Ready" if meta.is_condition_true(obj, "Ready") else get_in(obj, "status", "phase", default="its status")
+        state = (
+            "Ready" if meta.is_condition_true(obj, "Ready") else get_in(obj, "status", "phase", default="its status")
+        )
         title = f"Reports {ref.name}: {state}" if subresource == "status" else does.capitalize()
-        yield Step(time, "kubelet", title, stored, "kubelet", user.removeprefix(story.NODE_PREFIX), ref, _line(request), "status")
+        yield Step(
+            time,
+            "kubelet",
+            title,
+            stored,
+            "kubelet",
+            user.removeprefix(story.NODE_PREFIX),
+            ref,
+            _line(request),
+            "status",
+        )
     elif subresource != "status" and ref.resource != "endpoints":
         who = user.rpartition(":")[2]
         process = "kube-controller-manager"
@@ -262,9 +355,24 @@ def _of_runtimes(records: Records, family: set[Ref]) -> Iterator[Step]:
         if ref in family:
             title = f"Container {container} runs" if container else f"Sandbox of {ref.name} is up"
             detail = f"process {unit['MainPID']}" + ("" if container else " holds the pod's namespaces")
-            record = _line({field: unit[field] for field in ("Id", "Description", "ActiveState", "MainPID", "ActiveEnterTimestamp")})
+            record = _line(
+                {
+                    field: unit[field]
+                    for field in ("Id", "Description", "ActiveState", "MainPID", "ActiveEnterTimestamp")
+                }
+            )
             time = records.host_time(machine, unit["ActiveEnterTimestamp"])
-            yield Step(time, "runtime", title, detail, "containerd", machine, ref, record, "container" if container else "sandbox")
+            yield Step(
+                time,
+                "runtime",
+                title,
+                detail,
+                "containerd",
+                machine,
+                ref,
+                record,
+                "container" if container else "sandbox",
+            )
 
 
 def _of_proxies(records: Records, steps: list[Step]) -> Iterator[Step]:
@@ -272,9 +380,19 @@ def _of_proxies(records: Records, steps: list[Step]) -> Iterator[Step]:
     changes = [step for step in steps if step.about.resource == "endpointslices"]
     last = max(changes, key=lambda step: (not step.title.startswith("Deletes"), step.time), default=None)
     for machine, times in records.syncs.items():
-        if last is not None and (time := next((each for each in times if records.host_time(machine, each) > last.time), None)):
+        if last is not None and (
+            time := next((each for each in times if records.host_time(machine, each) > last.time), None)
+        ):
             detail = "the Service's address leads to its ready pods"
             record = f"{PROXY_METRIC} {time}"
             yield Step(
-                records.host_time(machine, time), "proxy", f"Rules written on {machine}", detail, "kube-proxy", machine, last.about, record, "proxy"
+                records.host_time(machine, time),
+                "proxy",
+                f"Rules written on {machine}",
+                detail,
+                "kube-proxy",
+                machine,
+                last.about,
+                record,
+                "proxy",
             )

@@ -30,5 +30,7 @@ class MachinePorts:
             return self._sockets.make(self._pids()[machine])
 
         connector = aiohttp.TCPConnector(socket_factory=make, ssl=tls or True)
-        async with aiohttp.ClientSession(connector=connector, timeout=aiohttp.ClientTimeout(TIMEOUT_S), raise_for_status=True) as session:
+        async with aiohttp.ClientSession(
+            connector=connector, timeout=aiohttp.ClientTimeout(TIMEOUT_S), raise_for_status=True
+        ) as session:
             yield session

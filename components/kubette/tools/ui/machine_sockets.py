@@ -1,6 +1,8 @@
-"""TCP sockets of a machine's network, for a process that stays on the host: a socket belongs for good to the namespace it was made in.
+"""TCP sockets of a machine's network, for a process that stays on the host: a socket belongs for good to the namespace
+it was made in.
 
-Only a process without threads can enter a user namespace, and it cannot come back. So a helper forks a child for each socket.
+Only a process without threads can enter a user namespace, and it cannot come back. So a helper forks a child for each
+socket.
 """
 
 import contextlib

@@ -1,4 +1,6 @@
-"""Keeps the world's machines, processes and faults: from the supervisor, from each machine's init, which tells of a death at once, and from the journal of faults."""
+"""Keeps the world's machines, processes and faults: from the supervisor, from each machine's init, which tells of a
+death at once, and from the journal of faults.
+"""
 
 import asyncio
 import contextlib
@@ -16,7 +18,15 @@ from kubette.tools.ui.world import Thing, World
 Unit = dict[str, Any]
 
 ASK_EVERY_S = 0.5  # the supervisor has no events
-COMPONENTS = ("etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler", "kubelet", "containerd", "kube-proxy")
+COMPONENTS = (
+    "etcd",
+    "kube-apiserver",
+    "kube-controller-manager",
+    "kube-scheduler",
+    "kubelet",
+    "containerd",
+    "kube-proxy",
+)
 _CONTAINER = "cri container "
 _OF_THE_SYSTEM = "cri:/var/log/pods/kube-system_"
 
@@ -63,7 +73,10 @@ class MachineWatch:
             return status["machines"], self._in_force(status["pid"])
         except (client.ControlError, OSError):
             stopped = {"state": "off", "pid": 0, "reason": "the cluster is stopped"}
-            return [{"name": each.name, "role": each.role, "address": each.address, **stopped} for each in self._cluster.machines], []
+            return [
+                {"name": each.name, "role": each.role, "address": each.address, **stopped}
+                for each in self._cluster.machines
+            ], []
 
     def _in_force(self, supervisor: int) -> list[Thing]:
         path = fault_journal.path(self._cluster_dir)
@@ -72,7 +85,10 @@ class MachineWatch:
             fields = ("id", "fault", "machines", "peers", "component", "command", "proof")
             self._faults = (
                 version,
-                [{"kind": "fault", **{name: each.get(name) for name in fields}} for each in fault_journal.in_force(self._cluster_dir)],
+                [
+                    {"kind": "fault", **{name: each.get(name) for name in fields}}
+                    for each in fault_journal.in_force(self._cluster_dir)
+                ],
             )
         return self._faults[1]
 
@@ -87,11 +103,17 @@ class MachineWatch:
             async with init_client.connect(f"/proc/{pid}/root{init_client.SOCKET_PATH}") as init:
                 await init.call("Subscribe")
                 found = {}
-                for unit in sorted(await init.call("ListUnits"), key=lambda unit: unit.get("ExecMainStartTimestamp") or 0):
+                for unit in sorted(
+                    await init.call("ListUnits"), key=lambda unit: unit.get("ExecMainStartTimestamp") or 0
+                ):
                     if process := await self._process(init, machine, unit):
                         found[f"process/{machine}/{process['name']}"] = process
                 prefix = f"process/{machine}/"
-                gone = {key: thing for key, thing in self._world.things.items() if key.startswith(prefix) and thing["state"] == "dead"}
+                gone = {
+                    key: thing
+                    for key, thing in self._world.things.items()
+                    if key.startswith(prefix) and thing["state"] == "dead"
+                }
                 self._world.replace(prefix, gone | found, SYSTEM_CLOCK.wall())
                 async for _, unit in init.events():
                     await self._unit_changed(init, machine, unit)
@@ -104,14 +126,22 @@ class MachineWatch:
             key = f"process/{machine}/{process['name']}"
             known = self._world.things.get(key)
             # The end of a container that was replaced is not that of its successor; and how it ended is told once.
-            if known is None or process["state"] == "running" or (known["unit"] == process["unit"] and known["state"] == "running"):
+            if (
+                known is None
+                or process["state"] == "running"
+                or (known["unit"] == process["unit"] and known["state"] == "running")
+            ):
                 self._world.put(key, process, SYSTEM_CLOCK.wall())
 
     async def _process(self, init: init_client.Connection, machine: str, unit: Unit) -> Thing | None:
         """The component that a unit is: a service of that name, or such a container of a pod in kube-system."""
         is_container = unit["Description"].startswith(_CONTAINER)
         name = unit["Description"].removeprefix(_CONTAINER) if is_container else unit["Id"].removesuffix(".service")
-        if name not in COMPONENTS or unit.get("LoadState") == "not-found" or (is_container and unit["ActiveState"] == "activating"):
+        if (
+            name not in COMPONENTS
+            or unit.get("LoadState") == "not-found"
+            or (is_container and unit["ActiveState"] == "activating")
+        ):
             return None
         known = self._world.things.get(f"process/{machine}/{name}") or {}
         pod = known["pod"] if known.get("unit") == unit["Id"] else await _pod_of(init, unit) if is_container else ""
@@ -119,7 +149,15 @@ class MachineWatch:
             return None
         is_running = bool(unit.get("MainPID"))
         state = {"state": "running", "ended": ""} if is_running else {"state": "dead", "ended": _ending(unit)}
-        return {"kind": "process", "name": name, "machine": machine, "unit": unit["Id"], "pod": pod, "pid": unit.get("MainPID", 0), **state}
+        return {
+            "kind": "process",
+            "name": name,
+            "machine": machine,
+            "unit": unit["Id"],
+            "pod": pod,
+            "pid": unit.get("MainPID", 0),
+            **state,
+        }
 
 
 async def _pod_of(init: init_client.Connection, unit: Unit) -> str:

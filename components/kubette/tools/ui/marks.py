@@ -32,13 +32,21 @@ def _machine(before: Thing, after: Thing, _: Mapping[str, Thing]) -> Said:
 
 
 def _process(before: Thing, after: Thing, things: Mapping[str, Thing]) -> Said:
-    if before.get("state") == "running" and after.get("state") == "dead" and things[f"machine/{after['machine']}"]["state"] == "running":
+    if (
+        before.get("state") == "running"
+        and after.get("state") == "dead"
+        and things[f"machine/{after['machine']}"]["state"] == "running"
+    ):
         return FAULT, f"{after['name']} on {after['machine']} {after['ended']}"
     return None
 
 
 def _member(before: Thing, after: Thing, _: Mapping[str, Thing]) -> Said:
-    if before and after.get("role") == "leader" and (before["role"] not in ("leader", "silent") or before["term"] != after["term"]):
+    if (
+        before
+        and after.get("role") == "leader"
+        and (before["role"] not in ("leader", "silent") or before["term"] != after["term"])
+    ):
         return ELECTION, f"{after['name']} leads etcd in term {after['term']}"
     return None
 
@@ -51,7 +59,11 @@ def _lease(before: Thing, after: Thing, _: Mapping[str, Thing]) -> Said:
 
 def _node(before: Thing, after: Thing, _: Mapping[str, Thing]) -> Said:
     if before and after and before["ready"] != after["ready"]:
-        return (HEALED, f"node {after['name']} is Ready") if after["ready"] else (FAULT, f"node {after['name']} is NotReady")
+        return (
+            (HEALED, f"node {after['name']} is Ready")
+            if after["ready"]
+            else (FAULT, f"node {after['name']} is NotReady")
+        )
     return None
 
 

@@ -1,4 +1,6 @@
-"""Records for `journey`, from when the page says so: the audit logs, etcd's entries, objects, events, the runtimes' units and the proxies' rules."""
+"""Records for `journey`, from when the page says so: the audit logs, etcd's entries, objects, events, the runtimes'
+units and the proxies' rules.
+"""
 
 import asyncio
 import contextlib
@@ -98,8 +100,15 @@ class Recorder:
             self._show(recording=False)
 
     async def _collect(self, records: journey.Records) -> None:
-        paths = {machine.name: gather.audit_log(self._cluster_dir, self._cluster, machine) for machine in self._cluster.control_planes}
-        logs = {name: _Tail(self._cluster_dir.machine_root(name) / path.lstrip("/")) for name, (path, _) in paths.items() if path}
+        paths = {
+            machine.name: gather.audit_log(self._cluster_dir, self._cluster, machine)
+            for machine in self._cluster.control_planes
+        }
+        logs = {
+            name: _Tail(self._cluster_dir.machine_root(name) / path.lstrip("/"))
+            for name, (path, _) in paths.items()
+            if path
+        }
         members = [machine.name for machine in self._cluster.etcd_members]
         # The first question makes a member take notes; what it has from before is not of this recording.
         before = await asyncio.gather(*(self._etcd.entries(name, 0) for name in members))
@@ -110,16 +119,31 @@ class Recorder:
             for machine in self._cluster.nodes:
                 scope.start(self._syncs(records, machine.name))
             scope.start(self._events(records, await self._events_revision()))
-            self._show(number=self.shown["number"] + 1, recording=True, steps=[], note=note and f"Requests cannot be seen: {note}.")
+            self._show(
+                number=self.shown["number"] + 1,
+                recording=True,
+                steps=[],
+                note=note and f"Requests cannot be seen: {note}.",
+            )
             last_step = SYSTEM_CLOCK.monotonic()
             while SYSTEM_CLOCK.monotonic() - last_step < QUIET_S:
                 await asyncio.sleep(LOOK_EVERY_S)
-                records.requests += [(name, request) for name, log in logs.items() for request in log.read() if journey.is_change(request)]
-                records.leaders = {each["name"]: each["machine"] for key in _LEASES if (each := self._world.things.get(key))}
+                records.requests += [
+                    (name, request)
+                    for name, log in logs.items()
+                    for request in log.read()
+                    if journey.is_change(request)
+                ]
+                records.leaders = {
+                    each["name"]: each["machine"] for key in _LEASES if (each := self._world.things.get(key))
+                }
                 if (steps := journey.tell(records)) != self.shown["steps"]:
                     last_step = SYSTEM_CLOCK.monotonic()
                     self._show(steps=steps)
-                if len(steps) >= journey.STEPS_MAX or max(map(len, (records.requests, records.seen, records.entries, records.events))) > RECORDS_MAX:
+                if (
+                    len(steps) >= journey.STEPS_MAX
+                    or max(map(len, (records.requests, records.seen, records.entries, records.events))) > RECORDS_MAX
+                ):
                     self._show(note="The recording is full, and has ended.")
                     return
 
@@ -141,7 +165,9 @@ class Recorder:
                 if any(ref.resource == "endpointslices" for ref, _ in records.seen):
                     with contextlib.suppress(*machine_ports.FAILURES):
                         async with session.get("http://127.0.0.1:10249/metrics") as answer:
-                            times += [time for time in map(float, _SYNCED.findall(await answer.text())) if time not in times]
+                            times += [
+                                time for time in map(float, _SYNCED.findall(await answer.text())) if time not in times
+                            ]
 
     async def _events_revision(self) -> str:
         if self._api.api is not None:
@@ -154,7 +180,9 @@ class Recorder:
         while True:
             if self._api.api is not None:
                 with contextlib.suppress(*rest.FAILURES):
-                    async with self._api.api.watch(resources.EVENTS, resource_version=revision, bookmarks=False) as events:
+                    async with self._api.api.watch(
+                        resources.EVENTS, resource_version=revision, bookmarks=False
+                    ) as events:
                         async for _, event in events:
                             records.events[meta.uid(event)], revision = event, meta.resource_version(event)
             await asyncio.sleep(1.0)
@@ -185,6 +213,7 @@ class _Tail:
         self._offset += len(whole) + bool(whole)
         records = []
         for line in whole.splitlines():
-            with contextlib.suppress(orjson.JSONDecodeError):  # the one that was being written at the beginning, or the legacy format
+            # the one that was being written at the beginning, or the legacy format
+            with contextlib.suppress(orjson.JSONDecodeError):
                 records.append(orjson.loads(line))
         return records

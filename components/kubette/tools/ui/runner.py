@@ -1,7 +1,7 @@
 """Runs one action for the page, over a WebSocket of its own.
 
-The page sends `{"action", "values", "input", "size"}`, then keys as bytes and `{"size": [rows, columns]}`. It gets the output as bytes, then `{"code"}`, with an
-`error` if the command was not run.
+The page sends `{"action", "values", "input", "size"}`, then keys as bytes and `{"size": [rows, columns]}`. It gets the
+output as bytes, then `{"code"}`, with an `error` if the command was not run.
 """
 
 import asyncio
@@ -68,7 +68,9 @@ class Runner:
         if action.has_terminal:
             return await self._on_terminal(page, words, request.get("size") or (24, 80))
         given = str(request.get("input") or "").encode()
-        process = await self._start(words, stdin=asyncio.subprocess.PIPE, stdout=asyncio.subprocess.PIPE, stderr=asyncio.subprocess.STDOUT)
+        process = await self._start(
+            words, stdin=asyncio.subprocess.PIPE, stdout=asyncio.subprocess.PIPE, stderr=asyncio.subprocess.STDOUT
+        )
         try:
             async with tasks.Scope() as scope, asyncio.timeout(None if action.only_shows else CHANGE_TIMEOUT_S):
                 assert process.stdin is not None
@@ -90,7 +92,9 @@ class Runner:
             finally:
                 os.close(slave)
             output = asyncio.StreamReader()
-            transport, _ = await asyncio.get_running_loop().connect_read_pipe(lambda: asyncio.StreamReaderProtocol(output), ours)
+            transport, _ = await asyncio.get_running_loop().connect_read_pipe(
+                lambda: asyncio.StreamReaderProtocol(output), ours
+            )
             try:
                 async with tasks.Scope() as scope:
                     scope.start(_listen(page, process, os.dup(master)))
@@ -107,7 +111,9 @@ class Runner:
             environment["KUBECONFIG"] = str(self._kubeconfig)
         else:
             program = [sys.executable, "-P", "-m", "kubette.cli"]
-        return await asyncio.create_subprocess_exec(*program, *words[1:], env=environment, start_new_session=True, **streams)
+        return await asyncio.create_subprocess_exec(
+            *program, *words[1:], env=environment, start_new_session=True, **streams
+        )
 
 
 def _failed(text: str) -> dict[str, Any]:
@@ -121,7 +127,9 @@ async def _pass_on(output: asyncio.StreamReader, page: web.WebSocketResponse) ->
                 await page.send_bytes(chunk)
 
 
-async def _listen(page: web.WebSocketResponse, process: asyncio.subprocess.Process | None, terminal: int | None = None) -> None:
+async def _listen(
+    page: web.WebSocketResponse, process: asyncio.subprocess.Process | None, terminal: int | None = None
+) -> None:
     """Until the page has gone; `process` ends with it. It closes `terminal`."""
     try:
         async for message in page:

@@ -26,7 +26,13 @@ from kubette.tools.ui.world import World
 PAGE = Path(__file__).with_name("page")
 PAGES_MAX = 32
 HEARTBEAT_S = 30.0
-_TYPES = {".html": "text/html", ".js": "text/javascript", ".css": "text/css", ".svg": "image/svg+xml", ".txt": "text/plain"}
+_TYPES = {
+    ".html": "text/html",
+    ".js": "text/javascript",
+    ".css": "text/css",
+    ".svg": "image/svg+xml",
+    ".txt": "text/plain",
+}
 _GROUP_VERSION = re.compile(r"([a-z0-9][a-z0-9.-]*/)?[a-z0-9]+")
 
 
@@ -73,8 +79,12 @@ class Server:
         return application
 
     @web.middleware
-    async def _guard(self, request: web.Request, handler: Callable[[web.Request], Awaitable[web.StreamResponse]]) -> web.StreamResponse:
-        if refusal := guard.refusal(self._token, request.path, request.headers.get("Host", ""), request.headers.get("Origin")):
+    async def _guard(
+        self, request: web.Request, handler: Callable[[web.Request], Awaitable[web.StreamResponse]]
+    ) -> web.StreamResponse:
+        if refusal := guard.refusal(
+            self._token, request.path, request.headers.get("Host", ""), request.headers.get("Origin")
+        ):
             return web.Response(status=403, text=refusal + "\n")
         try:
             return await handler(request)
@@ -122,7 +132,11 @@ class Server:
         self._pages += 1
         try:
             async with self._socket(request) as page:
-                hello = {"cluster": self._cluster.name, "version": self._cluster.kubernetes_version, "lines": self._lines()}
+                hello = {
+                    "cluster": self._cluster.name,
+                    "version": self._cluster.kubernetes_version,
+                    "lines": self._lines(),
+                }
                 await Feed(page, self._world, self._recorder).serve(hello)
         finally:
             self._pages -= 1
@@ -134,13 +148,17 @@ class Server:
         return page
 
     async def _why(self, request: web.Request) -> web.Response:
-        return web.json_response(await explanation.of_pod(self._client(), **request.match_info, now=Clock(self._cluster_dir).now()))
+        return web.json_response(
+            await explanation.of_pod(self._client(), **request.match_info, now=Clock(self._cluster_dir).now())
+        )
 
     async def _schema(self, request: web.Request) -> web.Response:
         version = request.match_info["version"]
         if not _GROUP_VERSION.fullmatch(version):
             raise web.HTTPNotFound(text="not an apiVersion")
-        document = await self._client().request_bytes("GET", f"/openapi/v3/{'apis' if '/' in version else 'api'}/{version}")
+        document = await self._client().request_bytes(
+            "GET", f"/openapi/v3/{'apis' if '/' in version else 'api'}/{version}"
+        )
         return web.Response(body=document, content_type="application/json")
 
     async def _source(self, request: web.Request) -> web.Response:
@@ -151,7 +169,13 @@ class Server:
     async def _lab(self, request: web.Request) -> web.Response:
         learner = session.Session(self._cluster_dir)
         exercises: list[dict[str, Any]] = [
-            {"name": name, "title": each.title, "task": each.task, "hints": len(each.hints), "refusal": learner.refusal(each)}
+            {
+                "name": name,
+                "title": each.title,
+                "task": each.task,
+                "hints": len(each.hints),
+                "refusal": learner.refusal(each),
+            }
             for name, each in library.load().items()
         ]
         return web.json_response({"active": learner.state()["active"], "exercises": exercises})

@@ -1,4 +1,7 @@
-"""The lines of kubette's own source that carry out a step of a request. They are found by name, in the files that are installed."""
+"""The lines of kubette's own source that carry out a step of a request.
+
+They are found by name, in the files that are installed.
+"""
 
 import ast
 from pathlib import Path
@@ -34,6 +37,14 @@ def find(name: str) -> dict[str, Any]:
     """Raises KeyError for what is not in the table."""
     file, function = TABLE[name]
     text = (Path(kubette.__file__).parent / file).read_text(encoding="utf-8")
-    found = [node for node in ast.walk(ast.parse(text)) if isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef) and node.name == function]
+    found = [
+        node
+        for node in ast.walk(ast.parse(text))
+        if isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef) and node.name == function
+    ]
     node = max(found, key=lambda each: (each.end_lineno or 0) - each.lineno)  # not the one of a protocol
-    return {"file": f"kubette/{file}", "line": node.lineno, "lines": text.splitlines()[node.lineno - 1 : node.end_lineno][:LINES_MAX]}
+    return {
+        "file": f"kubette/{file}",
+        "line": node.lineno,
+        "lines": text.splitlines()[node.lineno - 1 : node.end_lineno][:LINES_MAX],
+    }

@@ -1,4 +1,7 @@
-"""Pure: the little that the picture shows of an object of the API. What changes with every heartbeat is left out, so that a quiet cluster sends nothing."""
+"""Pure: the little that the picture shows of an object of the API.
+
+What changes with every heartbeat is left out, so that a quiet cluster sends nothing.
+"""
 
 import zlib
 from typing import Any
@@ -50,7 +53,11 @@ def _pod(pod: Object, spec: Object, status: Object) -> Thing:
         "address": status.get("podIP", ""),
         "owner": f"{owner['kind'].lower()}/{owner['name']}" if owner else "",
         "containers": [each["name"] for each in (*(spec.get("containers") or ()), *(spec.get("initContainers") or ()))],
-        "evicted": disruption.get("reason", "") if disruption.get("status") == "True" else "Evicted" if word == "Evicted" else "",
+        "evicted": disruption.get("reason", "")
+        if disruption.get("status") == "True"
+        else "Evicted"
+        if word == "Evicted"
+        else "",
     }
 
 
@@ -71,7 +78,9 @@ def _pod_status(pod: Object, status: Object) -> tuple[str, str]:
             if waiting := state.get("waiting"):
                 return prefix + (waiting.get("reason") or "Pending"), waiting.get("message", "")
             if (ended := state.get("terminated")) and ended.get("exitCode"):
-                return prefix + (ended.get("reason") or "Error"), f"{container['name']} ended with exit code {ended['exitCode']}"
+                return prefix + (
+                    ended.get("reason") or "Error"
+                ), f"{container['name']} ended with exit code {ended['exitCode']}"
     return status.get("phase") or "Pending", ""
 
 
@@ -96,7 +105,9 @@ def _workload(obj: Object, spec: Object, status: Object) -> Thing:
 
 
 def _service(service: Object, spec: Object, status: Object) -> Thing:
-    ports = [f"{port['port']}" + (f":{port['nodePort']}" if port.get("nodePort") else "") for port in spec.get("ports") or ()]
+    ports = [
+        f"{port['port']}" + (f":{port['nodePort']}" if port.get("nodePort") else "") for port in spec.get("ports") or ()
+    ]
     return {"type": spec.get("type", ""), "address": spec.get("clusterIP", ""), "ports": ports}
 
 

@@ -1,7 +1,8 @@
 """Pure: the cluster as the page sees it, now and at any moment since it is watched.
 
-It is a flat table of *things* (`pod/default/web`, `process/node01/kubelet`), each a small dict that is replaced and never changed. The past is a log of
-what each change replaced: a moment is told by what was different then, however large the cluster is.
+It is a flat table of *things* (`pod/default/web`, `process/node01/kubelet`), each a small dict that is replaced and
+never changed. The past is a log of what each change replaced: a moment is told by what was different then, however
+large the cluster is.
 """
 
 from collections import deque
@@ -52,7 +53,14 @@ class World:
         if not is_counting or now - self._counted.get(key, 0.0) >= COUNTING_S:
             self._remember(key, before, now, is_counting)
         if mark := marks.of(key, before, thing, self.things):
-            self.marks.append({"id": self.marks[-1]["id"] + 1 if self.marks else 1, "time": self._changes[-1].time, "about": key, **mark})
+            self.marks.append(
+                {
+                    "id": self.marks[-1]["id"] + 1 if self.marks else 1,
+                    "time": self._changes[-1].time,
+                    "about": key,
+                    **mark,
+                }
+            )
         self.revision = max(self.revision, revision)
         self._store(key, thing)
 
@@ -69,7 +77,10 @@ class World:
         self.revision = max(self.revision, revision)
 
     def find(self, key: str, thing: Thing, now: float) -> None:
-        """What a first look finds has not happened just now. Unless that look came late, it was there from the beginning."""
+        """What a first look finds has not happened just now.
+
+        Unless that look came late, it was there from the beginning.
+        """
         if now - self.begins > FIRST_LOOK_S:
             self._remember(key, self.things.get(key), now, False)
         self._store(key, thing)

@@ -22,7 +22,9 @@ def obj(kind: str, name: str, **fields: Any) -> Object:
 def write(body: Object, old: Object | None = None, subresource: str = "", dry_run: bool = False) -> AdmissionAttributes:
     resource, name = f"{body['kind'].lower()}s", body["metadata"]["name"]
     operation = Operation.create if old is None else Operation.update
-    return AdmissionAttributes(operation, "", "v1", body["kind"], resource, subresource, "default", name, ALICE, body, old, dry_run)
+    return AdmissionAttributes(
+        operation, "", "v1", body["kind"], resource, subresource, "default", name, ALICE, body, old, dry_run
+    )
 
 
 def container(name: str = "a", requests: Object | None = None, limits: Object | None = None) -> Object:
@@ -43,10 +45,15 @@ async def test_containers_get_what_they_leave_open_and_the_pod_says_so() -> None
     assert ranger.handles(attrs)
     await ranger.admit(attrs)
     assert attrs.object is not None
-    assert attrs.object["spec"]["containers"][0]["resources"] == {"requests": {"cpu": "100m"}, "limits": {"cpu": "1", "memory": "1Gi"}}
+    assert attrs.object["spec"]["containers"][0]["resources"] == {
+        "requests": {"cpu": "100m"},
+        "limits": {"cpu": "1", "memory": "1Gi"},
+    }
     assert attrs.object["metadata"]["annotations"] == {
-        "kubernetes.io/limit-ranger": "LimitRanger plugin set: cpu request for container a; memory limit for container a; "
-        "cpu request for init container i; cpu, memory limit for init container i"
+        "kubernetes.io/limit-ranger": (
+            "LimitRanger plugin set: cpu request for container a; memory limit for container a; "
+            "cpu request for init container i; cpu, memory limit for init container i"
+        )
     }
 
 
@@ -85,7 +92,10 @@ def test_what_breaks_a_limit(item: Object, containers: list[Object], faults: lis
 async def test_a_claim_has_a_largest_and_a_smallest_size() -> None:
     item = {"type": "PersistentVolumeClaim", "max": {"storage": "2Gi"}, "min": {"storage": "1Gi"}}
     ranger = LimitRanger(Objects(obj("LimitRange", "limits", spec={"limits": [item]})))
-    for size, fault in (("5Gi", "maximum storage usage per PersistentVolumeClaim is 2Gi, but request is 5Gi"), ("1Mi", "minimum storage usage")):
+    for size, fault in (
+        ("5Gi", "maximum storage usage per PersistentVolumeClaim is 2Gi, but request is 5Gi"),
+        ("1Mi", "minimum storage usage"),
+    ):
         with pytest.raises(ApiError, match=fault):
             await ranger.validate(write(claim("data", size)))
     await ranger.validate(write(claim("data", "1500M")))
@@ -95,13 +105,19 @@ async def test_a_claim_has_a_largest_and_a_smallest_size() -> None:
 
 
 def claim(name: str, size: str, storage_class: str = "") -> Object:
-    return obj("PersistentVolumeClaim", name, spec={"storageClassName": storage_class, "resources": {"requests": {"storage": size}}})
+    return obj(
+        "PersistentVolumeClaim",
+        name,
+        spec={"storageClassName": storage_class, "resources": {"requests": {"storage": size}}},
+    )
 
 
 def limited(name: str, used: Object | None = None, scopes: list[str] | None = None, **hard: Any) -> Object:
     amounts = {key.replace("__", "/").replace("_", "."): str(value) for key, value in hard.items()}
     spec = {"hard": amounts, **({"scopes": scopes} if scopes else {})}
-    return obj("ResourceQuota", name, spec=spec, **({"status": {"hard": amounts, "used": used}} if used is not None else {}))
+    return obj(
+        "ResourceQuota", name, spec=spec, **({"status": {"hard": amounts, "used": used}} if used is not None else {})
+    )
 
 
 async def admit(objects: Objects, attrs: AdmissionAttributes) -> None:
@@ -119,7 +135,8 @@ async def test_what_is_used_is_written_with_the_admission() -> None:
     with pytest.raises(ApiError) as refused:
         await admit(objects, write(pod("b", container(requests={"cpu": "300m"}))))
     assert refused.value.message == (
-        'pods "b" is forbidden: exceeded quota: q, requested: pods=1,requests.cpu=300m, used: pods=2,requests.cpu=800m, limited: pods=2,requests.cpu=1'
+        'pods "b" is forbidden: exceeded quota: q, requested: pods=1,requests.cpu=300m, used: '
+        "pods=2,requests.cpu=800m, limited: pods=2,requests.cpu=1"
     )
 
 
@@ -132,7 +149,9 @@ async def test_many_writers_spend_a_quota_once_and_in_few_writes() -> None:
             await asyncio.sleep(0)  # the others come meanwhile
             await super().change(*args)
 
-    objects = Slow(limited("q", {"pods": "0"}, pods=5), limited("terminating", {"pods": "0"}, scopes=["Terminating"], pods=2))
+    objects = Slow(
+        limited("q", {"pods": "0"}, pods=5), limited("terminating", {"pods": "0"}, scopes=["Terminating"], pods=2)
+    )
     plugin = ResourceQuota(objects, objects)
     # Every second one falls under the narrow quota too: what that refuses is given back to the wide one.
     pods = [write(pod(f"p{number}", **({"activeDeadlineSeconds": 5} if number % 2 else {}))) for number in range(20)]
@@ -156,7 +175,9 @@ async def test_a_quota_nobody_has_looked_at_yet_holds_too() -> None:
 
 
 async def test_one_refusal_takes_nothing_from_the_other_quotas() -> None:
-    objects = Objects(limited("free", {"pods": "0"}, pods=5), limited("short", {"pods": "0"}, scopes=["Terminating"], pods=0))
+    objects = Objects(
+        limited("free", {"pods": "0"}, pods=5), limited("short", {"pods": "0"}, scopes=["Terminating"], pods=0)
+    )
     with pytest.raises(ApiError, match="exceeded quota: short"):
         await admit(objects, write(pod("a", activeDeadlineSeconds=5)))
     assert [one["status"]["used"]["pods"] for one in objects.objects] == ["0", "0"]
@@ -165,7 +186,10 @@ async def test_one_refusal_takes_nothing_from_the_other_quotas() -> None:
 async def test_containers_must_say_what_a_quota_is_about() -> None:
     objects = Objects(limited("q", {}, cpu=1, limits_memory="1Gi", requests_ephemeral_storage="1Gi"))
     with pytest.raises(ApiError, match=r"failed quota: q: must specify cpu for: a,i; limits.memory for: a,b,i$"):
-        await admit(objects, write(pod("web", container(), container("b", requests={"cpu": "1"}), initContainers=[{"name": "i"}])))
+        await admit(
+            objects,
+            write(pod("web", container(), container("b", requests={"cpu": "1"}), initContainers=[{"name": "i"}])),
+        )
 
 
 async def test_an_update_pays_the_difference() -> None:
@@ -194,7 +218,9 @@ async def test_an_update_pays_the_difference() -> None:
             {
                 "affinity": {
                     "podAntiAffinity": {
-                        "preferredDuringSchedulingIgnoredDuringExecution": [{"weight": 1, "podAffinityTerm": {"namespaceSelector": {}}}]
+                        "preferredDuringSchedulingIgnoredDuringExecution": [
+                            {"weight": 1, "podAffinityTerm": {"namespaceSelector": {}}}
+                        ]
                     }
                 }
             },
@@ -210,13 +236,20 @@ def test_scopes(scope: str, spec: Object, is_in: bool) -> None:
 
 def test_a_quota_selects_priority_classes() -> None:
     gold = obj("Pod", "web", spec={"priorityClassName": "gold"})
-    for operator, values, is_in in (("In", ["gold"], True), ("NotIn", ["gold"], False), ("Exists", [], True), ("DoesNotExist", [], False)):
+    for operator, values, is_in in (
+        ("In", ["gold"], True),
+        ("NotIn", ["gold"], False),
+        ("Exists", [], True),
+        ("DoesNotExist", [], False),
+    ):
         expression = {"scopeName": "PriorityClass", "operator": operator, "values": values}
         assert quota.covers({"spec": {"scopeSelector": {"matchExpressions": [expression]}}}, "pods", gold) is is_in
 
 
 def test_what_counts() -> None:
-    counted = {name: str(amount) for name, amount in quota.usage("persistentvolumeclaims", claim("a", "1Gi", "gold")).items()}
+    counted = {
+        name: str(amount) for name, amount in quota.usage("persistentvolumeclaims", claim("a", "1Gi", "gold")).items()
+    }
     assert counted["requests.storage"] == counted["gold.storageclass.storage.k8s.io/requests.storage"] == "1Gi"
     finished = pod("a") | {"status": {"phase": "Succeeded"}}
     assert {name: str(amount) for name, amount in quota.usage("pods", finished).items()} == {"count/pods": "1"}
@@ -237,7 +270,10 @@ async def test_what_is_limited_by_default_needs_a_quota() -> None:
                 limited(
                     "q",
                     {},
-                    **{"gold.storageclass.storage.k8s.io__requests.storage": "5Gi", "gold.storageclass.storage.k8s.io__persistentvolumeclaims": 5},
+                    **{
+                        "gold.storageclass.storage.k8s.io__requests.storage": "5Gi",
+                        "gold.storageclass.storage.k8s.io__persistentvolumeclaims": 5,
+                    },
                 )
             ),
             True,
@@ -247,5 +283,7 @@ async def test_what_is_limited_by_default_needs_a_quota() -> None:
         if is_allowed:
             await plugin.validate(write(claim("a", "1Gi", "gold")))
         else:
-            with pytest.raises(ApiError, match="insufficient quota to consume: gold.storageclass.storage.k8s.io/persistentvolumeclaims"):
+            with pytest.raises(
+                ApiError, match="insufficient quota to consume: gold.storageclass.storage.k8s.io/persistentvolumeclaims"
+            ):
                 await plugin.validate(write(claim("a", "1Gi", "gold")))

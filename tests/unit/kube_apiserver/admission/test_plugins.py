@@ -52,8 +52,12 @@ async def test_a_pod_gets_its_account_token_and_tolerations() -> None:
 
 
 async def test_a_missing_account_or_priority_class_is_named() -> None:
-    with pytest.raises(ApiError, match='error looking up service account default/ghost: serviceaccount "ghost" not found'):
-        await ServiceAccount(Objects(), random.Random(1)).admit(pod_create({"serviceAccountName": "ghost", "containers": []}))
+    with pytest.raises(
+        ApiError, match='error looking up service account default/ghost: serviceaccount "ghost" not found'
+    ):
+        await ServiceAccount(Objects(), random.Random(1)).admit(
+            pod_create({"serviceAccountName": "ghost", "containers": []})
+        )
     with pytest.raises(ApiError, match="no PriorityClass with name gold was found"):
         await Priority(Objects()).admit(pod_create({"priorityClassName": "gold"}))
 
@@ -100,8 +104,13 @@ async def test_a_kubelet_creates_only_mirror_pods_of_its_own() -> None:
 
 async def test_a_runtime_class_brings_its_overhead_and_its_nodes() -> None:
     scheduling = {"nodeSelector": {"vm": "yes"}, "tolerations": [{"key": "vm", "operator": "Exists"}]}
-    found = Objects(obj("RuntimeClasse", "vm", overhead={"podFixed": {"cpu": "100m"}}, scheduling=scheduling), obj("RuntimeClasse", "plain"))
-    attrs = pod_create({"runtimeClassName": "vm", "overhead": {"cpu": "0.1"}, "nodeSelector": {"a": "b"}, "containers": []})
+    found = Objects(
+        obj("RuntimeClasse", "vm", overhead={"podFixed": {"cpu": "100m"}}, scheduling=scheduling),
+        obj("RuntimeClasse", "plain"),
+    )
+    attrs = pod_create(
+        {"runtimeClassName": "vm", "overhead": {"cpu": "0.1"}, "nodeSelector": {"a": "b"}, "containers": []}
+    )
     await RuntimeClass(found).admit(attrs)
     assert attrs.object is not None
     assert attrs.object["spec"] == {
@@ -113,8 +122,14 @@ async def test_a_runtime_class_brings_its_overhead_and_its_nodes() -> None:
     }
     for spec, why in (
         ({"runtimeClassName": "ghost"}, 'pod rejected: RuntimeClass "ghost" not found'),
-        ({"runtimeClassName": "vm", "overhead": {"cpu": "1"}}, "pod rejected: Pod's Overhead doesn't match RuntimeClass's defined Overhead"),
-        ({"runtimeClassName": "plain", "overhead": {"cpu": "1"}}, "Pod Overhead set without corresponding RuntimeClass defined Overhead"),
+        (
+            {"runtimeClassName": "vm", "overhead": {"cpu": "1"}},
+            "pod rejected: Pod's Overhead doesn't match RuntimeClass's defined Overhead",
+        ),
+        (
+            {"runtimeClassName": "plain", "overhead": {"cpu": "1"}},
+            "Pod Overhead set without corresponding RuntimeClass defined Overhead",
+        ),
         (
             {"runtimeClassName": "vm", "nodeSelector": {"vm": "no"}},
             r"conflict: runtimeClass.scheduling.nodeSelector\[vm\] = yes; pod.spec.nodeSelector",
@@ -138,7 +153,9 @@ async def test_a_claim_grows_where_its_class_lets_it() -> None:
             for s in ("1Gi", size)
         )
         await PersistentVolumeClaimResize(classes).validate(
-            AdmissionAttributes(Operation.update, "", "v1", "", "persistentvolumeclaims", "", "default", "c", ALICE, new, old)
+            AdmissionAttributes(
+                Operation.update, "", "v1", "", "persistentvolumeclaims", "", "default", "c", ALICE, new, old
+            )
         )
 
     await grow("growing", "Bound")
@@ -160,19 +177,28 @@ def test_the_newest_default_is_taken_and_of_equals_the_first() -> None:
 
 async def test_there_is_one_default_priority() -> None:
     there = obj("PriorityClasse", "first", globalDefault=True, value=1)
-    attrs = AdmissionAttributes(Operation.create, "scheduling.k8s.io", "v1", "PriorityClass", "priorityclasses", "", "", "second", ALICE, there)
+    attrs = AdmissionAttributes(
+        Operation.create, "scheduling.k8s.io", "v1", "PriorityClass", "priorityclasses", "", "", "second", ALICE, there
+    )
     with pytest.raises(ApiError, match="PriorityClass first is already marked as default. Only one default can exist"):
         await Priority(Objects(there)).validate(attrs)
 
 
 async def test_a_pod_learns_the_zone_of_its_node() -> None:
     node = obj("Node", "node01")
-    node["metadata"]["labels"] = {"topology.kubernetes.io/zone": "a", "topology.kubernetes.io/region": "b", "other": "c"}
+    node["metadata"]["labels"] = {
+        "topology.kubernetes.io/zone": "a",
+        "topology.kubernetes.io/region": "b",
+        "other": "c",
+    }
     binding = obj("Binding", "web", target={"kind": "Node", "name": "node01"})
     binding["metadata"]["labels"] = {"topology.kubernetes.io/region": "mine"}
     attrs = AdmissionAttributes(Operation.create, "", "v1", "Pod", "pods", "binding", "default", "web", ALICE, binding)
     await PodTopologyLabels(Objects(node)).admit(attrs)
-    assert binding["metadata"]["labels"] == {"topology.kubernetes.io/zone": "a", "topology.kubernetes.io/region": "mine"}
+    assert binding["metadata"]["labels"] == {
+        "topology.kubernetes.io/zone": "a",
+        "topology.kubernetes.io/region": "mine",
+    }
 
 
 def test_an_account_may_name_the_secrets_of_its_pods() -> None:
@@ -207,21 +233,43 @@ async def test_a_default_account_that_is_still_being_made_is_waited_for() -> Non
 @pytest.mark.parametrize(
     ("plugin", "resource", "new", "old", "why"),
     [
-        (optional.DenyServiceExternalIPs(), "services", {"externalIPs": ["a", "b"]}, {"externalIPs": ["a"]}, "Use of external IPs is denied"),
+        (
+            optional.DenyServiceExternalIPs(),
+            "services",
+            {"externalIPs": ["a", "b"]},
+            {"externalIPs": ["a"]},
+            "Use of external IPs is denied",
+        ),
         (
             optional.LimitPodHardAntiAffinityTopology(),
             "pods",
-            {"affinity": {"podAntiAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": [{"topologyKey": "zone"}]}}},
+            {
+                "affinity": {
+                    "podAntiAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": [{"topologyKey": "zone"}]}
+                }
+            },
             {},
             "has TopologyKey zone but only key kubernetes.io/hostname is allowed",
         ),
         (optional.AlwaysDeny(), "pods", {}, {}, "admission control is denying all modifications"),
     ],
 )
-async def test_optional_plugins_refuse(plugin: Plugin, resource: str, new: dict[str, Any], old: dict[str, Any], why: str) -> None:
+async def test_optional_plugins_refuse(
+    plugin: Plugin, resource: str, new: dict[str, Any], old: dict[str, Any], why: str
+) -> None:
     def update(spec: dict[str, Any]) -> AdmissionAttributes:
         return AdmissionAttributes(
-            Operation.update, "", "v1", "", resource, "", "default", "x", ALICE, obj("", "x", spec=spec), obj("", "x", spec=old)
+            Operation.update,
+            "",
+            "v1",
+            "",
+            resource,
+            "",
+            "default",
+            "x",
+            ALICE,
+            obj("", "x", spec=spec),
+            obj("", "x", spec=old),
         )
 
     assert plugin.handles(update(new))
@@ -244,22 +292,33 @@ async def test_optional_plugins_change_pods() -> None:
     assert spec["tolerations"] == [{"key": "example.com/gpu", "operator": "Exists"}]
     assert spec["nodeSelector"] == {"env": "test"}
     with pytest.raises(ApiError, match="pod node label selector conflicts with its namespace node label selector"):
-        await optional.PodNodeSelector(Objects(namespace), None).admit(pod_create({"nodeSelector": {"env": "production"}}))
+        await optional.PodNodeSelector(Objects(namespace), None).admit(
+            pod_create({"nodeSelector": {"env": "production"}})
+        )
 
 
 async def test_a_namespace_says_what_its_pods_tolerate() -> None:
     namespace = obj("Namespace", "default")
     namespace["metadata"]["annotations"] = {
         pod_tolerations.DEFAULTS: '[{"key": "team", "operator": "Equal", "value": "a"}]',
-        pod_tolerations.ALLOWED: '[{"key": "team", "operator": "Exists"}, {"operator": "Exists", "effect": "NoExecute", "tolerationSeconds": 300}]',
+        pod_tolerations.ALLOWED: (
+            '[{"key": "team", "operator": "Exists"}, {"operator": "Exists", "effect": "NoExecute", '
+            '"tolerationSeconds": 300}]'
+        ),
     }
     plugin = pod_tolerations.PodTolerationRestriction(Objects(namespace), None)
-    attrs = pod_create({"tolerations": [{"key": "x", "operator": "Exists", "effect": "NoExecute", "tolerationSeconds": 60}]})
+    attrs = pod_create(
+        {"tolerations": [{"key": "x", "operator": "Exists", "effect": "NoExecute", "tolerationSeconds": 60}]}
+    )
     await plugin.admit(attrs)
     await plugin.validate(attrs)
     assert attrs.object is not None
     assert len(attrs.object["spec"]["tolerations"]) == 2
-    for bad in ({"operator": "Exists"}, {"key": "x", "operator": "Exists", "effect": "NoExecute"}, {"key": "other", "value": "a"}):
+    for bad in (
+        {"operator": "Exists"},
+        {"key": "x", "operator": "Exists", "effect": "NoExecute"},
+        {"key": "other", "value": "a"},
+    ):
         with pytest.raises(ApiError, match="conflict with its namespace whitelist"):
             await plugin.validate(pod_create({"tolerations": [bad]}))
 
@@ -275,13 +334,20 @@ async def test_who_names_an_owner_needs_rights_on_both() -> None:
 
     async def own(resource: str, **owner: Any) -> None:
         new, old = obj("", "x"), obj("", "x")
-        new["metadata"]["ownerReferences"] = [{"apiVersion": "apps/v1", "kind": "Deployment", "name": "d", "uid": "u", **owner}]
-        await plugin.validate(AdmissionAttributes(Operation.update, "", "v1", "", resource, "", "default", "x", ALICE, new, old))
+        new["metadata"]["ownerReferences"] = [
+            {"apiVersion": "apps/v1", "kind": "Deployment", "name": "d", "uid": "u", **owner}
+        ]
+        await plugin.validate(
+            AdmissionAttributes(Operation.update, "", "v1", "", resource, "", "default", "x", ALICE, new, old)
+        )
 
     await own("configmaps")
     with pytest.raises(ApiError, match="cannot set an ownerRef on a resource you can't delete"):
         await own("secrets")
-    with pytest.raises(ApiError, match="cannot set blockOwnerDeletion if an ownerReference refers to a resource you can't set finalizers on"):
+    with pytest.raises(
+        ApiError,
+        match="cannot set blockOwnerDeletion if an ownerReference refers to a resource you can't set finalizers on",
+    ):
         await own("configmaps", blockOwnerDeletion=True)
 
 
@@ -302,7 +368,9 @@ async def test_events_have_a_rate() -> None:
     plugin = EventRateLimit({**head, "limits": [{"type": "Namespace", "qps": 1, "burst": 2}]}, clock)
 
     async def write(namespace: str) -> None:
-        attrs = AdmissionAttributes(Operation.create, "", "v1", "Event", "events", "", namespace, "e", ALICE, obj("Event", "e"))
+        attrs = AdmissionAttributes(
+            Operation.create, "", "v1", "Event", "events", "", namespace, "e", ALICE, obj("Event", "e")
+        )
         assert plugin.handles(attrs)
         await plugin.validate(attrs)
 
@@ -327,7 +395,17 @@ def build(*argv: str, release: str = "v1.37.0") -> Chain:
     options = config.flag_set().parse(argv)
     unused: Any = None
     return admission_plugins.build(
-        Objects(), Objects(), Nobody(), None, options, FeatureGates(release), 37, Registry(), webhooks=unused, catalogue=unused, ensure=unused
+        Objects(),
+        Objects(),
+        Nobody(),
+        None,
+        options,
+        FeatureGates(release),
+        37,
+        Registry(),
+        webhooks=unused,
+        catalogue=unused,
+        ensure=unused,
     )
 
 
@@ -336,9 +414,29 @@ def test_flags_and_releases_say_which_plugins_are_on() -> None:
         "DeviceAdminAccess",
         "PodCertificateSigning",
         "ParamAccess",
-        *("NamespaceLifecycle", "LimitRanger", "ServiceAccount", "TaintNodesByCondition", "PodSecurity", "Priority", "DefaultTolerationSeconds"),
-        *("DefaultStorageClass", "StorageObjectInUseProtection", "PersistentVolumeClaimResize", "RuntimeClass", "CertificateApproval"),
-        *("CertificateSigning", "ClusterTrustBundleAttest", "CertificateSubjectRestriction", "DefaultIngressClass", "PodTopologyLabels"),
+        *(
+            "NamespaceLifecycle",
+            "LimitRanger",
+            "ServiceAccount",
+            "TaintNodesByCondition",
+            "PodSecurity",
+            "Priority",
+            "DefaultTolerationSeconds",
+        ),
+        *(
+            "DefaultStorageClass",
+            "StorageObjectInUseProtection",
+            "PersistentVolumeClaimResize",
+            "RuntimeClass",
+            "CertificateApproval",
+        ),
+        *(
+            "CertificateSigning",
+            "ClusterTrustBundleAttest",
+            "CertificateSubjectRestriction",
+            "DefaultIngressClass",
+            "PodTopologyLabels",
+        ),
         *(
             "PodResizeValidator",
             "MutatingAdmissionPolicy",
@@ -348,10 +446,18 @@ def test_flags_and_releases_say_which_plugins_are_on() -> None:
             "ResourceQuota",
         ),
     ]
-    changed = {plugin.name for plugin in build("--enable-admission-plugins=NodeRestriction", "--disable-admission-plugins=PodSecurity").plugins}
+    changed = {
+        plugin.name
+        for plugin in build(
+            "--enable-admission-plugins=NodeRestriction", "--disable-admission-plugins=PodSecurity"
+        ).plugins
+    }
     assert "NodeRestriction" in changed
     assert "PodSecurity" not in changed
     assert "PodTopologyLabels" not in {plugin.name for plugin in build(release="v1.34.0").plugins}
-    build("--enable-admission-plugins=NamespaceLifecycle,MutatingAdmissionWebhook,ValidatingAdmissionWebhook,ResourceQuota")
+    build(
+        "--enable-admission-plugins=NamespaceLifecycle,MutatingAdmissionWebhook,ValidatingAdmissionWebhook,"
+        "ResourceQuota"
+    )
     with pytest.raises(StartupError, match='plugin "PodPresets" is unknown'):
         build("--enable-admission-plugins=PodPresets")

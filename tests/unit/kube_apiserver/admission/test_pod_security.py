@@ -28,7 +28,12 @@ GOOD = {
 
 def spec(*contexts: Object, **fields: Any) -> Object:
     """A pod of containers a, b, … with these security contexts."""
-    return {"containers": [{"name": name, "securityContext": context} for name, context in zip("abcdef", contexts, strict=False)], **fields}
+    return {
+        "containers": [
+            {"name": name, "securityContext": context} for name, context in zip("abcdef", contexts, strict=False)
+        ],
+        **fields,
+    }
 
 
 def said(level: str, pod: Object, minor: int | None = None, release: int = 34, **metadata: Any) -> str:
@@ -43,12 +48,18 @@ def test_a_pod_as_upstream_recommends_it_is_allowed_everywhere() -> None:
     ("pod", "sentence"),
     [
         (spec({}, hostNetwork=True, hostIPC=True), "host namespaces (hostNetwork=true, hostIPC=true)"),
-        (spec({"privileged": True}, {}, {"privileged": True}), 'privileged (containers "a", "c" must not set securityContext.privileged=true)'),
+        (
+            spec({"privileged": True}, {}, {"privileged": True}),
+            'privileged (containers "a", "c" must not set securityContext.privileged=true)',
+        ),
         (
             spec({"capabilities": {"add": ["NET_RAW", "CHOWN"]}}),
             'non-default capabilities (container "a" must not include "NET_RAW" in securityContext.capabilities.add)',
         ),
-        (spec({}, volumes=[{"name": "v", "hostPath": {"path": "/"}}, {"name": "w", "emptyDir": {}}]), 'hostPath volumes (volume "v")'),
+        (
+            spec({}, volumes=[{"name": "v", "hostPath": {"path": "/"}}, {"name": "w", "emptyDir": {}}]),
+            'hostPath volumes (volume "v")',
+        ),
         (
             {"containers": [{"name": "a", "ports": [{"hostPort": 90}, {"hostPort": 80}, {"containerPort": 1}]}]},
             'hostPort (container "a" uses hostPorts 80, 90)',
@@ -56,25 +67,40 @@ def test_a_pod_as_upstream_recommends_it_is_allowed_everywhere() -> None:
         (
             {
                 "containers": [
-                    {"name": "a", "livenessProbe": {"httpGet": {"host": "10.0.0.1"}}, "lifecycle": {"preStop": {"tcpSocket": {"host": "b"}}}}
+                    {
+                        "name": "a",
+                        "livenessProbe": {"httpGet": {"host": "10.0.0.1"}},
+                        "lifecycle": {"preStop": {"tcpSocket": {"host": "b"}}},
+                    }
                 ]
             },
             'probe or lifecycle host (container "a" uses probe or lifecycle hosts "10.0.0.1", "b")',
         ),
-        (spec({"procMount": "Unmasked"}), 'procMount (container "a" must not set securityContext.procMount to "Unmasked")'),
         (
-            spec({"seLinuxOptions": {"type": "spc_t", "user": "u"}}, securityContext={"seLinuxOptions": {"role": "r"}}),
-            'seLinuxOptions (pod and container "a" set forbidden securityContext.seLinuxOptions: type "spc_t"; user may not be set; role may not be set)',
+            spec({"procMount": "Unmasked"}),
+            'procMount (container "a" must not set securityContext.procMount to "Unmasked")',
         ),
         (
-            spec({"seccompProfile": {"type": "Unconfined"}}, securityContext={"seccompProfile": {"type": "Unconfined"}}),
+            spec({"seLinuxOptions": {"type": "spc_t", "user": "u"}}, securityContext={"seLinuxOptions": {"role": "r"}}),
+            (
+                'seLinuxOptions (pod and container "a" set forbidden securityContext.seLinuxOptions: type "spc_t"; '
+                "user may not be set; role may not be set)"
+            ),
+        ),
+        (
+            spec(
+                {"seccompProfile": {"type": "Unconfined"}}, securityContext={"seccompProfile": {"type": "Unconfined"}}
+            ),
             'seccompProfile (pod and container "a" must not set securityContext.seccompProfile.type to "Unconfined")',
         ),
         (
             spec({"appArmorProfile": {"type": "Unconfined"}}),
             'forbidden AppArmor profile (container "a" must not set AppArmor profile type to "Unconfined")',
         ),
-        (spec({}, securityContext={"sysctls": [{"name": "kernel.msgmax"}, {"name": "net.ipv4.tcp_rmem"}]}), "forbidden sysctls (kernel.msgmax)"),
+        (
+            spec({}, securityContext={"sysctls": [{"name": "kernel.msgmax"}, {"name": "net.ipv4.tcp_rmem"}]}),
+            "forbidden sysctls (kernel.msgmax)",
+        ),
         (
             spec({}, securityContext={"windowsOptions": {"hostProcess": True}}),
             "hostProcess (pod must not set securityContext.windowsOptions.hostProcess=true)",
@@ -97,12 +123,21 @@ def test_what_baseline_forbids(pod: Object, sentence: str) -> None:
             'unrestricted capabilities (container "a" must set securityContext.capabilities.drop=["ALL"]; '
             'container "a" must not include "KILL" in securityContext.capabilities.add)',
         ),
-        ({"runAsNonRoot": None}, 'runAsNonRoot != true (pod or container "a" must set securityContext.runAsNonRoot=true)'),
-        ({"runAsNonRoot": False}, 'runAsNonRoot != true (container "a" must not set securityContext.runAsNonRoot=false)'),
+        (
+            {"runAsNonRoot": None},
+            'runAsNonRoot != true (pod or container "a" must set securityContext.runAsNonRoot=true)',
+        ),
+        (
+            {"runAsNonRoot": False},
+            'runAsNonRoot != true (container "a" must not set securityContext.runAsNonRoot=false)',
+        ),
         ({"runAsUser": 0}, 'runAsUser=0 (container "a" must not set runAsUser=0)'),
         (
             {"seccompProfile": None},
-            'seccompProfile (pod or container "a" must set securityContext.seccompProfile.type to "RuntimeDefault" or "Localhost")',
+            (
+                'seccompProfile (pod or container "a" must set securityContext.seccompProfile.type to '
+                '"RuntimeDefault" or "Localhost")'
+            ),
         ),
     ],
 )
@@ -125,7 +160,10 @@ def test_a_namespace_may_ask_for_the_standards_of_an_older_release() -> None:
     unmasked = spec(GOOD | {"procMount": "Unmasked", "runAsNonRoot": None}, hostUsers=False)
     assert said("baseline", unmasked, release=34).startswith("procMount")
     assert said("baseline", unmasked, release=35) == ""
-    assert said("restricted", unmasked, release=35) == 'procMount (container "a" must not set securityContext.procMount to "Unmasked")'
+    assert (
+        said("restricted", unmasked, release=35)
+        == 'procMount (container "a" must not set securityContext.procMount to "Unmasked")'
+    )
     old = {"seccomp.security.alpha.kubernetes.io/pod": "unconfined"}
     assert said("baseline", spec({}), minor=18, annotations=old) == (
         'seccompProfile (forbidden annotation seccomp.security.alpha.kubernetes.io/pod="unconfined")'
@@ -137,7 +175,9 @@ def test_labels_say_what_holds() -> None:
     assert faults == []
     assert str(found.enforce) == str(found.warn) == "restricted:v1.30", "who is strict is warned as strictly"
     assert str(found.audit) == "privileged:latest"
-    found, faults = policy.of_labels({PREFIX + "enforce": "foo", PREFIX + "audit": "bar", PREFIX + "warn-version": "1.2"}, Policy())
+    found, faults = policy.of_labels(
+        {PREFIX + "enforce": "foo", PREFIX + "audit": "bar", PREFIX + "warn-version": "1.2"}, Policy()
+    )
     assert [standard.level for standard in found] == ["restricted", "privileged", "privileged"]
     assert list(map(str, faults)) == [
         f'metadata.labels[{PREFIX}enforce]: Invalid value: "foo": must be one of privileged, baseline, restricted',
@@ -150,17 +190,28 @@ def test_labels_say_what_holds() -> None:
 
 
 def namespace(**levels: str) -> Object:
-    return {"kind": "Namespace", "metadata": {"name": "shop", "labels": {PREFIX + mode: level for mode, level in levels.items()}}}
+    return {
+        "kind": "Namespace",
+        "metadata": {"name": "shop", "labels": {PREFIX + mode: level for mode, level in levels.items()}},
+    }
 
 
 def pod(name: str, owner: str = "", **fields: Any) -> Object:
     owners = [{"uid": owner, "controller": True}] if owner else []
-    return {"kind": "Pod", "metadata": {"name": name, "namespace": "shop", "ownerReferences": owners}, "spec": spec({}, **fields)}
+    return {
+        "kind": "Pod",
+        "metadata": {"name": name, "namespace": "shop", "ownerReferences": owners},
+        "spec": spec({}, **fields),
+    }
 
 
-def write(obj: Object, old: Object | None = None, resource: str = "pods", group: str = "", user: UserInfo = ALICE) -> AdmissionAttributes:
+def write(
+    obj: Object, old: Object | None = None, resource: str = "pods", group: str = "", user: UserInfo = ALICE
+) -> AdmissionAttributes:
     operation = Operation.create if old is None else Operation.update
-    return AdmissionAttributes(operation, group, "v1", obj["kind"], resource, "", "shop", obj["metadata"]["name"], user, obj, old)
+    return AdmissionAttributes(
+        operation, group, "v1", obj["kind"], resource, "", "shop", obj["metadata"]["name"], user, obj, old
+    )
 
 
 def plugin(*objects: Object, **config: Any) -> PodSecurity:
@@ -189,7 +240,9 @@ async def test_a_pod_is_refused_warned_of_and_recorded() -> None:
 
 async def test_a_template_is_warned_of_and_not_refused() -> None:
     deployment = {"kind": "Deployment", "metadata": {"name": "web"}, "spec": {"template": pod("", hostPID=True)}}
-    warnings, _ = await admitted(plugin(namespace(enforce="baseline")), write(deployment, resource="deployments", group="apps"))
+    warnings, _ = await admitted(
+        plugin(namespace(enforce="baseline")), write(deployment, resource="deployments", group="apps")
+    )
     assert warnings == ['would violate PodSecurity "baseline:latest": host namespaces (hostPID=true)']
 
 
@@ -203,7 +256,11 @@ async def test_an_update_that_brings_no_image_is_not_looked_at() -> None:
 
 async def test_exemptions_are_by_user_namespace_and_runtime_class() -> None:
     bad, strict = pod("web", hostPID=True, runtimeClassName="vm"), {"defaults": {"enforce": "restricted"}}
-    for field, names, reason in (("usernames", "alice", "user"), ("namespaces", "shop", "namespace"), ("runtimeClasses", "vm", "runtimeClass")):
+    for field, names, reason in (
+        ("usernames", "alice", "user"),
+        ("namespaces", "shop", "namespace"),
+        ("runtimeClasses", "vm", "runtimeClass"),
+    ):
         _, notes = await admitted(plugin(namespace(), exemptions={field: [names]}, **strict), write(bad))
         assert notes == {"exempt": reason}
     with pytest.raises(ApiError, match='violates PodSecurity "restricted:latest"'):
@@ -217,7 +274,9 @@ async def test_a_stricter_namespace_names_the_pods_that_are_there() -> None:
         'existing pods in namespace "shop" violate the new PodSecurity enforce level "baseline:latest"',
         "a (and 2 other pods): host namespaces",
     ]
-    relaxed, _ = await admitted(plugin(*there), write(namespace(enforce="baseline"), namespace(enforce="restricted"), "namespaces"))
+    relaxed, _ = await admitted(
+        plugin(*there), write(namespace(enforce="baseline"), namespace(enforce="restricted"), "namespaces")
+    )
     assert relaxed == []
 
 
@@ -228,19 +287,30 @@ async def test_wrong_labels_are_refused_unless_they_were_there() -> None:
     await admitted(plugin(), write(namespace(enforce="foo"), namespace(enforce="foo"), "namespaces"))
     exempt = plugin(exemptions={"namespaces": ["shop"]})
     warnings, _ = await admitted(exempt, write(namespace(enforce="baseline"), resource="namespaces"))
-    assert warnings == ['namespace "shop" is exempt from Pod Security, and the policy (enforce=baseline:latest) will be ignored']
+    assert warnings == [
+        'namespace "shop" is exempt from Pod Security, and the policy (enforce=baseline:latest) will be ignored'
+    ]
 
 
 @pytest.mark.parametrize(
     ("config", "why"),
     [
-        ({"defaults": {"enforce": "foo"}}, "PodSecurity configuration error: enforce: must be one of privileged, baseline, restricted"),
+        (
+            {"defaults": {"enforce": "foo"}},
+            "PodSecurity configuration error: enforce: must be one of privileged, baseline, restricted",
+        ),
         (
             {"exemptions": {"usernames": ["", "a", "a"]}},
-            'PodSecurity invalid: [exemptions.usernames[0]: Invalid value: "": username must not be empty, exemptions.usernames[2]: Duplicate value: "a"]',
+            (
+                'PodSecurity invalid: [exemptions.usernames[0]: Invalid value: "": username must not be empty, '
+                'exemptions.usernames[2]: Duplicate value: "a"]'
+            ),
         ),
         ({"foo": 1}, 'strict decoding error: unknown field "foo"'),
-        ({"defaults": {"enforce": 1}}, "json: cannot unmarshal number into Go struct field PodSecurityDefaults.defaults.enforce of type string"),
+        (
+            {"defaults": {"enforce": 1}},
+            "json: cannot unmarshal number into Go struct field PodSecurityDefaults.defaults.enforce of type string",
+        ),
     ],
 )
 def test_a_wrong_configuration_ends_the_start_with_its_cause(config: Object, why: str) -> None:
@@ -250,9 +320,16 @@ def test_a_wrong_configuration_ends_the_start_with_its_cause(config: Object, why
 
 
 def test_a_plugins_document_stands_in_the_file_or_beside_it(tmp_path: Path) -> None:
-    file, head = tmp_path / "admission.yaml", {"apiVersion": "apiserver.config.k8s.io/v1", "kind": "AdmissionConfiguration"}
+    file, head = (
+        tmp_path / "admission.yaml",
+        {"apiVersion": "apiserver.config.k8s.io/v1", "kind": "AdmissionConfiguration"},
+    )
     (tmp_path / "quota.yaml").write_text("kind: Q\n")
-    entries = [{"name": "PodSecurity", "configuration": {"kind": "P"}}, {"name": "ResourceQuota", "path": "quota.yaml"}, {"name": "LimitRanger"}]
+    entries = [
+        {"name": "PodSecurity", "configuration": {"kind": "P"}},
+        {"name": "ResourceQuota", "path": "quota.yaml"},
+        {"name": "LimitRanger"},
+    ]
     file.write_text(json.dumps({**head, "plugins": entries}))
     assert configuration.read(str(file)) == {"PodSecurity": {"kind": "P"}, "ResourceQuota": {"kind": "Q"}}
     file.write_text(json.dumps({**head, "bla": 1}))

@@ -1,4 +1,6 @@
-"""What is allocated is what the Services have: whatever meets their writes, and after a repair whatever was done to etcd."""
+"""What is allocated is what the Services have: whatever meets their writes, and after a repair whatever was done to
+etcd.
+"""
 
 import asyncio
 import contextlib
@@ -22,11 +24,18 @@ async def api(tmp_path):
 
 
 def service(name, **spec):
-    return {"apiVersion": "v1", "kind": "Service", "metadata": {"name": name}, "spec": {"type": "NodePort", "ports": [{"port": 80}], **spec}}
+    return {
+        "apiVersion": "v1",
+        "kind": "Service",
+        "metadata": {"name": name},
+        "spec": {"type": "NodePort", "ports": [{"port": 80}], **spec},
+    }
 
 
 async def allocated(api):
-    return needs.Holdings(set(await api.app.allocators.addresses.stored()), (await api.app.allocators.ports.stored())[0])
+    return needs.Holdings(
+        set(await api.app.allocators.addresses.stored()), (await api.app.allocators.ports.stored())[0]
+    )
 
 
 async def used(api):
@@ -67,9 +76,23 @@ def slow_down(etcd, rng):
 def any_write(api, rng):
     name = f"s{rng.randrange(3)}"
     path, query = f"{SERVICES}/{name}", {"dryRun": "All"} if rng.random() < 0.1 else {}
-    wanted = service(name, **rng.choice([{}, {"type": "ClusterIP"}, {"clusterIP": "10.96.0.10"}, {"ports": [{"port": 81, "nodePort": 30001}]}]))
-    patch = rng.choice([{"spec": wanted["spec"]}, {"metadata": {"finalizers": ["example.com/hold"]}}, {"metadata": {"finalizers": None}}])
-    applied = {"content_type": "application/apply-patch+yaml", "query": query | {"fieldManager": "test", "force": "true"}}
+    wanted = service(
+        name,
+        **rng.choice(
+            [{}, {"type": "ClusterIP"}, {"clusterIP": "10.96.0.10"}, {"ports": [{"port": 81, "nodePort": 30001}]}]
+        ),
+    )
+    patch = rng.choice(
+        [
+            {"spec": wanted["spec"]},
+            {"metadata": {"finalizers": ["example.com/hold"]}},
+            {"metadata": {"finalizers": None}},
+        ]
+    )
+    applied = {
+        "content_type": "application/apply-patch+yaml",
+        "query": query | {"fieldManager": "test", "force": "true"},
+    }
     return rng.choice(
         [
             lambda: api("POST", SERVICES, wanted, query=query),
@@ -94,7 +117,9 @@ async def test_writes_that_race_and_clients_that_hang_up_leave_nothing_behind(ap
         for request in requests:
             with contextlib.suppress(asyncio.CancelledError):
                 codes.add((await request).status)
-        await asyncio.gather(*(task for task in asyncio.all_tasks() if task.get_name() == "service-write"), return_exceptions=True)
+        await asyncio.gather(
+            *(task for task in asyncio.all_tasks() if task.get_name() == "service-write"), return_exceptions=True
+        )
         assert await allocated(api) == await used(api)
     assert {200, 201, 422} <= codes <= {200, 201, 404, 409, 422}
 
@@ -109,7 +134,9 @@ async def test_the_last_finalizer_frees_what_the_service_had(api):
 
 
 async def test_what_a_dead_server_took_is_freed_when_no_request_can_be_under_way(api, monkeypatch):
-    wanted = service("dns", clusterIP="10.96.0.10", ports=[{"port": 53, "nodePort": 30003}]) | {"metadata": {"name": "dns", "namespace": "default"}}
+    wanted = service("dns", clusterIP="10.96.0.10", ports=[{"port": 53, "nodePort": 30003}]) | {
+        "metadata": {"name": "dns", "namespace": "default"}
+    }
     await api.app.allocators.addresses.take(wanted, "10.96.0.10")
     await api.app.allocators.ports.take(wanted, [30003], 0)
     await repair(api)
@@ -117,7 +144,9 @@ async def test_what_a_dead_server_took_is_freed_when_no_request_can_be_under_way
 
     monkeypatch.setattr("kubette.stdx.cluster_time.lead_s", lambda: findings.GRACE_S)
     await api.app.repair.look()
-    assert await warnings(api) == [("IPAddressNotAllocated", "IPAddress: 10.96.0.10 for Service default/dns appears to have leaked: cleaning up")]
+    assert await warnings(api) == [
+        ("IPAddressNotAllocated", "IPAddress: 10.96.0.10 for Service default/dns appears to have leaked: cleaning up")
+    ]
     assert (await api("POST", SERVICES, wanted)).status == 201
 
 
@@ -137,7 +166,9 @@ async def test_what_a_service_has_is_taken_again(api):
 
 async def test_addresses_of_others_are_left_alone(api, monkeypatch):
     parent = {"group": "gateway.networking.k8s.io", "resource": "gateways", "namespace": "default", "name": "door"}
-    assert (await api("POST", ADDRESSES, {"metadata": {"name": "10.96.0.9"}, "spec": {"parentRef": parent}})).status == 201
+    assert (
+        await api("POST", ADDRESSES, {"metadata": {"name": "10.96.0.9"}, "spec": {"parentRef": parent}})
+    ).status == 201
     await api.app.client.put(b"/registry/ipaddresses/10.96.0.8", b"k8s:enc:aescbc:v1:key:secret")
     monkeypatch.setattr(findings, "GRACE_S", 0.0)
     await repair(api)
@@ -147,7 +178,9 @@ async def test_addresses_of_others_are_left_alone(api, monkeypatch):
 async def test_services_that_were_written_past_the_api_are_told_once_what_is_wrong(api):
     await api("POST", SERVICES, service("web", clusterIP="10.96.0.7", ports=[{"port": 80, "nodePort": 30007}]))
     for name, address, port in (("wed", "10.96.0.7", 30007), ("far", "10.1.0.1", 80)):
-        one = service(name, clusterIP=address, ports=[{"port": 80, "nodePort": port}]) | {"metadata": {"name": name, "namespace": "default"}}
+        one = service(name, clusterIP=address, ports=[{"port": 80, "nodePort": port}]) | {
+            "metadata": {"name": name, "namespace": "default"}
+        }
         await api.app.client.put(f"/registry/services/specs/default/{name}".encode(), json.dumps(one).encode())
     await repair(api)
     await repair(api)

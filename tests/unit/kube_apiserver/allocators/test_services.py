@@ -23,7 +23,9 @@ class Etcd:
 
     async def range(self, key: bytes, range_end: bytes = b"", keys_only: bool = False) -> Any:
         found = [k for k in sorted(self.data) if k == key or (range_end and key <= k < range_end)]
-        return SimpleNamespace(kvs=[SimpleNamespace(key=k, value=self.data[k][0], mod_revision=self.data[k][1]) for k in found])
+        return SimpleNamespace(
+            kvs=[SimpleNamespace(key=k, value=self.data[k][0], mod_revision=self.data[k][1]) for k in found]
+        )
 
     async def put_if(self, key: bytes, value: bytes, mod_revision: int) -> Any:
         if self.data.get(key, (b"", 0))[1] != mod_revision:
@@ -38,15 +40,22 @@ class Etcd:
 
 def allocators(etcd: Etcd, cidr: str = "10.96.0.0/24", lister: Any = None) -> ServiceAllocators:
     rng = random.Random(7)
-    addresses = Addresses(etcd, "/registry", ServiceRanges(cidr, lister), lambda: "2026-11-22T00:00:00Z", lambda: "uid", rng)
+    addresses = Addresses(
+        etcd, "/registry", ServiceRanges(cidr, lister), lambda: "2026-11-22T00:00:00Z", lambda: "uid", rng
+    )
     return ServiceAllocators(addresses, NodePorts(etcd, "/registry", range(30000, 30004), rng))
 
 
 def service(name: str, **spec: Any) -> dict[str, Any]:
-    return {"metadata": {"name": name, "namespace": "default"}, "spec": {"type": "ClusterIP", "ports": [{"port": 80}], **spec}}
+    return {
+        "metadata": {"name": name, "namespace": "default"},
+        "spec": {"type": "ClusterIP", "ports": [{"port": 80}], **spec},
+    }
 
 
-async def create(allocator: ServiceAllocators, obj: dict[str, Any], old: dict[str, Any] | None = None, dry_run: bool = False) -> dict[str, Any]:
+async def create(
+    allocator: ServiceAllocators, obj: dict[str, Any], old: dict[str, Any] | None = None, dry_run: bool = False
+) -> dict[str, Any]:
     async def write(reservation):
         await reservation.fill_in(obj, old)
         reservation.replaces(needs.holdings(old), obj)
@@ -74,7 +83,11 @@ async def test_every_service_gets_its_own_address_until_the_range_is_full() -> N
 
 async def test_a_full_range_is_followed_by_one_that_was_added() -> None:
     def added(name: str, cidr: str, ready: str = "True") -> dict[str, Any]:
-        return {"metadata": {"name": name}, "spec": {"cidrs": [cidr]}, "status": {"conditions": [{"type": "Ready", "status": ready}]}}
+        return {
+            "metadata": {"name": name},
+            "spec": {"cidrs": [cidr]},
+            "status": {"conditions": [{"type": "Ready", "status": ready}]},
+        }
 
     class Lister:
         async def list(self, group: str, resource: str) -> list[dict[str, Any]]:
@@ -110,7 +123,9 @@ async def test_what_a_failed_or_dry_write_took_is_free_again() -> None:
         await allocator.write(failing, False)
     await create(allocator, service("b", type="NodePort"), dry_run=True)
     assert not [k for k in etcd.data if b"ipaddresses" in k]
-    ports = [(await create(allocator, service(f"n{i}", type="NodePort")))["spec"]["ports"][0]["nodePort"] for i in range(4)]
+    ports = [
+        (await create(allocator, service(f"n{i}", type="NodePort")))["spec"]["ports"][0]["nodePort"] for i in range(4)
+    ]
     assert sorted(ports) == [30000, 30001, 30002, 30003]
     with pytest.raises(ApiError, match="failed to allocate a nodePort: range is full"):
         await create(allocator, service("full", type="NodePort"))
@@ -119,7 +134,9 @@ async def test_what_a_failed_or_dry_write_took_is_free_again() -> None:
 async def test_node_ports_are_bounded_and_unique() -> None:
     allocator = allocators(Etcd())
     await create(allocator, service("a", type="NodePort", ports=[{"port": 80, "nodePort": 30001}]))
-    with pytest.raises(ApiError, match=r"spec.ports\[0\].nodePort: Invalid value: 30001: provided port is already allocated"):
+    with pytest.raises(
+        ApiError, match=r"spec.ports\[0\].nodePort: Invalid value: 30001: provided port is already allocated"
+    ):
         await create(allocator, service("b", type="NodePort", ports=[{"port": 80, "nodePort": 30001}]))
     with pytest.raises(ApiError, match="The range of valid ports is 30000-30003"):
         await create(allocator, service("c", type="NodePort", ports=[{"port": 80, "nodePort": 80}]))
@@ -133,7 +150,9 @@ async def test_an_update_keeps_what_it_leaves_out_and_frees_what_it_gives_up() -
     assert kept["spec"]["clusterIP"] == old["spec"]["clusterIP"]
     assert kept["spec"]["ports"] == old["spec"]["ports"]
     await create(allocator, service("a", type="ClusterIP"), kept)
-    again = await create(allocator, service("b", type="NodePort", ports=[{"port": 80, "nodePort": old["spec"]["ports"][0]["nodePort"]}]))
+    again = await create(
+        allocator, service("b", type="NodePort", ports=[{"port": 80, "nodePort": old["spec"]["ports"][0]["nodePort"]}])
+    )
     await remove(allocator, again)
     gone = await create(allocator, service("a", type="ExternalName", externalName="x.example"), old)
     assert "clusterIP" not in gone["spec"]
@@ -152,7 +171,10 @@ async def test_a_load_balancer_that_keeps_addresses_has_a_port_for_health_checks
 
 async def test_one_port_of_two_protocols_has_one_node_port() -> None:
     ports = [{"port": 53, "protocol": "UDP"}, {"port": 53, "protocol": "TCP"}, {"port": 80, "protocol": "TCP"}]
-    udp, tcp, web = (port["nodePort"] for port in (await create(allocators(Etcd()), service("dns", type="NodePort", ports=ports)))["spec"]["ports"])
+    udp, tcp, web = (
+        port["nodePort"]
+        for port in (await create(allocators(Etcd()), service("dns", type="NodePort", ports=ports)))["spec"]["ports"]
+    )
     assert udp == tcp != web
 
 

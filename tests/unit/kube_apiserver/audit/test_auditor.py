@@ -38,7 +38,9 @@ def auditor(output: Memory, mode: str = options.BLOCKING, registry: Registry | N
 
 
 def begin(made: Auditor, is_long_running: bool = False) -> Trail:
-    trail = made.begin(make_mocked_request("GET", "/api/v1/pods?watch=1"), WATCH, "an-id", 1_700_000_000.0, is_long_running)
+    trail = made.begin(
+        make_mocked_request("GET", "/api/v1/pods?watch=1"), WATCH, "an-id", 1_700_000_000.0, is_long_running
+    )
     assert trail is not UNRECORDED
     return trail
 
@@ -70,7 +72,12 @@ def test_a_panic_is_the_last_stage() -> None:
 def test_a_client_that_left_before_any_answer() -> None:
     output = Memory()
     begin(auditor(output)).completed()
-    assert output.lines[-1]["responseStatus"] == {"metadata": {}, "status": "Success", "message": "Connection closed early", "code": 200}
+    assert output.lines[-1]["responseStatus"] == {
+        "metadata": {},
+        "status": "Success",
+        "message": "Connection closed early",
+        "code": 200,
+    }
 
 
 def test_a_full_disk_stops_requests_in_the_strict_mode_alone() -> None:

@@ -41,7 +41,8 @@ def test_a_file_too_long_is_put_aside_with_its_time_in_its_name(tmp_path: Path) 
         clock.now = 1_700_000_000.0 + second + 0.5
         log.write(line)
     names = sorted(path.name for path in (tmp_path / "audit").iterdir())
-    assert names == ["audit-2023-11-14T22-13-23.500.log", "audit-2023-11-14T22-13-24.500.log", "audit.log"]  # two old ones are kept
+    # two old ones are kept
+    assert names == ["audit-2023-11-14T22-13-23.500.log", "audit-2023-11-14T22-13-24.500.log", "audit.log"]
     assert (tmp_path / "audit" / "audit.log").stat().st_mode & 0o777 == 0o600
 
 
@@ -52,7 +53,11 @@ def test_old_files_go_by_age_and_strangers_stay(tmp_path: Path) -> None:
     log = RotatedFile(str(tmp_path / "audit.log"), 1, 0, 7, clock)
     for _ in range(2):
         log.write(b"x" * (600 * 1024) + b"\n")
-    assert sorted(path.name for path in tmp_path.iterdir()) == ["audit-2023-11-14T22-13-20.000.log", "audit-of-mine.log", "audit.log"]
+    assert sorted(path.name for path in tmp_path.iterdir()) == [
+        "audit-2023-11-14T22-13-20.000.log",
+        "audit-of-mine.log",
+        "audit.log",
+    ]
 
 
 def test_a_file_that_was_begun_is_gone_on_with(tmp_path: Path) -> None:

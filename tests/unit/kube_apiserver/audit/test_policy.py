@@ -17,7 +17,12 @@ def load(*rules: dict[str, Any], **more: Any) -> policy.Policy:
 
 
 def pods(
-    verb: str = "get", subresource: str = "", namespace: str = "default", name: str = "web", user: UserInfo = ANN, group: str = ""
+    verb: str = "get",
+    subresource: str = "",
+    namespace: str = "default",
+    name: str = "web",
+    user: UserInfo = ANN,
+    group: str = "",
 ) -> AuthzAttributes:
     return AuthzAttributes(user, verb, group, "v1", "pods", subresource, namespace, name)
 
@@ -74,7 +79,11 @@ def test_a_rule_matches_by_all_of_its_fields(rule: dict[str, Any], asked: AuthzA
 
 
 def test_who_is_not_known_is_no_user_of_a_rule() -> None:
-    made = load({"level": "None", "users": [""]}, {"level": "None", "userGroups": ["system:authenticated"]}, {"level": "Metadata"})
+    made = load(
+        {"level": "None", "users": [""]},
+        {"level": "None", "userGroups": ["system:authenticated"]},
+        {"level": "Metadata"},
+    )
     assert made.evaluate(pods(user=UserInfo("")), is_known=False).level is Level.METADATA
 
 
@@ -85,7 +94,9 @@ def test_stages_of_policy_and_rule_add_up_and_managed_fields_are_the_rules() -> 
         omitStages=["RequestReceived"],
         omitManagedFields=True,
     )
-    assert made.evaluate(pods("get")) == policy.Outcome(Level.REQUEST, frozenset({"RequestReceived", "ResponseStarted"}), False)
+    assert made.evaluate(pods("get")) == policy.Outcome(
+        Level.REQUEST, frozenset({"RequestReceived", "ResponseStarted"}), False
+    )
     assert made.evaluate(pods("create")) == policy.Outcome(Level.REQUEST, frozenset({"RequestReceived"}), True)
 
 
@@ -102,27 +113,45 @@ def test_stages_of_policy_and_rule_add_up_and_managed_fields_are_the_rules() -> 
         ("rules: [{}]", "rules[0].level: Required value"),
         (
             "rules: [{level: FooBar}]",
-            'rules[0].level: Unsupported value: "FooBar": supported values: "None", "Metadata", "Request", "RequestResponse"',
+            (
+                'rules[0].level: Unsupported value: "FooBar": supported values: "None", "Metadata", "Request", '
+                '"RequestResponse"'
+            ),
         ),
         (
             "rules: [{level: None}, {level: Metadata, omitStages: [Begin]}]",
-            'rules[1].omitStages[0]: Invalid value: "Begin": allowed stages are RequestReceived,ResponseStarted,ResponseComplete,Panic',
+            (
+                'rules[1].omitStages[0]: Invalid value: "Begin": allowed stages are '
+                "RequestReceived,ResponseStarted,ResponseComplete,Panic"
+            ),
         ),
         (
             "rules: [{level: None, nonResourceURLs: [logs]}]",
-            "rules[0].nonResourceURLs[0]: Invalid value: \"logs\": non-resource URL rules must begin with a '/' character",
+            (
+                'rules[0].nonResourceURLs[0]: Invalid value: "logs": non-resource URL rules must begin '
+                "with a '/' character"
+            ),
         ),
         (
             "rules: [{level: None, nonResourceURLs: ['/a/*/b']}]",
-            "rules[0].nonResourceURLs[0]: Invalid value: \"/a/*/b\": non-resource URL wildcards '*' must be the final character of the rule",
+            (
+                "rules[0].nonResourceURLs[0]: Invalid value: \"/a/*/b\": non-resource URL wildcards '*' must be the "
+                "final character of the rule"
+            ),
         ),
         (
             "rules: [{level: None, nonResourceURLs: [/a], namespaces: [default]}]",
-            'rules[0].nonResourceURLs: Invalid value: ["/a"]: rules cannot apply to both regular resources and non-resource URLs',
+            (
+                'rules[0].nonResourceURLs: Invalid value: ["/a"]: rules cannot apply to both regular resources and '
+                "non-resource URLs"
+            ),
         ),
         (
             "rules: [{level: None, resources: [{resourceNames: [web]}]}]",
-            'rules[0].resources.resourceNames: Invalid value: ["web"]: using resourceNames requires at least one resource',
+            (
+                'rules[0].resources.resourceNames: Invalid value: ["web"]: using resourceNames requires at '
+                "least one resource"
+            ),
         ),
         (
             "rules: [{level: None, resources: [{group: rbac.authorization.k8s.io/v1}]}]",
@@ -133,20 +162,31 @@ def test_stages_of_policy_and_rule_add_up_and_managed_fields_are_the_rules() -> 
             "rules: [{level: None, users: ann}]",
             "failed decoding: json: cannot unmarshal string into Go struct field PolicyRule.users of type []string",
         ),
-        ("rules: {level: None}", "failed decoding: json: cannot unmarshal object into Go struct field Policy.rules of type []object"),
+        (
+            "rules: {level: None}",
+            "failed decoding: json: cannot unmarshal object into Go struct field Policy.rules of type []object",
+        ),
     ],
 )
 def test_a_policy_that_is_wrong_is_refused_in_upstreams_words(text: str, complaint: str) -> None:
-    document = yaml.safe_load(text if not text.startswith("rules") else f"apiVersion: audit.k8s.io/v1\nkind: Policy\n{text}")
+    document = yaml.safe_load(
+        text if not text.startswith("rules") else f"apiVersion: audit.k8s.io/v1\nkind: Policy\n{text}"
+    )
     with pytest.raises(policy.PolicyError) as refused:
         policy.load(document)
     assert complaint in str(refused.value)
 
 
 def test_a_field_nobody_knows_is_left_out_with_a_warning() -> None:
-    document = {"apiVersion": "audit.k8s.io/v1", "kind": "Policy", "rules": [{"level": "Metadata", "user": ["ann"]}], "rule": []}
+    document = {
+        "apiVersion": "audit.k8s.io/v1",
+        "kind": "Policy",
+        "rules": [{"level": "Metadata", "user": ["ann"]}],
+        "rule": [],
+    }
     made, unknown = policy.load(document)
     assert len(made.rules) == 1
     assert policy.lenient_warning(unknown) == (
-        'Audit policy contains errors, falling back to lenient decoding: strict decoding error: unknown field "rule", unknown field "rules[0].user"'
+        'Audit policy contains errors, falling back to lenient decoding: strict decoding error: unknown field "rule", '
+        'unknown field "rules[0].user"'
     )

@@ -33,7 +33,12 @@ class Objects:
         return hash(str(await self.list(group, resource)))
 
     async def change(
-        self, group: str, resource: str, namespace: str, name: str, change: Callable[[dict[str, Any]], Awaitable[dict[str, Any]]]
+        self,
+        group: str,
+        resource: str,
+        namespace: str,
+        name: str,
+        change: Callable[[dict[str, Any]], Awaitable[dict[str, Any]]],
     ) -> None:
         found = await self.get(group, resource, namespace, name)
         assert found is not None
@@ -41,7 +46,9 @@ class Objects:
 
 
 def account(name: str) -> UserInfo:
-    return UserInfo(f"system:serviceaccount:kube-system:{name}", groups=("system:serviceaccounts", "system:authenticated"))
+    return UserInfo(
+        f"system:serviceaccount:kube-system:{name}", groups=("system:serviceaccounts", "system:authenticated")
+    )
 
 
 SCHEDULER = UserInfo("system:kube-scheduler", groups=("system:authenticated",))
@@ -49,7 +56,15 @@ ANONYMOUS = UserInfo("system:anonymous", groups=("system:unauthenticated",))
 ALICE = UserInfo("alice", groups=("system:authenticated",))
 
 
-def ask(user: UserInfo, verb: str, resource: str, group: str = "", subresource: str = "", namespace: str = "", name: str = "") -> AuthzAttributes:
+def ask(
+    user: UserInfo,
+    verb: str,
+    resource: str,
+    group: str = "",
+    subresource: str = "",
+    namespace: str = "",
+    name: str = "",
+) -> AuthzAttributes:
     return AuthzAttributes(user, verb, group, "v1", resource, subresource, namespace, name)
 
 
@@ -74,14 +89,20 @@ async def test_default_roles_decide_as_documented(attrs: AuthzAttributes, allowe
 
 
 def test_reconciliation_adds_what_is_missing_and_keeps_what_was_added() -> None:
-    wanted = next(o for o in default_roles.load() if o["metadata"]["name"] == "system:basic-user" and o["kind"] == "ClusterRole")
+    wanted = next(
+        o for o in default_roles.load() if o["metadata"]["name"] == "system:basic-user" and o["kind"] == "ClusterRole"
+    )
     assert default_roles.reconciled(wanted, None) is wanted
     assert default_roles.reconciled(wanted, wanted) is None
     extra = {"verbs": ["get"], "nonResourceURLs": ["/mine"]}
     changed = default_roles.reconciled(wanted, {**wanted, "rules": [extra]})
     assert changed is not None
     assert changed["rules"] == [extra, *wanted["rules"]]
-    frozen = {**wanted, "rules": [], "metadata": {**wanted["metadata"], "annotations": {default_roles.AUTOUPDATE: "false"}}}
+    frozen = {
+        **wanted,
+        "rules": [],
+        "metadata": {**wanted["metadata"], "annotations": {default_roles.AUTOUPDATE: "false"}},
+    }
     assert default_roles.reconciled(wanted, frozen) is None
 
 
@@ -89,13 +110,19 @@ def test_a_rule_covers_what_it_names_and_no_more() -> None:
     owned = [{"verbs": ["get", "list"], "apiGroups": [""], "resources": ["pods"]}]
     wanted = [{"verbs": ["get", "delete"], "apiGroups": [""], "resources": ["pods"]}]
     missing = policy_rules.uncovered(owned, wanted)
-    assert [policy_rules.describe(rule) for rule in missing] == ['{APIGroups:[""], Resources:["pods"], Verbs:["delete"]}']
+    assert [policy_rules.describe(rule) for rule in missing] == [
+        '{APIGroups:[""], Resources:["pods"], Verbs:["delete"]}'
+    ]
 
 
 async def test_nobody_grants_more_than_he_has() -> None:
     rbac = Rbac(Objects(*default_roles.load()))
     check = EscalationCheck(rbac, rbac)
-    role = {"kind": "ClusterRole", "metadata": {"name": "r"}, "rules": [{"verbs": ["*"], "apiGroups": ["*"], "resources": ["*"]}]}
+    role = {
+        "kind": "ClusterRole",
+        "metadata": {"name": "r"},
+        "rules": [{"verbs": ["*"], "apiGroups": ["*"], "resources": ["*"]}],
+    }
     attrs = AdmissionAttributes(Operation.create, _RBAC, "v1", "ClusterRole", "clusterroles", "", "", "r", ALICE, role)
     assert check.handles(attrs)
     with pytest.raises(Exception, match="is attempting to grant RBAC permissions not currently held"):
@@ -106,10 +133,19 @@ async def test_nobody_grants_more_than_he_has() -> None:
 
 async def test_the_reason_names_binding_role_and_subject() -> None:
     def role(kind: str, name: str, **metadata: str) -> dict[str, Any]:
-        return {"kind": kind, "metadata": {"name": name, **metadata}, "rules": [{"apiGroups": [""], "resources": ["pods"], "verbs": ["get"]}]}
+        return {
+            "kind": kind,
+            "metadata": {"name": name, **metadata},
+            "rules": [{"apiGroups": [""], "resources": ["pods"], "verbs": ["get"]}],
+        }
 
     def binding(kind: str, name: str, to: str, subject: dict[str, str], **metadata: str) -> dict[str, Any]:
-        return {"kind": kind, "metadata": {"name": name, **metadata}, "roleRef": {"kind": to, "name": "reader"}, "subjects": [subject]}
+        return {
+            "kind": kind,
+            "metadata": {"name": name, **metadata},
+            "roleRef": {"kind": to, "name": "reader"},
+            "subjects": [subject],
+        }
 
     robot = UserInfo("system:serviceaccount:default:robot")
     authorizer = Rbac(
@@ -125,9 +161,18 @@ async def test_the_reason_names_binding_role_and_subject() -> None:
     async def reason(user: UserInfo) -> str:
         return (await authorizer.authorize(ask(user, "get", "pods", namespace="default"))).reason
 
-    assert await reason(UserInfo("ann")) == 'RBAC: allowed by ClusterRoleBinding "readers" of ClusterRole "reader" to User "ann"'
-    assert await reason(UserInfo("bob", groups=("crew",))) == 'RBAC: allowed by ClusterRoleBinding "all" of ClusterRole "reader" to Group "crew"'
-    assert await reason(robot) == 'RBAC: allowed by RoleBinding "robots/default" of Role "reader" to ServiceAccount "robot/default"'
+    assert (
+        await reason(UserInfo("ann"))
+        == 'RBAC: allowed by ClusterRoleBinding "readers" of ClusterRole "reader" to User "ann"'
+    )
+    assert (
+        await reason(UserInfo("bob", groups=("crew",)))
+        == 'RBAC: allowed by ClusterRoleBinding "all" of ClusterRole "reader" to Group "crew"'
+    )
+    assert (
+        await reason(robot)
+        == 'RBAC: allowed by RoleBinding "robots/default" of Role "reader" to ServiceAccount "robot/default"'
+    )
     assert await reason(UserInfo("eve")) == ""
 
 
@@ -153,9 +198,15 @@ async def test_a_node_reads_only_the_secrets_of_its_own_pods() -> None:
     assert not await may("node01", "get", "secrets", namespace="default", name="other")
     assert not await may("node01", "list", "secrets", namespace="default")
     assert await may("node01", "create", "serviceaccounts", subresource="token", namespace="default", name="default")
-    assert not await may("node02", "create", "serviceaccounts", subresource="token", namespace="default", name="default")
-    assert await may("node01", "update", "leases", group="coordination.k8s.io", namespace="kube-node-lease", name="node01")
-    assert not await may("node01", "update", "leases", group="coordination.k8s.io", namespace="kube-node-lease", name="node02")
+    assert not await may(
+        "node02", "create", "serviceaccounts", subresource="token", namespace="default", name="default"
+    )
+    assert await may(
+        "node01", "update", "leases", group="coordination.k8s.io", namespace="kube-node-lease", name="node01"
+    )
+    assert not await may(
+        "node01", "update", "leases", group="coordination.k8s.io", namespace="kube-node-lease", name="node02"
+    )
     assert await may("node01", "patch", "nodes", subresource="status", name="node01")
 
 
@@ -166,7 +217,14 @@ def test_every_verb_of_the_table_is_a_verb() -> None:
 
 async def test_a_binding_that_is_taken_away_counts_no_more() -> None:
     stored = Objects(*default_roles.load())
-    rbac, asked = Rbac(stored), AuthzAttributes(UserInfo("system:kube-scheduler"), "list", "", "v1", "pods", "", "", "", "", True)
+    rbac, asked = (
+        Rbac(stored),
+        AuthzAttributes(UserInfo("system:kube-scheduler"), "list", "", "v1", "pods", "", "", "", "", True),
+    )
     assert (await rbac.authorize(asked)).allowed
-    stored.objects = [one for one in stored.objects if (one["kind"], one["metadata"]["name"]) != ("ClusterRoleBinding", "system:kube-scheduler")]
+    stored.objects = [
+        one
+        for one in stored.objects
+        if (one["kind"], one["metadata"]["name"]) != ("ClusterRoleBinding", "system:kube-scheduler")
+    ]
     assert not (await rbac.authorize(asked)).allowed

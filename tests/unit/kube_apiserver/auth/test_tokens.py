@@ -29,8 +29,14 @@ def bearer(token: str) -> Credentials:
 def key_files(directory: Path) -> tuple[str, str]:
     key = rsa.generate_private_key(public_exponent=65537, key_size=2048)
     private, public = directory / "sa.key", directory / "sa.pub"
-    private.write_bytes(key.private_bytes(serialization.Encoding.PEM, serialization.PrivateFormat.TraditionalOpenSSL, serialization.NoEncryption()))
-    public.write_bytes(key.public_key().public_bytes(serialization.Encoding.PEM, serialization.PublicFormat.SubjectPublicKeyInfo))
+    private.write_bytes(
+        key.private_bytes(
+            serialization.Encoding.PEM, serialization.PrivateFormat.TraditionalOpenSSL, serialization.NoEncryption()
+        )
+    )
+    public.write_bytes(
+        key.public_key().public_bytes(serialization.Encoding.PEM, serialization.PublicFormat.SubjectPublicKeyInfo)
+    )
     return str(private), str(public)
 
 
@@ -59,7 +65,11 @@ async def test_a_bound_token_ends_with_its_pod(tmp_path: Path) -> None:
 async def test_a_token_of_a_secret_lives_as_long_as_the_secret_holds_it(tmp_path: Path) -> None:
     private, public = key_files(tmp_path)
     part = "kubernetes.io/serviceaccount/"
-    claims = {"iss": "kubernetes/serviceaccount", "sub": "system:serviceaccount:default:web", part + "namespace": "default"}
+    claims = {
+        "iss": "kubernetes/serviceaccount",
+        "sub": "system:serviceaccount:default:web",
+        part + "namespace": "default",
+    }
     claims |= {part + "secret.name": "held", part + "service-account.name": "web", part + "service-account.uid": "u1"}
     token = jwt.encode(claims, Path(private).read_bytes(), algorithm="RS256")
     secret = thing("Secret", "held", "u2") | {"data": {"token": base64.b64encode(token.encode()).decode()}}
@@ -89,7 +99,10 @@ async def test_a_token_of_a_secret_lives_as_long_as_the_secret_holds_it(tmp_path
     await refused_with("Token does not match server's copy")
     objects.objects.pop()
     await refused_with("Token has been invalidated")
-    assert await ServiceAccountToken([ISSUER], [public], [ISSUER], objects, looks_up=False).authenticate(bearer(token)) == user
+    assert (
+        await ServiceAccountToken([ISSUER], [public], [ISSUER], objects, looks_up=False).authenticate(bearer(token))
+        == user
+    )
 
 
 async def test_a_certificate_serves_as_the_public_key(tmp_path: Path) -> None:
@@ -98,12 +111,19 @@ async def test_a_certificate_serves_as_the_public_key(tmp_path: Path) -> None:
     assert isinstance(key, rsa.RSAPrivateKey)
     name = x509.Name([x509.NameAttribute(x509.NameOID.COMMON_NAME, "service-accounts")])
     start = datetime.datetime(2026, 1, 1, tzinfo=datetime.UTC)
-    builder = x509.CertificateBuilder().subject_name(name).issuer_name(name).public_key(key.public_key()).serial_number(1)
-    certificate = builder.not_valid_before(start).not_valid_after(start + datetime.timedelta(days=1)).sign(key, hashes.SHA256())
+    builder = (
+        x509.CertificateBuilder().subject_name(name).issuer_name(name).public_key(key.public_key()).serial_number(1)
+    )
+    certificate = (
+        builder.not_valid_before(start).not_valid_after(start + datetime.timedelta(days=1)).sign(key, hashes.SHA256())
+    )
     (tmp_path / "sa.crt").write_bytes(certificate.public_bytes(serialization.Encoding.PEM))
     objects = Objects(thing("ServiceAccount", "web", "u1"))
     token, _ = TokenIssuer(ISSUER, private).issue("default", objects.objects[0], [ISSUER], 600, {})
-    assert await ServiceAccountToken([ISSUER], [str(tmp_path / "sa.crt")], [ISSUER], objects).authenticate(bearer(token)) is not None
+    assert (
+        await ServiceAccountToken([ISSUER], [str(tmp_path / "sa.crt")], [ISSUER], objects).authenticate(bearer(token))
+        is not None
+    )
 
 
 @pytest.mark.slow
@@ -143,7 +163,9 @@ async def test_a_token_review_names_only_the_audiences_of_the_token(tmp_path: Pa
 
     async def review(token: str, *audiences: str) -> dict[str, Any]:
         body = {"spec": {"token": token, "audiences": list(audiences)}}
-        answer: dict[str, Any] = (await reviews.token_review(body, identity.authenticate_token, identity.audiences))["status"]
+        answer: dict[str, Any] = (await reviews.token_review(body, identity.authenticate_token, identity.audiences))[
+            "status"
+        ]
         return answer
 
     token, _ = TokenIssuer(ISSUER, private).issue("default", objects.objects[0], ["vault"], 600, {})
@@ -162,10 +184,16 @@ def test_only_the_projected_token_of_a_pod_is_extended_and_only_where_that_is_as
 
     def life_s(extended: list[str], audience: str, asked_s: int) -> int:
         bound = {"pod": {"name": "web-0", "uid": "u2"}}
-        token, told = TokenIssuer(ISSUER, private, extended).issue("default", thing("ServiceAccount", "web", "u1"), [audience], asked_s, bound)
+        token, told = TokenIssuer(ISSUER, private, extended).issue(
+            "default", thing("ServiceAccount", "web", "u1"), [audience], asked_s, bound
+        )
         claims = jwt.decode(token, options={"verify_signature": False})
         assert told == claims["iat"] + asked_s
         return int(claims["exp"] - claims["iat"])
 
     assert life_s([ISSUER], ISSUER, 3607) == 365 * 24 * 3600
-    assert (life_s([], ISSUER, 3607), life_s([ISSUER], "vault", 3607), life_s([ISSUER], ISSUER, 3600)) == (3607, 3607, 3600)
+    assert (life_s([], ISSUER, 3607), life_s([ISSUER], "vault", 3607), life_s([ISSUER], ISSUER, 3600)) == (
+        3607,
+        3607,
+        3600,
+    )

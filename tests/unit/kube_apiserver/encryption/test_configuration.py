@@ -41,14 +41,20 @@ def test_the_kind_of_older_files_is_taken() -> None:
     assert configuration.load({**document(), "apiVersion": "v1", "kind": "EncryptionConfig"})
 
 
-@pytest.mark.parametrize(("text", "group", "resource"), [("secrets", "", "secrets"), ("*.", "", "*"), ("*.apps", "apps", "*"), ("*.*", "*", "*")])
+@pytest.mark.parametrize(
+    ("text", "group", "resource"),
+    [("secrets", "", "secrets"), ("*.", "", "*"), ("*.apps", "apps", "*"), ("*.*", "*", "*")],
+)
 def test_resources_are_named_as_upstream_names_them(text: str, group: str, resource: str) -> None:
     assert GroupResource.parse(text) == GroupResource(group, resource)
     assert str(GroupResource.parse(text)) == text
 
 
 FIRST = "resources[0].providers[0]"
-OVERLAP = "using overlapping resources such as 'secrets' and '*.' in the same resource list is not allowed as they will be masked"
+OVERLAP = (
+    "using overlapping resources such as 'secrets' and '*.' in the same resource list is not allowed as "
+    "they will be masked"
+)
 
 
 @pytest.mark.parametrize(
@@ -58,28 +64,53 @@ OVERLAP = "using overlapping resources such as 'secrets' and '*.' in the same re
         ({**TYPE, "kind": "Policy"}, 'no kind "Policy" is registered for version "apiserver.config.k8s.io/v1"'),
         (TYPE, "resources: Required value: at least one resources is required"),
         (document([]), "resources[0].resources: Required value: at least one resources[0].resources is required"),
-        (document(providers=[]), "resources[0].providers: Required value: at least one resources[0].providers is required"),
+        (
+            document(providers=[]),
+            "resources[0].providers: Required value: at least one resources[0].providers is required",
+        ),
         (
             document(["secrets", "secrets"]),
-            'resources[0].resources: Invalid value: ["secrets","secrets"]: the same resource cannot be specified multiple times',
+            (
+                'resources[0].resources: Invalid value: ["secrets","secrets"]: the same resource cannot be '
+                "specified multiple times"
+            ),
         ),
         (document(["secrets", "*."]), f'resources[0].resources: Invalid value: ["secrets","*."]: {OVERLAP}'),
         (document(["secrets", "*.*"]), f'resources[0].resources: Invalid value: ["secrets","*.*"]: {OVERLAP}'),
-        (document(["Secrets"]), 'resources[0].resources[0]: Invalid value: "Secrets": resource name should not contain capital letters'),
+        (
+            document(["Secrets"]),
+            'resources[0].resources[0]: Invalid value: "Secrets": resource name should not contain capital letters',
+        ),
         (
             document(["*"]),
-            "resources[0].resources[0]: Invalid value: \"*\": use '*.' to encrypt all the resources from core API group or *.* to encrypt all resources",
+            (
+                "resources[0].resources[0]: Invalid value: \"*\": use '*.' to encrypt all the resources from core API "
+                "group or *.* to encrypt all resources"
+            ),
         ),
-        (document(["pods.*"]), 'resources[0].resources[0]: Invalid value: "pods.*": encrypting the same resource across groups is not supported'),
+        (
+            document(["pods.*"]),
+            (
+                'resources[0].resources[0]: Invalid value: "pods.*": encrypting the same resource across groups '
+                "is not supported"
+            ),
+        ),
         (
             document(providers=[{**AESCBC, **IDENTITY}]),
-            f'{FIRST}: Invalid value: {{"AESCBC":"REDACTED","AESGCM":null,"Identity":"REDACTED","KMS":null,"Secretbox":null}}: '
+            f'{FIRST}: Invalid value: {{"AESCBC":"REDACTED","AESGCM":null,"Identity":"REDACTED","KMS":null,'
+            '"Secretbox":null}: '
             "more than one provider specified in a single element, should split into different list elements",
         ),
-        (document(providers=[{"aesgcm": {"keys": []}}]), f"{FIRST}.aesgcm.keys: Required value: at least one keys is required"),
+        (
+            document(providers=[{"aesgcm": {"keys": []}}]),
+            f"{FIRST}.aesgcm.keys: Required value: at least one keys is required",
+        ),
         (
             document(providers=[{"aescbc": {"keys": [{"name": "key1", "secret": "c2hvcnQ="}]}}]),
-            f'{FIRST}.aescbc.keys[0].secret: Invalid value: "REDACTED": secret is not of the expected length, got 5, expected one of [16 24 32]',
+            (
+                f'{FIRST}.aescbc.keys[0].secret: Invalid value: "REDACTED": secret is not of the expected length, got '
+                "5, expected one of [16 24 32]"
+            ),
         ),
         (
             document(providers=[{"secretbox": {"keys": [{"name": "key1", "secret": "not base64!"}]}}]),
@@ -92,16 +123,25 @@ OVERLAP = "using overlapping resources such as 'secrets' and '*.' in the same re
         ),
         (
             document(providers=[{"kms": {**PLUGIN, "endpoint": "tcp://127.0.0.1:1"}}]),
-            f'{FIRST}.kms.endpoint: Invalid value: "tcp://127.0.0.1:1": unsupported scheme "tcp" for KMS provider, only unix is supported',
+            (
+                f'{FIRST}.kms.endpoint: Invalid value: "tcp://127.0.0.1:1": unsupported scheme "tcp" for KMS provider, '
+                "only unix is supported"
+            ),
         ),
         (
             document(providers=[{"kms": {**PLUGIN, "apiVersion": "v1"}}]),
             "KMSv1 is deprecated and will only receive security updates going forward. Use KMSv2 instead.",
         ),
-        (document(providers=[{"aescbc": {"key": [KEY]}}]), f'strict decoding error: unknown field "{FIRST}.aescbc.key"'),
+        (
+            document(providers=[{"aescbc": {"key": [KEY]}}]),
+            f'strict decoding error: unknown field "{FIRST}.aescbc.key"',
+        ),
         (
             {**TYPE, "resources": "secrets"},
-            "json: cannot unmarshal string into Go struct field EncryptionConfiguration.resources of type []v1.ResourceConfiguration",
+            (
+                "json: cannot unmarshal string into Go struct field EncryptionConfiguration.resources of type "
+                "[]v1.ResourceConfiguration"
+            ),
         ),
         (
             {**TYPE, "resources": [*document(["*.*"])["resources"], *document()["resources"]]},
@@ -114,5 +154,8 @@ def test_what_is_wrong_is_said_in_upstreams_words(given: dict[str, Any], text: s
 
 
 def test_two_plugins_of_one_name_are_refused() -> None:
-    text = 'resources[0].providers[1].kms.name: Invalid value: "vault": duplicate KMS provider name vault, names must be unique'
+    text = (
+        'resources[0].providers[1].kms.name: Invalid value: "vault": duplicate KMS provider name vault, '
+        "names must be unique"
+    )
     assert refusal(document(providers=[{"kms": PLUGIN}, {"kms": PLUGIN}])) == text

@@ -27,7 +27,9 @@ def far(tmp_path: Path) -> Iterator[KmsPlugin]:
 
 
 def connect(directory: Path) -> kms.Plugin:
-    return kms.Plugin(Kms("v2", "vault", f"unix://{directory}/kms.sock", 3.0), Metrics(Registry(), SYSTEM_CLOCK, "controlplane"))
+    return kms.Plugin(
+        Kms("v2", "vault", f"unix://{directory}/kms.sock", 3.0), Metrics(Registry(), SYSTEM_CLOCK, "controlplane")
+    )
 
 
 @pytest.fixture
@@ -67,7 +69,9 @@ async def test_under_a_new_key_what_was_written_is_stale(far: KmsPlugin, near: k
 async def test_a_value_of_the_first_kind_of_envelope_is_read(far: KmsPlugin, near: kms.Plugin) -> None:
     key = b"s" * 32
     envelope = kms_pb2.EncryptedObject(
-        keyID="key-1", encryptedDEKSource=far._crypt(key, "key-1"), encryptedData=await AesGcm(key).to_storage(VALUE, HERE)
+        keyID="key-1",
+        encryptedDEKSource=far._crypt(key, "key-1"),
+        encryptedData=await AesGcm(key).to_storage(VALUE, HERE),
     )
     assert await near.from_storage(envelope.SerializeToString(), HERE) == (VALUE, True)
 
@@ -77,7 +81,9 @@ async def test_a_plugin_that_is_ill_is_named(far: KmsPlugin, near: kms.Plugin, t
     ask_again(near)
     assert await near.check() == "kmsv2 Provider vault is not healthy, error: got unexpected healthz status: sealed"
     assert await near.to_storage(VALUE, HERE)  # for some minutes the seed is still good
-    absent = kms.Plugin(Kms("v2", "away", f"unix://{tmp_path}/nothing.sock", 0.1), Metrics(Registry(), SYSTEM_CLOCK, ""))
+    absent = kms.Plugin(
+        Kms("v2", "away", f"unix://{tmp_path}/nothing.sock", 0.1), Metrics(Registry(), SYSTEM_CLOCK, "")
+    )
     assert "failed to perform status section of the healthz check for KMS Provider away" in (await absent.check() or "")
     with pytest.raises(TransformError, match="got unexpected nil transformer"):
         await absent.to_storage(VALUE, HERE)

@@ -7,7 +7,16 @@ from typing import Any
 import pytest
 
 from harness import judges
-from kubette.kube_apiserver.encryption.transformers import AesCbc, AesGcm, Chain, Identity, Place, Secretbox, Transformer, TransformError
+from kubette.kube_apiserver.encryption.transformers import (
+    AesCbc,
+    AesGcm,
+    Chain,
+    Identity,
+    Place,
+    Secretbox,
+    Transformer,
+    TransformError,
+)
 
 HERE, THERE = Place(b"/registry/secrets/default/a", "secrets"), Place(b"/registry/secrets/default/b", "secrets")
 KEY, OTHER = bytes(range(32)), bytes(range(1, 33))
@@ -58,7 +67,16 @@ async def test_a_value_that_was_copied_to_another_key_of_etcd_is_refused() -> No
 @pytest.mark.needs("openssl")
 def test_openssl_reads_what_aescbc_wrote() -> None:
     sealed = asyncio.run(AesCbc(KEY).to_storage(VALUE, HERE))
-    command = [judges.find("openssl") or "openssl", "enc", "-d", "-aes-256-cbc", "-K", KEY.hex(), "-iv", sealed[:16].hex()]
+    command = [
+        judges.find("openssl") or "openssl",
+        "enc",
+        "-d",
+        "-aes-256-cbc",
+        "-K",
+        KEY.hex(),
+        "-iv",
+        sealed[:16].hex(),
+    ]
     assert subprocess.run(command, input=sealed[16:], capture_output=True, check=True).stdout == VALUE
 
 
@@ -70,7 +88,8 @@ async def test_the_first_provider_writes_and_all_read() -> None:
     assert await chain(old, ("", Identity())).from_storage(sealed, HERE) == (VALUE, False)
     assert await chain(new, old, seen=seen).from_storage(sealed, HERE) == (VALUE, True)  # to be written again
     assert await chain(new, ("", Identity())).from_storage(VALUE, HERE) == (VALUE, True)
-    assert await chain(("", Identity()), old).from_storage(sealed, HERE) == (VALUE, True)  # on the way back to plain text
+    # on the way back to plain text
+    assert await chain(("", Identity()), old).from_storage(sealed, HERE) == (VALUE, True)
     assert seen == [("secrets", "from_storage", "k8s:enc:aescbc:v1:", "OK")]
 
 

@@ -1,4 +1,7 @@
-"""Each kind answers as upstream's server did: defaults, refusals, warnings, columns. `scripts/judge-api --write-answers` asks that one again."""
+"""Each kind answers as upstream's server did: defaults, refusals, warnings, columns.
+
+`scripts/judge-api --write-answers` asks that one again.
+"""
 
 from collections.abc import AsyncIterator
 

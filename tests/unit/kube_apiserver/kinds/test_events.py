@@ -36,21 +36,38 @@ def fields(answer: Any) -> list[str]:
 async def test_events_of_old_need_no_more_than_their_object(api: Api) -> None:
     event = {"metadata": {"name": "a"}, "involvedObject": {"kind": "Pod", "name": "web", "namespace": "default"}}
     assert (await api("POST", OLD, event)).status == 201
-    with_time = event | {"eventTime": WHOLE["eventTime"], "action": "x" * 129, "reason": "Moved", "reportingInstance": "r"}
-    assert [text.partition(":")[0] for text in fields(await api("POST", OLD, with_time))] == ["reportingComponent"] * 3 + ["action"]
+    with_time = event | {
+        "eventTime": WHOLE["eventTime"],
+        "action": "x" * 129,
+        "reason": "Moved",
+        "reportingInstance": "r",
+    }
+    assert [text.partition(":")[0] for text in fields(await api("POST", OLD, with_time))] == [
+        "reportingComponent"
+    ] * 3 + ["action"]
 
 
 async def test_the_core_group_takes_any_name(api: Api) -> None:
-    event = {"metadata": {"generateName": "Web_"}, "involvedObject": {"kind": "Pod", "name": "web", "namespace": "default"}}
+    event = {
+        "metadata": {"generateName": "Web_"},
+        "involvedObject": {"kind": "Pod", "name": "web", "namespace": "default"},
+    }
     assert (await api("POST", OLD, event)).status == 201
     answer = await api("POST", NEW, WHOLE | {"metadata": {"generateName": "Web_", "finalizers": ["mine"]}})
-    assert [text.partition(":")[0] for text in fields(answer)] == ["metadata.generateName", "metadata.name", "metadata.finalizers[0]"]
+    assert [text.partition(":")[0] for text in fields(answer)] == [
+        "metadata.generateName",
+        "metadata.name",
+        "metadata.finalizers[0]",
+    ]
     assert answer.body["message"].startswith('Event "Web_')
 
 
 async def test_new_events_are_whole(api: Api) -> None:
     assert (await api("POST", NEW, WHOLE)).status == 201
-    event = {name: value for name, value in WHOLE.items() if name not in ("eventTime", "type")} | {"deprecatedCount": 1, "series": {"count": 1}}
+    event = {name: value for name, value in WHOLE.items() if name not in ("eventTime", "type")} | {
+        "deprecatedCount": 1,
+        "series": {"count": 1},
+    }
     assert fields(await api("POST", NEW, event)) == [
         'series.count: Invalid value: "": should be at least 2',
         "series.lastObservedTime: Required value",
@@ -66,4 +83,6 @@ async def test_of_a_new_event_only_the_series_changes(api: Api) -> None:
     series = {"count": 2, "lastObservedTime": WHOLE["eventTime"]}
     assert (await api("PUT", f"{NEW}/a", kept | {"series": series})).status == 200
     kept = (await api("GET", f"{NEW}/a")).body
-    assert fields(await api("PUT", f"{NEW}/a", kept | {"note": "again"})) == ['message: Invalid value: "again": field is immutable']
+    assert fields(await api("PUT", f"{NEW}/a", kept | {"note": "again"})) == [
+        'message: Invalid value: "again": field is immutable'
+    ]

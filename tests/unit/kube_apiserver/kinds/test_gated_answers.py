@@ -1,6 +1,7 @@
 """Fields of devices that the judge's release drops unless a gate is on.
 
-`gated_answers.txt` has the form of `answers.txt`. It holds what kube-apiserver 1.34.3 said with `api_answers.GATES` and with ResourceHealthStatus on.
+`gated_answers.txt` has the form of `answers.txt`. It holds what kube-apiserver 1.34.3 said with `api_answers.GATES` and
+with ResourceHealthStatus on.
 """
 
 from pathlib import Path
@@ -21,7 +22,9 @@ COUNTERS = {"c": {"value": "1"}}
 @pytest.mark.slow
 @pytest.mark.asyncio
 @pytest.mark.parametrize("kind", RECORDED)
-async def test_a_kind_answers_as_upstream_with_its_gates_on(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, kind: str) -> None:
+async def test_a_kind_answers_as_upstream_with_its_gates_on(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, kind: str
+) -> None:
     # ResourceHealthStatus is no gate here: the newest release has it on.
     if kind != "v1 Pod":
         monkeypatch.setenv("KUBETTE_KUBERNETES_VERSION", apiserver.REAL_RELEASE)
@@ -31,11 +34,16 @@ async def test_a_kind_answers_as_upstream_with_its_gates_on(tmp_path: Path, monk
 
 def refusals_of_slice(**spec: Any) -> list[str]:
     specimen = SPECIMENS["resource.k8s.io/v1 ResourceSlice"]
-    return [str(error) for error in strategy_for(specimen.kind).validate_spec(merge_patch(specimen.obj, {"spec": spec}))]
+    return [
+        str(error) for error in strategy_for(specimen.kind).validate_spec(merge_patch(specimen.obj, {"spec": spec}))
+    ]
 
 
 def test_newer_releases_keep_counters_and_devices_in_slices_of_their_own() -> None:
-    shared, devices = [{"name": "s", "counters": COUNTERS}], [{"name": "a", "consumesCounters": [{"counterSet": "s", "counters": COUNTERS}]}]
+    shared, devices = (
+        [{"name": "s", "counters": COUNTERS}],
+        [{"name": "a", "consumesCounters": [{"counterSet": "s", "counters": COUNTERS}]}],
+    )
     assert refusals_of_slice(sharedCounters=shared) == refusals_of_slice(devices=devices) == []
     assert refusals_of_slice(sharedCounters=shared, devices=devices) == [
         'spec: Invalid value: "": only one of `sharedCounters` or `devices` is allowed'
@@ -51,9 +59,9 @@ def test_a_slice_with_a_taint_holds_fewer_devices() -> None:
 
 def test_a_step_of_zero_is_refused() -> None:
     capacity = {"value": "2", "requestPolicy": {"default": "1", "validRange": {"min": "1", "step": "0"}}}
-    assert refusals_of_slice(devices=[{"name": "a", "allowMultipleAllocations": True, "capacity": {"c": capacity}}]) == [
-        'spec.devices[0].capacity[c].requestPolicy.validRange.step: Invalid value: "0": must not be zero'
-    ]
+    assert refusals_of_slice(
+        devices=[{"name": "a", "allowMultipleAllocations": True, "capacity": {"c": capacity}}]
+    ) == ['spec.devices[0].capacity[c].requestPolicy.validRange.step: Invalid value: "0": must not be zero']
 
 
 @pytest.mark.parametrize("name", ["example.com/gpu", "claim:a", "claim:b/c"])

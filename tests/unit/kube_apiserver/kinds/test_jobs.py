@@ -16,7 +16,9 @@ def job_with(**spec: Any) -> dict[str, Any]:
 
 
 def test_policies_decide_defaults() -> None:
-    plain, per_index = (created("jobs", job_with(**spec))["spec"] for spec in ({}, INDEXED | {"backoffLimitPerIndex": 1}))
+    plain, per_index = (
+        created("jobs", job_with(**spec))["spec"] for spec in ({}, INDEXED | {"backoffLimitPerIndex": 1})
+    )
     assert (plain["backoffLimit"], plain["podReplacementPolicy"]) == (6, "TerminatingOrFailed")
     assert per_index["backoffLimit"] == 2**31 - 1
     rule = {"action": "Ignore", "onPodConditions": [{"type": "DisruptionTarget"}]}
@@ -29,18 +31,31 @@ def test_policies_decide_defaults() -> None:
     ("spec", "complaint"),
     [
         ({"backoffLimitPerIndex": 1}, "spec.backoffLimitPerIndex: Invalid value: 1: requires indexed completion mode"),
-        (INDEXED | {"maxFailedIndexes": 2}, "spec.backoffLimitPerIndex: Required value: when maxFailedIndexes is specified"),
+        (
+            INDEXED | {"maxFailedIndexes": 2},
+            "spec.backoffLimitPerIndex: Required value: when maxFailedIndexes is specified",
+        ),
         (
             INDEXED | {"backoffLimitPerIndex": 1, "maxFailedIndexes": 6},
             "spec.maxFailedIndexes: Invalid value: 6: must be less than or equal to completions",
         ),
-        ({"managedBy": "me"}, 'spec.managedBy: Invalid value: "me": must be a domain-prefixed path (such as "acme.io/foo")'),
         (
-            {"podFailurePolicy": {"rules": [{"action": "Count"}]}},
-            "spec.podFailurePolicy.rules[0]: Invalid value: specifying one of OnExitCodes and OnPodConditions is required",
+            {"managedBy": "me"},
+            'spec.managedBy: Invalid value: "me": must be a domain-prefixed path (such as "acme.io/foo")',
         ),
         (
-            {"podFailurePolicy": {"rules": [{"action": "FailJob", "onExitCodes": {"operator": "In", "values": [2, 1]}}]}},
+            {"podFailurePolicy": {"rules": [{"action": "Count"}]}},
+            (
+                "spec.podFailurePolicy.rules[0]: Invalid value: specifying one of OnExitCodes and "
+                "OnPodConditions is required"
+            ),
+        ),
+        (
+            {
+                "podFailurePolicy": {
+                    "rules": [{"action": "FailJob", "onExitCodes": {"operator": "In", "values": [2, 1]}}]
+                }
+            },
             "spec.podFailurePolicy.rules[0].onExitCodes.values: Invalid value: [2,1]: must be ordered",
         ),
         (
@@ -64,7 +79,9 @@ def test_indexes_are_counted() -> None:
         indexes.count("0-10", 10)
 
 
-@pytest.mark.parametrize("schedule", ["*/5 * * * *", "0 0 * * sun", "30 4 1,15 jan-mar ?", "@hourly", "@every 1h30m", "5/10 * * * *"])
+@pytest.mark.parametrize(
+    "schedule", ["*/5 * * * *", "0 0 * * sun", "30 4 1,15 jan-mar ?", "@hourly", "@every 1h30m", "5/10 * * * *"]
+)
 def test_a_schedule_of_cron_is_taken(schedule: str) -> None:
     assert cron_schedule.problems(schedule) == []
 

@@ -1,4 +1,6 @@
-"""What recorded answers cannot show: kinds and plugins of releases after the judge's, and rules that read other objects."""
+"""What recorded answers cannot show: kinds and plugins of releases after the judge's, and rules that read other
+objects.
+"""
 
 import base64
 from collections.abc import AsyncIterator
@@ -41,21 +43,38 @@ async def user_who_may(api: Api, name: str, *rules: tuple[str, str]) -> dict[str
     """The header of one who has these verbs on these resources."""
     granted = [{"apiGroups": ["*"], "verbs": [verb], "resources": [resource]} for verb, resource in rules]
     await create(api, "ClusterRole", {"metadata": {"name": name}, "rules": granted})
-    await create(api, "ClusterRoleBinding", {"metadata": {"name": name}, "roleRef": {"name": name}, "subjects": [{"kind": "User", "name": name}]})
+    await create(
+        api,
+        "ClusterRoleBinding",
+        {"metadata": {"name": name}, "roleRef": {"name": name}, "subjects": [{"kind": "User", "name": name}]},
+    )
     for kind in ("ClusterRole", "ClusterRoleBinding"):
         await api("GET", OF[kind].collection)  # a consistent read: the authorizer's cache has them now
     return {"Impersonate-User": name}
 
 
 def conditions(*types: str) -> dict[str, Any]:
-    return {"conditions": [{"type": one, "status": "True", "reason": one, "message": "", "lastTransitionTime": BEGIN} for one in types]}
+    return {
+        "conditions": [
+            {"type": one, "status": "True", "reason": one, "message": "", "lastTransitionTime": BEGIN} for one in types
+        ]
+    }
 
 
 def leaf(key: Any = None) -> str:
     """A certificate, of no CA, for this key or that of the smallest request."""
-    key = key or x509.load_der_x509_csr(base64.b64decode(OF["PodCertificateRequest"].obj["spec"]["stubPKCS10Request"])).public_key()
+    key = (
+        key
+        or x509.load_der_x509_csr(
+            base64.b64decode(OF["PodCertificateRequest"].obj["spec"]["stubPKCS10Request"])
+        ).public_key()
+    )
     name = x509.Name.from_rfc4514_string("CN=a")
-    builder = x509.CertificateBuilder(name, name, key, 1).not_valid_before(datetime.fromisoformat(BEGIN)).not_valid_after(datetime.fromisoformat(END))
+    builder = (
+        x509.CertificateBuilder(name, name, key, 1)
+        .not_valid_before(datetime.fromisoformat(BEGIN))
+        .not_valid_after(datetime.fromisoformat(END))
+    )
     return builder.sign(ed25519.Ed25519PrivateKey.generate(), None).public_bytes(Encoding.PEM).decode()
 
 
@@ -82,26 +101,42 @@ async def test_a_wrong_spec_is_refused(api: Api, kind: str, spec: dict[str, Any]
 
 
 async def test_a_signers_bundle_takes_the_right_to_attest(api: Api) -> None:
-    bundle, making = {"metadata": {"name": "example.com:a:1"}, "spec": {"signerName": "example.com/a"}}, ("create", "clustertrustbundles")
+    bundle, making = (
+        {"metadata": {"name": "example.com:a:1"}, "spec": {"signerName": "example.com/a"}},
+        ("create", "clustertrustbundles"),
+    )
     refused = await create(api, "ClusterTrustBundle", bundle, **await user_who_may(api, "maker", making))
     assert refused.body["message"].endswith('user not permitted to attest for signerName "example.com/a"')
-    assert (await create(api, "ClusterTrustBundle", bundle, **await user_who_may(api, "attester", making, ("attest", "signers")))).status == 201
+    assert (
+        await create(
+            api, "ClusterTrustBundle", bundle, **await user_who_may(api, "attester", making, ("attest", "signers"))
+        )
+    ).status == 201
 
 
 async def test_a_pods_certificate_is_issued_once_by_its_signer_for_its_key(api: Api) -> None:
     await OF["PodCertificateRequest"].store(api)
-    issued = conditions("Issued") | {"certificateChain": leaf(), "notBefore": BEGIN, "beginRefreshAt": NOON, "notAfter": END}
+    issued = conditions("Issued") | {
+        "certificateChain": leaf(),
+        "notBefore": BEGIN,
+        "beginRefreshAt": NOON,
+        "notAfter": END,
+    }
 
     async def refusal(status: dict[str, Any], **headers: str) -> str:
-        return (await api("PATCH", f"{OF['PodCertificateRequest'].path}/status", {"status": status}, content_type=MERGE, **headers)).body.get(
-            "message", ""
-        )
+        return (
+            await api(
+                "PATCH", f"{OF['PodCertificateRequest'].path}/status", {"status": status}, content_type=MERGE, **headers
+            )
+        ).body.get("message", "")
 
     assert "not issued to the requested public key" in await refusal(
         issued | {"certificateChain": leaf(ed25519.Ed25519PrivateKey.generate().public_key())}
     )
     assert "at least 10 minutes before status.notAfter" in await refusal(issued | {"beginRefreshAt": END})
-    assert "not permitted to sign" in await refusal(issued, **await user_who_may(api, "writer", ("patch", "podcertificaterequests/status")))
+    assert "not permitted to sign" in await refusal(
+        issued, **await user_who_may(api, "writer", ("patch", "podcertificaterequests/status"))
+    )
     assert await refusal(issued) == ""
     assert "immutable after" in await refusal(conditions("Denied"))
 
@@ -109,33 +144,59 @@ async def test_a_pods_certificate_is_issued_once_by_its_signer_for_its_key(api: 
 async def test_a_migration_has_one_end(api: Api) -> None:
     await OF["StorageVersionMigration"].store(api)
     answers = [
-        await OF["StorageVersionMigration"].ask(api, "status", {"status": conditions("Succeeded", *more)}) for more in ([], ["Failed"], ["Running"])
+        await OF["StorageVersionMigration"].ask(api, "status", {"status": conditions("Succeeded", *more)})
+        for more in ([], ["Failed"], ["Running"])
     ]
     assert [answer.status for answer in answers] == [200, 422, 422]
 
 
 async def test_a_resize_must_fit_the_node_and_remove_nothing(api: Api) -> None:
     def asking(**requests: str) -> dict[str, Any]:
-        return {"spec": {"nodeName": "a", "containers": [{"name": "a", "image": "nginx", "resources": {"requests": requests}}]}}
+        return {
+            "spec": {
+                "nodeName": "a",
+                "containers": [{"name": "a", "image": "nginx", "resources": {"requests": requests}}],
+            }
+        }
 
     await create(api, "Node", {"status": {"capacity": {"cpu": "2", "memory": "1Gi"}}})
     await create(api, "Pod", asking(cpu="1"))
     assert (await OF["Pod"].ask(api, "resize", asking(cpu="2"))).status == 200
-    assert (await OF["Pod"].ask(api, "resize", asking(cpu="3"))).body["message"].endswith("cpu, requested: 3000, allocatable: 2000")
-    assert (await OF["Pod"].ask(api, "resize", asking(memory="1Mi"))).body["message"].endswith("resource requests cannot be removed")
+    assert (
+        (await OF["Pod"].ask(api, "resize", asking(cpu="3")))
+        .body["message"]
+        .endswith("cpu, requested: 3000, allocatable: 2000")
+    )
+    assert (
+        (await OF["Pod"].ask(api, "resize", asking(memory="1Mi")))
+        .body["message"]
+        .endswith("resource requests cannot be removed")
+    )
 
 
 async def test_a_label_of_the_namespace_allows_admin_access_to_devices(api: Api) -> None:
     await create(api, "Namespace", {"metadata": {"labels": {"resource.kubernetes.io/admin-access": "true"}}})
-    claim = OF["ResourceClaim"].obj | {"spec": {"devices": {"requests": [{"name": "a", "exactly": {"deviceClassName": "a", "adminAccess": True}}]}}}
-    answers = [await api("POST", f"/apis/resource.k8s.io/v1/namespaces/{name}/resourceclaims", claim) for name in ("default", "a")]
+    claim = OF["ResourceClaim"].obj | {
+        "spec": {"devices": {"requests": [{"name": "a", "exactly": {"deviceClassName": "a", "adminAccess": True}}]}}
+    }
+    answers = [
+        await api("POST", f"/apis/resource.k8s.io/v1/namespaces/{name}/resourceclaims", claim)
+        for name in ("default", "a")
+    ]
     assert [answer.status for answer in answers] == [422, 201]
 
 
 @pytest.mark.parametrize(("method", "name", "form"), [("POST", "", "yaml"), ("PATCH", "/a", "apply-patch+yaml")])
-async def test_field_validation_decides_about_a_repeated_key_of_yaml(api: Api, method: str, name: str, form: str) -> None:
-    text, told = b"apiVersion: v1\nkind: ConfigMap\nmetadata: {name: a}\ndata:\n  a: b\n  a: c\n", 'line 6: key "a" already set in map'
+async def test_field_validation_decides_about_a_repeated_key_of_yaml(
+    api: Api, method: str, name: str, form: str
+) -> None:
+    text, told = (
+        b"apiVersion: v1\nkind: ConfigMap\nmetadata: {name: a}\ndata:\n  a: b\n  a: c\n",
+        'line 6: key "a" already set in map',
+    )
     path = f"{OF['ConfigMap'].collection}{name}?dryRun=All&fieldManager=a&fieldValidation="
-    strict, warned, silent = [await api(method, path + how, text, content_type=f"application/{form}") for how in ("Strict", "Warn", "Ignore")]
+    strict, warned, silent = [
+        await api(method, path + how, text, content_type=f"application/{form}") for how in ("Strict", "Warn", "Ignore")
+    ]
     assert (strict.status, strict.body["message"][-len(told) :]) == (400, told)
     assert [(one.body["data"], one.warnings) for one in (warned, silent)] == [({"a": "c"}, [told]), ({"a": "c"}, [])]

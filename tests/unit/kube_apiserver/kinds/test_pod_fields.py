@@ -8,19 +8,36 @@ from harness.strategies import complaints, created, strategy
 
 
 def pod(container: dict[str, Any] | None = None, **spec: Any) -> dict[str, Any]:
-    return {"spec": {"containers": [{"name": "c", "image": "busybox"} | (container or {})], "serviceAccountName": "default"} | spec}
+    return {
+        "spec": {"containers": [{"name": "c", "image": "busybox"} | (container or {})], "serviceAccountName": "default"}
+        | spec
+    }
 
 
 @pytest.mark.parametrize(
     ("obj", "complaint"),
     [
-        (pod(volumes=[{"name": "v", "nfs": {"server": "a", "path": "b"}}]), 'spec.volumes[0].nfs.path: Invalid value: "b": must be an absolute path'),
         (
-            pod(volumes=[{"name": "v", "ephemeral": {"volumeClaimTemplate": {"spec": {"accessModes": ["ReadWriteOnce"]}}}}]),
+            pod(volumes=[{"name": "v", "nfs": {"server": "a", "path": "b"}}]),
+            'spec.volumes[0].nfs.path: Invalid value: "b": must be an absolute path',
+        ),
+        (
+            pod(
+                volumes=[
+                    {"name": "v", "ephemeral": {"volumeClaimTemplate": {"spec": {"accessModes": ["ReadWriteOnce"]}}}}
+                ]
+            ),
             "spec.volumes[0].ephemeral.volumeClaimTemplate.spec.resources[storage]: Required value",
         ),
         (
-            pod(volumes=[{"name": "v", "downwardAPI": {"items": [{"path": "cpu", "resourceFieldRef": {"resource": "limits.cpu"}}]}}]),
+            pod(
+                volumes=[
+                    {
+                        "name": "v",
+                        "downwardAPI": {"items": [{"path": "cpu", "resourceFieldRef": {"resource": "limits.cpu"}}]},
+                    }
+                ]
+            ),
             "spec.volumes[0].downwardAPI.resourceFieldRef.containerName: Required value",
         ),
         (
@@ -33,7 +50,10 @@ def pod(container: dict[str, Any] | None = None, **spec: Any) -> dict[str, Any]:
         ),
         (
             pod({"lifecycle": {"preStop": {"sleep": {"seconds": 31}}}}),
-            "spec.containers[0].lifecycle.preStop.sleep: Invalid value: 31: must be non-negative and less than terminationGracePeriodSeconds (30)",
+            (
+                "spec.containers[0].lifecycle.preStop.sleep: Invalid value: 31: must be non-negative and less than "
+                "terminationGracePeriodSeconds (30)"
+            ),
         ),
         (
             pod({"resources": {"requests": {"cpu": "2"}, "limits": {"cpu": "1"}}}),
@@ -41,19 +61,31 @@ def pod(container: dict[str, Any] | None = None, **spec: Any) -> dict[str, Any]:
         ),
         (
             pod({"securityContext": {"procMount": "Unmasked"}}),
-            'spec.containers[0].securityContext.procMount: Invalid value: "Unmasked": `hostUsers` must be false to use `Unmasked`',
+            (
+                'spec.containers[0].securityContext.procMount: Invalid value: "Unmasked": `hostUsers` must be false '
+                "to use `Unmasked`"
+            ),
         ),
         (
             pod(securityContext={"fsGroupChangePolicy": "Sometimes"}),
-            'spec.securityContext.fsGroupChangePolicy: Unsupported value: "Sometimes": supported values: "Always", "OnRootMismatch"',
+            (
+                'spec.securityContext.fsGroupChangePolicy: Unsupported value: "Sometimes": supported values: "Always", '
+                '"OnRootMismatch"'
+            ),
         ),
         (
             pod(securityContext={"appArmorProfile": {"type": "Localhost"}}),
-            "spec.securityContext.appArmorProfile.localhostProfile: Required value: must be set when AppArmor type is Localhost",
+            (
+                "spec.securityContext.appArmorProfile.localhostProfile: Required value: must be set when AppArmor "
+                "type is Localhost"
+            ),
         ),
         (
             pod(securityContext={"sysctls": [{"name": "net.ipv4.tcp_syncookies", "value": "1"}]}, hostNetwork=True),
-            "spec.securityContext.sysctls[0].name: Invalid value: \"net.ipv4.tcp_syncookies\": may not be specified when 'hostNetwork' is true",
+            (
+                'spec.securityContext.sysctls[0].name: Invalid value: "net.ipv4.tcp_syncookies": may not be '
+                "specified when 'hostNetwork' is true"
+            ),
         ),
         (pod(os={"name": "plan9"}), 'spec.os: Unsupported value: "plan9": supported values: "linux", "windows"'),
     ],
@@ -77,7 +109,9 @@ def test_a_field_whose_feature_is_off_is_as_if_it_had_not_been_sent() -> None:
 
 
 def test_a_volume_of_an_unknown_kind_goes_with_its_mounts() -> None:
-    obj = pod({"volumeMounts": [{"name": "i", "mountPath": "/i"}]}, volumes=[{"name": "i", "image": {"reference": "busybox"}}])
+    obj = pod(
+        {"volumeMounts": [{"name": "i", "mountPath": "/i"}]}, volumes=[{"name": "i", "image": {"reference": "busybox"}}]
+    )
     spec = created("pods", obj, 34)["spec"]
     assert (spec.get("volumes"), spec["containers"][0]["volumeMounts"]) == (None, [])
 
@@ -96,7 +130,12 @@ def test_what_will_not_work_is_warned_of() -> None:
 def test_an_annotation_for_app_armor_is_its_field() -> None:
     prefix = "container.apparmor.security.beta.kubernetes.io"
     pod = {
-        "metadata": {"name": "a", "namespace": "default", "uid": "u", "annotations": {f"{prefix}/a": "localhost/tight"}},
+        "metadata": {
+            "name": "a",
+            "namespace": "default",
+            "uid": "u",
+            "annotations": {f"{prefix}/a": "localhost/tight"},
+        },
         "spec": {"containers": [{"name": "a", "image": "a"}]},
     }
     container = created("pods", pod)["spec"]["containers"][0]

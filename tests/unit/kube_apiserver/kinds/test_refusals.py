@@ -17,16 +17,33 @@ SCALED = {"maxReplicas": 3, "scaleTargetRef": {"apiVersion": "apps/v1", "kind": 
         (
             "configmaps",
             {"metadata": {"name": "x", "namespace": "default", "finalizers": ["block"]}},
-            'metadata.finalizers[0]: Invalid value: "block": name is neither a standard finalizer name nor is it fully qualified',
+            (
+                'metadata.finalizers[0]: Invalid value: "block": name is neither a standard finalizer name nor is '
+                "it fully qualified"
+            ),
         ),
         (
             "secrets",
             {"type": "kubernetes.io/dockerconfigjson", "stringData": {".dockerconfigjson": "x"}},
-            "data[.dockerconfigjson]: Invalid value: \"<secret contents redacted>\": invalid character 'x' looking for beginning of value",
+            (
+                "data[.dockerconfigjson]: Invalid value: \"<secret contents redacted>\": invalid character 'x' looking "
+                "for beginning of value"
+            ),
         ),
         (
             "limitranges",
-            {"spec": {"limits": [{"type": "Container", "max": {"cpu": "1"}, "default": {"cpu": "2"}, "defaultRequest": {"cpu": "1"}}]}},
+            {
+                "spec": {
+                    "limits": [
+                        {
+                            "type": "Container",
+                            "max": {"cpu": "1"},
+                            "default": {"cpu": "2"},
+                            "defaultRequest": {"cpu": "1"},
+                        }
+                    ]
+                }
+            },
             'spec.limits[0].default[cpu]: Invalid value: "2": default value 2 is greater than max value 1',
         ),
         (
@@ -57,7 +74,10 @@ SCALED = {"maxReplicas": 3, "scaleTargetRef": {"apiVersion": "apps/v1", "kind": 
         (
             "horizontalpodautoscalers",
             {"spec": SCALED | {"behavior": {"scaleDown": {"stabilizationWindowSeconds": 7200}}}},
-            "spec.behavior.scaleDown.stabilizationWindowSeconds: Invalid value: 7200: must be less than or equal to 3600",
+            (
+                "spec.behavior.scaleDown.stabilizationWindowSeconds: Invalid value: 7200: must be less than "
+                "or equal to 3600"
+            ),
         ),
         (
             "services",
@@ -67,7 +87,10 @@ SCALED = {"maxReplicas": 3, "scaleTargetRef": {"apiVersion": "apps/v1", "kind": 
         (
             "services",
             {"spec": {"clusterIP": "10.96.0.9", "ipFamilyPolicy": "RequireDualStack", "ports": [{"port": 80}]}},
-            'spec.ipFamilyPolicy: Invalid value: "RequireDualStack": this cluster is not configured for dual-stack services',
+            (
+                'spec.ipFamilyPolicy: Invalid value: "RequireDualStack": this cluster is not configured for '
+                "dual-stack services"
+            ),
         ),
         (
             "ingresses",
@@ -76,10 +99,14 @@ SCALED = {"maxReplicas": 3, "scaleTargetRef": {"apiVersion": "apps/v1", "kind": 
         ),
         (
             "endpointslices",
-            {"addressType": "IPv4", "endpoints": [{"addresses": ["10.1.2.3"], "hints": {"forZones": [{"name": "a b"}]}}]},
-            'endpoints[0].hints.forZones[0].name: Invalid value: "a b": a valid label must be an empty string or consist of alphanumeric characters, '
-            "'-', '_' or '.', and must start and end with an alphanumeric character (e.g. 'MyValue',  or 'my_value',  or '12345', regex used for "
-            "validation is '(([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9])?')",
+            {
+                "addressType": "IPv4",
+                "endpoints": [{"addresses": ["10.1.2.3"], "hints": {"forZones": [{"name": "a b"}]}}],
+            },
+            'endpoints[0].hints.forZones[0].name: Invalid value: "a b": a valid label must be an empty string or '
+            "consist of alphanumeric characters, "
+            "'-', '_' or '.', and must start and end with an alphanumeric character (e.g. 'MyValue',  or 'my_value',  "
+            "or '12345', regex used for validation is '(([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9])?')",
         ),
         (
             "storageclasses",
@@ -89,11 +116,20 @@ SCALED = {"maxReplicas": 3, "scaleTargetRef": {"apiVersion": "apps/v1", "kind": 
         (
             "csidrivers",
             {"spec": {"tokenRequests": [{"audience": "a", "expirationSeconds": 60}]}},
-            "spec.tokenRequests[0].expirationSeconds: Invalid value: 60: may not specify a duration less than 10 minutes",
+            (
+                "spec.tokenRequests[0].expirationSeconds: Invalid value: 60: may not specify a duration "
+                "less than 10 minutes"
+            ),
         ),
         (
             "certificatesigningrequests",
-            {"spec": {"request": base64.b64encode(b"hello").decode(), "signerName": "example.com/a", "usages": ["client auth"]}},
+            {
+                "spec": {
+                    "request": base64.b64encode(b"hello").decode(),
+                    "signerName": "example.com/a",
+                    "usages": ["client auth"],
+                }
+            },
             'spec.request: Invalid value: "aGVsbG8=": PEM block type must be CERTIFICATE REQUEST',
         ),
     ],
@@ -103,7 +139,10 @@ def test_a_mistake_is_named(resource: str, obj: dict[str, Any], complaint: str) 
 
 
 def test_a_quota_limits_what_exists() -> None:
-    problems = complaints("resourcequotas", {"spec": {"hard": {"foo": "1", "count/deployments.apps": "2", "requests.nvidia.com/gpu": "4"}}})
+    problems = complaints(
+        "resourcequotas",
+        {"spec": {"hard": {"foo": "1", "count/deployments.apps": "2", "requests.nvidia.com/gpu": "4"}}},
+    )
     assert problems == [
         'spec.hard[foo]: Invalid value: "foo": must be a standard resource type or fully qualified',
         'spec.hard[foo]: Invalid value: "foo": must be a standard resource for quota',
@@ -121,13 +160,19 @@ def test_a_claim_that_is_bound_grows_and_shrinks_to_what_its_volume_has() -> Non
     def claim(size: str, **spec: Any) -> dict[str, Any]:
         metadata = {"name": "data", "namespace": "default", "uid": "u", "resourceVersion": "1"}
         status = {"phase": "Bound", "capacity": {"storage": "1Gi"}}
-        return {"metadata": metadata, "spec": CLAIM | {"resources": {"requests": {"storage": size}}} | spec, "status": status}
+        return {
+            "metadata": metadata,
+            "spec": CLAIM | {"resources": {"requests": {"storage": size}}} | spec,
+            "status": status,
+        }
 
     def refused(new: dict[str, Any], old: dict[str, Any]) -> list[str]:
         return [str(error) for error in strategy("persistentvolumeclaims").validate_update(new, old)]
 
     assert refused(claim("5Gi"), claim("1Gi")) == refused(claim("2Gi"), claim("5Gi")) == []
-    assert refused(claim("1Gi"), claim("5Gi")) == ["spec.resources.requests.storage: Forbidden: field can not be less than status.capacity"]
+    assert refused(claim("1Gi"), claim("5Gi")) == [
+        "spec.resources.requests.storage: Forbidden: field can not be less than status.capacity"
+    ]
     [text] = refused(claim("1Gi", accessModes=["ReadOnlyMany"]), claim("1Gi"))
     # The lines that changed follow, for whoever wonders what he did.
     assert '-  "ReadWriteOnce"\n+  "ReadOnlyMany"' in text

@@ -75,7 +75,11 @@ async def table(api, path):
 
 
 RESTART_ALL = {"action": "RestartAllContainers", "exitCodes": {"operator": "In", "values": [1]}}
-RESTARTED_INIT = {"name": "i", "image": "a", "resizePolicy": [{"resourceName": "cpu", "restartPolicy": "RestartContainer"}]}
+RESTARTED_INIT = {
+    "name": "i",
+    "image": "a",
+    "resizePolicy": [{"resourceName": "cpu", "restartPolicy": "RestartContainer"}],
+}
 FILE_VARIABLE = {"name": "A", "valueFrom": {"fileKeyRef": {"key": "A", "path": "a", "volumeName": "missing"}}}
 CLAIMED = {"name": "v", "persistentVolumeClaim": {"claimName": "a"}}
 WITH_DEVICE = pod(volumeDevices=[{"name": "v", "devicePath": "/dev/a"}]) | {"volumes": [CLAIMED]}
@@ -99,7 +103,11 @@ async def test_pods_and_templates_are_refused(api, minor):
     for number, (spec, releases, message) in enumerate(REFUSED):
         if "fileKeyRef" in str(spec) and minor < 35:
             continue  # Without that field the variable has no source.
-        for path, sent in ((f"{CORE}/pods", spec), (f"{APPS}/deployments", workload(spec)), (f"{APPS}/statefulsets", workload(spec))):
+        for path, sent in (
+            (f"{CORE}/pods", spec),
+            (f"{APPS}/deployments", workload(spec)),
+            (f"{APPS}/statefulsets", workload(spec)),
+        ):
             answer = await create(api, path, sent, f"a{number}")
             assert answer.status == (422 if minor in releases else 201), answer.body
             assert answer.status == 201 or message in answer.body["message"]
@@ -134,7 +142,9 @@ async def test_label_keys_are_merged_into_selectors(api, minor):
     made = (await create(api, f"{CORE}/pods", spec, labels={"app": "a"})).body["spec"]
     (term,) = made["affinity"]["podAntiAffinity"]["requiredDuringSchedulingIgnoredDuringExecution"]
     assert ("mismatchLabelKeys" in term) == (minor >= 31)
-    assert term["labelSelector"].get("matchExpressions", []) == [{"key": "app", "operator": "NotIn", "values": ["a"]}] * (minor >= 31)
+    assert term["labelSelector"].get("matchExpressions", []) == [
+        {"key": "app", "operator": "NotIn", "values": ["a"]}
+    ] * (minor >= 31)
     assert bool(made["topologySpreadConstraints"][0]["labelSelector"]) == (minor >= 34)
 
     twice = pod() | {"topologySpreadConstraints": [SPREAD | {"labelSelector": {"matchLabels": {"app": "a"}}}]}
@@ -150,7 +160,9 @@ async def test_the_status_of_a_pod(api, minor):
 
     completed = {"name": "c", "state": {"terminated": {"exitCode": 0, "reason": "Completed"}}}
     failed = {"name": "d", "state": {"terminated": {"exitCode": 1, "reason": "Error"}}}
-    await patch(api, f"{CORE}/pods/a/status", status={"observedGeneration": 1, "containerStatuses": [completed, failed]})
+    await patch(
+        api, f"{CORE}/pods/a/status", status={"observedGeneration": 1, "containerStatuses": [completed, failed]}
+    )
     assert (await table(api, f"{CORE}/pods"))["Status"] == ("Error" if minor >= 35 else "Completed")
     erased = await patch(api, f"{CORE}/pods/a/status", status={"observedGeneration": None})
     assert erased.body["status"]["observedGeneration"] == 1
@@ -159,11 +171,20 @@ async def test_the_status_of_a_pod(api, minor):
 @pytest.mark.parametrize("minor", [32, 33])
 async def test_warnings_about_a_template(api, minor):
     variables = [{"name": "A", "value": "a"}, {"name": "A", "value": "$(A):b"}]
-    first = CONTAINER | {"env": variables, "resources": {"limits": {"memory": "100m"}}, "ports": [{"name": "web", "containerPort": 80}]}
+    first = CONTAINER | {
+        "env": variables,
+        "resources": {"limits": {"memory": "100m"}},
+        "ports": [{"name": "web", "containerPort": 80}],
+    }
     second = CONTAINER | {"name": "d", "ports": [{"name": "web", "containerPort": 80, "hostPort": 80}]}
     spec = {"containers": [first, second], "nodeSelector": {"node-role.kubernetes.io/master": ""}}
     answer = await create(api, f"{APPS}/deployments", workload(spec), "a.b")
-    expected = ["recommended: [must not contain dots]", "control-plane", 'fractional byte value "100m"', "overlapping port definition"]
+    expected = [
+        "recommended: [must not contain dots]",
+        "control-plane",
+        'fractional byte value "100m"',
+        "overlapping port definition",
+    ]
     expected += ['duplicate port name "web"'] * (minor >= 33)
     for part, warning in zip(expected, answer.warnings, strict=True):
         assert part in warning
@@ -175,8 +196,13 @@ async def test_services_and_addresses(api, minor):
     web = {"ports": [{"port": 80}]}
     assert (await create(api, services, web, "1st")).status == (201 if minor >= 36 else 422)
     backend = {"service": {"name": "1st", "port": {"number": 80}}}
-    assert (await create(api, f"{NETWORKING}/ingresses", {"defaultBackend": backend})).status == (201 if minor >= 36 else 422)
-    for name, spec in (("b", web | {"trafficDistribution": "PreferSameNode"}), ("c", {"type": "LoadBalancer", "ports": [{"port": 10250}]})):
+    assert (await create(api, f"{NETWORKING}/ingresses", {"defaultBackend": backend})).status == (
+        201 if minor >= 36 else 422
+    )
+    for name, spec in (
+        ("b", web | {"trafficDistribution": "PreferSameNode"}),
+        ("c", {"type": "LoadBalancer", "ports": [{"port": 10250}]}),
+    ):
         assert (await create(api, services, spec, name)).status == (201 if minor >= 33 else 422)
 
     ranges = web | {"type": "LoadBalancer", "loadBalancerSourceRanges": ["192.0.2.5/24"]}
@@ -196,7 +222,11 @@ async def test_services_and_addresses(api, minor):
 @pytest.mark.parametrize("minor", [31, 34])
 async def test_claims(api, minor):
     claims = f"{CORE}/persistentvolumeclaims"
-    spec = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "3Gi"}}, "volumeAttributesClassName": "fast"}
+    spec = {
+        "accessModes": ["ReadWriteOnce"],
+        "resources": {"requests": {"storage": "3Gi"}},
+        "volumeAttributesClassName": "fast",
+    }
     made = await create(api, claims, spec, annotations={"volume.beta.kubernetes.io/storage-class": "a"})
     assert ("volumeAttributesClassName" in made.body["spec"]) == (minor >= 34)
     assert "deprecated since v1.8" in made.warnings[0]
@@ -213,7 +243,9 @@ async def test_stateful_sets(api, minor):
     sets = f"{APPS}/statefulsets"
     await create(api, sets, workload(pod()))
     assert (await patch(api, f"{sets}/a", spec={"revisionHistoryLimit": 3})).status == (200 if minor >= 33 else 422)
-    assert (await create(api, sets, workload(pod()) | {"serviceName": "a.b"}, "b")).status == (422 if minor >= 33 else 201)
+    assert (await create(api, sets, workload(pod()) | {"serviceName": "a.b"}, "b")).status == (
+        422 if minor >= 33 else 201
+    )
     empty_claim = {"volumeClaimTemplates": [{"metadata": {"name": "v"}}]}
     assert (await create(api, sets, workload(pod()) | empty_claim, "c")).status == (422 if minor >= 34 else 201)
 
@@ -221,7 +253,10 @@ async def test_stateful_sets(api, minor):
 @pytest.mark.parametrize("minor", [35])
 async def test_a_csi_driver_is_advised_to_take_tokens_as_secrets(api, minor):
     drivers = "/apis/storage.k8s.io/v1/csidrivers"
-    assert "serviceAccountTokenInSecrets is unset" in (await create(api, drivers, {"tokenRequests": [{"audience": "a"}]})).warnings[0]
+    assert (
+        "serviceAccountTokenInSecrets is unset"
+        in (await create(api, drivers, {"tokenRequests": [{"audience": "a"}]})).warnings[0]
+    )
     assert (await create(api, drivers, {"serviceAccountTokenInSecrets": True}, "b")).status == 422
 
 
@@ -241,7 +276,12 @@ async def test_tables(api, minor):
     assert (await table(api, "/api/v1/nodes"))["Kernel-Version"] == ("6.1 (arm64)" if minor >= 36 else "6.1")
 
     classes = "/apis/networking.k8s.io/v1/ingressclasses"
-    await create(api, classes, {"controller": "example.com/a"}, annotations={"ingressclass.kubernetes.io/is-default-class": "true"})
+    await create(
+        api,
+        classes,
+        {"controller": "example.com/a"},
+        annotations={"ingressclass.kubernetes.io/is-default-class": "true"},
+    )
     assert (await table(api, classes))["Name"] == ("a (default)" if minor >= 36 else "a")
 
 

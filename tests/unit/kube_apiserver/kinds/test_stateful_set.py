@@ -6,22 +6,32 @@ import pytest
 
 from harness.strategies import complaints, created
 
-CLAIM = {"metadata": {"name": "data"}, "spec": {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}}
+CLAIM = {
+    "metadata": {"name": "data"},
+    "spec": {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}},
+}
 
 
 def stateful_set(*claims: dict[str, Any], **spec: Any) -> dict[str, Any]:
     container = {"name": "c", "image": "busybox", "volumeMounts": [{"name": "data", "mountPath": "/data"}]}
     template = {"metadata": {"labels": {"app": "db"}}, "spec": {"containers": [container]}}
-    return {"spec": {"selector": {"matchLabels": {"app": "db"}}, "template": template, "volumeClaimTemplates": list(claims)} | spec}
+    return {
+        "spec": {"selector": {"matchLabels": {"app": "db"}}, "template": template, "volumeClaimTemplates": list(claims)}
+        | spec
+    }
 
 
 def test_a_mount_may_name_a_claim_template() -> None:
     assert complaints("statefulsets", stateful_set(CLAIM)) == []
-    assert complaints("statefulsets", stateful_set()) == ['spec.template.spec.containers[0].volumeMounts[0].name: Not found: "data"']
+    assert complaints("statefulsets", stateful_set()) == [
+        'spec.template.spec.containers[0].volumeMounts[0].name: Not found: "data"'
+    ]
 
 
 def test_a_claim_template_is_defaulted_as_a_claim() -> None:
-    claim = created("statefulsets", stateful_set({"metadata": {"name": "data"}, "spec": {}}))["spec"]["volumeClaimTemplates"][0]
+    claim = created("statefulsets", stateful_set({"metadata": {"name": "data"}, "spec": {}}))["spec"][
+        "volumeClaimTemplates"
+    ][0]
     assert claim == {
         "apiVersion": "v1",
         "kind": "PersistentVolumeClaim",
@@ -38,7 +48,10 @@ def test_a_claim_template_is_defaulted_as_a_claim() -> None:
         ({"ordinals": {"start": -1}}, "spec.ordinals.start: Invalid value: -1: must be greater than or equal to 0"),
         (
             {"persistentVolumeClaimRetentionPolicy": {"whenScaled": "Keep"}},
-            'spec.persistentVolumeClaimRetentionPolicy.whenScaled: Unsupported value: "Keep": supported values: "Retain", "Delete"',
+            (
+                'spec.persistentVolumeClaimRetentionPolicy.whenScaled: Unsupported value: "Keep": supported values: '
+                '"Retain", "Delete"'
+            ),
         ),
         (
             {"volumeClaimTemplates": [CLAIM | {"spec": {"accessModes": ["ReadWriteOnce"]}}]},

@@ -37,7 +37,9 @@ def complaints(name: str, obj: dict[str, Any]) -> list[str]:
 
 
 def test_a_pod_gets_upstreams_defaults() -> None:
-    spec = made("pods", pod(resources={"limits": {"cpu": "1", "memory": "1Gi"}}, livenessProbe={"httpGet": {"port": 80}}))
+    spec = made(
+        "pods", pod(resources={"limits": {"cpu": "1", "memory": "1Gi"}}, livenessProbe={"httpGet": {"port": 80}})
+    )
     assert spec["status"] == {"phase": "Pending", "qosClass": "Guaranteed"}
     container = spec["spec"].pop("containers")[0]
     assert spec["spec"] == {
@@ -61,7 +63,8 @@ def test_a_pod_gets_upstreams_defaults() -> None:
 
 def test_a_tag_decides_the_pull_policy() -> None:
     policies = [
-        made("pods", pod(image=image))["spec"]["containers"][0]["imagePullPolicy"] for image in ("a:1", "a", "r:5000/a", "a@sha256:1", "a:latest")
+        made("pods", pod(image=image))["spec"]["containers"][0]["imagePullPolicy"]
+        for image in ("a:1", "a", "r:5000/a", "a@sha256:1", "a:latest")
     ]
     assert policies == ["IfNotPresent", "Always", "Always", "IfNotPresent", "Always"]
 
@@ -79,7 +82,10 @@ def test_a_tag_decides_the_pull_policy() -> None:
             {"resources": {"requests": {"cpu": "2"}, "limits": {"cpu": "1"}}},
             'spec.containers[0].resources.requests: Invalid value: "2": must be less than or equal to cpu limit of 1',
         ),
-        ({"volumeMounts": [{"name": "q", "mountPath": "/x"}]}, 'spec.containers[0].volumeMounts[0].name: Not found: "q"'),
+        (
+            {"volumeMounts": [{"name": "q", "mountPath": "/x"}]},
+            'spec.containers[0].volumeMounts[0].name: Not found: "q"',
+        ),
         ({"livenessProbe": {}}, "spec.containers[0].livenessProbe: Required value: must specify a handler type"),
     ],
 )
@@ -97,7 +103,9 @@ def test_a_pod_may_change_its_image_and_little_else() -> None:
     assert strategy("pods").validate_update(new, old) == []
     new["spec"]["hostNetwork"] = True
     [error] = strategy("pods").validate_update(new, old)
-    assert str(error).startswith("spec: Forbidden: pod updates may not change fields other than `spec.containers[*].image`")
+    assert str(error).startswith(
+        "spec: Forbidden: pod updates may not change fields other than `spec.containers[*].image`"
+    )
 
 
 def deployment(**spec: Any) -> dict[str, Any]:
@@ -109,7 +117,10 @@ def test_a_deployment_keeps_status_and_counts_generations() -> None:
     deployments = strategy("deployments")
     old = made("deployments", deployment())
     assert old["metadata"]["generation"] == 1
-    assert old["spec"]["strategy"] == {"type": "RollingUpdate", "rollingUpdate": {"maxUnavailable": "25%", "maxSurge": "25%"}}
+    assert old["spec"]["strategy"] == {
+        "type": "RollingUpdate",
+        "rollingUpdate": {"maxUnavailable": "25%", "maxSurge": "25%"},
+    }
     old["status"] = {"replicas": 1}
     new = made("deployments", deployment(replicas=3))
     deployments.prepare_for_update(new, old)
@@ -123,7 +134,9 @@ def test_a_deployment_keeps_status_and_counts_generations() -> None:
 
 def test_a_selector_must_match_and_never_changes() -> None:
     [text] = complaints("deployments", made("deployments", deployment(selector={"matchLabels": {"x": "y"}})))
-    assert text == 'spec.template.metadata.labels: Invalid value: {"a":"b"}: `selector` does not match template `labels`'
+    assert (
+        text == 'spec.template.metadata.labels: Invalid value: {"a":"b"}: `selector` does not match template `labels`'
+    )
     old, new = made("deployments", deployment()), made("deployments", deployment())
     new["metadata"] = {**new["metadata"], "resourceVersion": "1"}
     new["spec"]["selector"] = {"matchLabels": {"a": "b", "c": "d"}}
@@ -147,7 +160,10 @@ def test_a_service_keeps_its_addresses_when_an_update_forgets_them() -> None:
 
 
 def test_a_job_selects_its_pods_by_its_uid() -> None:
-    job = made("jobs", {"spec": {"template": {"spec": {"restartPolicy": "Never", "containers": [{"name": "c", "image": "x"}]}}}})
+    job = made(
+        "jobs",
+        {"spec": {"template": {"spec": {"restartPolicy": "Never", "containers": [{"name": "c", "image": "x"}]}}}},
+    )
     assert job["spec"]["selector"] == {"matchLabels": {"batch.kubernetes.io/controller-uid": "u"}}
     assert job["spec"]["template"]["metadata"]["labels"]["job-name"] == "x"
     assert complaints("jobs", job) == []
@@ -157,8 +173,16 @@ def test_a_job_selects_its_pods_by_its_uid() -> None:
     ("status", "extra", "expected"),
     [
         ({"phase": "Pending"}, {}, ("0/1", "Pending", "0")),
-        ({"phase": "Running", "containerStatuses": [{"ready": True, "state": {"running": {}}}]}, {}, ("1/1", "Running", "0")),
-        ({"phase": "Pending", "containerStatuses": [{"state": {"waiting": {"reason": "ContainerCreating"}}}]}, {}, ("0/1", "ContainerCreating", "0")),
+        (
+            {"phase": "Running", "containerStatuses": [{"ready": True, "state": {"running": {}}}]},
+            {},
+            ("1/1", "Running", "0"),
+        ),
+        (
+            {"phase": "Pending", "containerStatuses": [{"state": {"waiting": {"reason": "ContainerCreating"}}}]},
+            {},
+            ("0/1", "ContainerCreating", "0"),
+        ),
         (
             {
                 "phase": "Running",
@@ -174,21 +198,37 @@ def test_a_job_selects_its_pods_by_its_uid() -> None:
             ("0/1", "CrashLoopBackOff", "3 (5m ago)"),
         ),
         (
-            {"phase": "Succeeded", "containerStatuses": [{"state": {"terminated": {"reason": "Completed", "exitCode": 0}}}]},
+            {
+                "phase": "Succeeded",
+                "containerStatuses": [{"state": {"terminated": {"reason": "Completed", "exitCode": 0}}}],
+            },
             {},
             ("0/1", "Completed", "0"),
         ),
-        ({"phase": "Failed", "containerStatuses": [{"state": {"terminated": {"exitCode": 3}}}]}, {}, ("0/1", "ExitCode:3", "0")),
-        ({"phase": "Pending", "initContainerStatuses": [{"name": "i", "state": {"running": {}}}]}, {}, ("0/1", "Init:0/1", "0")),
         (
-            {"phase": "Failed", "initContainerStatuses": [{"name": "i", "state": {"terminated": {"exitCode": 1, "reason": "Error"}}}]},
+            {"phase": "Failed", "containerStatuses": [{"state": {"terminated": {"exitCode": 3}}}]},
+            {},
+            ("0/1", "ExitCode:3", "0"),
+        ),
+        (
+            {"phase": "Pending", "initContainerStatuses": [{"name": "i", "state": {"running": {}}}]},
+            {},
+            ("0/1", "Init:0/1", "0"),
+        ),
+        (
+            {
+                "phase": "Failed",
+                "initContainerStatuses": [{"name": "i", "state": {"terminated": {"exitCode": 1, "reason": "Error"}}}],
+            },
             {},
             ("0/1", "Init:Error", "0"),
         ),
         ({"phase": "Running"}, {"deletionTimestamp": "2026-01-01T00:00:00Z"}, ("0/1", "Terminating", "0")),
     ],
 )
-def test_a_pods_row_reads_as_kubectl_get_prints_it(status: dict[str, Any], extra: dict[str, Any], expected: tuple[str, str, str]) -> None:
+def test_a_pods_row_reads_as_kubectl_get_prints_it(
+    status: dict[str, Any], extra: dict[str, Any], expected: tuple[str, str, str]
+) -> None:
     obj = {"metadata": {"name": "x", "creationTimestamp": "2025-12-31T23:50:00Z", **extra}, **pod(), "status": status}
     if "initContainerStatuses" in status:
         obj["spec"]["initContainers"] = [{"name": "i"}]
@@ -209,7 +249,9 @@ def test_discovery_knows_pods_as_upstream_does() -> None:
     plain = documents.document("/api/v1")
     assert plain is not None
     assert b'"storageVersionHash":"xPOwRZ+Yhw8="' in plain.body
-    aggregated = documents.document("/apis", "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList,application/json")
+    aggregated = documents.document(
+        "/apis", "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList,application/json"
+    )
     assert aggregated is not None
     assert aggregated.content_type.endswith("as=APIGroupDiscoveryList")
     assert aggregated.etag
@@ -224,6 +266,13 @@ def test_openapi_describes_a_patch_with_field_validation() -> None:
     assert found is not None
     doc = orjson.loads(found.body)
     operation = doc["paths"]["/apis/coordination.k8s.io/v1/namespaces/{namespace}/leases/{name}"]["patch"]
-    assert operation["x-kubernetes-group-version-kind"] == {"group": "coordination.k8s.io", "version": "v1", "kind": "Lease"}
+    assert operation["x-kubernetes-group-version-kind"] == {
+        "group": "coordination.k8s.io",
+        "version": "v1",
+        "kind": "Lease",
+    }
     assert "fieldValidation" in {parameter["name"] for parameter in operation["parameters"]}
-    assert doc["components"]["schemas"]["io.k8s.api.coordination.v1.LeaseSpec"]["properties"]["holderIdentity"]["type"] == "string"
+    assert (
+        doc["components"]["schemas"]["io.k8s.api.coordination.v1.LeaseSpec"]["properties"]["holderIdentity"]["type"]
+        == "string"
+    )

@@ -1,4 +1,6 @@
-"""The default storage: what a claim gets, what goes with it, and that nothing on the host is touched but a machine's own directories."""
+"""The default storage: what a claim gets, what goes with it, and that nothing on the host is touched but a machine's
+own directories.
+"""
 
 from pathlib import Path
 from typing import Any
@@ -22,9 +24,16 @@ NODE: Object = {
 
 
 def claim(size: str = "1Gi", annotations: dict[str, str] | None = None, **more: Any) -> Object:
-    marks = {"volume.kubernetes.io/storage-provisioner": plan.PROVISIONER, "volume.kubernetes.io/selected-node": "node01", **(annotations or {})}
+    marks = {
+        "volume.kubernetes.io/storage-provisioner": plan.PROVISIONER,
+        "volume.kubernetes.io/selected-node": "node01",
+        **(annotations or {}),
+    }
     metadata = {"name": "data", "namespace": "shop", "uid": "1234", "annotations": marks}
-    return {"metadata": metadata, "spec": {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": size}}, **more}}
+    return {
+        "metadata": metadata,
+        "spec": {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": size}}, **more},
+    }
 
 
 def with_parameters(**parameters: str) -> Object:
@@ -48,8 +57,13 @@ def test_a_claim_is_served_when_the_scheduler_has_chosen_a_node() -> None:
 def test_the_volume_is_a_folder_on_the_node_and_says_so() -> None:
     volume = plan.volume_for(claim(), CLASS, NODE)
     assert volume["metadata"]["name"] == "pvc-1234"
-    assert volume["spec"]["hostPath"] == {"path": "/var/local-path-provisioner/pvc-1234_shop_data", "type": "DirectoryOrCreate"}
-    assert volume["spec"]["nodeAffinity"]["required"]["nodeSelectorTerms"][0]["matchExpressions"][0]["values"] == ["node01"]
+    assert volume["spec"]["hostPath"] == {
+        "path": "/var/local-path-provisioner/pvc-1234_shop_data",
+        "type": "DirectoryOrCreate",
+    }
+    assert volume["spec"]["nodeAffinity"]["required"]["nodeSelectorTerms"][0]["matchExpressions"][0]["values"] == [
+        "node01"
+    ]
     assert volume["spec"]["claimRef"]["uid"] == "1234"
     assert plan.folder_of(volume) == ("node01", ("pvc-1234_shop_data",))
     local = plan.volume_for(claim(annotations={"volumeType": "local"}), CLASS, NODE)
@@ -64,14 +78,29 @@ def test_a_class_can_name_the_folder() -> None:
 @pytest.mark.parametrize(
     ("wanted", "storage_class", "node", "why"),
     [
-        (claim(accessModes=["ReadWriteMany"]), CLASS, NODE, "NodePath only supports ReadWriteOnce and ReadWriteOncePod"),
+        (
+            claim(accessModes=["ReadWriteMany"]),
+            CLASS,
+            NODE,
+            "NodePath only supports ReadWriteOnce and ReadWriteOncePod",
+        ),
         (claim(volumeMode="Block"), CLASS, NODE, "does not support block volume provisioning"),
-        (claim(dataSource={"kind": "VolumeSnapshot", "name": "monday"}), CLASS, NODE, 'cannot fill a volume from VolumeSnapshot "monday"'),
+        (
+            claim(dataSource={"kind": "VolumeSnapshot", "name": "monday"}),
+            CLASS,
+            NODE,
+            'cannot fill a volume from VolumeSnapshot "monday"',
+        ),
         (claim(), {**CLASS, "mountOptions": ["noatime"]}, NODE, "Mount options are not supported by the provisioner"),
         (claim(), CLASS, None, "configuration error, no node was specified"),
         (claim(), with_parameters(nodePath="/data"), NODE, "config doesn't contain path /data on node node01"),
         (claim(), with_parameters(pathPattern="{{ .PVC.Name }}"), NODE, "pathPattern must start with"),
-        (claim(), with_parameters(pathPattern="{{ .PVC.Namespace }}/{{ .PVC.Name }}/../../x"), NODE, "contains invalid references"),
+        (
+            claim(),
+            with_parameters(pathPattern="{{ .PVC.Namespace }}/{{ .PVC.Name }}/../../x"),
+            NODE,
+            "contains invalid references",
+        ),
         (claim(), with_parameters(pathPattern="{{ .Nobody }}"), NODE, "has not all that it names"),
         (claim(annotations={"volumeType": "nfs"}), CLASS, NODE, '"nfs" is not a recognised volume type'),
     ],
@@ -92,7 +121,10 @@ def test_a_folder_goes_only_when_its_claim_has_gone_and_the_class_says_delete() 
 
 def test_a_volume_that_is_deleted_before_its_claim_still_takes_its_folder_along() -> None:
     volume = plan.volume_for(claim(), CLASS, NODE)
-    volume["metadata"] |= {"deletionTimestamp": "2030-01-01T00:00:00Z", "finalizers": ["kubernetes.io/pv-protection", plan.FINALIZER]}
+    volume["metadata"] |= {
+        "deletionTimestamp": "2030-01-01T00:00:00Z",
+        "finalizers": ["kubernetes.io/pv-protection", plan.FINALIZER],
+    }
     assert not plan.is_to_go({**volume, "status": {"phase": "Bound"}})
     assert plan.is_to_go(released(volume))
     volume["metadata"]["finalizers"] = []
@@ -109,7 +141,10 @@ def test_a_volume_is_held_as_long_as_its_policy_is_delete() -> None:
     assert plan.finalizers(volume) == [plan.FINALIZER]
 
 
-@pytest.mark.parametrize("path", ["/etc", "/var/local-path-provisioner", "/var/local-path-provisioner/", "/var/local-path-provisioner/../log"])
+@pytest.mark.parametrize(
+    "path",
+    ["/etc", "/var/local-path-provisioner", "/var/local-path-provisioner/", "/var/local-path-provisioner/../log"],
+)
 def test_a_volume_that_somebody_pointed_elsewhere_is_not_emptied(path: str) -> None:
     volume = plan.volume_for(claim(), CLASS, NODE)
     volume["spec"]["hostPath"]["path"] = path

@@ -24,11 +24,17 @@ class Kubelets:
         if "/dead/" in path:
             await asyncio.Event().wait()
         self.readings += 1
-        pod = {"podRef": {"namespace": "a", "name": "web", "uid": "1"}, "containers": [{"name": "c", **self._since(self.started)}]}
+        pod = {
+            "podRef": {"namespace": "a", "name": "web", "uid": "1"},
+            "containers": [{"name": "c", **self._since(self.started)}],
+        }
         return {"node": self._since(0), "pods": [pod]}
 
     def _since(self, start: float) -> dict[str, Any]:
-        cpu = {"time": timestamps.format_time(self.monotonic()), "usageCoreNanoSeconds": round((self.monotonic() - start) * 0.25e9)}
+        cpu = {
+            "time": timestamps.format_time(self.monotonic()),
+            "usageCoreNanoSeconds": round((self.monotonic() - start) * 0.25e9),
+        }
         return {"cpu": cpu, "memory": {"workingSetBytes": 3 << 20}}
 
 

@@ -33,7 +33,12 @@ def test_a_container_s_file_is_found_on_its_machine(mount, path, on_machine):
 
 
 def test_logs_are_spared_unless_they_are_named():
-    assert [disk_calls.is_hit(path, "/") for path in ("/var/lib/x", "/var/log/x", "/var/logs", "")] == [True, False, True, False]
+    assert [disk_calls.is_hit(path, "/") for path in ("/var/lib/x", "/var/log/x", "/var/logs", "")] == [
+        True,
+        False,
+        True,
+        False,
+    ]
     assert [disk_calls.is_hit(path, "/var/log") for path in ("/var/lib/x", "/var/log/x")] == [False, True]
 
 

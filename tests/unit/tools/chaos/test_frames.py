@@ -12,7 +12,9 @@ TO, BY = b"\2" * 6, b"\4" * 6
 
 def segment(payload):
     tcp = struct.pack("!HHIIBB6x", 1000, 80, 111, 222, 5 << 4, 0x10) + payload
-    return frames.Frame(bytes(10) + TO + BY + b"\x08\x00" + struct.pack("!BxH4xBB2x", 0x45, 20 + len(tcp), 64, 6) + ADDRESSES + tcp)
+    return frames.Frame(
+        bytes(10) + TO + BY + b"\x08\x00" + struct.pack("!BxH4xBB2x", 0x45, 20 + len(tcp), 64, 6) + ADDRESSES + tcp
+    )
 
 
 def sums_up(data):
@@ -32,7 +34,11 @@ def fates(flags, frame, count=1):
 
 
 def test_each_effect_takes_its_share():
-    counted = collections.Counter(name for _, effects in fates("--loss 50% --reorder 20% --duplicate 10%", segment(b"x"), 4000) for name in effects)
+    counted = collections.Counter(
+        name
+        for _, effects in fates("--loss 50% --reorder 20% --duplicate 10%", segment(b"x"), 4000)
+        for name in effects
+    )
     assert [round(counted[name], -2) for name in ("loss", "reorder", "duplicate")] == [2000, 400, 200]
 
 

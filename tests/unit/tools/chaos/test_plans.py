@@ -23,14 +23,32 @@ def read(text, seed=None):
 
 def test_a_step_follows_the_one_before_and_lasts_until_the_end_unless_told():
     made = read(
-        "steps: [{fault: partition w1}, {fault: kill etcd cp1, for: 2s}, {fault: kill etcd cp2, for: 3s}, {fault: pause cp3, at: 1s, for: 1s}]"
+        "steps: [{fault: partition w1}, {fault: kill etcd cp1, for: 2s}, {fault: kill etcd cp2, for: 3s}, {fault: "
+        "pause cp3, at: 1s, for: 1s}]"
     )
-    assert [(step.words[-1], step.at_s, step.end_s) for step in made.steps] == [("w1", 0, 5), ("cp1", 0, 2), ("cp3", 1, 2), ("cp2", 2, 5)]
-    assert plan.timeline(made) == [(0, True, [0]), (0, True, [1]), (1, True, [2]), (2, False, [1, 2]), (2, True, [3]), (5, False, [0, 3])]
+    assert [(step.words[-1], step.at_s, step.end_s) for step in made.steps] == [
+        ("w1", 0, 5),
+        ("cp1", 0, 2),
+        ("cp3", 1, 2),
+        ("cp2", 2, 5),
+    ]
+    assert plan.timeline(made) == [
+        (0, True, [0]),
+        (0, True, [1]),
+        (1, True, [2]),
+        (2, False, [1, 2]),
+        (2, True, [3]),
+        (5, False, [0, 3]),
+    ]
 
 
 def test_a_fault_that_lasts_no_time_is_healed_before_the_next():
-    assert [is_hit for _, is_hit, _ in plan.timeline(read("{repeat: 2, steps: [{fault: kill etcd --leader}]}"))] == [True, False, True, False]
+    assert [is_hit for _, is_hit, _ in plan.timeline(read("{repeat: 2, steps: [{fault: kill etcd --leader}]}"))] == [
+        True,
+        False,
+        True,
+        False,
+    ]
 
 
 def test_the_seed_makes_every_choice():
@@ -73,11 +91,16 @@ def members_away(cluster, steps):
 
 
 def most_away(cluster, made):
-    return max(members_away(cluster, [other for other in made.steps if other.at_s <= step.at_s < other.end_s]) for step in made.steps)
+    return max(
+        members_away(cluster, [other for other in made.steps if other.at_s <= step.at_s < other.end_s])
+        for step in made.steps
+    )
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("cluster", [shaped(1, 0), shaped(1, 2), shaped(2, 1), HA, shaped(5, 0), shaped(3, 1, etcd="external")], ids=range(6))
+@pytest.mark.parametrize(
+    "cluster", [shaped(1, 0), shaped(1, 2), shaped(2, 1), HA, shaped(5, 0), shaped(3, 1, etcd="external")], ids=range(6)
+)
 def test_a_storm_keeps_the_quorum_and_goes_as_far_as_that_allows(cluster):
     made = storm.plan_storm(cluster, 11, 1200)
     assert most_away(cluster, made) == (len(cluster.etcd_members) - 1) // 2
@@ -123,5 +146,8 @@ class Faults:
 def test_a_plan_ends_at_a_fault_that_does_not_hit_and_heals_the_others():
     faults = Faults()
     with pytest.raises(names.ChaosError, match="pause cp2: did not hit"):
-        player.play(faults, read("steps: [{fault: partition w1, for: 1h}, {fault: pause cp2, at: 0s}, {fault: kill cp3, at: 0s}]"))
+        player.play(
+            faults,
+            read("steps: [{fault: partition w1, for: 1h}, {fault: pause cp2, at: 0s}, {fault: kill cp3, at: 0s}]"),
+        )
     assert (faults.hit, faults.in_force) == (["partition"], set())

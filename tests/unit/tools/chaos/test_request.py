@@ -15,7 +15,10 @@ ROUTES = {f"10.244.{each.index}.0/24": each.address for each in CLUSTER.machines
     ("line", "meant"),
     [
         ("kill etcd --leader", {"target": "etcd", "leader": True, "machines": (), "signal": "KILL"}),
-        ("kill apiserver cp1,cp2 --signal 15", {"target": "kube-apiserver", "machines": ("cp1", "cp2"), "signal": "TERM"}),
+        (
+            "kill apiserver cp1,cp2 --signal 15",
+            {"target": "kube-apiserver", "machines": ("cp1", "cp2"), "signal": "TERM"},
+        ),
         ("pause kubelet --machine w1 --for 1m", {"machines": ("w1",), "for_s": 60}),
         ("partition cp1 / cp2,cp3", {"machines": ("cp1",), "peers": ("cp2", "cp3"), "one_way": False}),
         ("partition cp1/cp2, cp3 --one-way", {"machines": ("cp1",), "peers": ("cp2", "cp3"), "one_way": True}),
@@ -72,7 +75,12 @@ def test_only_faults_can_be_injected():
 
 
 def test_machines_have_short_names():
-    assert names.machines(CLUSTER, ["cp1", "cp3", "w2", "node1", "node01"]) == ("controlplane", "controlplane03", "node02", "node01")
+    assert names.machines(CLUSTER, ["cp1", "cp3", "w2", "node1", "node01"]) == (
+        "controlplane",
+        "controlplane03",
+        "node02",
+        "node01",
+    )
     for unknown in ("cp0", "cp4", "w3"):
         with pytest.raises(spec.SpecError, match=f'machine "{unknown}" not found .* controlplane02'):
             names.machines(CLUSTER, [unknown])
@@ -80,7 +88,9 @@ def test_machines_have_short_names():
 
 def test_a_side_is_its_machines_and_their_pods():
     left, right = sides.resolve(CLUSTER, ["cp1"], ["cp2", "cp3"])
-    assert sides.addresses(CLUSTER, ROUTES, right, left) == sides.ranges(["192.168.56.12/31", "10.244.1.0/24", "10.244.2.0/24"])
+    assert sides.addresses(CLUSTER, ROUTES, right, left) == sides.ranges(
+        ["192.168.56.12/31", "10.244.1.0/24", "10.244.2.0/24"]
+    )
 
 
 def test_who_is_cut_from_all_control_planes_is_cut_from_their_load_balancer():

@@ -21,7 +21,9 @@ def check(tmp_path: Path, *lines: Any) -> int:
     return main(["check", str(tmp_path / "h")])
 
 
-def test_a_violation_is_shown_by_its_shortest_history_and_the_faults_before_it(capsys: pytest.CaptureFixture[str]) -> None:
+def test_a_violation_is_shown_by_its_shortest_history_and_the_faults_before_it(
+    capsys: pytest.CaptureFixture[str],
+) -> None:
     assert main(["check", str(EXAMPLE)]) == 1
     assert [" ".join(line.split()) for line in capsys.readouterr().out.splitlines()[3:]] == [
         "Not true: etcd is linearizable.",
@@ -36,12 +38,20 @@ def test_a_violation_is_shown_by_its_shortest_history_and_the_faults_before_it(c
     ]
     assert main(["check", str(EXAMPLE), "-o", "json"]) == 1
     document = json.loads(capsys.readouterr().out)
-    assert [(each["id"], each["outcome"]) for each in document["promises"]] == [("etcd-order", "violated"), ("etcd-writes", "holds")]
+    assert [(each["id"], each["outcome"]) for each in document["promises"]] == [
+        ("etcd-order", "violated"),
+        ("etcd-writes", "holds"),
+    ]
 
 
-def test_revisions_show_a_lost_update_that_some_order_would_explain(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_revisions_show_a_lost_update_that_some_order_would_explain(
+    tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
     beside = {**PUT, "call": 2, "ret": 3}
-    put, cas = {**beside, "argument": "b", "revision": 3}, {**beside, "kind": "cas", "argument": ["a", "c"], "result": True, "revision": 4}
+    put, cas = (
+        {**beside, "argument": "b", "revision": 3},
+        {**beside, "kind": "cas", "argument": ["a", "c"], "result": True, "revision": 4},
+    )
     assert check(tmp_path, BEGIN, {**PUT, "revision": 2}, put, cas, END) == 1
     assert "revision 4 has overwritten a value that its client had not seen" in capsys.readouterr().out
     assert check(tmp_path, BEGIN, {**PUT, "revision": 2}, {**put, "revision": 5}, cas, END) == 0
@@ -71,10 +81,15 @@ def test_what_could_not_be_seen_at_the_end_has_not_passed(tmp_path: Path, capsys
         ((BEGIN, {**PUT, "call": 2}), "it returned before it was called"),
         ((BEGIN, {**PUT, "colour": 2}), 'unknown field "colour"'),
         ((BEGIN, {"type": "end"}), '"time" is missing'),
-        ((BEGIN, {"type": "overdue", "store": "api", "watch": "1", "time": 0, "revision": 1}), 'watch "1" was not opened'),
+        (
+            (BEGIN, {"type": "overdue", "store": "api", "watch": "1", "time": 0, "revision": 1}),
+            'watch "1" was not opened',
+        ),
     ],
 )
-def test_what_is_no_history_is_refused_with_its_line(tmp_path: Path, capsys: pytest.CaptureFixture[str], lines: tuple[Any, ...], words: str) -> None:
+def test_what_is_no_history_is_refused_with_its_line(
+    tmp_path: Path, capsys: pytest.CaptureFixture[str], lines: tuple[Any, ...], words: str
+) -> None:
     assert check(tmp_path, *lines) == 1
     assert words in capsys.readouterr().err
 
@@ -101,7 +116,9 @@ _kinds, _events = (
     st.lists(st.tuples(_revisions, _keys, _values, _revisions, _values), max_size=2),
 )
 _lines = st.one_of(
-    st.builds(history.Call, _store, st.just("1"), _kinds, _times, st.none() | _times, _keys, _anything, _anything, _revisions),
+    st.builds(
+        history.Call, _store, st.just("1"), _kinds, _times, st.none() | _times, _keys, _anything, _anything, _revisions
+    ),
     st.builds(history.Opened, _store, st.just("w"), _times, st.just("s"), _revisions),
     st.builds(history.Shown, _store, st.just("w"), _times, _revisions, _events),
     st.builds(history.Overdue, _store, st.just("w"), _times, _revisions),

@@ -8,7 +8,9 @@ import pytest
 from kubette.tools.check.linearizability import REFUSED, Operation, UndecidedError, check, register
 
 
-def operation(kind: str, argument: object, result: object, call: float, ret: float | None, key: str = "k", client: int = 0) -> Operation:
+def operation(
+    kind: str, argument: object, result: object, call: float, ret: float | None, key: str = "k", client: int = 0
+) -> Operation:
     return Operation(client, key, kind, argument, result, call, ret)
 
 
@@ -23,7 +25,11 @@ def test_reads_follow_writes_in_the_order_of_time() -> None:
 
 
 def test_a_stale_read_is_named() -> None:
-    history = [operation("put", "a", None, 0, 1), operation("put", "b", None, 2, 3), operation("get", None, "a", 4, 5, client=7)]
+    history = [
+        operation("put", "a", None, 0, 1),
+        operation("put", "b", None, 2, 3),
+        operation("get", None, "a", 4, 5, client=7),
+    ]
     told = check(history)
     assert told is not None
     assert "client 7: get → 'a' [4.000000, 5.000000]" in told
@@ -32,14 +38,26 @@ def test_a_stale_read_is_named() -> None:
 
 def test_a_read_beside_a_write_may_see_either() -> None:
     for seen in ("a", "b"):
-        assert check([operation("put", "a", None, 0, 1), operation("put", "b", None, 2, 5), operation("get", None, seen, 3, 4)]) is None
+        assert (
+            check(
+                [
+                    operation("put", "a", None, 0, 1),
+                    operation("put", "b", None, 2, 5),
+                    operation("get", None, seen, 3, 4),
+                ]
+            )
+            is None
+        )
 
 
 def test_what_one_read_saw_no_later_read_may_miss() -> None:
     write = operation("put", "b", None, 2, 9)
     reads = [operation("get", None, "b", 3, 4), operation("get", None, "a", 5, 6)]
     assert check([operation("put", "a", None, 0, 1), write, *reads]) is not None
-    assert check([operation("put", "a", None, 0, 1), write, reads[0]._replace(result="a"), reads[1]._replace(result="b")]) is None
+    assert (
+        check([operation("put", "a", None, 0, 1), write, reads[0]._replace(result="a"), reads[1]._replace(result="b")])
+        is None
+    )
 
 
 def test_calls_that_touch_are_concurrent() -> None:
@@ -50,7 +68,11 @@ def test_a_write_without_an_answer_happens_once_late_or_never() -> None:
     unknown = operation("put", "a", None, 0, None)
     assert check([unknown, operation("get", None, None, 1, 2)]) is None
     assert check([unknown, operation("get", None, None, 1, 2), operation("get", None, "a", 3, 4)]) is None
-    overwritten = [operation("get", None, "a", 1, 2), operation("put", "b", None, 3, 4), operation("get", None, "b", 5, 6)]
+    overwritten = [
+        operation("get", None, "a", 1, 2),
+        operation("put", "b", None, 3, 4),
+        operation("get", None, "b", 5, 6),
+    ]
     assert check([unknown, *overwritten]) is None
     assert check([unknown, *overwritten, operation("get", None, "a", 7, 8)]) is not None  # it would have happened twice
 
@@ -62,7 +84,15 @@ def test_nothing_happens_before_it_was_asked_for() -> None:
 def test_compare_and_swap_tells_what_it_found() -> None:
     made = operation("cas", (None, "a"), True, 0, 1)
     assert (
-        check([made, operation("cas", (None, "b"), False, 2, 3), operation("cas", ("a", "b"), True, 4, 5), operation("get", None, "b", 6, 7)]) is None
+        check(
+            [
+                made,
+                operation("cas", (None, "b"), False, 2, 3),
+                operation("cas", ("a", "b"), True, 4, 5),
+                operation("get", None, "b", 6, 7),
+            ]
+        )
+        is None
     )
     assert check([made, operation("cas", (None, "b"), True, 2, 3)]) is not None
     assert check([made, operation("cas", ("a", "b"), False, 2, 3)]) is not None

@@ -1,4 +1,6 @@
-"""The recording clients and the verdict together, in compressed time, over a store in memory: a good one passes whatever befalls it, each planted fault is found."""
+"""The recording clients and the verdict together, in compressed time, over a store in memory: a good one passes
+whatever befalls it, each planted fault is found.
+"""
 
 import asyncio
 import random
@@ -60,12 +62,16 @@ class Server:
     async def clean(self) -> None: ...
 
     async def _call(self, act) -> Answer:
-        """Trouble: refused, lost on the way there, lost on the way back, or carried out long after its client has given up."""
+        """Trouble: refused, lost on the way there, lost on the way back, or carried out long after its client has given
+        up.
+        """
         store = self.store
         await asyncio.sleep(store.rng.uniform(0.001, 0.02))
         trouble = store.rng.choice(("refused", "there", "back", "late")) if store.is_troubled() else ""
         if trouble == "late":
-            asyncio.get_running_loop().call_later(store.rng.random(), lambda: store.late.add(asyncio.create_task(act())))
+            asyncio.get_running_loop().call_later(
+                store.rng.random(), lambda: store.late.add(asyncio.create_task(act()))
+            )
         answer = await act() if trouble in ("", "back") else None
         await asyncio.sleep(store.rng.uniform(0.001, 0.02))
         if trouble or answer is None or store.strikes("a refused write happens"):
@@ -103,7 +109,11 @@ class Server:
     async def delete(self, key: str) -> Answer:
         async def act() -> Answer:
             is_there = self._version(key).value is not None
-            return Answer(int(is_there), self._told(await self.store.write(key, None) if is_there else self.store.revision), Version())
+            return Answer(
+                int(is_there),
+                self._told(await self.store.write(key, None) if is_there else self.store.revision),
+                Version(),
+            )
 
         return await self._call(act)
 
@@ -123,7 +133,9 @@ class Server:
         revision = start + (store.fault == "a watch resumes too late" and start > 2)
         while True:
             async with store.news:
-                await store.news.wait_for(lambda: store.revision > revision or (store.log[revision:] and store.fault != "events are swapped"))
+                await store.news.wait_for(
+                    lambda: store.revision > revision or (store.log[revision:] and store.fault != "events are swapped")
+                )
             if store.rng.random() < store.trouble / 4:
                 store.oldest = store.revision + 2  # all servers begin anew
             if revision < store.oldest - 1:
@@ -154,7 +166,9 @@ async def recorded(kind: str, seed: int, fault: str = "", trouble: float = 0.0) 
     rng, loop, stop = random.Random(seed), asyncio.get_running_loop(), asyncio.Event()
     store, lines = Store(kind, rng, fault, trouble), [history.Begin(history.FORMAT)]
     loop.call_later(2.0 if fault else 5.0, stop.set)
-    await Workload(kind, [Server(name, store) for name in "ab"], lines.append, loop.time, 0.03, rng).run(stop, settle_s=10.0)
+    await Workload(kind, [Server(name, store) for name in "ab"], lines.append, loop.time, 0.03, rng).run(
+        stop, settle_s=10.0
+    )
     await asyncio.sleep(1.1)  # for what is late
     return history.parse(map(history.encode, [*lines, history.End(loop.time())]))
 
@@ -198,7 +212,9 @@ async def test_old_registers_are_deleted() -> None:
         (API, "a watch falls silent", "watches", "is silent"),
     ],
 )
-async def test_a_planted_fault_is_found_and_shown_in_a_few_lines(kind: str, fault: str, promise: str, words: str) -> None:
+async def test_a_planted_fault_is_found_and_shown_in_a_few_lines(
+    kind: str, fault: str, promise: str, words: str
+) -> None:
     made = await recorded(kind, 1, fault)
     verdicts = {each.id: each for each in verdict.judge(made)}
     found = [each for each in verdicts[f"{kind}-{promise}"].violations if words in each.what]

@@ -23,7 +23,9 @@ def good_history(rng: random.Random) -> list[Operation]:
         is_answered = kind == "get" or rng.random() < 0.8
         state = after if is_answered or rng.random() < 0.5 else state
         call, ret = number - rng.expovariate(1), number + rng.expovariate(1)
-        operations.append(Operation(number, "k", kind, argument, result if is_answered else None, call, ret if is_answered else None))
+        operations.append(
+            Operation(number, "k", kind, argument, result if is_answered else None, call, ret if is_answered else None)
+        )
     return operations
 
 

@@ -1,4 +1,6 @@
-"""Twins, orphans and rules that do not fit, by what was seen; and the patience with what a controller is about to mend."""
+"""Twins, orphans and rules that do not fit, by what was seen;
+and the patience with what a controller is about to mend.
+"""
 
 import asyncio
 from typing import Any
@@ -14,10 +16,16 @@ WEB = Running("node01", 10, 1, "web", "default/web-0", "a-1")
 
 def test_one_container_of_a_pods_name_or_one_component_twice_are_twins() -> None:
     kubelet = Running("node01", 5, 1, "/usr/bin/kubelet --v=2")
-    others = [WEB._replace(name="sidecar"), WEB._replace(pod="default/web-1", uid="b-1"), kubelet._replace(machine="node02")]
+    others = [
+        WEB._replace(name="sidecar"),
+        WEB._replace(pod="default/web-1", uid="b-1"),
+        kubelet._replace(machine="node02"),
+    ]
     assert running.twins([WEB, kubelet, *others]).wrong == {}
     for twin in (WEB._replace(pid=11), WEB._replace(machine="node02", uid="c-1")):
-        assert running.twins([WEB, twin]).wrong == {"container web of pod default/web-0 runs twice": [str(WEB), str(twin)]}
+        assert running.twins([WEB, twin]).wrong == {
+            "container web of pod default/web-0 runs twice": [str(WEB), str(twin)]
+        }
     assert list(running.twins([kubelet, kubelet._replace(pid=6)]).wrong) == ["kubelet on node01 runs twice"]
 
 
@@ -47,19 +55,29 @@ def test_a_process_is_an_orphan_when_its_machine_has_no_such_pod_unless_that_is_
 
 
 def misfits(leads: list[int], *endpoints: dict[str, Any], **spec: Any) -> list[str]:
-    service = {"metadata": {"namespace": "default", "name": "web"}, "spec": {"clusterIP": "10.96.0.5", "ports": [{"port": 80}], **spec}}
+    service = {
+        "metadata": {"namespace": "default", "name": "web"},
+        "spec": {"clusterIP": "10.96.0.5", "ports": [{"port": 80}], **spec},
+    }
     slice_ = {
         "metadata": {"namespace": "default", "labels": {"kubernetes.io/service-name": "web"}},
         "addressType": "IPv4",
         "ports": [{"port": 8080}],
         "endpoints": [{"addresses": [f"10.244.0.{number}"], **each} for number, each in enumerate(endpoints, 1)],
     }
-    return list(service_rules.misfits("n1", {"tcp 10.96.0.5:80": [f"10.244.0.{number}:8080" for number in leads]}, [service], [slice_]))
+    return list(
+        service_rules.misfits(
+            "n1", {"tcp 10.96.0.5:80": [f"10.244.0.{number}:8080" for number in leads]}, [service], [slice_]
+        )
+    )
 
 
 def test_rules_lead_to_the_endpoints_that_may_have_traffic() -> None:
     astray = ["n1 leads tcp 10.96.0.5:80 of Service default/web astray"]
-    unready, leaving = {"conditions": {"ready": False}}, {"conditions": {"ready": False, "serving": True, "terminating": True}}
+    unready, leaving = (
+        {"conditions": {"ready": False}},
+        {"conditions": {"ready": False, "serving": True, "terminating": True}},
+    )
     assert misfits([1], {}, unready, leaving) == misfits([2], unready, leaving) == misfits([], unready) == []
     assert misfits([1], {}, {}) == misfits([1, 2], {}, leaving) == misfits([], unready, leaving) == astray
     assert misfits([2], {}, {"nodeName": "n1"}, internalTrafficPolicy="Local") == []
@@ -81,7 +99,9 @@ def test_rules_lead_to_the_endpoints_that_may_have_traffic() -> None:
         (["?"], False, [], 10),
     ],
 )
-async def test_what_may_pass_counts_when_it_lasts(sights: list[str], may_pass: bool, wrong: list[str], seconds: int) -> None:
+async def test_what_may_pass_counts_when_it_lasts(
+    sights: list[str], may_pass: bool, wrong: list[str], seconds: int
+) -> None:
     now = asyncio.get_running_loop().time
     began = now()
 

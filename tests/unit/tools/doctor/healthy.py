@@ -50,8 +50,15 @@ def stamp(seconds_ago: float) -> str:
     return datetime.fromtimestamp(NOW - seconds_ago, UTC).isoformat().replace("+00:00", "Z")
 
 
-def obj(name: str, namespace: str = "", *, age_s: float = 3600, labels: dict[str, str] | None = None, **rest: Any) -> dict[str, Any]:
-    metadata: dict[str, Any] = {"name": name, "uid": f"uid-{namespace}-{name}", "creationTimestamp": stamp(age_s), "labels": labels or {}}
+def obj(
+    name: str, namespace: str = "", *, age_s: float = 3600, labels: dict[str, str] | None = None, **rest: Any
+) -> dict[str, Any]:
+    metadata: dict[str, Any] = {
+        "name": name,
+        "uid": f"uid-{namespace}-{name}",
+        "creationTimestamp": stamp(age_s),
+        "labels": labels or {},
+    }
     if namespace:
         metadata["namespace"] = namespace
     return {"metadata": metadata, **rest}
@@ -62,15 +69,29 @@ def manifest(component: str, flags: dict[str, str]) -> Manifest:
         "name": component,
         "image": f"registry.k8s.io/{component}:v1.37.0",
         "command": [component, *(f"--{flag}={value}" for flag, value in flags.items())],
-        "volumeMounts": [{"name": n, "mountPath": p} for n, p in (("pki", PKI), ("data", "/var/lib/etcd"), ("conf", "/etc/kubernetes"))],
+        "volumeMounts": [
+            {"name": n, "mountPath": p}
+            for n, p in (("pki", PKI), ("data", "/var/lib/etcd"), ("conf", "/etc/kubernetes"))
+        ],
     }
-    volumes = [{"name": "pki", "hostPath": {"path": PKI}}, {"name": "data", "hostPath": {"path": "/var/lib/etcd"}}, {"name": "conf"}]
-    document = {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": component}, "spec": {"containers": [container], "volumes": volumes}}
+    volumes = [
+        {"name": "pki", "hostPath": {"path": PKI}},
+        {"name": "data", "hostPath": {"path": "/var/lib/etcd"}},
+        {"name": "conf"},
+    ]
+    document = {
+        "apiVersion": "v1",
+        "kind": "Pod",
+        "metadata": {"name": component},
+        "spec": {"containers": [container], "volumes": volumes},
+    }
     return Manifest(f"{MANIFESTS}/{component}.yaml", document)
 
 
 def certificate(path: str, signer: str, key: str, **rest: Any) -> Certificate:
-    return replace(Certificate(path, f"CN={path}", f"CN={signer}", NOW - 1000, NOW + YEAR, signer=signer, key=key), **rest)
+    return replace(
+        Certificate(path, f"CN={path}", f"CN={signer}", NOW - 1000, NOW + YEAR, signer=signer, key=key), **rest
+    )
 
 
 def running(unit: str) -> dict[str, str]:
@@ -86,17 +107,27 @@ def running(unit: str) -> dict[str, str]:
 
 
 def control_plane() -> Machine:
-    certificates = [certificate(f"{PKI}/{ca}.crt", f"{PKI}/{ca}.crt", f"key of {ca}", is_ca=True) for ca in ("ca", "etcd/ca")]
+    certificates = [
+        certificate(f"{PKI}/{ca}.crt", f"{PKI}/{ca}.crt", f"key of {ca}", is_ca=True) for ca in ("ca", "etcd/ca")
+    ]
     for leaf, ca in LEAVES.items():
         names = ("192.168.56.11", "kubernetes.default.svc") if leaf == "apiserver" else ()
         certificates.append(certificate(f"{PKI}/{leaf}.crt", f"{PKI}/{ca}.crt", f"key of {leaf}", names=names))
-    certificates.append(certificate("/etc/kubernetes/kubelet.conf (certificate authority)", f"{PKI}/ca.crt", "key of ca"))
+    certificates.append(
+        certificate("/etc/kubernetes/kubelet.conf (certificate authority)", f"{PKI}/ca.crt", "key of ca")
+    )
     certificates.append(certificate("/etc/kubernetes/admin.conf (client certificate)", f"{PKI}/ca.crt", "key of admin"))
     files = {f"{PKI}/{stem}.crt": File("certificate") for stem in ("ca", "etcd/ca", *LEAVES)}
     files |= {f"{PKI}/{stem}.key": File("key", 0o600) for stem in (*LEAVES, "sa")} | {f"{PKI}/sa.pub": File("key")}
-    files |= {f"/etc/kubernetes/{name}.conf": File(KUBECONFIG, 0o600) for name in ("admin", "kubelet", "scheduler", "controller-manager")}
+    files |= {
+        f"/etc/kubernetes/{name}.conf": File(KUBECONFIG, 0o600)
+        for name in ("admin", "kubelet", "scheduler", "controller-manager")
+    }
     files["/var/lib/kubelet/config.yaml"] = File(f"clusterDNS:\n- 10.96.0.10\nstaticPodPath: {MANIFESTS}\n")
-    keys = {f"{PKI}/{leaf}.key": f"key of {leaf}" for leaf in LEAVES} | {f"{PKI}/sa.key": "key of sa", f"{PKI}/sa.pub": "key of sa"}
+    keys = {f"{PKI}/{leaf}.key": f"key of {leaf}" for leaf in LEAVES} | {
+        f"{PKI}/sa.key": "key of sa",
+        f"{PKI}/sa.pub": "key of sa",
+    }
     member = {"ID": 1, "name": "controlplane", "clientURLs": ["https://192.168.56.11:2379"]}
     status = {"Endpoint": "https://192.168.56.11:2379", "Status": {"header": {"member_id": 1}, "dbSize": 1 << 20}}
     return Machine(
@@ -109,8 +140,14 @@ def control_plane() -> Machine:
         certificates=tuple(certificates),
         keys=keys,
         units={unit: running(unit) for unit in ("kubelet", "containerd")},
-        containers=tuple(Container(component, f"{component}-controlplane", "kube-system", "CONTAINER_RUNNING", 0) for component in FLAGS),
-        commands={component: (component, *(f"--{flag}={value}" for flag, value in flags.items())) for component, flags in FLAGS.items()},
+        containers=tuple(
+            Container(component, f"{component}-controlplane", "kube-system", "CONTAINER_RUNNING", 0)
+            for component in FLAGS
+        ),
+        commands={
+            component: (component, *(f"--{flag}={value}" for flag, value in flags.items()))
+            for component, flags in FLAGS.items()
+        },
         etcd=Etcd((member,), (status,)),
     )
 
@@ -129,23 +166,49 @@ def worker() -> Machine:
 
 
 def node(name: str) -> dict[str, Any]:
-    conditions = [{"type": "Ready", "status": "True", "reason": "KubeletReady", "message": "kubelet is posting ready status"}]
+    conditions = [
+        {"type": "Ready", "status": "True", "reason": "KubeletReady", "message": "kubelet is posting ready status"}
+    ]
     status = {"conditions": conditions, "nodeInfo": {"kubeletVersion": "v1.37.0"}}
     return obj(name, spec={"podCIDR": "10.244.0.0/24"}, status=status)
 
 
-def pod(name: str, namespace: str = "default", *, node_name: str = "node01", image: str = "nginx", **rest: Any) -> dict[str, Any]:
+def pod(
+    name: str, namespace: str = "default", *, node_name: str = "node01", image: str = "nginx", **rest: Any
+) -> dict[str, Any]:
     """Running and Ready."""
-    spec = {"nodeName": node_name, "containers": [{"name": "main", "image": image, "ports": [{"containerPort": 80, "name": "http"}]}]}
+    spec = {
+        "nodeName": node_name,
+        "containers": [{"name": "main", "image": image, "ports": [{"containerPort": 80, "name": "http"}]}],
+    }
     conditions = [{"type": "PodScheduled", "status": "True"}, {"type": "Ready", "status": "True"}]
     container = {"name": "main", "image": image, "imageID": "sha256:1", "state": {"running": {}}, "restartCount": 0}
-    return obj(name, namespace, spec=spec, status={"phase": "Running", "conditions": conditions, "containerStatuses": [container]}, **rest)
+    return obj(
+        name,
+        namespace,
+        spec=spec,
+        status={"phase": "Running", "conditions": conditions, "containerStatuses": [container]},
+        **rest,
+    )
 
 
 def waiting(one: dict[str, Any], reason: str, message: str = "", **status: Any) -> dict[str, Any]:
     """The pod with its container waiting."""
-    container = {**one["status"]["containerStatuses"][0], "imageID": "", "state": {"waiting": {"reason": reason, "message": message}}, **status}
-    return {**one, "status": {**one["status"], "phase": "Pending", "conditions": one["status"]["conditions"][:1], "containerStatuses": [container]}}
+    container = {
+        **one["status"]["containerStatuses"][0],
+        "imageID": "",
+        "state": {"waiting": {"reason": reason, "message": message}},
+        **status,
+    }
+    return {
+        **one,
+        "status": {
+            **one["status"],
+            "phase": "Pending",
+            "conditions": one["status"]["conditions"][:1],
+            "containerStatuses": [container],
+        },
+    }
 
 
 def objects() -> dict[str, list[dict[str, Any]]]:
@@ -161,11 +224,22 @@ def objects() -> dict[str, list[dict[str, Any]]]:
         for component in FLAGS
     ]
     proxy = "registry.k8s.io/kube-proxy:v1.37.0"
-    system += [pod(f"kube-proxy-{n}", "kube-system", node_name=n, image=proxy, labels={"k8s-app": "kube-proxy"}) for n in ("controlplane", "node01")]
+    system += [
+        pod(f"kube-proxy-{n}", "kube-system", node_name=n, image=proxy, labels={"k8s-app": "kube-proxy"})
+        for n in ("controlplane", "node01")
+    ]
     system.append(pod("coredns-1", "kube-system", labels={"k8s-app": "kube-dns"}))
     web = pod("web-1", labels={"app": "web"})
-    service = obj("web", "default", spec={"selector": {"app": "web"}, "clusterIP": "10.96.1.1", "ports": [{"port": 80, "targetPort": 80}]})
-    dns = obj("kube-dns", "kube-system", spec={"selector": {"k8s-app": "kube-dns"}, "clusterIP": "10.96.0.10", "ports": [{"port": 53}]})
+    service = obj(
+        "web",
+        "default",
+        spec={"selector": {"app": "web"}, "clusterIP": "10.96.1.1", "ports": [{"port": 80, "targetPort": 80}]},
+    )
+    dns = obj(
+        "kube-dns",
+        "kube-system",
+        spec={"selector": {"k8s-app": "kube-dns"}, "clusterIP": "10.96.0.10", "ports": [{"port": 53}]},
+    )
     dns["spec"]["ports"][0]["targetPort"] = "http"
     return {
         "nodes": [node("controlplane"), node("node01")],

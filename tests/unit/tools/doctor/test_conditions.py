@@ -21,7 +21,9 @@ def on(index: int, **changes: Any) -> Break:
 
     def broken(facts: Facts) -> Facts:
         machines = list(facts.machines)
-        machines[index] = replace(machines[index], **{k: v(machines[index]) if callable(v) else v for k, v in changes.items()})
+        machines[index] = replace(
+            machines[index], **{k: v(machines[index]) if callable(v) else v for k, v in changes.items()}
+        )
         return replace(facts, machines=tuple(machines))
 
     return broken
@@ -65,11 +67,15 @@ def certified(path: str, **changes: Any) -> Break:
 
 
 def listed(resource: str, *added: dict[str, Any], keep: bool = True) -> Break:
-    return lambda facts: replace(facts, objects={**(facts.objects or {}), resource: [*(facts.listed(resource) if keep else []), *added]})
+    return lambda facts: replace(
+        facts, objects={**(facts.objects or {}), resource: [*(facts.listed(resource) if keep else []), *added]}
+    )
 
 
 def changed(resource: str, name: str, change: Callable[[dict[str, Any]], dict[str, Any]]) -> Break:
-    return lambda facts: listed(resource, *(change(o) if o["metadata"]["name"] == name else o for o in facts.listed(resource)), keep=False)(facts)
+    return lambda facts: listed(
+        resource, *(change(o) if o["metadata"]["name"] == name else o for o in facts.listed(resource)), keep=False
+    )(facts)
 
 
 def status(resource: str, name: str, **values: Any) -> Break:
@@ -102,7 +108,10 @@ def etcd(count: int, answering: int, **rest: Any) -> Break:
 
 def restored_alone(facts: Facts) -> Facts:
     """Two control planes, whose members answer for a cluster each."""
-    of = [replace(facts.machines[0], name=f"cp{n}", etcd=Etcd(({"ID": n},), ({"Status": {"header": {"cluster_id": n}}},))) for n in (10, 11)]
+    of = [
+        replace(facts.machines[0], name=f"cp{n}", etcd=Etcd(({"ID": n},), ({"Status": {"header": {"cluster_id": n}}},)))
+        for n in (10, 11)
+    ]
     return replace(facts, machines=(*of, *facts.machines[1:]))
 
 
@@ -121,13 +130,22 @@ def image_of(component: str, image: str) -> Break:
 
 
 def image_tag(component: str, tag: str) -> Break:
-    return spec("pods", f"{component}-controlplane", containers=[{"name": component, "image": f"registry.k8s.io/{component}:{tag}"}])
+    return spec(
+        "pods",
+        f"{component}-controlplane",
+        containers=[{"name": component, "image": f"registry.k8s.io/{component}:{tag}"}],
+    )
 
 
 def quick_event(reason: str, message: str, about: dict[str, Any]) -> Break:
     metadata = about["metadata"]
     involved = {"name": metadata["name"], "namespace": metadata["namespace"], "uid": metadata["uid"]}
-    return listed("events", obj("e", metadata["namespace"], reason=reason, message=message, involvedObject=involved, lastTimestamp=stamp(3)))
+    return listed(
+        "events",
+        obj(
+            "e", metadata["namespace"], reason=reason, message=message, involvedObject=involved, lastTimestamp=stamp(3)
+        ),
+    )
 
 
 def deleted(one: dict[str, Any], ago_s: float, **metadata: Any) -> dict[str, Any]:
@@ -135,7 +153,9 @@ def deleted(one: dict[str, Any], ago_s: float, **metadata: Any) -> dict[str, Any
 
 
 def pending(message: str = "", **rest: Any) -> dict[str, Any]:
-    conditions = [{"type": "PodScheduled", "status": "False", "reason": "Unschedulable", "message": message}] if message else []
+    conditions = (
+        [{"type": "PodScheduled", "status": "False", "reason": "Unschedulable", "message": message}] if message else []
+    )
     return obj("p", "default", spec={"containers": [], **rest}, status={"phase": "Pending", "conditions": conditions})
 
 
@@ -171,14 +191,25 @@ STORIES: list[tuple[str, Break, str]] = [
         both(without(1, "/etc/kubernetes/kubelet.conf"), listed("secrets", token(60))),
         "sha256:key of ca, and no token is valid now",
     ),
-    ("node-not-joined", both(without(1, "/etc/kubernetes/kubelet.conf"), listed("secrets", token(-60))), "valid tokens begin with abcdef"),
+    (
+        "node-not-joined",
+        both(without(1, "/etc/kubernetes/kubelet.conf"), listed("secrets", token(-60))),
+        "valid tokens begin with abcdef",
+    ),
     (
         "kubelet-config-invalid",
         both(
             unit(1, "kubelet", **FAILED),
             on(
                 1,
-                journals={"kubelet": ('E1123 02:53:46.1 3 run.py] "command failed" err="failed to load kubelet config file, path: /x, error: bad"',)},
+                journals={
+                    "kubelet": (
+                        (
+                            'E1123 02:53:46.1 3 run.py] "command failed" err="failed to load kubelet config file, '
+                            'path: /x, error: bad"'
+                        ),
+                    )
+                },
             ),
         ),
         "failed to load kubelet config file, path: /x, error: bad",
@@ -189,20 +220,35 @@ STORIES: list[tuple[str, Break, str]] = [
         "unknown flag: --kontainer-runtime",
     ),
     ("kubelet-not-running", unit(1, "kubelet", ActiveState="inactive", SubState="dead"), "systemctl start kubelet"),
-    ("container-runtime-not-running", unit(1, "containerd", ActiveState="inactive", SubState="dead"), "systemctl start containerd"),
+    (
+        "container-runtime-not-running",
+        unit(1, "containerd", ActiveState="inactive", SubState="dead"),
+        "systemctl start containerd",
+    ),
     (
         "unit-not-running",
-        both(unit(0, "etcd", **FAILED), on(0, journals={"etcd": ('E1 x] "no" err="listen tcp 0.0.0.0:2379: bind: address already in use"',)})),
+        both(
+            unit(0, "etcd", **FAILED),
+            on(0, journals={"etcd": ('E1 x] "no" err="listen tcp 0.0.0.0:2379: bind: address already in use"',)}),
+        ),
         "etcd.service: Active: activating",
     ),
-    ("unit-file-changed", unit(1, "kubelet", NeedDaemonReload="yes"), "systemctl daemon-reload && systemctl restart kubelet"),
+    (
+        "unit-file-changed",
+        unit(1, "kubelet", NeedDaemonReload="yes"),
+        "systemctl daemon-reload && systemctl restart kubelet",
+    ),
     ("unit-disabled", unit(1, "kubelet", UnitFileState="disabled"), "systemctl enable kubelet"),
     (
         "static-pod-path-wrong",
         file(0, "/var/lib/kubelet/config.yaml", "clusterDNS:\n- 10.96.0.10\nstaticPodPath: /etc/just\n"),
         'staticPodPath: "/etc/just"',
     ),
-    ("kubelet-cluster-dns-wrong", file(1, "/var/lib/kubelet/config.yaml", "clusterDNS:\n- 10.96.0.100\n"), "10.96.0.100"),
+    (
+        "kubelet-cluster-dns-wrong",
+        file(1, "/var/lib/kubelet/config.yaml", "clusterDNS:\n- 10.96.0.100\n"),
+        "10.96.0.100",
+    ),
     ("manifest-unparsable", manifest("etcd", error="did not find expected key, line 5"), "line 5"),
     ("manifest-unknown-field", manifest("etcd", unknown=("spec.hostNetwrk",)), 'unknown field "spec.hostNetwrk"'),
     (
@@ -214,7 +260,17 @@ STORIES: list[tuple[str, Break, str]] = [
         "static-pod-image-not-found",
         both(
             image_of("kube-scheduler", "registry.k8s.io/kube-sheduler:v1.37.0"),
-            on(0, journals={"kubelet": ('E1] "PullImage from image service failed" err="not found" image="registry.k8s.io/kube-sheduler:v1.37.0"',)}),
+            on(
+                0,
+                journals={
+                    "kubelet": (
+                        (
+                            'E1] "PullImage from image service failed" err="not found" '
+                            'image="registry.k8s.io/kube-sheduler:v1.37.0"'
+                        ),
+                    )
+                },
+            ),
             on(0, containers=lambda m: tuple(c for c in m.containers if c.name != "kube-scheduler")),
         ),
         'did you mean "kube-scheduler"?',
@@ -223,47 +279,111 @@ STORIES: list[tuple[str, Break, str]] = [
         "component-flag-invalid",
         both(
             flag("kube-scheduler", "leader-elekt", "true"),
-            container("kube-scheduler", "CONTAINER_EXITED", 3, "Error: unknown flag: --leader-elekt", "See 'kube-scheduler --help' for usage."),
+            container(
+                "kube-scheduler",
+                "CONTAINER_EXITED",
+                3,
+                "Error: unknown flag: --leader-elekt",
+                "See 'kube-scheduler --help' for usage.",
+            ),
             on(0, programs={"kube-scheduler": ("leader-elect", "kubeconfig")}),
         ),
         'did you mean "leader-elect"?',
     ),
-    ("component-file-missing", flag("kube-apiserver", "etcd-certfile", f"{PKI}/apiserver-etcd-klient.crt"), "apiserver-etcd-client.crt"),
+    (
+        "component-file-missing",
+        flag("kube-apiserver", "etcd-certfile", f"{PKI}/apiserver-etcd-klient.crt"),
+        "apiserver-etcd-client.crt",
+    ),
     (
         "component-volume-missing",
-        both(file(0, "/etc/encryption/config.yaml"), flag("kube-apiserver", "encryption-provider-config", "/etc/encryption/config.yaml")),
+        both(
+            file(0, "/etc/encryption/config.yaml"),
+            flag("kube-apiserver", "encryption-provider-config", "/etc/encryption/config.yaml"),
+        ),
         "no hostPath volume",
     ),
     (
         "static-pod-crash-loop",
         container(
-            "kube-apiserver", "CONTAINER_EXITED", 4, 'E1123 02:53:46.136731       3 run.py] "command failed" err="bind: address already in use"'
+            "kube-apiserver",
+            "CONTAINER_EXITED",
+            4,
+            'E1123 02:53:46.136731       3 run.py] "command failed" err="bind: address already in use"',
         ),
         "bind: address already in use",
     ),
-    ("apiserver-etcd-endpoint-wrong", flag("kube-apiserver", "etcd-servers", "https://127.0.0.1:2389"), "https://127.0.0.1:2389"),
-    ("apiserver-etcd-endpoint-wrong", flag("kube-apiserver", "etcd-servers", "http://127.0.0.1:2379"), "must begin with https://"),
+    (
+        "apiserver-etcd-endpoint-wrong",
+        flag("kube-apiserver", "etcd-servers", "https://127.0.0.1:2389"),
+        "https://127.0.0.1:2389",
+    ),
+    (
+        "apiserver-etcd-endpoint-wrong",
+        flag("kube-apiserver", "etcd-servers", "http://127.0.0.1:2379"),
+        "must begin with https://",
+    ),
     ("admission-plugin-disabled", flag("kube-apiserver", "disable-admission-plugins", "ServiceAccount"), "no token"),
     ("authorization-mode-wrong", flag("kube-apiserver", "authorization-mode", "AlwaysAllow"), "everybody"),
     ("authorization-mode-wrong", flag("kube-apiserver", "authorization-mode", "Node"), "Forbidden"),
-    ("controllers-disabled", flag("kube-controller-manager", "controllers", "*,-replicaset-controller"), "replicaset-controller"),
-    ("certificate-expired", certified(f"{PKI}/apiserver.crt", not_after=NOW - 5), "certificate has expired or is not yet valid"),
+    (
+        "controllers-disabled",
+        flag("kube-controller-manager", "controllers", "*,-replicaset-controller"),
+        "replicaset-controller",
+    ),
+    (
+        "certificate-expired",
+        certified(f"{PKI}/apiserver.crt", not_after=NOW - 5),
+        "certificate has expired or is not yet valid",
+    ),
     ("certificate-expired", certified(f"{PKI}/apiserver.crt", not_before=NOW + 500), "is before"),
-    ("certificate-expiring", certified(f"{PKI}/apiserver.crt", not_before=NOW - 300 * 86400, not_after=NOW + 3 * 86400), "in 3 days"),
-    ("certificate-signer-wrong", certified(f"{PKI}/apiserver-etcd-client.crt", signer=f"{PKI}/ca.crt"), f"not by {PKI}/etcd/ca.crt"),
+    (
+        "certificate-expiring",
+        certified(f"{PKI}/apiserver.crt", not_before=NOW - 300 * 86400, not_after=NOW + 3 * 86400),
+        "in 3 days",
+    ),
+    (
+        "certificate-signer-wrong",
+        certified(f"{PKI}/apiserver-etcd-client.crt", signer=f"{PKI}/ca.crt"),
+        f"not by {PKI}/etcd/ca.crt",
+    ),
     (
         "certificate-not-trusted",
         flag("kube-apiserver", "etcd-cafile", f"{PKI}/ca.crt"),
         "does not know the CA that signed etcd's serving certificate",
     ),
-    ("certificate-not-trusted", flag("kube-apiserver", "etcd-certfile", f"{PKI}/apiserver.crt"), "etcd does not know the CA"),
-    ("certificate-key-mismatch", on(0, keys=lambda m: {**m.keys, f"{PKI}/apiserver.key": "another"}), "private key does not match public key"),
+    (
+        "certificate-not-trusted",
+        flag("kube-apiserver", "etcd-certfile", f"{PKI}/apiserver.crt"),
+        "etcd does not know the CA",
+    ),
+    (
+        "certificate-key-mismatch",
+        on(0, keys=lambda m: {**m.keys, f"{PKI}/apiserver.key": "another"}),
+        "private key does not match public key",
+    ),
     ("service-account-key-mismatch", on(0, keys=lambda m: {**m.keys, f"{PKI}/sa.pub": "another"}), "Unauthorized"),
-    ("apiserver-certificate-names", certified(f"{PKI}/apiserver.crt", names=("kubernetes.default.svc",)), "not 192.168.56.11"),
+    (
+        "apiserver-certificate-names",
+        certified(f"{PKI}/apiserver.crt", names=("kubernetes.default.svc",)),
+        "not 192.168.56.11",
+    ),
     ("key-permissions", file(0, f"{PKI}/ca.key", "key", 0o644), "chmod 600"),
-    ("kubeconfig-server-wrong", file(1, "/etc/kubernetes/kubelet.conf", healthy.KUBECONFIG.replace("6443", "6444")), "https://192.168.56.11:6444"),
-    ("kubeconfig-ca-mismatch", certified("/etc/kubernetes/kubelet.conf (certificate authority)", key="another"), "signed by unknown authority"),
-    ("kubeconfig-client-unknown", certified("/etc/kubernetes/admin.conf (client certificate)", signer=""), "Unauthorized"),
+    (
+        "kubeconfig-server-wrong",
+        file(1, "/etc/kubernetes/kubelet.conf", healthy.KUBECONFIG.replace("6443", "6444")),
+        "https://192.168.56.11:6444",
+    ),
+    (
+        "kubeconfig-ca-mismatch",
+        certified("/etc/kubernetes/kubelet.conf (certificate authority)", key="another"),
+        "signed by unknown authority",
+    ),
+    (
+        "kubeconfig-client-unknown",
+        certified("/etc/kubernetes/admin.conf (client certificate)", signer=""),
+        "Unauthorized",
+    ),
     ("etcd-unavailable", on(0, etcd=Etcd(error="context deadline exceeded")), "context deadline exceeded"),
     (
         "etcd-unavailable",
@@ -275,11 +395,19 @@ STORIES: list[tuple[str, Break, str]] = [
     ),
     (
         "etcd-unavailable",
-        on(0, etcd=Etcd(error="context deadline exceeded"), commands=lambda m: {c: words for c, words in m.commands.items() if c != "etcd"}),
+        on(
+            0,
+            etcd=Etcd(error="context deadline exceeded"),
+            commands=lambda m: {c: words for c, words in m.commands.items() if c != "etcd"},
+        ),
         "etcd is elsewhere and does not answer at https://127.0.0.1:2379",
     ),
     ("etcd-data-dir-wrong", on(0, folders={}), "no such directory"),
-    ("etcd-data-dir-wrong", both(on(0, folders={"/var/lib/etcd": File("", 0o700)}, etcd=Etcd(error="x"))), "it is empty"),
+    (
+        "etcd-data-dir-wrong",
+        both(on(0, folders={"/var/lib/etcd": File("", 0o700)}, etcd=Etcd(error="x"))),
+        "it is empty",
+    ),
     ("etcd-data-dir-open", on(0, folders={"/var/lib/etcd": File("member", 0o755)}), "Mode is 0755"),
     ("etcd-emptied", etcd(1, 1, lacks="/registry/configmaps/kube-system/kubeadm-config"), "etcdctl snapshot restore"),
     ("etcd-data-dir-wrong", unit(0, "etcd", User="etcd"), "chown -R etcd:etcd /var/lib/etcd"),
@@ -301,20 +429,38 @@ STORIES: list[tuple[str, Break, str]] = [
     ("apiserver-unreachable", without_api, "connection refused"),
     (
         "administrator-forbidden",
-        lambda facts: replace(facts, objects={}, api_error='nodes is forbidden: User "kubernetes-admin" cannot list resource "nodes"'),
+        lambda facts: replace(
+            facts, objects={}, api_error='nodes is forbidden: User "kubernetes-admin" cannot list resource "nodes"'
+        ),
         "super-admin.conf create clusterrolebinding",
     ),
     ("leader-lost", spec("leases", "kube-scheduler", renewTime=stamp(90)), "not renewed for 90 s"),
     ("leader-lost", listed("leases", keep=False), "no lost node is noticed"),
     ("component-version-skew", image_tag("kube-scheduler", "v1.35.0"), "at most one minor version older"),
-    ("component-version-skew", both(lambda f: replace(f, version="v1.36.0"), image_tag("kube-scheduler", "v1.37.0")), "must not be newer"),
+    (
+        "component-version-skew",
+        both(lambda f: replace(f, version="v1.36.0"), image_tag("kube-scheduler", "v1.37.0")),
+        "must not be newer",
+    ),
     (
         "apiserver-version-skew",
-        listed("pods", pod("kube-apiserver-b", "kube-system", image="r/kube-apiserver:v1.35.0", labels={"component": "kube-apiserver"})),
+        listed(
+            "pods",
+            pod(
+                "kube-apiserver-b",
+                "kube-system",
+                image="r/kube-apiserver:v1.35.0",
+                labels={"component": "kube-apiserver"},
+            ),
+        ),
         "within one minor",
     ),
     ("kubelet-version-skew", status("nodes", "node01", nodeInfo={"kubeletVersion": "v1.38.0"}), "must not be newer"),
-    ("kubelet-version-skew", status("nodes", "node01", nodeInfo={"kubeletVersion": "v1.33.1"}), "at most 3 minor versions older"),
+    (
+        "kubelet-version-skew",
+        status("nodes", "node01", nodeInfo={"kubeletVersion": "v1.33.1"}),
+        "at most 3 minor versions older",
+    ),
     (
         "kube-proxy-version-skew",
         spec("pods", "kube-proxy-node01", containers=[{"image": "registry.k8s.io/kube-proxy:v1.33.0"}]),
@@ -324,7 +470,14 @@ STORIES: list[tuple[str, Break, str]] = [
         "apiservice-unavailable",
         listed(
             "apiservices",
-            obj("v1.x", status={"conditions": [{"type": "Available", "status": "False", "reason": "MissingEndpoints", "message": "no"}]}),
+            obj(
+                "v1.x",
+                status={
+                    "conditions": [
+                        {"type": "Available", "status": "False", "reason": "MissingEndpoints", "message": "no"}
+                    ]
+                },
+            ),
         ),
         "MissingEndpoints",
     ),
@@ -332,7 +485,10 @@ STORIES: list[tuple[str, Break, str]] = [
     ("webhook-unavailable", listed("mutatingwebhookconfigurations", webhook("web")), "no endpoints available"),
     (
         "csr-pending",
-        listed("certificatesigningrequests", obj("jane", spec={"username": "admin", "signerName": "kubernetes.io/kube-apiserver-client"})),
+        listed(
+            "certificatesigningrequests",
+            obj("jane", spec={"username": "admin", "signerName": "kubernetes.io/kube-apiserver-client"}),
+        ),
         "kubectl certificate approve jane",
     ),
     ("bootstrap-token-expired", listed("secrets", token(60)), 'token ID "abcdef"'),
@@ -347,7 +503,10 @@ STORIES: list[tuple[str, Break, str]] = [
         status(
             "nodes",
             "node01",
-            conditions=[{"type": "Ready", "status": "True"}, {"type": "DiskPressure", "status": "True", "reason": "KubeletHasDiskPressure"}],
+            conditions=[
+                {"type": "Ready", "status": "True"},
+                {"type": "DiskPressure", "status": "True", "reason": "KubeletHasDiskPressure"},
+            ],
         ),
         "KubeletHasDiskPressure",
     ),
@@ -357,11 +516,23 @@ STORIES: list[tuple[str, Break, str]] = [
     ("dns-down", listed("deployments", keep=False), 'deployments.apps "coredns" not found'),
     ("dns-down", status("deployments", "coredns", availableReplicas=0), "do not become Ready"),
     ("kube-proxy-missing", listed("daemonsets", keep=False), 'daemonsets.apps "kube-proxy" not found'),
-    ("kube-proxy-missing", changed("pods", "kube-proxy-node01", lambda o: {**o, "metadata": {**o["metadata"], "labels": {}}}), "node/node01"),
+    (
+        "kube-proxy-missing",
+        changed("pods", "kube-proxy-node01", lambda o: {**o, "metadata": {**o["metadata"], "labels": {}}}),
+        "node/node01",
+    ),
     ("service-selects-nothing", spec("services", "web", selector={"app": "wbe"}), 'did you mean "app=web"?'),
     ("service-target-port-wrong", spec("services", "web", ports=[{"port": 80, "targetPort": 8080}]), "listen on 80"),
-    ("service-target-port-wrong", spec("services", "web", ports=[{"port": 80, "targetPort": "htp"}]), 'did you mean "http"?'),
-    ("service-without-endpoints", status("pods", "web-1", conditions=[{"type": "Ready", "status": "False"}]), "none of them is Ready"),
+    (
+        "service-target-port-wrong",
+        spec("services", "web", ports=[{"port": 80, "targetPort": "htp"}]),
+        'did you mean "http"?',
+    ),
+    (
+        "service-without-endpoints",
+        status("pods", "web-1", conditions=[{"type": "Ready", "status": "False"}]),
+        "none of them is Ready",
+    ),
     (
         "pods-refused",
         listed(
@@ -370,7 +541,16 @@ STORIES: list[tuple[str, Break, str]] = [
                 "r",
                 "default",
                 spec={"replicas": 2},
-                status={"conditions": [{"type": "ReplicaFailure", "status": "True", "reason": "FailedCreate", "message": "exceeded quota: q"}]},
+                status={
+                    "conditions": [
+                        {
+                            "type": "ReplicaFailure",
+                            "status": "True",
+                            "reason": "FailedCreate",
+                            "message": "exceeded quota: q",
+                        }
+                    ]
+                },
             ),
         ),
         "ResourceQuota is used up",
@@ -380,11 +560,17 @@ STORIES: list[tuple[str, Break, str]] = [
         status(
             "deployments",
             "coredns",
-            conditions=[{"type": "Progressing", "status": "False", "reason": "ProgressDeadlineExceeded", "message": "timed out"}],
+            conditions=[
+                {"type": "Progressing", "status": "False", "reason": "ProgressDeadlineExceeded", "message": "timed out"}
+            ],
         ),
         "kubectl rollout undo",
     ),
-    ("service-account-missing", listed("serviceaccounts", obj("default", "kube-system"), keep=False), "default/default"),
+    (
+        "service-account-missing",
+        listed("serviceaccounts", obj("default", "kube-system"), keep=False),
+        "default/default",
+    ),
     (
         "namespace-stuck",
         listed(
@@ -392,7 +578,10 @@ STORIES: list[tuple[str, Break, str]] = [
             deleted(
                 obj(
                     "old",
-                    status={"phase": "Terminating", "conditions": [{"type": "NamespaceFinalizersRemaining", "status": "True", "message": "x in 1"}]},
+                    status={
+                        "phase": "Terminating",
+                        "conditions": [{"type": "NamespaceFinalizersRemaining", "status": "True", "message": "x in 1"}],
+                    },
                 ),
                 90,
             ),
@@ -403,31 +592,61 @@ STORIES: list[tuple[str, Break, str]] = [
         "budget-blocks-drain",
         listed(
             "poddisruptionbudgets",
-            obj("web", "default", spec={"minAvailable": 2}, status={"expectedPods": 2, "currentHealthy": 2, "desiredHealthy": 2}),
+            obj(
+                "web",
+                "default",
+                spec={"minAvailable": 2},
+                status={"expectedPods": 2, "currentHealthy": 2, "desiredHealthy": 2},
+            ),
         ),
         "minAvailable 2 of 2 pods",
     ),
-    ("quota-used-up", listed("resourcequotas", obj("q", "default", status={"hard": {"pods": "2"}, "used": {"pods": "2"}})), "pods: used 2 of 2"),
-    ("pod-unschedulable", listed("pods", pending("0/2 nodes are available: 2 Insufficient cpu.")), "no node has as much cpu"),
-    ("pod-unschedulable", listed("pods", pending("0/2 nodes are available: 2 node(s) had untolerated taint {team: blue}.")), "the taint team"),
+    (
+        "quota-used-up",
+        listed("resourcequotas", obj("q", "default", status={"hard": {"pods": "2"}, "used": {"pods": "2"}})),
+        "pods: used 2 of 2",
+    ),
+    (
+        "pod-unschedulable",
+        listed("pods", pending("0/2 nodes are available: 2 Insufficient cpu.")),
+        "no node has as much cpu",
+    ),
+    (
+        "pod-unschedulable",
+        listed("pods", pending("0/2 nodes are available: 2 node(s) had untolerated taint {team: blue}.")),
+        "the taint team",
+    ),
     (
         "pod-unschedulable",
         lambda facts: listed("pods", pending("0/2 nodes are available: 2 node(s) had untolerated taint(s)."))(
-            changed("nodes", "node01", lambda node: {**node, "spec": {"taints": [{"key": "team", "effect": "NoSchedule"}]}})(facts)
+            changed(
+                "nodes", "node01", lambda node: {**node, "spec": {"taints": [{"key": "team", "effect": "NoSchedule"}]}}
+            )(facts)
         ),
         "team and the pod does not tolerate",
     ),
     ("pod-not-noticed", listed("pods", pending()), "no scheduler is at work"),
     ("pod-not-noticed", listed("pods", pending(schedulerName="mine")), '"mine"'),
-    ("pod-image-not-found", listed("pods", waiting(pod("x", image="ngnix"), "ImagePullBackOff", "not found")), 'did you mean "nginx"?'),
+    (
+        "pod-image-not-found",
+        listed("pods", waiting(pod("x", image="ngnix"), "ImagePullBackOff", "not found")),
+        'did you mean "nginx"?',
+    ),
     (
         "pod-crash-loop",
-        listed("pods", waiting(WEB, "CrashLoopBackOff", lastState={"terminated": {"exitCode": 127, "reason": "Error"}}, restartCount=4)),
+        listed(
+            "pods",
+            waiting(
+                WEB, "CrashLoopBackOff", lastState={"terminated": {"exitCode": 127, "reason": "Error"}}, restartCount=4
+            ),
+        ),
         "the command was not found; it was started 5 times",
     ),
     (
         "pod-crash-loop",
-        listed("pods", waiting(WEB, "CrashLoopBackOff", lastState={"terminated": {"exitCode": 137, "reason": "OOMKilled"}})),
+        listed(
+            "pods", waiting(WEB, "CrashLoopBackOff", lastState={"terminated": {"exitCode": 137, "reason": "OOMKilled"}})
+        ),
         "more memory than its limit",
     ),
     (
@@ -440,7 +659,9 @@ STORIES: list[tuple[str, Break, str]] = [
     ),
     (
         "pod-volume-missing",
-        both(listed("pods", waiting(WEB, "ContainerCreating")), quick_event("FailedMount", 'secret "tls" not found', WEB)),
+        both(
+            listed("pods", waiting(WEB, "ContainerCreating")), quick_event("FailedMount", 'secret "tls" not found', WEB)
+        ),
         'FailedMount: secret "tls" not found',
     ),
     (
@@ -451,9 +672,21 @@ STORIES: list[tuple[str, Break, str]] = [
         ),
         "statuscode: 404",
     ),
-    ("pod-liveness-failing", both(listed("pods", WEB), quick_event("Unhealthy", "Liveness probe failed: refused", WEB)), "Liveness probe failed"),
-    ("pod-stuck-terminating", listed("pods", deleted(pod("x"), 100, finalizers=["example.com/hold"])), "example.com/hold"),
-    ("claim-pending", listed("persistentvolumeclaims", obj("data", "default", spec={}, status={"phase": "Pending"})), "no storage class"),
+    (
+        "pod-liveness-failing",
+        both(listed("pods", WEB), quick_event("Unhealthy", "Liveness probe failed: refused", WEB)),
+        "Liveness probe failed",
+    ),
+    (
+        "pod-stuck-terminating",
+        listed("pods", deleted(pod("x"), 100, finalizers=["example.com/hold"])),
+        "example.com/hold",
+    ),
+    (
+        "claim-pending",
+        listed("persistentvolumeclaims", obj("data", "default", spec={}, status={"phase": "Pending"})),
+        "no storage class",
+    ),
     (
         "node-port-taken",
         around(failedNodePorts=[{"port": 30080, "protocol": "TCP", "error": 'it is in use by cluster "first"'}]),
@@ -475,11 +708,14 @@ def found(facts: Facts) -> list[finding.Finding]:
 def test_a_healthy_cluster_yields_nothing() -> None:
     assert found(healthy.facts()) == []
     assert (
-        report.text("kubette", [], len(conditions.TABLE)) == f'Cluster "kubette": nothing is wrong ({len(conditions.TABLE)} conditions looked for).'
+        report.text("kubette", [], len(conditions.TABLE))
+        == f'Cluster "kubette": nothing is wrong ({len(conditions.TABLE)} conditions looked for).'
     )
 
 
-@pytest.mark.parametrize(("condition", "broken", "words"), STORIES, ids=[f"{index}-{story[0]}" for index, story in enumerate(STORIES)])
+@pytest.mark.parametrize(
+    ("condition", "broken", "words"), STORIES, ids=[f"{index}-{story[0]}" for index, story in enumerate(STORIES)]
+)
 def test_what_is_broken_is_named(condition: str, broken: Break, words: str) -> None:
     findings = [one for one in found(broken(healthy.facts())) if one.id == condition]
     assert findings
@@ -502,20 +738,34 @@ def test_a_stand_in_is_a_note_and_no_fault() -> None:
 
 
 def test_causes_stand_before_effects_and_errors_before_warnings() -> None:
-    broken = both(unit(1, "kubelet", UnitFileState="disabled"), without_api, flag("kube-apiserver", "etcd-servers", "https://127.0.0.1:2389"))
-    assert [one.id for one in found(broken(healthy.facts()))] == ["apiserver-etcd-endpoint-wrong", "apiserver-unreachable", "unit-disabled"]
+    broken = both(
+        unit(1, "kubelet", UnitFileState="disabled"),
+        without_api,
+        flag("kube-apiserver", "etcd-servers", "https://127.0.0.1:2389"),
+    )
+    assert [one.id for one in found(broken(healthy.facts()))] == [
+        "apiserver-etcd-endpoint-wrong",
+        "apiserver-unreachable",
+        "unit-disabled",
+    ]
 
 
 def test_a_claim_that_nobody_uses_waits_without_fault() -> None:
     claim = obj("data", "default", spec={"storageClassName": "standard"}, status={"phase": "Pending"})
     unused = listed("persistentvolumeclaims", claim)
     assert found(unused(healthy.facts())) == []
-    user = {**WEB, "spec": {**WEB["spec"], "volumes": [{"name": "data", "persistentVolumeClaim": {"claimName": "data"}}]}}
+    user = {
+        **WEB,
+        "spec": {**WEB["spec"], "volumes": [{"name": "data", "persistentVolumeClaim": {"claimName": "data"}}]},
+    }
     assert [one.id for one in found(both(unused, listed("pods", user))(healthy.facts()))] == ["claim-pending"]
 
 
 def test_what_an_emptied_etcd_has_lost_is_not_named_piece_by_piece() -> None:
-    emptied = both(etcd(1, 1, lacks="/registry/x"), lambda facts: replace(facts, objects={resource: [] for resource in facts.objects or {}}))
+    emptied = both(
+        etcd(1, 1, lacks="/registry/x"),
+        lambda facts: replace(facts, objects={resource: [] for resource in facts.objects or {}}),
+    )
     assert [one.id for one in found(emptied(healthy.facts()))] == ["etcd-emptied"]
 
 

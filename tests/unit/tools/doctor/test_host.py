@@ -15,7 +15,9 @@ KUBETTE = str(Path(sys.executable).with_name("kubette"))
 
 def doctor(home, *flags, before=()):
     environment = {**os.environ, "KUBETTE_HOME": str(home)}
-    return subprocess.run([*before, KUBETTE, "doctor", *flags], env=environment, capture_output=True, text=True, check=False)
+    return subprocess.run(
+        [*before, KUBETTE, "doctor", *flags], env=environment, capture_output=True, text=True, check=False
+    )
 
 
 @pytest.mark.slow
@@ -47,7 +49,10 @@ def test_a_cluster_that_is_named_must_exist(tmp_path):
 
 @pytest.mark.slow
 def test_the_profile_is_for_the_installed_program(tmp_path):
-    assert f'profile kubette "{Path(KUBETTE).resolve().parent}/{{kubette,pytest}}"' in doctor(tmp_path, "--apparmor-profile").stdout
+    assert (
+        f'profile kubette "{Path(KUBETTE).resolve().parent}/{{kubette,pytest}}"'
+        in doctor(tmp_path, "--apparmor-profile").stdout
+    )
 
 
 def test_a_path_is_not_read_as_a_pattern():
@@ -56,5 +61,7 @@ def test_a_path_is_not_read_as_a_pattern():
 
 def test_on_ubuntu_the_profile_is_offered_before_the_sysctl():
     switches = {"kernel/apparmor_restrict_unprivileged_userns": "1"}
-    advice = namespaces.explain_refusal("unshare: Operation not permitted", switches, is_root=False, program="/my env/kubette")
+    advice = namespaces.explain_refusal(
+        "unshare: Operation not permitted", switches, is_root=False, program="/my env/kubette"
+    )
     assert advice.index("'/my env/kubette' doctor --apparmor-profile") < advice.index("sysctl -w")

@@ -38,11 +38,21 @@ def test_the_log_is_read_beside_its_writer(tmp_path: Path) -> None:
             entry(4, put(KEY, 2, {"a": 3})),
         ],
     )
-    log.save(HardState(3, 1, 4), [entry(3, put(KEY, 1, {"a": 4}), 3), entry(4, put("/registry/x", 0, {}), 3), entry(5, put(KEY, 3, {"a": 5}), 3)])
+    log.save(
+        HardState(3, 1, 4),
+        [
+            entry(3, put(KEY, 1, {"a": 4}), 3),
+            entry(4, put("/registry/x", 0, {}), 3),
+            entry(5, put(KEY, 3, {"a": 5}), 3),
+        ],
+    )
     log.sync()
     found = etcd_log.writes(tmp_path / "wal", {KEY})
     # 3 was replaced, and 4 with it; 5 is not committed.
-    assert [(write.index, write.term, write.expected, write.value) for write in found] == [(1, 2, 0, {"a": 1}), (3, 3, 1, {"a": 4})]
+    assert [(write.index, write.term, write.expected, write.value) for write in found] == [
+        (1, 2, 0, {"a": 1}),
+        (3, 3, 1, {"a": 4}),
+    ]
     log.close()
     (segment,) = (tmp_path / "wal").glob("*.wal")
     content = segment.read_bytes()

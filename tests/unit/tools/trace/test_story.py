@@ -18,9 +18,23 @@ def stamp(ms: float) -> str:
 
 
 def audit(
-    verb: str, resource: str, name: str, user: str, at_ms: float, code: int = 200, subresource: str = "", until_ms: float = 0, **more: Any
+    verb: str,
+    resource: str,
+    name: str,
+    user: str,
+    at_ms: float,
+    code: int = 200,
+    subresource: str = "",
+    until_ms: float = 0,
+    **more: Any,
 ) -> Object:
-    about = {"resource": resource, "namespace": "default", "name": name, "apiVersion": "v1", **({"subresource": subresource} if subresource else {})}
+    about = {
+        "resource": resource,
+        "namespace": "default",
+        "name": name,
+        "apiVersion": "v1",
+        **({"subresource": subresource} if subresource else {}),
+    }
     return {
         "stage": "ResponseComplete",
         "auditID": f"id-{at_ms}",
@@ -37,7 +51,10 @@ def audit(
 
 def event(reason: str, at_ms: float, message: str = "", component: str = "kubelet") -> Object:
     return {
-        "metadata": {"name": f"web.{int((BEGIN + at_ms / 1000) * 1e9):x}", "creationTimestamp": stamp(at_ms)[:19] + "Z"},
+        "metadata": {
+            "name": f"web.{int((BEGIN + at_ms / 1000) * 1e9):x}",
+            "creationTimestamp": stamp(at_ms)[:19] + "Z",
+        },
         "involvedObject": {"uid": "u1"},
         "reason": reason,
         "message": message,
@@ -48,8 +65,19 @@ def event(reason: str, at_ms: float, message: str = "", component: str = "kubele
 
 def pod(version: str = "15", node: str = "node01", **status: Any) -> Object:
     spec = {"serviceAccountName": "default", "priority": 0, **({"nodeName": node} if node else {})}
-    metadata = {"name": "web", "namespace": "default", "uid": "u1", "resourceVersion": version, "creationTimestamp": "2025-11-27T19:00:00Z"}
-    return {"kind": "Pod", "metadata": metadata, "spec": spec, "status": {"phase": "Running", "podIP": "10.244.1.2", **status}}
+    metadata = {
+        "name": "web",
+        "namespace": "default",
+        "uid": "u1",
+        "resourceVersion": version,
+        "creationTimestamp": "2025-11-27T19:00:00Z",
+    }
+    return {
+        "kind": "Pod",
+        "metadata": metadata,
+        "spec": spec,
+        "status": {"phase": "Running", "podIP": "10.244.1.2", **status},
+    }
 
 
 def value(node: str = "", running: bool = False, ready: bool = False, uid: str = "u1") -> Object:
@@ -102,7 +130,13 @@ WRITES = (
 
 
 def told(**changes: Any) -> list[story.Step]:
-    given: dict[str, Any] = {"pod": pod(), "events": EVENTS, "audit": (CREATE, WATCH, BIND, EARLY_REPORT, REPORT), "writes": WRITES, **changes}
+    given: dict[str, Any] = {
+        "pod": pod(),
+        "events": EVENTS,
+        "audit": (CREATE, WATCH, BIND, EARLY_REPORT, REPORT),
+        "writes": WRITES,
+        **changes,
+    }
     return story.tell(Records(**given))
 
 
@@ -134,7 +168,12 @@ def test_the_whole_picture_in_order_with_times() -> None:
 
 
 def test_only_the_first_write_that_names_a_revision_took_place() -> None:
-    assert [(one.index, one.revision) for one in story.took_place(WRITES, pod())] == [(20, 11), (22, 12), (25, 13), (29, 15)]
+    assert [(one.index, one.revision) for one in story.took_place(WRITES, pod())] == [
+        (20, 11),
+        (22, 12),
+        (25, 13),
+        (29, 15),
+    ]
 
 
 def test_an_effect_is_not_before_its_cause() -> None:
@@ -156,34 +195,57 @@ def test_a_pod_that_has_no_node_yet_ends_its_story_there() -> None:
 
 
 def test_trouble_on_the_node_is_told_in_the_kubelets_words() -> None:
-    steps = told(events=(event("Pulling", 40), event("Failed", 45, "Error: ErrImagePull")), audit=(CREATE, BIND, EARLY_REPORT))
+    steps = told(
+        events=(event("Pulling", 40), event("Failed", 45, "Error: ErrImagePull")), audit=(CREATE, BIND, EARLY_REPORT)
+    )
     assert [(step.name, step.what) for step in steps][-1] == ("Failed", "Error: ErrImagePull")
 
 
 def test_what_happened_again_and_again_is_told_once() -> None:
-    again = {**event("BackOff", 95, "Back-off restarting failed container"), "count": 4, "lastTimestamp": "2025-11-27T19:02:30Z"}
-    assert "Back-off restarting failed container (4 times until 19:02:30)" in [step.what for step in told(events=(*EVENTS, again))]
+    again = {
+        **event("BackOff", 95, "Back-off restarting failed container"),
+        "count": 4,
+        "lastTimestamp": "2025-11-27T19:02:30Z",
+    }
+    assert "Back-off restarting failed container (4 times until 19:02:30)" in [
+        step.what for step in told(events=(*EVENTS, again))
+    ]
 
 
 def test_a_pod_whose_author_named_the_node_is_not_scheduled() -> None:
     writes = (Write(20, 2, KEY, 0, value("node01")),)
-    assert not {"noticed by the scheduler", "bound"} & {step.name for step in told(writes=writes, audit=(CREATE, REPORT))}
+    assert not {"noticed by the scheduler", "bound"} & {
+        step.name for step in told(writes=writes, audit=(CREATE, REPORT))
+    }
 
 
 def test_an_owner_comes_first() -> None:
-    owner = {"kind": "ReplicaSet", "metadata": {"name": "web-1", "namespace": "default", "uid": "r1", "resourceVersion": "9"}}
-    made = audit("create", "replicasets", "web-1", "system:serviceaccount:kube-system:deployment-controller", 0, 201, until_ms=5)
+    owner = {
+        "kind": "ReplicaSet",
+        "metadata": {"name": "web-1", "namespace": "default", "uid": "r1", "resourceVersion": "9"},
+    }
+    made = audit(
+        "create", "replicasets", "web-1", "system:serviceaccount:kube-system:deployment-controller", 0, 201, until_ms=5
+    )
     write = Write(18, 2, "/registry/replicasets/default/web-1", 0, owner)
-    first = told(owners=(owner,), audit=({**CREATE, "requestReceivedTimestamp": stamp(2)}, made), writes=(*WRITES, write))[0]
+    first = told(
+        owners=(owner,), audit=({**CREATE, "requestReceivedTimestamp": stamp(2)}, made), writes=(*WRITES, write)
+    )[0]
     assert (first.name, first.what) == ("replicaset written", "replicaset/web-1: index 18, revision 9")
 
 
 @pytest.mark.parametrize(
     ("changes", "why"),
     [
-        ({"audit_trouble": "the API server on controlplane runs without --audit-policy-file"}, "runs without --audit-policy-file"),
+        (
+            {"audit_trouble": "the API server on controlplane runs without --audit-policy-file"},
+            "runs without --audit-policy-file",
+        ),
         ({}, "the audit log is empty"),
-        ({"begins": BEGIN + 100.0}, "it was created at 2025-11-27T19:00:00Z, and the audit log begins at 2025-11-27T19:01:40Z"),
+        (
+            {"begins": BEGIN + 100.0},
+            "it was created at 2025-11-27T19:00:00Z, and the audit log begins at 2025-11-27T19:01:40Z",
+        ),
         ({"begins": BEGIN - 100.0}, "the audit policy does not record such requests"),
     ],
 )

@@ -27,7 +27,13 @@ def request(user: str, resource: str, name: str, begins: float, ends: float, **m
 
 
 def entry(index: int, resource: str, is_leader: bool, **times: float) -> dict[str, Any]:
-    written = {"index": index, "term": 2, "leader": is_leader, "revision": index + 100, "key": f"/registry/{resource}/default/web"}
+    written = {
+        "index": index,
+        "term": 2,
+        "leader": is_leader,
+        "revision": index + 100,
+        "key": f"/registry/{resource}/default/web",
+    }
     return written | {stage: T + time for stage, time in times.items()}
 
 
@@ -47,7 +53,10 @@ def recorded(skew_s: float = 0.0) -> Records:
                 "b": entry(7, "deployments", False, appended=skew_s + 0.15, synced=skew_s + 0.25),
             },
         },
-        seen={(Ref("deployments", "default", "web"), 107): (T + 0.9, {}), (Ref("replicasets", "default", "web-1"), 108): (T + 0.9, owned)},
+        seen={
+            (Ref("deployments", "default", "web"), 107): (T + 0.9, {}),
+            (Ref("replicasets", "default", "web-1"), 108): (T + 0.9, owned),
+        },
         clocks={"b": Setting(T, skew_s=skew_s)},
     )
 

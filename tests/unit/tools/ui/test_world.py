@@ -8,7 +8,9 @@ from hypothesis import strategies as st
 from kubette.tools.ui import summaries
 from kubette.tools.ui.world import World
 
-CHANGES = st.lists(st.tuples(st.sampled_from(["service/a", "service/b", "service/c"]), st.none() | st.integers(0, 3)), max_size=30)
+CHANGES = st.lists(
+    st.tuples(st.sampled_from(["service/a", "service/b", "service/c"]), st.none() | st.integers(0, 3)), max_size=30
+)
 
 
 def then(world: World, time: float) -> dict[str, Any]:
@@ -16,11 +18,17 @@ def then(world: World, time: float) -> dict[str, Any]:
 
 
 def pod(**status: Any) -> dict[str, Any]:
-    return {"metadata": {"name": "web", "namespace": "default"}, "spec": {"nodeName": "node01", "containers": [{"name": "web"}]}, "status": status}
+    return {
+        "metadata": {"name": "web", "namespace": "default"},
+        "spec": {"nodeName": "node01", "containers": [{"name": "web"}]},
+        "status": status,
+    }
 
 
 @given(CHANGES, st.integers(1, 40))
-def test_every_moment_since_the_past_begins_is_as_it_was(changes: list[tuple[str, int | None]], changes_max: int) -> None:
+def test_every_moment_since_the_past_begins_is_as_it_was(
+    changes: list[tuple[str, int | None]], changes_max: int
+) -> None:
     world, moments = World(0.0, changes_max), {0.0: ({}, 0)}
     for time, (key, value) in enumerate(changes, 1):
         world.put(key, None if value is None else {"value": value}, time, revision=time)
@@ -49,19 +57,28 @@ def test_steps_pass_every_change_also_of_one_instant_and_no_counter() -> None:
 def test_what_the_first_list_finds_is_no_news_and_what_a_later_one_finds_is() -> None:
     def deployment(image: str, replicas: int = 1) -> dict[str, Any]:
         spec = {"replicas": replicas, "template": {"spec": {"containers": [{"image": image}]}}}
-        return {"deployment/default/web": summaries.of("deployment", {"metadata": {"name": "web", "namespace": "default"}, "spec": spec})}
+        return {
+            "deployment/default/web": summaries.of(
+                "deployment", {"metadata": {"name": "web", "namespace": "default"}, "spec": spec}
+            )
+        }
 
     world = World(0.0)
     for time, things in enumerate((deployment("nginx:1"), deployment("nginx:2"), deployment("nginx:2", 3), {}), 1):
         world.replace("deployment/", things, time)
-    assert [mark["text"] for mark in world.marks] == ["deployment/web rolls out nginx:2", "deployment/web is scaled from 1 to 3"]
+    assert [mark["text"] for mark in world.marks] == [
+        "deployment/web rolls out nginx:2",
+        "deployment/web is scaled from 1 to 3",
+    ]
     assert then(world, 0.0) == deployment("nginx:1")
     assert world.things == {}
 
 
 def test_a_leader_that_was_silent_for_a_moment_was_not_elected() -> None:
     world = World(0.0)
-    for time, (role, term) in enumerate((("follower", 2), ("leader", 3), ("silent", 3), ("leader", 3), ("silent", 3), ("leader", 5))):
+    for time, (role, term) in enumerate(
+        (("follower", 2), ("leader", 3), ("silent", 3), ("leader", 3), ("silent", 3), ("leader", 5))
+    ):
         world.put("member/cp", {"name": "cp", "role": role, "term": term}, time)
     assert [mark["text"] for mark in world.marks] == ["cp leads etcd in term 3", "cp leads etcd in term 5"]
 
@@ -74,7 +91,17 @@ def test_a_pod_is_summed_up_by_what_holds_it_back() -> None:
         (pod(phase="Succeeded"), "Completed", "done"),
         (pod(phase="Failed", reason="Evicted"), "Evicted", "failing"),
         (pod(phase="Pending", conditions=[unschedulable]), "Unschedulable", "failing"),
-        (pod(containerStatuses=[{"name": "web", "state": {"waiting": {"reason": "ContainerCreating"}}}]), "ContainerCreating", "waiting"),
-        (pod(initContainerStatuses=[{"name": "first", "state": {"terminated": {"exitCode": 2}}}]), "Init:Error", "failing"),
+        (
+            pod(containerStatuses=[{"name": "web", "state": {"waiting": {"reason": "ContainerCreating"}}}]),
+            "ContainerCreating",
+            "waiting",
+        ),
+        (
+            pod(initContainerStatuses=[{"name": "first", "state": {"terminated": {"exitCode": 2}}}]),
+            "Init:Error",
+            "failing",
+        ),
     ]
-    assert [(one["status"], one["health"]) for one in (summaries.of("pod", obj) for obj, *_ in cases)] == [tuple(said) for _, *said in cases]
+    assert [(one["status"], one["health"]) for one in (summaries.of("pod", obj) for obj, *_ in cases)] == [
+        tuple(said) for _, *said in cases
+    ]

@@ -49,7 +49,10 @@ def _v4_problem(text: str) -> str:
 def _v6_problem(text: str) -> str:
     for pattern, problem in (
         (r"([0-9a-f]{5}.*)", "each group must have 4 or less digits"),
-        (r"(?:^(?=:[^:])|^(?=[^0-9a-f:])|::(?=:)|:(?=[^0-9a-f:]))(.+)", "each colon-separated field must have at least one digit"),
+        (
+            r"(?:^(?=:[^:])|^(?=[^0-9a-f:])|::(?=:)|:(?=[^0-9a-f:]))(.+)",
+            "each colon-separated field must have at least one digit",
+        ),
         (r"([^0-9a-f:].*)", "unexpected character, want colon"),
         (r"::.*?:(:.*)", "multiple :: in address"),
         (r"[^:](:)$", "colon must be followed by more characters"),
@@ -65,7 +68,9 @@ def parse_address(text: str, complaint: str) -> IPv4Address | IPv6Address:
         return ip_address(text)
     except ValueError:
         separator = re.search("[.:]", text)
-        problem = "unable to parse IP" if not separator else _v4_problem(text) if separator[0] == "." else _v6_problem(text)
+        problem = (
+            "unable to parse IP" if not separator else _v4_problem(text) if separator[0] == "." else _v6_problem(text)
+        )
         raise EvaluationError(f"{complaint}ParseAddr({quoted(text)}): {problem}") from None
 
 
@@ -102,7 +107,13 @@ def _is_link_local_multicast(ip: Ip) -> bool:
 
 def _is_global_unicast(ip: Ip) -> bool:
     address = ip.address
-    return not (address.is_unspecified or address.is_loopback or address.is_multicast or address.is_link_local or address.packed == b"\xff" * 4)
+    return not (
+        address.is_unspecified
+        or address.is_loopback
+        or address.is_multicast
+        or address.is_link_local
+        or address.packed == b"\xff" * 4
+    )
 
 
 def _contains_written_ip(cidr: Cidr, text: str) -> bool:
@@ -118,7 +129,9 @@ def _contains_cidr(outer: Cidr, inner: Cidr) -> bool:
 
 def _containment(of_v4: int, of_v6: int) -> Price:
     return Price(
-        lambda cidr, other: (of_v4 if cidr.address.version == 4 else of_v6) + (scan(len(other)) if isinstance(other, str) else 0),
+        lambda cidr, other: (
+            (of_v4 if cidr.address.version == 4 else of_v6) + (scan(len(other)) if isinstance(other, str) else 0)
+        ),
         lambda _, other: of_v6 + (0 if other.type.name.startswith("net.") else scan(other.size)),
     )
 
@@ -126,7 +139,9 @@ def _containment(of_v4: int, of_v6: int) -> Price:
 OVERLOADS = [
     overload("ip(string) net.IP", _ip, SCAN),
     overload("isIP(string) bool", succeeds(_ip), SCAN),
-    overload("ip.isCanonical(string) bool", lambda text: str(_ip(text).address) == text, by_size(lambda size: scan(size, 2))),
+    overload(
+        "ip.isCanonical(string) bool", lambda text: str(_ip(text).address) == text, by_size(lambda size: scan(size, 2))
+    ),
     overload("string(net.IP) string", lambda ip: str(ip.address)),
     overload(".family(net.IP) int", lambda ip: ip.address.version),
     overload(".isUnspecified(net.IP) bool", lambda ip: ip.address.is_unspecified),
@@ -143,5 +158,7 @@ OVERLOADS = [
     overload(".containsIP(net.CIDR, net.IP) bool", lambda cidr, ip: ip.address in cidr.network, _containment(1, 4)),
     overload(".containsIP(net.CIDR, string) bool", _contains_written_ip, _containment(1, 4)),
     overload(".containsCIDR(net.CIDR, net.CIDR) bool", _contains_cidr, _containment(3, 7)),
-    overload(".containsCIDR(net.CIDR, string) bool", lambda cidr, text: _contains_cidr(cidr, _cidr(text)), _containment(3, 7)),
+    overload(
+        ".containsCIDR(net.CIDR, string) bool", lambda cidr, text: _contains_cidr(cidr, _cidr(text)), _containment(3, 7)
+    ),
 ]

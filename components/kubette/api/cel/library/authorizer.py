@@ -1,7 +1,7 @@
 """Pure: `authorizer.group('').resource('pods').check('create').allowed()`.
 
-An expression cannot wait. A question without an answer ends its run with `Unanswered`; the caller asks the authorizer, notes the answer, and runs
-it again. The price of a check lets an expression ask two questions.
+An expression cannot wait. A question without an answer ends its run with `Unanswered`; the caller asks the authorizer,
+notes the answer, and runs it again. The price of a check lets an expression ask two questions.
 """
 
 import math
@@ -95,11 +95,24 @@ OVERLOADS = [
     overload(f".serviceAccount({_ROOT}, string, string) {_ROOT}", _service_account),
     overload(f".path({_ROOT}, string) {_PATH}", lambda asking, path: _further(PathCheck, asking, path=path)),
     overload(f".group({_ROOT}, string) {_GROUP}", lambda asking, group: _further(GroupCheck, asking, group=group)),
-    overload(f".resource({_GROUP}, string) {_RESOURCE}", lambda asking, name: _further(ResourceCheck, asking, resource=name)),
-    overload(f".subresource({_RESOURCE}, string) {_RESOURCE}", lambda asking, name: _further(ResourceCheck, asking, subresource=name)),
-    overload(f".namespace({_RESOURCE}, string) {_RESOURCE}", lambda asking, name: _further(ResourceCheck, asking, namespace=name)),
-    overload(f".name({_RESOURCE}, string) {_RESOURCE}", lambda asking, name: _further(ResourceCheck, asking, name=name)),
-    *(overload(f".check({stage}, string) {_ANSWER}", _check, by_size(lambda *_: 350_000)) for stage in (_PATH, _RESOURCE)),
+    overload(
+        f".resource({_GROUP}, string) {_RESOURCE}", lambda asking, name: _further(ResourceCheck, asking, resource=name)
+    ),
+    overload(
+        f".subresource({_RESOURCE}, string) {_RESOURCE}",
+        lambda asking, name: _further(ResourceCheck, asking, subresource=name),
+    ),
+    overload(
+        f".namespace({_RESOURCE}, string) {_RESOURCE}",
+        lambda asking, name: _further(ResourceCheck, asking, namespace=name),
+    ),
+    overload(
+        f".name({_RESOURCE}, string) {_RESOURCE}", lambda asking, name: _further(ResourceCheck, asking, name=name)
+    ),
+    *(
+        overload(f".check({stage}, string) {_ANSWER}", _check, by_size(lambda *_: 350_000))
+        for stage in (_PATH, _RESOURCE)
+    ),
     overload(f".allowed({_ANSWER}) bool", lambda answer: answer.is_allowed),
     overload(f".reason({_ANSWER}) string", lambda answer: answer.reason),
     # Upstream's errors are those of an authorizer that calls a webhook. Ours all decide from what is stored.
@@ -109,5 +122,6 @@ OVERLOADS = [
 # None of our authorizers looks at selectors: the narrower question has the answer of the wider one.
 _SELECTOR = by_size(lambda _, size: LIST_COST + scan(size) + math.ceil(size / 2) * (LIST_COST + OBJECT_COST))
 SELECTORS = [
-    overload(f".{name}({_RESOURCE}, string) {_RESOURCE}", lambda asking, _: asking, _SELECTOR) for name in ("fieldSelector", "labelSelector")
+    overload(f".{name}({_RESOURCE}, string) {_RESOURCE}", lambda asking, _: asking, _SELECTOR)
+    for name in ("fieldSelector", "labelSelector")
 ]

@@ -39,18 +39,30 @@ _FORMATS = {
     "qualifiedName": Format(names.qualified_name, 60),
     "labelValue": Format(names.label_value, 40),
     "uri": Format(urls.problems, 1103),
-    "uuid": Format(_unless(re.compile(r"(?i)[0-9a-f]{8}(-?[0-9a-f]{4}){3}-?[0-9a-f]{12}").fullmatch, "does not match the UUID format"), 70),
-    "byte": Format(_unless(lambda text: len(text) % 4 == 0 and re.fullmatch(r"[A-Za-z0-9+/]+={0,2}", text), "invalid base64"), 84),
+    "uuid": Format(
+        _unless(
+            re.compile(r"(?i)[0-9a-f]{8}(-?[0-9a-f]{4}){3}-?[0-9a-f]{12}").fullmatch, "does not match the UUID format"
+        ),
+        70,
+    ),
+    "byte": Format(
+        _unless(lambda text: len(text) % 4 == 0 and re.fullmatch(r"[A-Za-z0-9+/]+={0,2}", text), "invalid base64"), 84
+    ),
     "date": Format(_unless(lambda text: _is_timestamp(f"{text}T00:00:00Z"), "invalid date"), 71),
     "datetime": Format(_unless(lambda text: _is_timestamp(text.upper()), "invalid datetime"), 71),
 }
 
 OVERLOADS = [
-    *(overload(f"format.{name}() kubernetes.NamedFormat", lambda named=named: named) for name, named in _FORMATS.items()),
+    *(
+        overload(f"format.{name}() kubernetes.NamedFormat", lambda named=named: named)
+        for name, named in _FORMATS.items()
+    ),
     overload("format.named(string) optional_type(kubernetes.NamedFormat)", lambda name: standard.find(_FORMATS, name)),
     overload(
         ".validate(kubernetes.NamedFormat, string) optional_type(list(string))",
         lambda named, text: Optional(problems) if (problems := named.check(text)) else NONE,
-        Price(lambda named, text: strings.match_cost(len(text), named.pattern_size), lambda _, text: scan(text.size) * 32),
+        Price(
+            lambda named, text: strings.match_cost(len(text), named.pattern_size), lambda _, text: scan(text.size) * 32
+        ),
     ),
 ]

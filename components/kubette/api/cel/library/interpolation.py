@@ -17,7 +17,10 @@ _HEX = ("int uint string bytes", "only integers, byte buffers, and strings can b
 _VERBS = {
     "s": (
         "string bool bytes int uint double map list type duration timestamp null",
-        "string clause can only be used on strings, bools, bytes, ints, doubles, maps, lists, types, durations, and timestamps",
+        (
+            "string clause can only be used on strings, bools, bytes, ints, doubles, maps, lists, types, "
+            "durations, and timestamps"
+        ),
     ),
     "d": ("int uint", "decimal clause can only be used on integers"),
     "f": ("double string", "fixed-point clause can only be used on doubles"),
@@ -73,7 +76,11 @@ def _plain(value: Any) -> str:
         case list():
             return f"[{', '.join(_bounded(map(_nested, value)))}]"
         case dict():
-            return "{" + ", ".join(_bounded(f"{_nested(key)}:{_nested(value[key])}" for key in sorted(value, key=_nested))) + "}"
+            return (
+                "{"
+                + ", ".join(_bounded(f"{_nested(key)}:{_nested(value[key])}" for key in sorted(value, key=_nested)))
+                + "}"
+            )
     return go_values.text(value)
 
 
@@ -111,7 +118,9 @@ def _decimal(verb: str, precision: int, value: float) -> str:
 
 
 def _written(verb: str, precision: int, value: Any) -> str:
-    if not fits(verb, type_of(value)) or (verb in "fe" and isinstance(value, str) and value not in ("NaN", "Infinity", "-Infinity")):
+    if not fits(verb, type_of(value)) or (
+        verb in "fe" and isinstance(value, str) and value not in ("NaN", "Infinity", "-Infinity")
+    ):
         raise EvaluationError(misfit(verb, type_of(value)))
     if verb == "s":
         return _plain(value)
@@ -124,7 +133,9 @@ def _written(verb: str, precision: int, value: Any) -> str:
 
 
 def _format(template: str, args: list[Any]) -> str:
-    texts = _bounded(_written(verb, precision, args[at]) for at, (verb, precision) in enumerate(clauses(template, len(args))))
+    texts = _bounded(
+        _written(verb, precision, args[at]) for at, (verb, precision) in enumerate(clauses(template, len(args)))
+    )
     return _CLAUSE.sub(lambda clause: "%" if clause[0] == "%%" else next(texts), template)
 
 

@@ -68,15 +68,30 @@ _WALK = Price(_walk_cost, _worst_walk)
 _PAIRS = by_size(lambda one, other: 1 + one * other)
 
 OVERLOADS = [
-    *(overload(f".isSorted(list({one})) bool", lambda items: not any(a > b for a, b in pairwise(_comparable(items))), _WALK) for one in _ORDERED),
+    *(
+        overload(
+            f".isSorted(list({one})) bool", lambda items: not any(a > b for a, b in pairwise(_comparable(items))), _WALK
+        )
+        for one in _ORDERED
+    ),
     *(overload(f".min(list({one})) {one}", partial(_extreme, min), _WALK) for one in _ORDERED),
     *(overload(f".max(list({one})) {one}", partial(_extreme, max), _WALK) for one in _ORDERED),
     *(overload(f".sum(list({one})) {one}", partial(_sum, one), _WALK) for one in _SUMS),
     overload(".indexOf(list(A), A) int", lambda items, wanted: _position(items, wanted, range(len(items))), _WALK),
-    overload(".lastIndexOf(list(A), A) int", lambda items, wanted: _position(items, wanted, reversed(range(len(items)))), _WALK),
+    overload(
+        ".lastIndexOf(list(A), A) int",
+        lambda items, wanted: _position(items, wanted, reversed(range(len(items)))),
+        _WALK,
+    ),
     overload("sets.contains(list(T), list(T)) bool", _has_all, _PAIRS),
-    overload("sets.intersects(list(T), list(T)) bool", lambda one, other: any(contains(other, item) for item in one), _PAIRS),
-    overload("sets.equivalent(list(T), list(T)) bool", lambda a, b: _has_all(a, b) and _has_all(b, a), by_size(lambda a, b: 1 + 2 * a * b)),
+    overload(
+        "sets.intersects(list(T), list(T)) bool", lambda one, other: any(contains(other, item) for item in one), _PAIRS
+    ),
+    overload(
+        "sets.equivalent(list(T), list(T)) bool",
+        lambda a, b: _has_all(a, b) and _has_all(b, a),
+        by_size(lambda a, b: 1 + 2 * a * b),
+    ),
 ]
 
 
@@ -122,16 +137,25 @@ def _known(number: Operand, otherwise: int) -> int:
 
 def _new_list(steps: Callable[..., int], steps_max: Callable[..., int], factor: float = 1) -> Price:
     return Price(
-        lambda *args: int(max(steps(*args), 0) * factor) + 1 + LIST_COST, lambda *args: int(steps_max(*args) * factor) + 1 + LIST_COST, steps_max
+        lambda *args: int(max(steps(*args), 0) * factor) + 1 + LIST_COST,
+        lambda *args: int(steps_max(*args) * factor) + 1 + LIST_COST,
+        steps_max,
     )
 
 
 def _each_with_each(item_type: str = "") -> Price:
-    return _new_list(lambda *args: len(args[-1]) ** 2, lambda *args: args[-1].size ** 2, 2.1 if item_type in ("string", "bytes") else 2)
+    return _new_list(
+        lambda *args: len(args[-1]) ** 2,
+        lambda *args: args[-1].size ** 2,
+        2.1 if item_type in ("string", "bytes") else 2,
+    )
 
 
 _EACH = _new_list(len, lambda items: items.size)
-_SLICE = _new_list(lambda items, start, end: len(items[start:end]), lambda items, start, end: (_known(end, items.size) - _known(start, 0)) % 2**64)
+_SLICE = _new_list(
+    lambda items, start, end: len(items[start:end]),
+    lambda items, start, end: (_known(end, items.size) - _known(start, 0)) % 2**64,
+)
 _LEVELS = _new_list(lambda items, depth: len(items) * depth, lambda items, depth: items.size * _known(depth, UNKNOWN))
 
 EXTENSION = [
@@ -140,7 +164,17 @@ EXTENSION = [
     overload(".flatten(list(dyn), int) list(dyn)", _flatten, _LEVELS),
     overload(".reverse(list(T)) list(T)", lambda items: items[::-1], _EACH),
     overload(".distinct(list(T)) list(T)", _distinct, _each_with_each()),
-    overload("lists.range(int) list(int)", lambda count: list(range(count)), _new_list(int, lambda count: _known(count, UNKNOWN))),
-    *(overload(f".sort(list({one})) list({one})", lambda items: _sort_by(items, items), _each_with_each(one)) for one in _ORDERED),
-    *(overload(f".@sortByAssociatedKeys(list(T), list({one})) list(T)", _sort_by, _each_with_each(one)) for one in _ORDERED),
+    overload(
+        "lists.range(int) list(int)",
+        lambda count: list(range(count)),
+        _new_list(int, lambda count: _known(count, UNKNOWN)),
+    ),
+    *(
+        overload(f".sort(list({one})) list({one})", lambda items: _sort_by(items, items), _each_with_each(one))
+        for one in _ORDERED
+    ),
+    *(
+        overload(f".@sortByAssociatedKeys(list(T), list({one})) list(T)", _sort_by, _each_with_each(one))
+        for one in _ORDERED
+    ),
 ]

@@ -58,7 +58,9 @@ def scan(size: int, times: int = 1) -> int:
 
 def by_size(cost: Callable[..., int], result_size: Callable[..., int] | None = None) -> Price:
     """A price that depends on the sizes of the arguments alone."""
-    return Price(lambda *args: cost(*map(size_of, args)), lambda *operands: cost(*(one.size for one in operands)), result_size)
+    return Price(
+        lambda *args: cost(*map(size_of, args)), lambda *operands: cost(*(one.size for one in operands)), result_size
+    )
 
 
 SCAN = by_size(lambda size, *_: scan(size))

@@ -24,19 +24,26 @@ def _number(text: str, what: str) -> int:
     if len(text) > 1 and text[0] == "0":
         raise EvaluationError(f"{what} must not contain leading zeroes {quoted(text)}")
     if not text or int(text[:21]) > UINT_MAX:
-        raise EvaluationError(f"strconv.ParseUint: parsing {quoted(text)}: {'value out of range' if text else 'invalid syntax'}")
+        raise EvaluationError(
+            f"strconv.ParseUint: parsing {quoted(text)}: {'value out of range' if text else 'invalid syntax'}"
+        )
     return int(text)
 
 
 def _identifiers(text: str, what: str) -> list[str]:
     for word in text.split("."):
         if not re.fullmatch("[0-9A-Za-z-]+", word):
-            raise EvaluationError(f"Invalid character(s) found in {what.lower()} {quoted(word)}" if word else f"{what} is empty")
+            raise EvaluationError(
+                f"Invalid character(s) found in {what.lower()} {quoted(word)}" if word else f"{what} is empty"
+            )
     return text.split(".")
 
 
 def _normalized(text: str) -> str:
-    parts = [re.sub("^0+(?=[0-9])|^(?=[^0-9].)", lambda found: "" if found[0] else "0", part) for part in text.removeprefix("v").split(".", 2)]
+    parts = [
+        re.sub("^0+(?=[0-9])|^(?=[^0-9].)", lambda found: "" if found[0] else "0", part)
+        for part in text.removeprefix("v").split(".", 2)
+    ]
     if len(parts) < 3 and re.search("[+-]", parts[-1]):
         raise EvaluationError("short version cannot contain PreRelease/Build meta data")
     return ".".join([*parts, "0", "0"][:3])
@@ -52,7 +59,11 @@ def _parse(text: str, normalize: bool = False) -> Version:
     words = _identifiers(prerelease, "Prerelease") if dash else []
     if plus:
         _identifiers(build, "Build meta data")
-    return Version(*numbers, not dash, tuple(("", _number(word, "Numeric PreRelease version")) if word.isdigit() else (word, 0) for word in words))
+    return Version(
+        *numbers,
+        not dash,
+        tuple(("", _number(word, "Numeric PreRelease version")) if word.isdigit() else (word, 0) for word in words),
+    )
 
 
 OVERLOADS = [

@@ -12,7 +12,10 @@ from kubette.api.cel.values import NONE, EvaluationError, Optional, UnorderedLis
 from kubette.apimachinery import go_values
 
 _NUMBERS = ("int", "uint", "double")
-_TRUTHS = {**dict.fromkeys(("1", "t", "T", "true", "True", "TRUE"), True), **dict.fromkeys(("0", "f", "F", "false", "False", "FALSE"), False)}
+_TRUTHS = {
+    **dict.fromkeys(("1", "t", "T", "true", "True", "TRUE"), True),
+    **dict.fromkeys(("0", "f", "F", "false", "False", "FALSE"), False),
+}
 _SMALL_TYPES = ("net.", "kubernetes.Quantity", "kubernetes.Semver", "kubernetes.authorization.")
 
 
@@ -39,7 +42,9 @@ def index(container: Any, key: Any) -> Any:
     if isinstance(container, Optional):
         return found
     if not found.has_value:
-        raise EvaluationError(f"{'index out of bounds' if isinstance(container, list) else 'no such key'}: {go_values.text(key)}")
+        raise EvaluationError(
+            f"{'index out of bounds' if isinstance(container, list) else 'no such key'}: {go_values.text(key)}"
+        )
     return found.value
 
 
@@ -59,7 +64,11 @@ def _remainder(dividend: int, divisor: int) -> int:
 
 def _concatenate(one: Any, other: Any) -> Any:
     reserve(len(one) + len(other))
-    return UnorderedList(list(one.by_identity(one + other).values()), one.keys) if isinstance(one, UnorderedList) else one + other
+    return (
+        UnorderedList(list(one.by_identity(one + other).values()), one.keys)
+        if isinstance(one, UnorderedList)
+        else one + other
+    )
 
 
 def _of_numbers(compare: Callable[[Any, Any], bool]) -> Callable[[Any, Any], bool]:
@@ -83,34 +92,54 @@ def _worst_equality(one: Operand, other: Operand) -> int:
 
 
 def _operators() -> Iterator[Overload]:
-    shorter = Price(lambda one, other: scan(min(size_of(one), size_of(other))), lambda one, other: scan(min(one.size, other.size)))
+    shorter = Price(
+        lambda one, other: scan(min(size_of(one), size_of(other))), lambda one, other: scan(min(one.size, other.size))
+    )
     yield overload("_?_:_(bool, A, A) A", lambda condition, one, other: one if condition else other)
     yield overload("!_(bool) bool", operator.not_)
     yield overload("_==_(A, A) bool", values.equal, Price(shorter.actual, _worst_equality))
     yield overload("_!=_(A, A) bool", lambda one, other: not values.equal(one, other), shorter)
     for sign, compare in (("<", operator.lt), ("<=", operator.le), (">", operator.gt), (">=", operator.ge)):
-        yield from (overload(f"_{sign}_({one}, {other}) bool", _of_numbers(compare)) for one in _NUMBERS for other in _NUMBERS)
+        yield from (
+            overload(f"_{sign}_({one}, {other}) bool", _of_numbers(compare)) for one in _NUMBERS for other in _NUMBERS
+        )
         yield from (overload(f"_{sign}_({one}, {one}) bool", compare) for one in ("bool", "timestamp", "duration"))
         yield from (overload(f"_{sign}_({one}, {one}) bool", compare, shorter) for one in ("string", "bytes"))
-    for sign, compute in (("+", operator.add), ("-", operator.sub), ("*", operator.mul), ("/", _quotient), ("%", _remainder)):
+    for sign, compute in (
+        ("+", operator.add),
+        ("-", operator.sub),
+        ("*", operator.mul),
+        ("/", _quotient),
+        ("%", _remainder),
+    ):
         yield overload(f"_{sign}_(int, int) int", lambda one, other, compute=compute: checked_int(compute(one, other)))
-        yield overload(f"_{sign}_(uint, uint) uint", lambda one, other, compute=compute: checked_uint(compute(one, other)))
+        yield overload(
+            f"_{sign}_(uint, uint) uint", lambda one, other, compute=compute: checked_uint(compute(one, other))
+        )
         if sign in "+-*":
             yield overload(f"_{sign}_(double, double) double", compute)
-    yield overload("_/_(double, double) double", lambda one, other: one / other if other else one * math.copysign(math.inf, other))
+    yield overload(
+        "_/_(double, double) double", lambda one, other: one / other if other else one * math.copysign(math.inf, other)
+    )
     yield overload("-_(int) int", lambda value: checked_int(-value))
     yield overload("-_(double) double", operator.neg)
     both = by_size(lambda one, other: scan(one + other), lambda one, other: one.size + other.size)
     yield from (overload(f"_+_({one}, {one}) {one}", _concatenate, both) for one in ("string", "bytes"))
     yield overload("_+_(list(A), list(A)) list(A)", _concatenate, by_size(lambda *_: 1, both.result_size))
-    yield overload("@in(A, list(A)) bool", lambda item, items: values.contains(items, item), by_size(lambda _, items: items))
+    yield overload(
+        "@in(A, list(A)) bool", lambda item, items: values.contains(items, item), by_size(lambda _, items: items)
+    )
     yield overload("@in(A, map(A, B)) bool", lambda key, entries: values.is_key(key) and key in entries)
     for container, key in (("list(V)", "int"), ("map(K, V)", "K")):
         yield overload(f"_[_]({container}, {key}) V", index)
         yield overload(f"_[_](optional_type({container}), {key}) optional_type(V)", index)
         yield overload(f"_[?_]({container}, {key}) optional_type(V)", find)
         yield overload(f"_[?_](optional_type({container}), {key}) optional_type(V)", find)
-    yield from (overload(f"{dot}size({one}) int", len) for dot in ("", ".") for one in ("string", "bytes", "list(A)", "map(A, B)"))
+    yield from (
+        overload(f"{dot}size({one}) int", len)
+        for dot in ("", ".")
+        for one in ("string", "bytes", "list(A)", "map(A, B)")
+    )
 
 
 def unconvertible(type_name: str) -> EvaluationError:
@@ -130,7 +159,9 @@ def _uint_of_text(text: str) -> int:
 
 
 def _double_of_text(text: str) -> float:
-    found = re.fullmatch(r"[+-]?(?:(\d+(?:\.\d*)?|\.\d+)(?:e[+-]?\d+)?|inf|infinity)|nan", text, re.IGNORECASE | re.ASCII)
+    found = re.fullmatch(
+        r"[+-]?(?:(\d+(?:\.\d*)?|\.\d+)(?:e[+-]?\d+)?|inf|infinity)|nan", text, re.IGNORECASE | re.ASCII
+    )
     if not found or (found[1] and math.isinf(float(text))):
         raise unconvertible("double")
     return float(text)
@@ -150,7 +181,10 @@ def text_of_bytes(raw: bytes) -> str:
 
 
 def _conversions() -> Iterator[Overload]:
-    yield from (overload(f"{one}({one}) {one}", lambda value: value) for one in (*_NUMBERS, "bool", "string", "bytes", "timestamp", "duration"))
+    yield from (
+        overload(f"{one}({one}) {one}", lambda value: value)
+        for one in (*_NUMBERS, "bool", "string", "bytes", "timestamp", "duration")
+    )
     yield overload("dyn(A) dyn", lambda value: value)
     yield overload("type(A) type(A)", values.type_of)
     yield overload("int(uint) int", lambda value: checked_int(int(value)))
@@ -186,11 +220,15 @@ def _optionals() -> Iterator[Overload]:
     yield overload("optional.none() optional_type(V)", lambda: NONE)
     yield overload(".value(optional_type(V)) V", _value)
     yield overload(".hasValue(optional_type(V)) bool", lambda optional: optional.has_value)
-    yield overload(".or(optional_type(V), optional_type(V)) optional_type(V)", lambda one, other: one if one.has_value else other)
+    yield overload(
+        ".or(optional_type(V), optional_type(V)) optional_type(V)", lambda one, other: one if one.has_value else other
+    )
     yield overload(".orValue(optional_type(V), V) V", lambda one, other: one.value if one.has_value else other)
     yield overload(".first(list(V)) optional_type(V)", lambda items: find(items, 0))
     yield overload(".last(list(V)) optional_type(V)", lambda items: find(items, len(items) - 1))
-    yield from (overload(f"{name}(list(optional_type(V))) list(V)", _present) for name in ("optional.unwrap", ".unwrapOpt"))
+    yield from (
+        overload(f"{name}(list(optional_type(V))) list(V)", _present) for name in ("optional.unwrap", ".unwrapOpt")
+    )
 
 
 OVERLOADS = [*_operators(), *_conversions(), *_optionals()]

@@ -84,13 +84,17 @@ def _join(items: list[Any], separator: str = "") -> str:
         if not isinstance(item, str):
             signature = "list, string" if separator else "list"
             raise EvaluationError(
-                f"join: invalid input: {go_values.text(item)}" if isinstance(items[0], str) else f"no such overload: join({signature})"
+                f"join: invalid input: {go_values.text(item)}"
+                if isinstance(items[0], str)
+                else f"no such overload: join({signature})"
             )
     return separator.join(items)
 
 
 def _joined_size(items: Operand, separator: Operand | None = None) -> int:
-    return (items.size * items.item_size if items.type.params else 0) + (separator.size * max(items.size - 1, 0) if separator else 0)
+    return (items.size * items.item_size if items.type.params else 0) + (
+        separator.size * max(items.size - 1, 0) if separator else 0
+    )
 
 
 def match_cost(text_size: int, pattern_size: int, *_: int) -> int:
@@ -133,6 +137,12 @@ OVERLOADS = [
     overload(".split(string, string, int) list(string)", _split, _SPLIT),
     overload(".join(list(string)) string", _join, _JOIN),
     overload(".join(list(string), string) string", _join, _JOIN),
-    overload("strings.quote(string) string", lambda text: f'"{text.translate(ESCAPES)}"', by_size(scan, lambda text: text.size * 2 + 2)),
+    overload(
+        "strings.quote(string) string",
+        lambda text: f'"{text.translate(ESCAPES)}"',
+        by_size(scan, lambda text: text.size * 2 + 2),
+    ),
 ]
-JSON_PATCH = [overload("jsonpatch.escapeKey(string) string", lambda key: key.replace("~", "~0").replace("/", "~1"), COPY)]
+JSON_PATCH = [
+    overload("jsonpatch.escapeKey(string) string", lambda key: key.replace("~", "~0").replace("/", "~1"), COPY)
+]

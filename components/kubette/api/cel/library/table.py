@@ -19,7 +19,15 @@ from kubette.api.cel.library import (
 from kubette.api.cel.library.overload import Overload
 
 _SINCE = (
-    (0, standard.OVERLOADS + times.OVERLOADS + strings.OVERLOADS + interpolation.OVERLOADS + lists.OVERLOADS + urls.OVERLOADS),
+    (
+        0,
+        standard.OVERLOADS
+        + times.OVERLOADS
+        + strings.OVERLOADS
+        + interpolation.OVERLOADS
+        + lists.OVERLOADS
+        + urls.OVERLOADS,
+    ),
     (27, authorizer.OVERLOADS),
     (28, quantities.OVERLOADS),
     (30, addresses.OVERLOADS),
@@ -32,6 +40,8 @@ _SINCE = (
 @cache
 def functions(minor: int, has_patches: bool) -> Mapping[str, list[Overload]]:
     found: dict[str, list[Overload]] = {}
-    for one in [one for since, overloads in _SINCE if since <= minor for one in overloads] + (strings.JSON_PATCH if has_patches else []):
+    for one in [one for since, overloads in _SINCE if since <= minor for one in overloads] + (
+        strings.JSON_PATCH if has_patches else []
+    ):
         found.setdefault(one.function, []).append(one)
     return found

@@ -51,12 +51,16 @@ def parse_timestamp(text: str) -> Timestamp:
         moment = datetime.fromisoformat(seconds + offset)
     except ValueError:
         raise unconvertible("google.protobuf.Timestamp") from None
-    return Timestamp((moment - _EPOCH) // timedelta(seconds=1) * SECOND + int(fraction[:9].ljust(9, "0")), moment.tzinfo or UTC)
+    return Timestamp(
+        (moment - _EPOCH) // timedelta(seconds=1) * SECOND + int(fraction[:9].ljust(9, "0")), moment.tzinfo or UTC
+    )
 
 
 def parse_duration(text: str) -> Duration:
     if re.fullmatch(rf"[+-]?(?:0|(?:{_TERM})+)", text):
-        nanos = sum(int(Decimal(number) * UNITS[unit]) for number, unit in re.findall(_TERM, text)) * (-1 if text[0] == "-" else 1)
+        nanos = sum(int(Decimal(number) * UNITS[unit]) for number, unit in re.findall(_TERM, text)) * (
+            -1 if text[0] == "-" else 1
+        )
         if INT_MIN <= nanos <= INT_MAX:
             return Duration(nanos)
     raise unconvertible("google.protobuf.Duration")
@@ -97,7 +101,9 @@ _PARTS: dict[str, Callable[[datetime], int]] = {
 def _parts() -> Iterator[Overload]:
     for name, part in _PARTS.items():
         yield overload(f".{name}(timestamp) int", lambda moment, part=part: part(moment.within(UTC)))
-        yield overload(f".{name}(timestamp, string) int", lambda moment, zone, part=part: part(moment.within(_zone(zone))))
+        yield overload(
+            f".{name}(timestamp, string) int", lambda moment, zone, part=part: part(moment.within(_zone(zone)))
+        )
     for name, unit in (("getHours", "h"), ("getMinutes", "m"), ("getSeconds", "s"), ("getMilliseconds", "ms")):
         yield overload(f".{name}(duration) int", lambda span, unit=unit: int(Decimal(span.nanos) / UNITS[unit]))
 
@@ -112,10 +118,16 @@ OVERLOADS = [
     overload("string(timestamp) string", str),
     overload("string(duration) string", duration_text),
     overload("_+_(duration, duration) duration", lambda one, other: Duration(checked_int(one.nanos + other.nanos))),
-    overload("_+_(timestamp, duration) timestamp", lambda moment, span: Timestamp(moment.nanos + span.nanos, moment.zone)),
-    overload("_+_(duration, timestamp) timestamp", lambda span, moment: Timestamp(moment.nanos + span.nanos, moment.zone)),
+    overload(
+        "_+_(timestamp, duration) timestamp", lambda moment, span: Timestamp(moment.nanos + span.nanos, moment.zone)
+    ),
+    overload(
+        "_+_(duration, timestamp) timestamp", lambda span, moment: Timestamp(moment.nanos + span.nanos, moment.zone)
+    ),
     overload("_-_(duration, duration) duration", lambda one, other: Duration(checked_int(one.nanos - other.nanos))),
     overload("_-_(timestamp, timestamp) duration", lambda one, other: Duration(checked_int(one.nanos - other.nanos))),
-    overload("_-_(timestamp, duration) timestamp", lambda moment, span: Timestamp(moment.nanos - span.nanos, moment.zone)),
+    overload(
+        "_-_(timestamp, duration) timestamp", lambda moment, span: Timestamp(moment.nanos - span.nanos, moment.zone)
+    ),
     *_parts(),
 ]

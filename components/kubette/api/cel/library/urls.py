@@ -99,7 +99,10 @@ def _escaped_path(url: Url) -> str:
 
 
 def _query(url: Url) -> dict[str, list[str]]:
-    return parse_qs("&".join(pair for pair in url.query.split("&") if ";" not in pair and not _BAD_ESCAPE.search(pair)), keep_blank_values=True)
+    return parse_qs(
+        "&".join(pair for pair in url.query.split("&") if ";" not in pair and not _BAD_ESCAPE.search(pair)),
+        keep_blank_values=True,
+    )
 
 
 OVERLOADS = [

@@ -1,7 +1,7 @@
 """Pure: the checks of the Pod Security Standards, release by release, in upstream's words.
 
-A check looks at a pod, or at the template of one, and says what is forbidden in it. A newer revision of a check holds from its release on; a namespace
-may ask for the standards of an older one.
+A check looks at a pod, or at the template of one, and says what is forbidden in it. A newer revision of a check holds
+from its release on; a namespace may ask for the standards of an older one.
 """
 
 from collections.abc import Callable, Iterable, Iterator
@@ -97,7 +97,11 @@ def _host_namespaces(metadata: Object, spec: Object) -> Violation | None:
 
 def _privileged(metadata: Object, spec: Object) -> Violation | None:
     bad = _bad_containers(spec, lambda container: bool(_context(container).get("privileged")))
-    return Violation("privileged", f"{_named('container', bad)} must not set securityContext.privileged=true") if bad else None
+    return (
+        Violation("privileged", f"{_named('container', bad)} must not set securityContext.privileged=true")
+        if bad
+        else None
+    )
 
 
 _CAPABILITIES = frozenset(
@@ -139,7 +143,9 @@ def _host_ports(metadata: Object, spec: Object) -> Violation | None:
     if not bad:
         return None
     found = sorted({port for container in all_containers(spec) for port in ports(container)})
-    return Violation("hostPort", f"{_named('container', bad)} {_uses(bad)} {_plural('hostPort', found)} {', '.join(found)}")
+    return Violation(
+        "hostPort", f"{_named('container', bad)} {_uses(bad)} {_plural('hostPort', found)} {', '.join(found)}"
+    )
 
 
 def _uses(subjects: list[str]) -> str:
@@ -178,14 +184,17 @@ def _apparmor_profile(metadata: Object, spec: Object) -> Violation | None:
     annotations = sorted(
         f"{key}={field_errors.show(value)}"
         for key, value in (metadata.get("annotations") or {}).items()
-        if key.startswith(_APPARMOR_ANNOTATION) and value not in ("", "runtime/default") and not value.startswith("localhost/")
+        if key.startswith(_APPARMOR_ANNOTATION)
+        and value not in ("", "runtime/default")
+        and not value.startswith("localhost/")
     )
     setters = _setters(spec, is_bad) + ([_plural("annotation", annotations)] if annotations else [])
     if not setters:
         return None
     values = sorted({type_of(context) or "" for context in _contexts(spec) if is_bad(context)}) + annotations
     return Violation(
-        _plural("forbidden AppArmor profile", values), f"{' and '.join(setters)} must not set AppArmor profile type to {_quoted(values)}"
+        _plural("forbidden AppArmor profile", values),
+        f"{' and '.join(setters)} must not set AppArmor profile type to {_quoted(values)}",
     )
 
 
@@ -210,7 +219,9 @@ def _selinux_options(types: frozenset[str]) -> Check:
             is_set = any(options(context).get(field) for context in _contexts(spec))
             if is_set:
                 data.append(f"{field} may not be set")
-        return Violation("seLinuxOptions", f"{' and '.join(setters)} set forbidden securityContext.seLinuxOptions: {'; '.join(data)}")
+        return Violation(
+            "seLinuxOptions", f"{' and '.join(setters)} set forbidden securityContext.seLinuxOptions: {'; '.join(data)}"
+        )
 
     return check
 
@@ -223,7 +234,9 @@ def _proc_mount(metadata: Object, spec: Object) -> Violation | None:
     if not bad:
         return None
     values = sorted({mount(container) for container in all_containers(spec)} - {"Default"})
-    return Violation("procMount", f"{_named('container', bad)} must not set securityContext.procMount to {_quoted(values)}")
+    return Violation(
+        "procMount", f"{_named('container', bad)} must not set securityContext.procMount to {_quoted(values)}"
+    )
 
 
 _SECCOMP_POD = "seccomp.security.alpha.kubernetes.io/pod"
@@ -238,7 +251,8 @@ def _seccomp_annotations(metadata: Object, spec: Object) -> Violation | None:
     bad = sorted(
         f"{key}={field_errors.show(annotations[key])}"
         for key in keys & annotations.keys()
-        if annotations[key] not in ("runtime/default", "docker/default") and not annotations[key].startswith("localhost/")
+        if annotations[key] not in ("runtime/default", "docker/default")
+        and not annotations[key].startswith("localhost/")
     )
     return Violation("seccompProfile", f"forbidden {_plural('annotation', bad)} {', '.join(bad)}") if bad else None
 
@@ -256,7 +270,10 @@ def _seccomp_profile(metadata: Object, spec: Object) -> Violation | None:
     if not setters:
         return None
     values = sorted({_seccomp_type(context) or "" for context in _contexts(spec) if is_bad(context)})
-    return Violation("seccompProfile", f"{' and '.join(setters)} must not set securityContext.seccompProfile.type to {_quoted(values)}")
+    return Violation(
+        "seccompProfile",
+        f"{' and '.join(setters)} must not set securityContext.seccompProfile.type to {_quoted(values)}",
+    )
 
 
 _SYSCTLS = frozenset(
@@ -268,7 +285,9 @@ _SYSCTLS = frozenset(
 # What became safe later, by release.
 _SYSCTLS_SINCE: dict[int, frozenset[str]] = {
     27: frozenset({"net.ipv4.ip_local_reserved_ports"}),
-    29: frozenset(f"net.ipv4.tcp_{name}" for name in ("keepalive_time", "fin_timeout", "keepalive_intvl", "keepalive_probes")),
+    29: frozenset(
+        f"net.ipv4.tcp_{name}" for name in ("keepalive_time", "fin_timeout", "keepalive_intvl", "keepalive_probes")
+    ),
     32: frozenset({"net.ipv4.tcp_rmem", "net.ipv4.tcp_wmem"}),
     37: frozenset({"net.ipv4.tcp_slow_start_after_idle", "net.ipv4.tcp_notsent_lowat"}),
 }
@@ -286,7 +305,13 @@ def _sysctls(minor: int) -> Check:
 
 def _windows_host_process(metadata: Object, spec: Object) -> Violation | None:
     setters = _setters(spec, lambda context: bool(get_in(context, "windowsOptions", "hostProcess")))
-    return Violation("hostProcess", f"{' and '.join(setters)} must not set securityContext.windowsOptions.hostProcess=true") if setters else None
+    return (
+        Violation(
+            "hostProcess", f"{' and '.join(setters)} must not set securityContext.windowsOptions.hostProcess=true"
+        )
+        if setters
+        else None
+    )
 
 
 # -- restricted
@@ -310,19 +335,35 @@ def _unrestricted_capabilities(metadata: Object, spec: Object) -> Violation | No
     return Violation("unrestricted capabilities", "; ".join(details)) if details else None
 
 
-_VOLUMES = frozenset({"configMap", "csi", "downwardAPI", "emptyDir", "ephemeral", "image", "persistentVolumeClaim", "projected", "secret"})
+_VOLUMES = frozenset(
+    {
+        "configMap",
+        "csi",
+        "downwardAPI",
+        "emptyDir",
+        "ephemeral",
+        "image",
+        "persistentVolumeClaim",
+        "projected",
+        "secret",
+    }
+)
 
 
 def _volume_types(metadata: Object, spec: Object) -> Violation | None:
     types = {}
     for volume in spec.get("volumes") or ():
         types[volume["name"]] = {field for field, value in volume.items() if field != "name" and value is not None}
-    bad = {name: found for name, found in types.items() if found and not found & _VOLUMES}  # without a source it is an emptyDir
+    # without a source it is an emptyDir
+    bad = {name: found for name, found in types.items() if found and not found & _VOLUMES}
     if not bad:
         return None
     values = sorted(set().union(*bad.values()))
     names = list(bad)
-    return Violation("restricted volume types", f"{_named('volume', names)} {_uses(names)} {_named('restricted volume type', values)}")
+    return Violation(
+        "restricted volume types",
+        f"{_named('volume', names)} {_uses(names)} {_named('restricted volume type', values)}",
+    )
 
 
 def _implicit(spec: Object, is_said: Callable[[Object], bool]) -> list[str]:
@@ -336,7 +377,11 @@ def _run_as_non_root(metadata: Object, spec: Object) -> Violation | None:
     if setters:
         return Violation(reason, f"{' and '.join(setters)} must not set securityContext.runAsNonRoot=false")
     silent = _implicit(spec, lambda context: context.get("runAsNonRoot") is True)
-    return Violation(reason, f"pod or {_named('container', silent)} must set securityContext.runAsNonRoot=true") if silent else None
+    return (
+        Violation(reason, f"pod or {_named('container', silent)} must set securityContext.runAsNonRoot=true")
+        if silent
+        else None
+    )
 
 
 def _run_as_user(metadata: Object, spec: Object) -> Violation | None:
@@ -365,13 +410,19 @@ _CHECKS: dict[str, dict[str, tuple[Revision, ...]]] = {
         "hostProbesAndHostLifecycle": (Revision(34, _probe_hosts),),
         "privileged": (Revision(0, _privileged),),
         "procMount": (Revision(0, _proc_mount), Revision(35, _unless(_has_own_users, _proc_mount))),
-        "seLinuxOptions": (Revision(0, _selinux_options(_SELINUX_TYPES)), Revision(31, _selinux_options(_SELINUX_TYPES | {"container_engine_t"}))),
+        "seLinuxOptions": (
+            Revision(0, _selinux_options(_SELINUX_TYPES)),
+            Revision(31, _selinux_options(_SELINUX_TYPES | {"container_engine_t"})),
+        ),
         "seccompProfile_baseline": (Revision(0, _seccomp_annotations), Revision(19, _seccomp_profile)),
         "sysctls": tuple(Revision(since, _sysctls(since)) for since in (0, *_SYSCTLS_SINCE)),
         "windowsHostProcess": (Revision(0, _windows_host_process),),
     },
     RESTRICTED: {
-        "allowPrivilegeEscalation": (Revision(8, _privilege_escalation), Revision(25, _unless(_is_windows, _privilege_escalation))),
+        "allowPrivilegeEscalation": (
+            Revision(8, _privilege_escalation),
+            Revision(25, _unless(_is_windows, _privilege_escalation)),
+        ),
         "capabilities_restricted": (
             Revision(22, _unrestricted_capabilities, ("capabilities_baseline",)),
             Revision(25, _unless(_is_windows, _unrestricted_capabilities), ("capabilities_baseline",)),

@@ -15,9 +15,17 @@ _TEXT = Schema("string")
 _TEXTS = Schema("array", items=_TEXT)
 FIELDS = {
     "defaults": Schema(
-        "object", "PodSecurityDefaults", "v1", properties={f"{mode}{suffix}": _TEXT for mode in policy.MODES for suffix in ("", "-version")}
+        "object",
+        "PodSecurityDefaults",
+        "v1",
+        properties={f"{mode}{suffix}": _TEXT for mode in policy.MODES for suffix in ("", "-version")},
     ),
-    "exemptions": Schema("object", "PodSecurityExemptions", "v1", properties={"usernames": _TEXTS, "namespaces": _TEXTS, "runtimeClasses": _TEXTS}),
+    "exemptions": Schema(
+        "object",
+        "PodSecurityExemptions",
+        "v1",
+        properties={"usernames": _TEXTS, "namespaces": _TEXTS, "runtimeClasses": _TEXTS},
+    ),
 }
 
 
@@ -41,7 +49,9 @@ def faults(given: dict[str, Any]) -> tuple[list[str], list[FieldError]]:
                 found.append(f"{field}: {why}")
     errors = _distinct("namespaces", exemptions.get("namespaces") or (), names.dns1123_label)
     errors += _distinct("runtimeClasses", exemptions.get("runtimeClasses") or (), names.dns1123_subdomain)
-    errors += _distinct("usernames", exemptions.get("usernames") or (), lambda name: [] if name else ["username must not be empty"])
+    errors += _distinct(
+        "usernames", exemptions.get("usernames") or (), lambda name: [] if name else ["username must not be empty"]
+    )
     return found, errors
 
 
@@ -64,7 +74,10 @@ def load(given: dict[str, Any]) -> Configuration:
     defaults = given.get("defaults") or {}
     exemptions = given.get("exemptions") or {}
     standards = [
-        Standard(defaults.get(mode) or policy.PRIVILEGED, policy.minor_of(defaults.get(f"{mode}-version") or policy.LATEST)) for mode in policy.MODES
+        Standard(
+            defaults.get(mode) or policy.PRIVILEGED, policy.minor_of(defaults.get(f"{mode}-version") or policy.LATEST)
+        )
+        for mode in policy.MODES
     ]
     exempt = (frozenset(exemptions.get(field) or ()) for field in ("usernames", "namespaces", "runtimeClasses"))
     return Configuration(Policy(*standards), *exempt)

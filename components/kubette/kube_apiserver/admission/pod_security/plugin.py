@@ -1,4 +1,6 @@
-"""The PodSecurity plugin: refuses pods, warns of templates, and looks at the pods that are there when a namespace becomes stricter."""
+"""The PodSecurity plugin: refuses pods, warns of templates, and looks at the pods that are there when a namespace
+becomes stricter.
+"""
 
 import asyncio
 from collections.abc import Iterable
@@ -49,11 +51,16 @@ class PodSecurity(Plugin):
             ("decision", "policy_level", "policy_version", "mode", *resource),
         )
         self._exemptions = registry.counter(
-            "pod_security_exemptions_total", "[ALPHA] Number of exempt requests, not counting ignored or out of scope requests.", resource
+            "pod_security_exemptions_total",
+            "[ALPHA] Number of exempt requests, not counting ignored or out of scope requests.",
+            resource,
         )
         self._errors = registry.counter(
             "pod_security_errors_total",
-            "[ALPHA] Number of errors preventing normal evaluation. Non-fatal errors may result in the latest restricted profile being used for evaluation.",
+            (
+                "[ALPHA] Number of errors preventing normal evaluation. Non-fatal errors may result in the latest "
+                "restricted profile being used for evaluation."
+            ),
             ("fatal", *resource),
         )
 
@@ -62,7 +69,9 @@ class PodSecurity(Plugin):
             return False
         if (attrs.group, attrs.resource) == ("", "pods"):
             return attrs.subresource not in _HARMLESS
-        return not attrs.subresource and ((attrs.group, attrs.resource) == ("", "namespaces") or (attrs.group, attrs.resource) in _TEMPLATES)
+        return not attrs.subresource and (
+            (attrs.group, attrs.resource) == ("", "namespaces") or (attrs.group, attrs.resource) in _TEMPLATES
+        )
 
     async def validate(self, attrs: AdmissionAttributes) -> None:
         if attrs.resource == "namespaces":
@@ -108,7 +117,9 @@ class PodSecurity(Plugin):
             attrs.annotate(PREFIX + "error", f"Failed to parse policy: {_together(map(str, faults))}")
         return self._evaluate(attrs, wanted, metadata, spec, is_enforced=is_pod)
 
-    def _evaluate(self, attrs: AdmissionAttributes, wanted: Policy, metadata: Object, spec: Object, is_enforced: bool) -> None:
+    def _evaluate(
+        self, attrs: AdmissionAttributes, wanted: Policy, metadata: Object, spec: Object, is_enforced: bool
+    ) -> None:
         """Raises Forbidden."""
         found: dict[Standard, str] = {}
 
@@ -123,7 +134,9 @@ class PodSecurity(Plugin):
             attrs.annotate(PREFIX + "enforce-policy", str(wanted.enforce))
             self._count("deny" if refused else "allow", wanted.enforce, "enforce", attrs)
         if violations(wanted.audit):
-            attrs.annotate(PREFIX + "audit-violations", f'would violate PodSecurity "{wanted.audit}": {violations(wanted.audit)}')
+            attrs.annotate(
+                PREFIX + "audit-violations", f'would violate PodSecurity "{wanted.audit}": {violations(wanted.audit)}'
+            )
             self._count("deny", wanted.audit, "audit", attrs)
         if refused:
             raise forbidden(attrs, f'violates PodSecurity "{wanted.enforce}": {refused}')
@@ -151,18 +164,26 @@ class PodSecurity(Plugin):
         labels = meta.labels(attrs.object)
         old = attrs.old_object
         wanted, faults = policy.of_labels(labels, self._config.defaults)
-        before, old_faults = policy.of_labels(meta.labels(old), self._config.defaults) if old is not None else (None, [])
+        before, old_faults = (
+            policy.of_labels(meta.labels(old), self._config.defaults) if old is not None else (None, [])
+        )
         if faults and faults != old_faults:
             raise status.invalid(attrs.kind, attrs.name, faults)
         if before is not None:
             new = wanted.enforce
             past = before.enforce
-            if new == past or new.level == PRIVILEGED or (new.minor == past.minor and not policy.is_stricter(new.level, past.level)):
+            if (
+                new == past
+                or new.level == PRIVILEGED
+                or (new.minor == past.minor and not policy.is_stricter(new.level, past.level))
+            ):
                 return
         if attrs.name in self._config.namespaces:
             ignored = exempt_policy(wanted, self._config.defaults, labels)
             if ignored is not None:
-                attrs.warn(f'namespace "{attrs.name}" is exempt from Pod Security, and the policy ({ignored}) will be ignored')
+                attrs.warn(
+                    f'namespace "{attrs.name}" is exempt from Pod Security, and the policy ({ignored}) will be ignored'
+                )
         elif before is not None:
             for text in await self._existing(attrs.name, wanted.enforce):
                 attrs.warn(text)
@@ -170,7 +191,9 @@ class PodSecurity(Plugin):
     async def _existing(self, namespace: str, standard: Standard) -> list[str]:
         """What the pods that are there have against a new level: they stay, but would not come back."""
         pods = [
-            pod for pod in await self._lister.list("", "pods", namespace) if pod["spec"].get("runtimeClassName") not in self._config.runtime_classes
+            pod
+            for pod in await self._lister.list("", "pods", namespace)
+            if pod["spec"].get("runtimeClassName") not in self._config.runtime_classes
         ]
         names: dict[str, list[str]] = {}
         for number, pod in enumerate(one_of_each_first(pods)[:PODS_MAX]):
@@ -181,9 +204,13 @@ class PodSecurity(Plugin):
                 names.setdefault(", ".join(one.reason for one in found), []).append(meta.name(pod))
         texts = []
         if len(pods) > PODS_MAX:
-            texts.append(f"new PodSecurity enforce level only checked against the first {PODS_MAX} of {len(pods)} existing pods")
+            texts.append(
+                f"new PodSecurity enforce level only checked against the first {PODS_MAX} of {len(pods)} existing pods"
+            )
         if names:
-            texts.append(f'existing pods in namespace "{namespace}" violate the new PodSecurity enforce level "{standard}"')
+            texts.append(
+                f'existing pods in namespace "{namespace}" violate the new PodSecurity enforce level "{standard}"'
+            )
         return texts + sorted(f"{_named(found)}: {reasons}" for reasons, found in names.items())
 
 
@@ -191,13 +218,21 @@ def _configure(document: Any) -> Configuration:
     if document is None:
         return configuration.load({})
     try:
-        given = files.decode(document, files.document("PodSecurityConfiguration", **configuration.FIELDS), configuration.API_VERSIONS)
+        given = files.decode(
+            document, files.document("PodSecurityConfiguration", **configuration.FIELDS), configuration.API_VERSIONS
+        )
     except files.ConfigurationError as error:
-        raise StartupError(f'failed to apply admission: couldn\'t init admission plugin "PodSecurity": {error}') from None
+        raise StartupError(
+            f'failed to apply admission: couldn\'t init admission plugin "PodSecurity": {error}'
+        ) from None
     defaults, exemptions = configuration.faults(given)
     if defaults or exemptions:
-        why = f"configuration error: {_together(defaults)}" if defaults else f"invalid: {_together(map(str, exemptions))}"
-        raise StartupError(f'failed to apply admission: failed to initialize admission plugin "PodSecurity": PodSecurity {why}')
+        why = (
+            f"configuration error: {_together(defaults)}" if defaults else f"invalid: {_together(map(str, exemptions))}"
+        )
+        raise StartupError(
+            f'failed to apply admission: failed to initialize admission plugin "PodSecurity": PodSecurity {why}'
+        )
     return configuration.load(given)
 
 

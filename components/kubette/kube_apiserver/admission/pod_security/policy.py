@@ -1,7 +1,7 @@
 """Pure: which level of the Pod Security Standards holds in a namespace, by its labels.
 
-What a label says wrongly is refused when it is written; what is stored wrongly anyway errs on the strict side for `enforce` and on the quiet one
-for `audit` and `warn`.
+What a label says wrongly is refused when it is written; what is stored wrongly anyway errs on the strict side for
+`enforce` and on the quiet one for `audit` and `warn`.
 """
 
 import re
@@ -87,8 +87,13 @@ def of_labels(labels: Mapping[str, str], defaults: Policy) -> tuple[Policy, list
         found[mode] = standard
     enforce = found["enforce"]
     warn = found["warn"]
-    # Who asks for more than the warnings say is warned of as much, so that a Deployment whose pods will be refused says so.
-    if labels.get(PREFIX + "enforce") in LEVELS and PREFIX + "warn" not in labels and is_stricter(enforce.level, warn.level):
+    # Who asks for more than the warnings say is warned of as much, so that a Deployment whose pods will be refused says
+    # so.
+    if (
+        labels.get(PREFIX + "enforce") in LEVELS
+        and PREFIX + "warn" not in labels
+        and is_stricter(enforce.level, warn.level)
+    ):
         has_version = f"{PREFIX}warn-version" in labels
         found["warn"] = Standard(enforce.level, warn.minor if has_version else enforce.minor)
     return Policy(**found), errors

@@ -58,7 +58,12 @@ class Backends:
         if not (slices := await self._resolver.slices(reference)):
             return Route(spec, fault=Availability("EndpointsNotFound", f"cannot find endpointslices for {named}"))
         if not (ready := services.ready_addresses(slices, called)):
-            return Route(spec, fault=Availability("MissingEndpoints", f'endpointslices for {named} have no addresses with port name "{called}"'))
+            return Route(
+                spec,
+                fault=Availability(
+                    "MissingEndpoints", f'endpointslices for {named} have no addresses with port name "{called}"'
+                ),
+            )
         return Route(spec, tuple(sorted(ready)))
 
     def _server(self, route: Route, address: Address) -> ClientConfig:

@@ -1,6 +1,7 @@
 """Follows APIServices: whether their servers answer, and what they serve, which goes into the catalogue.
 
-Each API server goes by its own probes. It writes the condition after a probe only, so two that disagree do not write against each other without pause.
+Each API server goes by its own probes. It writes the condition after a probe only, so two that disagree do not write
+against each other without pause.
 """
 
 import asyncio
@@ -50,7 +51,9 @@ class Aggregator:
         self._backends = backends
         self._remotes: dict[str, Remote] = {}
         self._probes: dict[str, asyncio.Task[None]] = {}
-        self._losses = core.metrics.counter("aggregator_unavailable_apiservice_total", "How often one became unavailable.", ("name", "reason"))
+        self._losses = core.metrics.counter(
+            "aggregator_unavailable_apiservice_total", "How often one became unavailable.", ("name", "reason")
+        )
 
     def route(self, group: str, version: str) -> Route | None:
         """None while the group-version is not available."""
@@ -60,7 +63,13 @@ class Aggregator:
     async def run(self) -> None:
         try:
             async with Scope() as scope:
-                self._after_changes(scope, partial(self._reroute, scope), API_SERVICES, ("", "services"), ("discovery.k8s.io", "endpointslices"))
+                self._after_changes(
+                    scope,
+                    partial(self._reroute, scope),
+                    API_SERVICES,
+                    ("", "services"),
+                    ("discovery.k8s.io", "endpointslices"),
+                )
                 self._after_changes(scope, partial(registration.reconcile, self._core), API_SERVICES, DEFINITIONS)
                 await scope.wait()
         finally:
@@ -74,7 +83,9 @@ class Aggregator:
             while found is not None and found.store is not None:
                 await found.store.wait_ready()
                 changed.set()
-                await found.store.cacher.wait_changed(found.store.cacher.end, asyncio.get_running_loop().time() + OPENAPI_PERIOD_S)
+                await found.store.cacher.wait_changed(
+                    found.store.cacher.end, asyncio.get_running_loop().time() + OPENAPI_PERIOD_S
+                )
 
         async def repeat() -> None:
             while True:
@@ -152,7 +163,10 @@ def _rerouted(former: Remote | None, uid: str, route: Route) -> Remote:
 
 
 def _can_be_merged(openapi_v2: bytes) -> bool:
-    """It becomes a part of the one document by which kubectl validates. Its encoder, which trusts what it is given, is the judge."""
+    """It becomes a part of the one document by which kubectl validates.
+
+    Its encoder, which trusts what it is given, is the judge.
+    """
     try:
         theirs = orjson.loads(openapi_v2)
         openapi_protobuf.document(theirs)

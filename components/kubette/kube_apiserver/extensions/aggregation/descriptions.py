@@ -1,4 +1,7 @@
-"""Pure: what another server says of itself, made fit to stand in this one's documents. What is malformed must not spoil those for everybody."""
+"""Pure: what another server says of itself, made fit to stand in this one's documents.
+
+What is malformed must not spoil those for everybody.
+"""
 
 from kubette.apimachinery import codec, validation
 from kubette.apimachinery.objects import Object
@@ -22,10 +25,15 @@ def resources(body: bytes) -> tuple[Object, ...]:
     found: dict[str, Object] = {}
     for one in sorted(listed.get("resources") or (), key=lambda one: "/" in one.get("name", "")):
         name, _, subresource = one.get("name", "").partition("/")
-        answers = {"responseKind": {part: one.get(part, "") for part in ("group", "version", "kind")}, "verbs": one.get("verbs")}
+        answers = {
+            "responseKind": {part: one.get(part, "") for part in ("group", "version", "kind")},
+            "verbs": one.get("verbs"),
+        }
         # Custom metrics are subresources of resources that their server does not have.
         bare = {"responseKind": dict.fromkeys(answers["responseKind"], ""), "singularResource": "", "verbs": None}
-        entry = found.setdefault(name, {"resource": name, "scope": "Namespaced" if one.get("namespaced") else "Cluster", **bare})
+        entry = found.setdefault(
+            name, {"resource": name, "scope": "Namespaced" if one.get("namespaced") else "Cluster", **bare}
+        )
         if subresource:
             entry.setdefault("subresources", []).append({"subresource": subresource, **answers})
         else:

@@ -22,13 +22,17 @@ from kubette.kube_apiserver.proxying.kubelet_location import Location
 class Proxy:
     """`non_resources.Delegate`."""
 
-    def __init__(self, aggregator: Aggregator, backends: Backends, rng: random.Random, *, rejects_redirects: bool) -> None:
+    def __init__(
+        self, aggregator: Aggregator, backends: Backends, rng: random.Random, *, rejects_redirects: bool
+    ) -> None:
         self._aggregator = aggregator
         self._backends = backends
         self._rng = rng
         self._rejects_redirects = rejects_redirects
 
-    async def forward(self, request: web.BaseRequest, group: str, version: str, user: UserInfo) -> Answer | web.StreamResponse:
+    async def forward(
+        self, request: web.BaseRequest, group: str, version: str, user: UserInfo
+    ) -> Answer | web.StreamResponse:
         route = self._aggregator.route(group, version)
         if route is None:
             return answer.text("service unavailable\n", 503)
@@ -41,7 +45,9 @@ class Proxy:
         headers = remote_headers(user)
         if "upgrade" in request.headers.get("Connection", "").lower():
             return await node_proxy.upgrade(dialer, request, location, kubelet=False, extra=headers)
-        return await node_proxy.stream(dialer, request, location, kubelet=False, extra=headers, rejects_redirects=self._rejects_redirects)
+        return await node_proxy.stream(
+            dialer, request, location, kubelet=False, extra=headers, rejects_redirects=self._rejects_redirects
+        )
 
 
 @dataclass(frozen=True, slots=True)
@@ -58,5 +64,7 @@ def remote_headers(user: UserInfo) -> list[tuple[str, str]]:
     headers = [("X-Remote-User", user.name), *(("X-Remote-Group", group) for group in user.groups)]
     if user.uid:
         headers.append(("X-Remote-Uid", user.uid))
-    headers += [(f"X-Remote-Extra-{extra_keys.escape(key)}", value) for key, values in user.extra.items() for value in values]
+    headers += [
+        (f"X-Remote-Extra-{extra_keys.escape(key)}", value) for key, values in user.extra.items() for value in values
+    ]
     return [(name, value) for name, value in headers if value.isprintable()]

@@ -1,4 +1,6 @@
-"""The APIServices of what this server answers itself: one for each group-version of custom resources, and all of them available."""
+"""The APIServices of what this server answers itself: one for each group-version of custom resources, and all of them
+available.
+"""
 
 from kubette.apimachinery import meta
 from kubette.apimachinery.objects import Object
@@ -15,11 +17,16 @@ MANAGED = "kube-aggregator.kubernetes.io/automanaged"  # "true" on those that go
 
 
 async def reconcile(core: Core) -> None:
-    """By the stored definitions and not by what is served here, so that several servers want the same. Raises ApiError."""
+    """By the stored definitions and not by what is served here, so that several servers want the same.
+
+    Raises ApiError.
+    """
     loopback = Loopback(core)
     present = {meta.name(one): one for one in await core.lister.list(*API_SERVICES)}
     specs = [one["spec"] for one in await core.lister.list(*DEFINITIONS)]
-    wanted = {f"{version['name']}.{spec['group']}" for spec in specs for version in spec["versions"] if version.get("served")}
+    wanted = {
+        f"{version['name']}.{spec['group']}" for spec in specs for version in spec["versions"] if version.get("served")
+    }
     for name in sorted(wanted - present.keys()):
         version, _, group = name.partition(".")
         made = objects.api_service(group, version, CUSTOM_GROUP_PRIORITY, CUSTOM_VERSION_PRIORITY)

@@ -14,7 +14,10 @@ AGE = {"name": "Age", "type": "date", "jsonPath": ".metadata.creationTimestamp"}
 
 @cache
 def _of_metadata() -> dict[str, str]:
-    return {f".metadata.{name}": field["description"] for name, field in schema.load_definitions()[OBJECT_META]["properties"].items()}
+    return {
+        f".metadata.{name}": field["description"]
+        for name, field in schema.load_definitions()[OBJECT_META]["properties"].items()
+    }
 
 
 def definition(column: Object) -> Object:

@@ -1,6 +1,8 @@
-"""Writes the status of CustomResourceDefinitions, and deletes the objects of those that are to go (upstream's naming, establishing and finalizing controllers).
+"""Writes the status of CustomResourceDefinitions, and deletes the objects of those that are to go (upstream's naming,
+establishing and finalizing controllers).
 
-Every API server runs it. They agree on who gets a contested name: each decides in the order of etcd's revisions, and writes with a precondition.
+Every API server runs it. They agree on who gets a contested name: each decides in the order of etcd's revisions, and
+writes with a precondition.
 """
 
 import asyncio
@@ -66,7 +68,11 @@ class Controller:
         if found is None:
             return True
         crd = found.shared()
-        group = [one.shared() for key, one in self._cacher.items.items() if key != name and key.partition(".")[2] == crd["spec"]["group"]]
+        group = [
+            one.shared()
+            for key, one in self._cacher.items.items()
+            if key != name and key.partition(".")[2] == crd["spec"]["group"]
+        ]
         planned = conditions.plan_status(crd, group, self._core.now())
         if planned != crd["status"]:
             return await self._write({**crd, "status": planned})
@@ -126,7 +132,10 @@ class Controller:
         return conditions.DELETION_IN_PROGRESS
 
     async def _delete(self, definition: Definition, objects: list[Object]) -> list[str]:
-        """Returns the first refusals. By UID, so that a server which is late takes nothing from a definition made anew under the same name."""
+        """Returns the first refusals.
+
+        By UID, so that a server which is late takes nothing from a definition made anew under the same name.
+        """
         refusals: list[str] = []
         pending = iter(objects)
 

@@ -1,7 +1,8 @@
 """Between the versions of a custom resource.
 
-Its store and its watch cache hold objects as they were written, each in the storage version of its day. They are pruned, defaulted and converted when
-they are read, once for each version and revision. So a webhook that is down fails the requests that need it, and nothing else.
+Its store and its watch cache hold objects as they were written, each in the storage version of its day. They are
+pruned, defaulted and converted when they are read, once for each version and revision. So a webhook that is down fails
+the requests that need it, and nothing else.
 """
 
 import asyncio
@@ -35,7 +36,9 @@ class Converter:
         for obj in objects:
             decoder = self.decoders.get(obj.get("apiVersion", ""))
             if decoder is None:
-                raise ApiError(500, "", f"request to convert CR from an invalid group/version: {obj.get('apiVersion', '')}")
+                raise ApiError(
+                    500, "", f"request to convert CR from an invalid group/version: {obj.get('apiVersion', '')}"
+                )
             decoder.prune(obj)
             decoder.default(obj)
         return await self.converted(objects, api_version)

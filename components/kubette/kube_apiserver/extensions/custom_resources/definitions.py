@@ -20,7 +20,8 @@ from kubette.kube_apiserver.extensions.webhooks.client import WebhookClient
 from kubette.kube_apiserver.kinds.apiextensions import conditions
 from kubette.kube_apiserver.storage.store import Store
 
-_VERBS = ("delete", "deletecollection", "get", "list", "patch", "create", "update", "watch")  # in the order of upstream's discovery
+# in the order of upstream's discovery
+_VERBS = ("delete", "deletecollection", "get", "list", "patch", "create", "update", "watch")
 _SUBRESOURCES = (Subresource("status"), Subresource("scale", group="autoscaling", version="v1", kind="Scale"))
 _FREE = {"type": "object", keywords.PRESERVE: True}
 
@@ -34,7 +35,10 @@ class Versions(NamedTuple):
 
     def terminating(self) -> "Versions":
         """The same, but for new objects: watches go on, and see the last one go."""
-        served = (one if one.kind.is_terminating else replace(one, kind=replace(one.kind, is_terminating=True)) for one in self.served)
+        served = (
+            one if one.kind.is_terminating else replace(one, kind=replace(one.kind, is_terminating=True))
+            for one in self.served
+        )
         return self._replace(served=tuple(served))
 
 
@@ -47,7 +51,9 @@ def storage_prefix(crd: Object) -> str:
     return f"/registry/{crd['spec']['group']}/{crd['spec']['names']['plural']}"
 
 
-def build(crd: Object, minor: int, object_meta: Schema, store_of: Callable[[Kind], Store], webhooks: WebhookClient) -> Versions:
+def build(
+    crd: Object, minor: int, object_meta: Schema, store_of: Callable[[Kind], Store], webhooks: WebhookClient
+) -> Versions:
     """Of a valid definition whose names are accepted."""
     spec = crd["spec"]
     stamp = stamp_of(crd)
@@ -55,7 +61,10 @@ def build(crd: Object, minor: int, object_meta: Schema, store_of: Callable[[Kind
     stored = _kind(crd, storage, storage["name"])
     store = store_of(stored)
     prunes = not spec.get("preserveUnknownFields")
-    decoders = {f"{spec['group']}/{one['name']}": Decoder(keywords.of_version(one) or _FREE, object_meta, prunes) for one in spec["versions"]}
+    decoders = {
+        f"{spec['group']}/{one['name']}": Decoder(keywords.of_version(one) or _FREE, object_meta, prunes)
+        for one in spec["versions"]
+    }
     converter = Converter(crd, decoders, webhooks)
 
     def define(version: Object) -> Definition:
@@ -67,7 +76,9 @@ def build(crd: Object, minor: int, object_meta: Schema, store_of: Callable[[Kind
         merged.conform = decoders[kind.api_version].conform
         codec = VersionCodec(converter, kind.api_version, stored.api_version)
         shown = Published(stamp, partial(published.schemas, kind, structure, strategy.selectable))
-        return Definition(kind, kind, merged, strategy, store, minor, _deprecation(kind, version, spec["versions"]), codec, shown)
+        return Definition(
+            kind, kind, merged, strategy, store, minor, _deprecation(kind, version, spec["versions"]), codec, shown
+        )
 
     served = {version["name"]: define(version) for version in spec["versions"] if version.get("served")}
     return Versions(stamp, tuple(served.values()), served.get(storage["name"]) or define(storage))
@@ -98,6 +109,9 @@ def _kind(crd: Object, version: Object, storage_version: str) -> Kind:
 def _deprecation(kind: Kind, version: Object, versions: list[Object]) -> str:
     if not version.get("deprecated"):
         return ""
-    best = max([kind.version, *(one["name"] for one in versions if one.get("served") and not one.get("deprecated"))], key=gvk.version_priority)
+    best = max(
+        [kind.version, *(one["name"] for one in versions if one.get("served") and not one.get("deprecated"))],
+        key=gvk.version_priority,
+    )
     advice = f"; use {kind.group}/{best} {kind.kind}" if best != kind.version else ""
     return version.get("deprecationWarning") or f"{kind.api_version} {kind.kind} is deprecated{advice}"

@@ -1,6 +1,7 @@
 """Pure: a definition's schema as /openapi shows it.
 
-Version 2 has no words for null or for alternatives, and clients that read it refuse fields that it does not list: what it cannot say is left open there.
+Version 2 has no words for null or for alternatives, and clients that read it refuse fields that it does not list: what
+it cannot say is left open there.
 """
 
 from kubette.api.kinds import Kind
@@ -13,7 +14,9 @@ from kubette.kube_apiserver.custom_schemas.keywords import EMBEDDED, INT_OR_STRI
 _CONVENTIONS = "More info: https://git.k8s.io/community/contributors/devel/sig-architecture/api-conventions.md"
 _EMBEDDED_FIELDS = {
     "kind": f"kind is a string value representing the type of this object. In CamelCase. {_CONVENTIONS}#types-kinds",
-    "apiVersion": f"apiVersion defines the versioned schema of this representation of an object. {_CONVENTIONS}#resources",
+    "apiVersion": (
+        f"apiVersion defines the versioned schema of this representation of an object. {_CONVENTIONS}#resources"
+    ),
 }
 
 
@@ -21,12 +24,18 @@ def schemas(kind: Kind, schema: Node, selectable: tuple[str, ...], definitions: 
     """Those of the kind and of its list, by their names."""
     package = ".".join([*reversed(kind.group.split(".")), kind.version])
     of_any_kind = definitions["io.k8s.api.core.v1.Pod"]["properties"]
-    type_meta = {name: {"description": of_any_kind[name]["description"], "type": "string"} for name in ("apiVersion", "kind")}
+    type_meta = {
+        name: {"description": of_any_kind[name]["description"], "type": "string"} for name in ("apiVersion", "kind")
+    }
     one: Node = {"type": "object"}
     if prefix != V2_SCHEMAS or PRESERVE not in schema:
         one = _shown(schema, prefix)
         one["properties"] = {**one.get("properties", {}), **type_meta, "metadata": _object_meta(prefix)}
-    items = {"description": f"List of {kind.resource}. {_CONVENTIONS}", "type": "array", "items": {"$ref": f"{prefix}{package}.{kind.kind}"}}
+    items = {
+        "description": f"List of {kind.resource}. {_CONVENTIONS}",
+        "type": "array",
+        "items": {"$ref": f"{prefix}{package}.{kind.kind}"},
+    }
     list_meta = _reference(prefix, LIST_META, f"Standard list metadata. {_CONVENTIONS}#types-kinds")
     many: Node = {
         "description": f"{kind.list_kind} is a list of {kind.kind}",

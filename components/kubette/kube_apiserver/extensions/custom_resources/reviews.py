@@ -1,4 +1,6 @@
-"""Pure: a ConversionReview, and what is believed of a webhook's answer to it: of metadata only labels and annotations."""
+"""Pure: a ConversionReview, and what is believed of a webhook's answer to it:
+of metadata only labels and annotations.
+"""
 
 from collections.abc import Sequence
 from typing import Any
@@ -42,7 +44,10 @@ def converted(review: Object, answer: Object) -> list[Object]:
     objects = _typed(response.get("convertedObjects"), list)
     if len(objects) != len(asked["objects"]):
         raise BadAnswer(f"returned {len(objects)} objects, expected {len(asked['objects'])}")
-    return [_taken(_typed(new, dict), asked["objects"][index], asked["desiredAPIVersion"], index) for index, new in enumerate(objects)]
+    return [
+        _taken(_typed(new, dict), asked["objects"][index], asked["desiredAPIVersion"], index)
+        for index, new in enumerate(objects)
+    ]
 
 
 def _typed(value: Any, wanted: type) -> Any:
@@ -52,7 +57,10 @@ def _typed(value: Any, wanted: type) -> Any:
 def _taken(new: Object, old: Object, api_version: str, index: int) -> Object:
     for field, word, wanted in (("apiVersion", "groupVersion", api_version), ("kind", "kind", old["kind"])):
         if new.get(field) != wanted:
-            raise BadAnswer(f"returned invalid object at index {index}: invalid {word} (expected {wanted}, received {new.get(field, '')})")
+            raise BadAnswer(
+                f"returned invalid object at index {index}: invalid {word} (expected {wanted}, received "
+                f"{new.get(field, '')})"
+            )
     given = _typed(new.get("metadata"), dict)
     metadata = dict(old["metadata"])
     for word in ("name", "namespace", "UID"):
@@ -73,6 +81,12 @@ def _fault(field: str, entries: Any) -> str:
         return f"invalid metadata.{field} of type {go_values.TYPES[type(entries)]} in converted object"
     for name, value in entries.items():
         if not isinstance(value, str):
-            return f"metadata.{field}[{name}] must be a string, but is {go_values.TYPES[type(value)]} in converted object"
-    errors = object_meta.labels(entries, "metadata.labels") if field == "labels" else object_meta.annotations(entries, "metadata.annotation")
+            return (
+                f"metadata.{field}[{name}] must be a string, but is {go_values.TYPES[type(value)]} in converted object"
+            )
+    errors = (
+        object_meta.labels(entries, "metadata.labels")
+        if field == "labels"
+        else object_meta.annotations(entries, "metadata.annotation")
+    )
     return keywords.listed(errors) if errors else ""

@@ -1,4 +1,7 @@
-"""Keeps the catalogue's custom resources as the CustomResourceDefinitions in etcd say. It only reads, so every API server does it for itself."""
+"""Keeps the catalogue's custom resources as the CustomResourceDefinitions in etcd say.
+
+It only reads, so every API server does it for itself.
+"""
 
 import asyncio
 import weakref
@@ -28,7 +31,9 @@ RESYNC_S = 300.0
 class Serving:
     """`store` is that of the definitions; `store_of` makes one for a kind."""
 
-    def __init__(self, catalogue: Catalogue, store: Store, store_of: Callable[[Kind], Store], webhooks: WebhookClient) -> None:
+    def __init__(
+        self, catalogue: Catalogue, store: Store, store_of: Callable[[Kind], Store], webhooks: WebhookClient
+    ) -> None:
         self.store = store
         self.versions: dict[str, Versions] = {}  # by the definition's name
         self._catalogue = catalogue
@@ -65,7 +70,9 @@ class Serving:
         cacher = self.store.cacher
         if not cacher.ready or self._seen == (cacher.incarnation, cacher.end):
             return
-        current = {name: versions for name in cacher.ordered if (versions := self._versions_of(cacher.items[name].shared()))}
+        current = {
+            name: versions for name in cacher.ordered if (versions := self._versions_of(cacher.items[name].shared()))
+        }
         for name in self.versions.keys() - current.keys():
             asyncio.get_running_loop().call_later(DRAIN_S, self._release, name, self.versions[name])
         self.versions = current
@@ -77,10 +84,16 @@ class Serving:
             return None
         versions = self.versions.get(meta.name(crd))
         # A definition ceases to be deleted when etcd is restored.
-        is_revived = versions is not None and not meta.is_being_deleted(crd) and any(one.kind.is_terminating for one in versions.served)
+        is_revived = (
+            versions is not None
+            and not meta.is_being_deleted(crd)
+            and any(one.kind.is_terminating for one in versions.served)
+        )
         if versions is None or is_revived or versions.stamp != definitions.stamp_of(crd):
             snapshot = self._catalogue.current
-            versions = definitions.build(crd, snapshot.table.minor, snapshot.schemas.by_name(OBJECT_META) or ANY, self._store_of, self._webhooks)
+            versions = definitions.build(
+                crd, snapshot.table.minor, snapshot.schemas.by_name(OBJECT_META) or ANY, self._store_of, self._webhooks
+            )
             log.v(2, "Loaded custom resource definition", name=meta.name(crd), generation=meta.generation(crd))
         return versions.terminating() if meta.is_being_deleted(crd) else versions
 

@@ -1,4 +1,6 @@
-"""Pure: the strategy of one version of a custom kind: what a built-in kind has in its file is read here from an entry of `spec.versions`."""
+"""Pure: the strategy of one version of a custom kind: what a built-in kind has in its file is read here from an entry
+of `spec.versions`.
+"""
 
 from functools import cached_property
 from typing import TYPE_CHECKING, Any
@@ -18,8 +20,13 @@ if TYPE_CHECKING:
 
 
 # Rules count on types, presence and sizes: their cost was estimated by them.
-_BLOCKING = frozenset({"FieldValueNotSupported", "FieldValueRequired", "FieldValueTooLong", "FieldValueTooMany", "FieldValueTypeInvalid"})
-_NOT_CHECKED = "some validation rules were not checked because the object was invalid; correct the existing errors to complete validation"
+_BLOCKING = frozenset(
+    {"FieldValueNotSupported", "FieldValueRequired", "FieldValueTooLong", "FieldValueTooMany", "FieldValueTypeInvalid"}
+)
+_NOT_CHECKED = (
+    "some validation rules were not checked because the object was invalid; correct the existing errors to "
+    "complete validation"
+)
 
 
 class CustomStrategy(Strategy):
@@ -36,8 +43,13 @@ class CustomStrategy(Strategy):
         self.selectable = tuple(field["jsonPath"].removeprefix(".") for field in version.get("selectableFields", ()))
         self.initial_status = {} if kind.has_status() else None
         scale = version.get("subresources", {}).get("scale")
-        self.scale = ScalePaths(scale["specReplicasPath"], scale["statusReplicasPath"], scale.get("labelSelectorPath", "")) if scale else None
-        # The rules that the object validated last breaks where it did not change. `warnings` follows validation without an await.
+        self.scale = (
+            ScalePaths(scale["specReplicasPath"], scale["statusReplicasPath"], scale.get("labelSelectorPath", ""))
+            if scale
+            else None
+        )
+        # The rules that the object validated last breaks where it did not change. `warnings` follows validation without
+        # an await.
         self._tolerated: list[str] = []
 
     @cached_property
@@ -74,10 +86,14 @@ class CustomStrategy(Strategy):
         if subresource != "status":
             errors += values.errors(obj, self._schema, self.minor, old)
         elif "status" in obj:
-            errors += values.errors(obj["status"], keywords.member(self._schema, "status") or {}, self.minor, old.get("status"), "status")
+            errors += values.errors(
+                obj["status"], keywords.member(self._schema, "status") or {}, self.minor, old.get("status"), "status"
+            )
         return self._with_extensions(errors, obj, old, subresource == "status")
 
-    def _with_extensions(self, errors: list[FieldError], obj: Object, old: Object | None, of_status: bool = False) -> list[FieldError]:
+    def _with_extensions(
+        self, errors: list[FieldError], obj: Object, old: Object | None, of_status: bool = False
+    ) -> list[FieldError]:
         self._tolerated = []
         if self.scale is not None:
             errors += self.scale.errors(obj, of_status)
@@ -94,7 +110,8 @@ class CustomStrategy(Strategy):
     def warnings(self, obj: Object, old: Object | None = None) -> list[str]:
         added = sorted(set(meta.finalizers(obj)) - set(meta.finalizers(old or {})))
         return self._tolerated + [
-            f'metadata.finalizers: "{name}": prefer a domain-qualified finalizer name {"including a path (/) " if "." in name else ""}'
+            f'metadata.finalizers: "{name}": prefer a domain-qualified finalizer name '
+            f"{'including a path (/) ' if '.' in name else ''}"
             "to avoid accidental conflicts with other finalizer writers"
             for name in added
             if object_meta.unqualified_finalizer(name, "")

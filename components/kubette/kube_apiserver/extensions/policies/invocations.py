@@ -1,4 +1,6 @@
-"""Which policies a request meets: one invocation for each policy, binding and parameter that match, in the order of their names."""
+"""Which policies a request meets: one invocation for each policy, binding and parameter that match, in the order of
+their names.
+"""
 
 from typing import NamedTuple
 
@@ -36,7 +38,9 @@ def _is_about_namespace(attrs: AdmissionAttributes) -> bool:
 
 
 def _namespace_object(stored: Object) -> Object:
-    metadata = {name: value for name, value in stored["metadata"].items() if name not in ("managedFields", "ownerReferences")}
+    metadata = {
+        name: value for name, value in stored["metadata"].items() if name not in ("managedFields", "ownerReferences")
+    }
     return {"metadata": metadata, "spec": stored.get("spec", {}), "status": stored.get("status", {})}
 
 
@@ -49,7 +53,10 @@ class Invocations:
         self._bound: dict[str, tuple[Policy, list[Object]]] = {}
 
     def _bind(self, policies: list[Object], bindings: list[Object]) -> None:
-        """The lister gives the same lists until something changes. A policy whose spec has not changed stays compiled."""
+        """The lister gives the same lists until something changes.
+
+        A policy whose spec has not changed stays compiled.
+        """
         if policies is self._seen[0] and bindings is self._seen[1]:
             return
         former = self._bound
@@ -63,7 +70,9 @@ class Invocations:
             if bound := self._bound.get(binding["spec"]["policyName"]):
                 bound[1].append(binding)
 
-    async def of(self, attrs: AdmissionAttributes, policies: list[Object], bindings: list[Object]) -> tuple[list[Invocation], list[Denial]]:
+    async def of(
+        self, attrs: AdmissionAttributes, policies: list[Object], bindings: list[Object]
+    ) -> tuple[list[Invocation], list[Denial]]:
         """The denials are of policies that cannot be asked, and do not ignore that."""
         self._bind(policies, bindings)
         namespace = attrs.name if _is_about_namespace(attrs) else attrs.namespace
@@ -72,7 +81,9 @@ class Invocations:
 
         def failed(policy: Policy, binding: str, error: Exception) -> None:
             if not policy.ignores_failures:
-                denials.append(Denial(policy.name, binding, f"failed to configure {'binding' if binding else 'policy'}: {error}"))
+                denials.append(
+                    Denial(policy.name, binding, f"failed to configure {'binding' if binding else 'policy'}: {error}")
+                )
 
         for policy, its_bindings in self._bound.values():
             try:
@@ -97,14 +108,20 @@ class Invocations:
             return None
         if source := params.definition_of(self._catalogue, param_kind):
             return source
-        raise Misconfigured("failed to find resource referenced by paramKind: '{}/{}, Kind={}'".format(*gvk.of(param_kind)))
+        raise Misconfigured(
+            "failed to find resource referenced by paramKind: '{}/{}, Kind={}'".format(*gvk.of(param_kind))
+        )
 
     async def _matched(self, attrs: AdmissionAttributes, match: Object) -> Version | None:
         how = match.get("matchPolicy", "")
         rules = match.get("resourceRules")
         excluded = match.get("excludeResourceRules")
         version = matching.by_rules(attrs, rules, how) if rules else attrs.request.asked
-        if version is None or (excluded and matching.by_rules(attrs, excluded, how)) or not matching.by_object(attrs, match.get("objectSelector")):
+        if (
+            version is None
+            or (excluded and matching.by_rules(attrs, excluded, how))
+            or not matching.by_object(attrs, match.get("objectSelector"))
+        ):
             return None
         return version if await matching.by_namespace(attrs, match.get("namespaceSelector"), self._lister) else None
 
@@ -118,4 +135,12 @@ class Invocations:
             namespace = _namespace_object(stored)
         new = await attrs.request.shown(attrs.object, invocation.version)
         old = await attrs.request.shown(attrs.old_object, invocation.version)
-        return Inputs(new, old, matching.admission_request(attrs, invocation.version), attrs.user, self._authorizer, invocation.params, namespace)
+        return Inputs(
+            new,
+            old,
+            matching.admission_request(attrs, invocation.version),
+            attrs.user,
+            self._authorizer,
+            invocation.params,
+            namespace,
+        )

@@ -1,4 +1,6 @@
-"""MutatingAdmissionPolicy at work: one mutation after another, each on the object as the one before has left it, with its defaults."""
+"""MutatingAdmissionPolicy at work: one mutation after another, each on the object as the one before has left it, with
+its defaults.
+"""
 
 from kubette.api.cel.admission import Expression
 from kubette.api.cel.program import BUDGET
@@ -45,17 +47,29 @@ class Mutator:
             except ConditionError as error:
                 errors = [str(error)]
             else:
-                errors = [await self._timed(attrs, invocation, *mutation) for mutation in policy.mutations if before is not None]
+                errors = [
+                    await self._timed(attrs, invocation, *mutation)
+                    for mutation in policy.mutations
+                    if before is not None
+                ]
                 has_mutated |= not all(errors)
-                rounds.invoked(who, changed=attrs.object != before, if_needed=policy.spec["reinvocationPolicy"] == "IfNeeded")
-            denials += [Denial(policy.name, binding, error, "Invalid") for error in errors if error and not policy.ignores_failures]
+                rounds.invoked(
+                    who, changed=attrs.object != before, if_needed=policy.spec["reinvocationPolicy"] == "IfNeeded"
+                )
+            denials += [
+                Denial(policy.name, binding, error, "Invalid")
+                for error in errors
+                if error and not policy.ignores_failures
+            ]
         # Unlike a webhook, a policy that is willing runs again after any mutation, its own too.
         rounds.invoked(None, changed=has_mutated, if_needed=False)
         rounds.end(attrs.object)
         if denials:
             raise _refusal(attrs, denials)
 
-    async def _timed(self, attrs: AdmissionAttributes, invocation: Invocation, patch_type: str, expression: Expression) -> str:
+    async def _timed(
+        self, attrs: AdmissionAttributes, invocation: Invocation, patch_type: str, expression: Expression
+    ) -> str:
         """Why the mutation has failed, if it has."""
         began = SYSTEM_CLOCK.monotonic()
         problem = ""
@@ -63,10 +77,14 @@ class Mutator:
             await self._apply(attrs, invocation, patch_type, expression)
         except (patches.MutationError, OutOfBudget) as error:
             problem = str(error)
-        self._metrics.observe(SYSTEM_CLOCK.monotonic() - began, invocation.policy.name, meta.name(invocation.binding), problem)
+        self._metrics.observe(
+            SYSTEM_CLOCK.monotonic() - began, invocation.policy.name, meta.name(invocation.binding), problem
+        )
         return problem
 
-    async def _apply(self, attrs: AdmissionAttributes, invocation: Invocation, patch_type: str, expression: Expression) -> None:
+    async def _apply(
+        self, attrs: AdmissionAttributes, invocation: Invocation, patch_type: str, expression: Expression
+    ) -> None:
         inputs = await self._invocations.inputs(attrs, invocation)
         assert inputs.object is not None
         (result,), _ = await evaluate([expression], inputs, invocation.policy.variables, BUDGET)
@@ -80,9 +98,11 @@ class Mutator:
         """The body of a subresource may be of another kind than its resource."""
         current = self._catalogue.current
         definition = current.find(*version.resource)
-        return (definition.schema if definition and definition.kind.gvk == version.kind else current.schemas.for_gvk(*version.kind)) or Schema(
-            "deduced"
-        )
+        return (
+            definition.schema
+            if definition and definition.kind.gvk == version.kind
+            else current.schemas.for_gvk(*version.kind)
+        ) or Schema("deduced")
 
 
 def _refusal(attrs: AdmissionAttributes, denials: list[Denial]) -> ApiError:
@@ -90,4 +110,6 @@ def _refusal(attrs: AdmissionAttributes, denials: list[Denial]) -> ApiError:
     for policy, binding, message, _ in denials:
         who = f"'{policy}' with binding '{binding}'" if binding else f'"{policy}"'
         causes.append({"message": f"policy {who} denied request: {message}"})
-    return ApiError(403, denials[0].reason or "Forbidden", causes[0]["message"], {**forbidden(attrs, "").details, "causes": causes})
+    return ApiError(
+        403, denials[0].reason or "Forbidden", causes[0]["message"], {**forbidden(attrs, "").details, "causes": causes}
+    )

@@ -33,22 +33,34 @@ async def collect(source: Definition, reference: Object, request_namespace: str)
     if not store.cacher.ready:
         await store.wait_ready()
     if name := reference.get("name"):
-        named = store.cacher.items.get(keys.relative_key(store.kind, namespace, name)) or await store.find(namespace, name)
+        named = store.cacher.items.get(keys.relative_key(store.kind, namespace, name)) or await store.find(
+            namespace, name
+        )
         records = [named] if named else []
     else:
         selector = selectors.from_label_selector(reference.get("selector"))
-        records = [one for key in store.cacher.select(namespace) if selector.matches(meta.labels((one := store.cacher.items[key]).shared()))]
+        records = [
+            one
+            for key in store.cacher.select(namespace)
+            if selector.matches(meta.labels((one := store.cacher.items[key]).shared()))
+        ]
     if not records and reference.get("parameterNotFoundAction") == "Deny":
         raise Misconfigured("no params found for policy binding with `Deny` parameterNotFoundAction")
     return [source.to_served(one.shared()) for one in await source.read(records)]
 
 
 def _described(user: UserInfo) -> str:
-    return f"user &{{{user.name} {user.uid} [{' '.join(user.groups)}] {go_values.text({key: list(values) for key, values in user.extra.items()})}}}"
+    return (
+        f"user &{{{user.name} {user.uid} [{' '.join(user.groups)}] "
+        f"{go_values.text({key: list(values) for key, values in user.extra.items()})}}}"
+    )
 
 
 class ParamAccess(Plugin):
-    """A policy's message can show its parameters, Secrets for instance: who names them must be allowed to read them. This cannot be switched off."""
+    """A policy's message can show its parameters, Secrets for instance: who names them must be allowed to read them.
+
+    This cannot be switched off.
+    """
 
     name = "ParamAccess"
 
@@ -67,23 +79,31 @@ class ParamAccess(Plugin):
             return
         for name, objection_to in (("paramKind", self._objection_to_kind), ("paramRef", self._objection_to_reference)):
             if name in spec and (objection := await objection_to(attrs, spec)):
-                raise status.invalid(f"{attrs.kind}.{GROUP}", attrs.name, [field_errors.forbidden(f"spec.{name}", objection)])
+                raise status.invalid(
+                    f"{attrs.kind}.{GROUP}", attrs.name, [field_errors.forbidden(f"spec.{name}", objection)]
+                )
 
     async def _may(self, user: UserInfo, verb: str, param_kind: Object | None, namespace: str, name: str) -> bool:
         """What is not known yet may become anything."""
         group, version, _ = gvk.of(param_kind) if param_kind else ("*", "*", "")
         source = definition_of(self._catalogue, param_kind) if param_kind else None
-        asked = AuthzAttributes(user, verb, group, version, source.kind.resource if source else "*", "", namespace, name)
+        asked = AuthzAttributes(
+            user, verb, group, version, source.kind.resource if source else "*", "", namespace, name
+        )
         return (await self._authorizer.authorize(asked)).allowed
 
     async def _objection_to_kind(self, attrs: AdmissionAttributes, spec: Object) -> str:
         if await self._may(attrs.user, "get", spec["paramKind"], "*", "*"):
             return ""
         named = "kind={kind}, apiVersion={apiVersion}".format(**spec["paramKind"])
-        return f'{_described(attrs.user)} must have "get" permission on all objects of the referenced paramKind ({named})'
+        return (
+            f'{_described(attrs.user)} must have "get" permission on all objects of the referenced paramKind ({named})'
+        )
 
     async def _objection_to_reference(self, attrs: AdmissionAttributes, spec: Object) -> str:
-        policy = await self._lister.get(GROUP, attrs.resource.replace("policybindings", "policies"), "", spec["policyName"])
+        policy = await self._lister.get(
+            GROUP, attrs.resource.replace("policybindings", "policies"), "", spec["policyName"]
+        )
         kind = policy["spec"].get("paramKind") if policy else None
         reference = spec["paramRef"]
         verb = "get" if "name" in reference else "list"
@@ -96,4 +116,7 @@ class ParamAccess(Plugin):
             unknown = f"resolve paramKind &{{{kind['apiVersion']} {kind['kind']}}}"
         else:
             return f"{lacking} on the object referenced by paramRef"
-        return f"unable to {unknown} to determine minimum required permissions and {lacking} for all groups, versions and resources"
+        return (
+            f"unable to {unknown} to determine minimum required permissions and {lacking} for all groups, "
+            "versions and resources"
+        )

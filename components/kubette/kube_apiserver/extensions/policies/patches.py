@@ -50,11 +50,15 @@ def with_configuration(obj: Object, configuration: Any, schema: Schema) -> Objec
         listed = "errors:" + "".join(f"\n  {error}" for error in errors) if errors[1:] else errors[0]
         raise MutationError(f"error applying patch: failed to convert patch object to typed object: {listed}")
     if atomic := ", ".join(_atomic_paths(plain, schema, "")):
-        raise MutationError(f"error applying patch: invalid ApplyConfiguration: may not mutate atomic arrays, maps or structs: {atomic}")
+        raise MutationError(
+            f"error applying patch: invalid ApplyConfiguration: may not mutate atomic arrays, maps or structs: {atomic}"
+        )
     try:
         merged: Object = typed.merge(validation.copy(obj), plain, schema)
     except typed.TypedError as error:
-        raise MutationError(f"error applying patch: failed to convert original object to typed object: {error}") from None
+        raise MutationError(
+            f"error applying patch: failed to convert original object to typed object: {error}"
+        ) from None
     return merged
 
 
@@ -66,7 +70,10 @@ def _check_type_names(made: Constructed) -> None:
 def _misnamed(value: Any, expected: str) -> Iterator[str]:
     if isinstance(value, Constructed):
         if value.cel_type != expected:
-            yield f'unexpected type name "{value.cel_type}", expected "{expected}", which matches field name path from root Object type'
+            yield (
+                f'unexpected type name "{value.cel_type}", expected "{expected}", which matches field name path from '
+                "root Object type"
+            )
         for name, one in value.items():
             yield from _misnamed(one, f"{expected}.{name}")
     elif isinstance(value, list | dict):
@@ -90,7 +97,9 @@ def _atomic_paths(value: Any, schema: Schema, path: str) -> Iterator[str]:
 
 
 class _Json:
-    """A value that names another many times is cheap to make and large to write out: it may be as large as a request."""
+    """A value that names another many times is cheap to make and large to write out:
+    it may be as large as a request.
+    """
 
     def __init__(self) -> None:
         self._room = REQUEST_BYTES_MAX

@@ -25,7 +25,9 @@ class _PolicyPlugin(Plugin):
 
     def handles(self, attrs: AdmissionAttributes) -> bool:
         return not (
-            attrs.resource.endswith("reviews") if attrs.group in _EXEMPT_GROUPS else attrs.group == GROUP and "admissionpolic" in attrs.resource
+            attrs.resource.endswith("reviews")
+            if attrs.group in _EXEMPT_GROUPS
+            else attrs.group == GROUP and "admissionpolic" in attrs.resource
         )
 
 
@@ -40,7 +42,9 @@ class ValidatingAdmissionPolicy(_PolicyPlugin):
 
     async def validate(self, attrs: AdmissionAttributes) -> None:
         if bindings := await self._lister.list(GROUP, "validatingadmissionpolicybindings"):
-            await self._validator.validate(attrs, await self._lister.list(GROUP, "validatingadmissionpolicies"), bindings)
+            await self._validator.validate(
+                attrs, await self._lister.list(GROUP, "validatingadmissionpolicies"), bindings
+            )
 
 
 class MutatingAdmissionPolicy(_PolicyPlugin):

@@ -32,14 +32,23 @@ class Policy:
     @cached_property
     def messages(self) -> dict[int, Expression]:
         """By the position of their validation."""
-        return {at: self._compiler.message(text) for at, one in enumerate(self.spec.get("validations", ())) if (text := one.get("messageExpression"))}
+        return {
+            at: self._compiler.message(text)
+            for at, one in enumerate(self.spec.get("validations", ()))
+            if (text := one.get("messageExpression"))
+        }
 
     @cached_property
     def annotations(self) -> dict[str, Expression]:
-        return {one["key"]: self._compiler.annotation(one["valueExpression"]) for one in self.spec.get("auditAnnotations", ())}
+        return {
+            one["key"]: self._compiler.annotation(one["valueExpression"])
+            for one in self.spec.get("auditAnnotations", ())
+        }
 
     @cached_property
     def mutations(self) -> list[tuple[str, Expression]]:
         """With their patchType."""
-        texts = [(one["patchType"], one[PATCH_FIELDS[one["patchType"]]]["expression"]) for one in self.spec["mutations"]]
+        texts = [
+            (one["patchType"], one[PATCH_FIELDS[one["patchType"]]]["expression"]) for one in self.spec["mutations"]
+        ]
         return [(patch_type, self._compiler.patch(patch_type, text)) for patch_type, text in texts]

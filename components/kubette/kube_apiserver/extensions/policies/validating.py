@@ -1,4 +1,6 @@
-"""ValidatingAdmissionPolicy at work: every policy is asked, for its warnings and the audit; the first denial is the response."""
+"""ValidatingAdmissionPolicy at work: every policy is asked, for its warnings and the audit; the first denial is the
+response.
+"""
 
 import orjson
 
@@ -41,11 +43,20 @@ class Validator:
                 if action == "Deny":
                     denials.append(Denial(policy, binding, message, reason))
                 elif action == "Warn":
-                    attrs.warn(f"Validation failed for ValidatingAdmissionPolicy '{policy}' with binding '{binding}': {message}")
+                    attrs.warn(
+                        f"Validation failed for ValidatingAdmissionPolicy '{policy}' with binding "
+                        f"'{binding}': {message}"
+                    )
                 elif action == "Audit":
                     actions = invocation.binding["spec"]["validationActions"]
                     audited.append(
-                        {"message": message, "policy": policy, "binding": binding, "expressionIndex": position, "validationActions": actions}
+                        {
+                            "message": message,
+                            "policy": policy,
+                            "binding": binding,
+                            "expressionIndex": position,
+                            "validationActions": actions,
+                        }
                     )
             for key, value in verdict.annotations.items():
                 annotations.setdefault(f"{policy}/{key}", []).append(value)
@@ -61,7 +72,9 @@ def _consequences(invocation: Invocation, verdict: Verdict) -> list[tuple[str, F
     """An annotation that cannot be computed denies, whatever the binding's actions are."""
     ignores = invocation.policy.ignores_failures
     actions = invocation.binding["spec"]["validationActions"]
-    found = [(action, one) for one in verdict.failures for action in (["Allow"] if one.is_error and ignores else actions)]
+    found = [
+        (action, one) for one in verdict.failures for action in (["Allow"] if one.is_error and ignores else actions)
+    ]
     return found if ignores else found + [("Deny", Failure(0, error)) for error in verdict.annotation_errors]
 
 
@@ -69,4 +82,9 @@ def _refusal(attrs: AdmissionAttributes, denial: Denial) -> ApiError:
     bound = f" with binding '{denial.binding}'" if denial.binding else ""
     message = f"ValidatingAdmissionPolicy '{denial.policy}'{bound} denied request: {denial.message}"
     worded = forbidden(attrs, message)
-    return ApiError(_CODES.get(denial.reason, 422), denial.reason or "Invalid", worded.message, {**worded.details, "causes": [{"message": message}]})
+    return ApiError(
+        _CODES.get(denial.reason, 422),
+        denial.reason or "Invalid",
+        worded.message,
+        {**worded.details, "causes": [{"message": message}]},
+    )

@@ -31,7 +31,9 @@ async def compute_verdict(policy: Policy, inputs: Inputs) -> Verdict:
             return Verdict()
         verdict = Verdict(await _failures(policy, inputs))
         if policy.annotations:
-            results, _ = await evaluate(policy.annotations.values(), replace(inputs, authorizer=None), policy.variables, BUDGET)
+            results, _ = await evaluate(
+                policy.annotations.values(), replace(inputs, authorizer=None), policy.variables, BUDGET
+            )
             for key, (value, error) in zip(policy.annotations, results, strict=True):
                 if error:
                     verdict.annotation_errors.append(error)
@@ -53,10 +55,16 @@ async def _failures(policy: Policy, inputs: Inputs) -> list[Failure]:
             message = ""
             if at in policy.messages:
                 try:
-                    (computed,), budget = await evaluate([policy.messages[at]], replace(inputs, authorizer=None), policy.variables, budget)
+                    (computed,), budget = await evaluate(
+                        [policy.messages[at]], replace(inputs, authorizer=None), policy.variables, budget
+                    )
                 except OutOfBudget as spent:
                     return [*failures, Failure(at, f"failed messageExpression: {spent}", is_error=True)]
                 message = as_message(computed.value)
-            message = message or validation.get("message", "").strip() or f"failed expression: {validation['expression'].strip()}"
+            message = (
+                message
+                or validation.get("message", "").strip()
+                or f"failed expression: {validation['expression'].strip()}"
+            )
             failures.append(Failure(at, message, validation.get("reason", "")))
     return failures

@@ -1,7 +1,8 @@
 """The plugins MutatingAdmissionWebhook and ValidatingAdmissionWebhook.
 
-Mutating webhooks are asked one after another, in the order of their configurations' names, each about what the one before has left; validating ones
-all at once. Configurations are read from the watch cache at each request: nothing is derived from them that could be out of date.
+Mutating webhooks are asked one after another, in the order of their configurations' names, each about what the one
+before has left; validating ones all at once. Configurations are read from the watch cache at each request: nothing is
+derived from them that could be out of date.
 """
 
 import asyncio
@@ -31,7 +32,10 @@ log = logs.logger(__name__)
 
 
 _ANNOTATIONS = "webhook.admission.k8s.io"
-_CONFIGURATIONS = {"WebhookAdmissionConfiguration": "apiserver.config.k8s.io/v1", "WebhookAdmission": "apiserver.config.k8s.io/v1alpha1"}
+_CONFIGURATIONS = {
+    "WebhookAdmissionConfiguration": "apiserver.config.k8s.io/v1",
+    "WebhookAdmission": "apiserver.config.k8s.io/v1alpha1",
+}
 
 
 @dataclass(frozen=True, slots=True)
@@ -102,7 +106,8 @@ class _Webhooks(Plugin):
         """The patch that the webhook wants, if any. Raises what the client is to be told."""
         name = invocation.hook["name"]
         means = self._means
-        if attrs.dry_run and invocation.hook["sideEffects"] not in ("None", "NoneOnDryRun"):  # stored by a release that had v1beta1
+        # stored by a release that had v1beta1
+        if attrs.dry_run and invocation.hook["sideEffects"] not in ("None", "NoneOnDryRun"):
             raise status.bad_request(f'admission webhook "{name}" does not support dry run')
         began = means.clock.monotonic()
 
@@ -135,7 +140,9 @@ class _Webhooks(Plugin):
         hook = invocation.hook
         asked = review.question(hook, invocation.request)
         try:
-            answer = await self._means.client.post(hook["clientConfig"], asked, hook["timeoutSeconds"], self._credentials)
+            answer = await self._means.client.post(
+                hook["clientConfig"], asked, hook["timeoutSeconds"], self._credentials
+            )
         except UnusableClientConfig as error:
             raise NoVerdict(f"could not get REST client: {error}", error.code) from error
         except WebhookError as error:
@@ -158,7 +165,9 @@ class MutatingAdmissionWebhook(_Webhooks):
         for index, (owner, hook) in enumerate(hooks):
             who = (owner, hook["name"])
             if again.is_due(who) and (invocation := await self._invocation(attrs, hook)):
-                changed = await self._mutate(attrs, invocation, owner, f"{_ANNOTATIONS}/round_{again.round}_index_{index}")
+                changed = await self._mutate(
+                    attrs, invocation, owner, f"{_ANNOTATIONS}/round_{again.round}_index_{index}"
+                )
                 again.invoked(who, changed=changed, if_needed=hook["reinvocationPolicy"] == "IfNeeded")
         again.end(attrs.object)
 
@@ -170,7 +179,10 @@ class MutatingAdmissionWebhook(_Webhooks):
             if operations := await self._call(attrs, invocation, f"failed-open.mutation.{key}"):
                 attrs.object = await attrs.request.taken(_patched(invocation, operations), invocation.version, before)
                 if attrs.records_bodies:
-                    attrs.annotate(f"patch.{key}", orjson.dumps({**who, "patch": operations, "patchType": review.JSON_PATCH}).decode())
+                    attrs.annotate(
+                        f"patch.{key}",
+                        orjson.dumps({**who, "patch": operations, "patchType": review.JSON_PATCH}).decode(),
+                    )
         finally:
             changed = attrs.object != before
             attrs.annotate(f"mutation.{key}", orjson.dumps({**who, "mutated": changed}).decode())
@@ -186,7 +198,10 @@ class ValidatingAdmissionWebhook(_Webhooks):
         invocations = [one for _, hook in await self._hooks() if (one := await self._invocation(attrs, hook))]
         if not invocations:
             return
-        calls = (self._call(attrs, one, f"failed-open.validating.{_ANNOTATIONS}/round_0_index_{index}") for index, one in enumerate(invocations))
+        calls = (
+            self._call(attrs, one, f"failed-open.validating.{_ANNOTATIONS}/round_0_index_{index}")
+            for index, one in enumerate(invocations)
+        )
         # All are heard out: the warnings of one are told with the refusal of another.
         for outcome in await asyncio.gather(*calls, return_exceptions=True):
             if isinstance(outcome, BaseException):
@@ -197,7 +212,9 @@ def _patched(invocation: Invocation, operations: list[Object]) -> Object:
     """A patch that does not fit fails the request, whatever the failure policy."""
     if invocation.request["object"] is None:
         name = invocation.hook["name"]
-        raise status.internal(f'admission webhook "{name}" attempted to modify the object, which is not supported for this operation')
+        raise status.internal(
+            f'admission webhook "{name}" attempted to modify the object, which is not supported for this operation'
+        )
     try:
         return patch.json_patch(invocation.request["object"], operations)
     except patch.PatchError as error:
@@ -207,7 +224,11 @@ def _patched(invocation: Invocation, operations: list[Object]) -> Object:
 def _kubeconfig_path(document: Any) -> str:
     if document is None:
         return ""
-    kind = "WebhookAdmission" if isinstance(document, dict) and document.get("kind") == "WebhookAdmission" else "WebhookAdmissionConfiguration"
+    kind = (
+        "WebhookAdmission"
+        if isinstance(document, dict) and document.get("kind") == "WebhookAdmission"
+        else "WebhookAdmissionConfiguration"
+    )
     schema = configuration.document(kind, kubeConfigFile=configuration.TEXT)
     path: str = configuration.decode(document, schema, frozenset({_CONFIGURATIONS[kind]})).get("kubeConfigFile", "")
     if not os.path.isabs(path):

@@ -1,4 +1,6 @@
-"""Posts a review to the server that a `clientConfig` names, by Service or URL (upstream's util/webhook.ClientManager)."""
+"""Posts a review to the server that a `clientConfig` names, by Service or URL
+(upstream's util/webhook.ClientManager).
+"""
 
 import math
 import urllib.parse
@@ -46,7 +48,9 @@ class WebhookClient:
         self._resolver = resolver
         self.connections = Connections("kube-apiserver-admission")
 
-    async def post(self, client_config: Object, review: Object, timeout_s: float = 30.0, credentials: Credentials | None = None) -> Object:
+    async def post(
+        self, client_config: Object, review: Object, timeout_s: float = 30.0, credentials: Credentials | None = None
+    ) -> Object:
         """The decoded answer; what it holds is for the caller to check. Raises WebhookError."""
         service = client_config.get("service")
         name, origin, path = _destination(client_config)
@@ -58,7 +62,9 @@ class WebhookClient:
         try:
             address = await self._resolver.resolve(service) if service else name
             server = replace(identity.config, server=f"https://{address}", tls_server_name=name.host, ca_data=trusted)
-            reply = await self.connections.ask(server, target, {**HEADERS, **identity.headers, "Host": origin}, timeout_s, orjson.dumps(review))
+            reply = await self.connections.ask(
+                server, target, {**HEADERS, **identity.headers, "Host": origin}, timeout_s, orjson.dumps(review)
+            )
         except BadCredentials as error:
             raise UnusableClientConfig(str(error), 500) from error
         except (Unresolved, Unreachable) as error:
@@ -73,7 +79,11 @@ def _destination(client_config: Object) -> tuple[Address, str, str]:
         return name, str(name), (service.get("path") or "").rstrip("/")
     try:
         url = urllib.parse.urlsplit(client_config["url"])
-        return Address(url.hostname or "", url.port or 443), url.netloc, urllib.parse.quote(url.path.rstrip("/"), safe="/%$&+,:;=@")
+        return (
+            Address(url.hostname or "", url.port or 443),
+            url.netloc,
+            urllib.parse.quote(url.path.rstrip("/"), safe="/%$&+,:;=@"),
+        )
     except ValueError as error:
         raise UnusableClientConfig(f"Unparsable URL: {error}", 500) from error
 
@@ -83,7 +93,9 @@ def decode(reply: Reply) -> Object:
     if not 200 <= reply.code <= 206:
         raise WebhookError(_refusal(reply), reply.code)
     if not reply.body:
-        raise WebhookError(f"0-length response with status code: {reply.code} and content type: {reply.content_type or codec.JSON}")
+        raise WebhookError(
+            f"0-length response with status code: {reply.code} and content type: {reply.content_type or codec.JSON}"
+        )
     try:
         return codec.decode_object(reply.body).obj
     except codec.CodecError as error:

@@ -25,16 +25,23 @@ class Credentials:
         """Without a file nobody is told anything. Raises ConfigurationError."""
         try:
             document = kubeconfig.read_document(path) if path else {}
-            self._users = {one.get("name"): _identity(one.get("user") or {}, Path(path).parent) for one in document.get("users") or ()}
+            self._users = {
+                one.get("name"): _identity(one.get("user") or {}, Path(path).parent)
+                for one in document.get("users") or ()
+            }
             contexts = {one.get("name"): one.get("context") or {} for one in document.get("contexts") or ()}
             self._current = self._users.get(contexts.get(document.get("current-context"), {}).get("user"), ANONYMOUS)
         except KubeconfigError as error:
             raise ConfigurationError(str(error)) from error
         except (AttributeError, TypeError) as error:
-            raise ConfigurationError(f'error loading config file "{path}": users and contexts must be lists of named mappings') from error
+            raise ConfigurationError(
+                f'error loading config file "{path}": users and contexts must be lists of named mappings'
+            ) from error
 
     def towards(self, server: Address) -> Identity:
-        """The user whose name fits best: `a.b.svc:443`, `*.b.svc:443`, `*.svc:443`, the same without the default port, `*`."""
+        """The user whose name fits best: `a.b.svc:443`, `*.b.svc:443`, `*.svc:443`, the same without the default port,
+        `*`.
+        """
         for name in (str(server), *((server.host,) if server.port == 443 else ())):
             steps = name.split(".")
             for candidate in (name, *(".".join(["*", *steps[at:]]) for at in range(1, len(steps)))):
@@ -44,8 +51,17 @@ class Credentials:
 
 
 def _identity(user: dict[str, Any], folder: Path) -> Identity:
-    alone = {"contexts": [{"name": "webhook", "context": {"user": "webhook"}}], "users": [{"name": "webhook", "user": {**user, "username": ""}}]}
+    alone = {
+        "contexts": [{"name": "webhook", "context": {"user": "webhook"}}],
+        "users": [{"name": "webhook", "user": {**user, "username": ""}}],
+    }
     config = kubeconfig.from_document(alone, "webhook", "https://", folder)
     if not user.get("username"):
         return Identity(config, {})
-    return Identity(config, {"Authorization": "Basic " + base64.b64encode(f"{user['username']}:{user.get('password', '')}".encode()).decode()})
+    return Identity(
+        config,
+        {
+            "Authorization": "Basic "
+            + base64.b64encode(f"{user['username']}:{user.get('password', '')}".encode()).decode()
+        },
+    )

@@ -1,4 +1,6 @@
-"""The plugin ImagePolicyWebhook: a backend says which images pods may have, and its responses are remembered for a while."""
+"""The plugin ImagePolicyWebhook: a backend says which images pods may have, and its responses are remembered for a
+while.
+"""
 
 import asyncio
 import urllib.parse
@@ -34,10 +36,20 @@ AUDIT = "imagepolicywebhook.image-policy.k8s.io/"
 
 _NUMBER = Schema("integer", format="int64")
 _FLAG = Schema("boolean")
-_SETTINGS = {"kubeConfigFile": TEXT, "allowTTL": _NUMBER, "denyTTL": _NUMBER, "retryBackoff": _NUMBER, "defaultAllow": _FLAG}
-_DOCUMENT = configuration.document("AdmissionConfig", imagePolicy=Schema("object", "imagePolicyWebhookConfig", "imagepolicy", properties=_SETTINGS))
+_SETTINGS = {
+    "kubeConfigFile": TEXT,
+    "allowTTL": _NUMBER,
+    "denyTTL": _NUMBER,
+    "retryBackoff": _NUMBER,
+    "defaultAllow": _FLAG,
+}
+_DOCUMENT = configuration.document(
+    "AdmissionConfig", imagePolicy=Schema("object", "imagePolicyWebhookConfig", "imagepolicy", properties=_SETTINGS)
+)
 _STATUS = {"allowed": _FLAG, "reason": TEXT, "auditAnnotations": Schema("map", items=TEXT)}
-_REVIEW = configuration.document("ImageReview", status=Schema("object", "ImageReviewStatus", "v1alpha1", properties=_STATUS))
+_REVIEW = configuration.document(
+    "ImageReview", status=Schema("object", "ImageReviewStatus", "v1alpha1", properties=_STATUS)
+)
 
 
 class ImagePolicyWebhook(Plugin):
@@ -57,9 +69,14 @@ class ImagePolicyWebhook(Plugin):
             self._allow_s = _seconds(settings.get("allowTTL"), 1, default_s=300, min_s=1, max_s=1800)
             self._deny_s = _seconds(settings.get("denyTTL"), 1, default_s=30, min_s=1, max_s=1800)
             self._fails_open = bool(settings.get("defaultAllow"))
-            named = kubeconfig.from_file(path) if (path := settings.get("kubeConfigFile")) else kubeconfig.from_document({})
+            named = (
+                kubeconfig.from_file(path) if (path := settings.get("kubeConfigFile")) else kubeconfig.from_document({})
+            )
             url = urllib.parse.urlsplit(named.server)
-            self._server, self._target = replace(named, server=f"{url.scheme}://{url.netloc}"), f"{url.path or '/'}?timeout={TIMEOUT_S}s"
+            self._server, self._target = (
+                replace(named, server=f"{url.scheme}://{url.netloc}"),
+                f"{url.path or '/'}?timeout={TIMEOUT_S}s",
+            )
             connections.context(self._server)
         except (ValueError, KubeconfigError, BadCredentials) as error:
             raise configuration.unusable(self.name, error) from error
@@ -92,7 +109,10 @@ class ImagePolicyWebhook(Plugin):
         if known is not None and self._clock.monotonic() < known[0]:
             return known[1]
         said = await self._insist(question)
-        self._answers[question] = (self._clock.monotonic() + (self._allow_s if said.get("allowed") else self._deny_s), said)
+        self._answers[question] = (
+            self._clock.monotonic() + (self._allow_s if said.get("allowed") else self._deny_s),
+            said,
+        )
         if len(self._answers) > ANSWERS_MAX:
             del self._answers[next(iter(self._answers))]
         return said
@@ -109,7 +129,9 @@ class ImagePolicyWebhook(Plugin):
 
     async def _ask(self, question: bytes) -> Object:
         try:
-            answer = client.decode(await self._connections.ask(self._server, self._target, client.HEADERS, TIMEOUT_S, question))
+            answer = client.decode(
+                await self._connections.ask(self._server, self._target, client.HEADERS, TIMEOUT_S, question)
+            )
             validation.conform(answer, _REVIEW)
         except (Unreachable, BadCredentials) as error:
             raise WebhookError(f'Post "{self._server.server}{self._target}": {error}') from error
@@ -120,10 +142,15 @@ class ImagePolicyWebhook(Plugin):
 
 def _question(pod: Object, namespace: str, subresource: str) -> bytes:
     lists = ("ephemeralContainers",) if subresource else ("containers", "initContainers")
-    spec = {"containers": [{"image": one["image"]} for name in lists for one in pod["spec"].get(name) or ()], "namespace": namespace}
+    spec = {
+        "containers": [{"image": one["image"]} for name in lists for one in pod["spec"].get(name) or ()],
+        "namespace": namespace,
+    }
     annotations = {key: value for key, value in sorted(meta.annotations(pod).items()) if ".image-policy.k8s.io/" in key}
     head = {"kind": "ImageReview", "apiVersion": "imagepolicy.k8s.io/v1alpha1", "metadata": {}}
-    return orjson.dumps({**head, "spec": {**spec, "annotations": annotations} if annotations else spec, "status": {"allowed": False}})
+    return orjson.dumps(
+        {**head, "spec": {**spec, "annotations": annotations} if annotations else spec, "status": {"allowed": False}}
+    )
 
 
 def _seconds(given: int | None, unit_s: float, *, default_s: float, min_s: float, max_s: float) -> float:
@@ -131,5 +158,7 @@ def _seconds(given: int | None, unit_s: float, *, default_s: float, min_s: float
     if not given or given == -1:
         return 0 if given else default_s
     if not min_s <= given * unit_s <= max_s:
-        raise ConfigurationError("valid value is between {} and {}, got {}".format(*map(format_duration, (min_s, max_s, given * unit_s))))
+        raise ConfigurationError(
+            "valid value is between {} and {}, got {}".format(*map(format_duration, (min_s, max_s, given * unit_s)))
+        )
     return given * unit_s

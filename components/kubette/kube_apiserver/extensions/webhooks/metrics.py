@@ -11,10 +11,16 @@ class Metrics:
     def __init__(self, registry: Registry) -> None:
         call = ("name", "operation", "rejected", "type")
         rejection = ("error_type", "name", "operation", "rejection_code", "type")
-        self._seconds = registry.histogram(_PREFIX + "admission_duration_seconds", "How long admission webhooks took to answer.", call, _BUCKETS)
+        self._seconds = registry.histogram(
+            _PREFIX + "admission_duration_seconds", "How long admission webhooks took to answer.", call, _BUCKETS
+        )
         self._requests = registry.counter(_PREFIX + "request_total", "Calls of admission webhooks.", ("code", *call))
-        self._rejections = registry.counter(_PREFIX + "rejection_count", "Requests that a webhook refused, or that failed with it.", rejection)
-        self._failed_open = registry.counter(_PREFIX + "fail_open_count", "Failures of admission webhooks that were ignored.", ("name", "type"))
+        self._rejections = registry.counter(
+            _PREFIX + "rejection_count", "Requests that a webhook refused, or that failed with it.", rejection
+        )
+        self._failed_open = registry.counter(
+            _PREFIX + "fail_open_count", "Failures of admission webhooks that were ignored.", ("name", "type")
+        )
 
     def called(self, name: str, step: str, operation: str, seconds: float, code: int, rejection: str) -> None:
         """`rejection` is the type of error for which the request was refused, if it was."""

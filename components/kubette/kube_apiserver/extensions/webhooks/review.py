@@ -13,7 +13,12 @@ from kubette.kube_apiserver.kinds.shared.client_config import REVIEW_VERSIONS
 JSON_PATCH = "JSONPatch"
 _V1 = "admission.k8s.io/v1"
 _TEXT = Schema("string")
-_STATUS = {"message": _TEXT, "reason": _TEXT, "code": Schema("integer", format="int32"), "details": Schema("map", items=Schema("any"))}
+_STATUS = {
+    "message": _TEXT,
+    "reason": _TEXT,
+    "code": Schema("integer", format="int32"),
+    "details": Schema("map", items=Schema("any")),
+}
 _RESPONSE = {
     "uid": _TEXT,
     "allowed": Schema("boolean"),
@@ -23,7 +28,11 @@ _RESPONSE = {
     "auditAnnotations": Schema("map", items=_TEXT),
     "warnings": Schema("array", items=_TEXT),
 }
-_FIELDS = {"apiVersion": _TEXT, "kind": _TEXT, "response": Schema("object", "AdmissionResponse", "v1", properties=_RESPONSE)}
+_FIELDS = {
+    "apiVersion": _TEXT,
+    "kind": _TEXT,
+    "response": Schema("object", "AdmissionResponse", "v1", properties=_RESPONSE),
+}
 _REVIEW = Schema("object", "AdmissionReview", "v1", properties=_FIELDS)
 
 
@@ -76,7 +85,10 @@ def _fault(asked: Object, answer: Object, may_patch: bool) -> str:
         return f"expected response.uid={show(asked['request']['uid'])}, got {show(response.get('uid', ''))}"
     if (answer.get("apiVersion"), answer.get("kind")) != (_V1, "AdmissionReview"):
         group, _, version = answer.get("apiVersion", "").rpartition("/")
-        return f"expected webhook response of {_V1}, Kind=AdmissionReview, got {group}/{version}, Kind={answer.get('kind', '')}"
+        return (
+            f"expected webhook response of {_V1}, Kind=AdmissionReview, got {group}/{version}, "
+            f"Kind={answer.get('kind', '')}"
+        )
     given = [name for name in ("patch", "patchType") if response.get(name)]
     if given and not may_patch:
         return f"validating webhook may not return response.{given[0]}"
@@ -96,10 +108,14 @@ def _patch(encoded: str, patch_type: str) -> list[Object]:
     try:
         operations = codec.decode_json(base64.b64decode(encoded))
         if not isinstance(operations, list | None):
-            raise codec.CodecError(f"json: cannot unmarshal {go_values.kind(operations)} into Go value of type jsonpatch.Patch")
+            raise codec.CodecError(
+                f"json: cannot unmarshal {go_values.kind(operations)} into Go value of type jsonpatch.Patch"
+            )
         for one in operations or ():
             if not isinstance(one, dict):
-                raise codec.CodecError(f"json: cannot unmarshal {go_values.kind(one)} into Go value of type jsonpatch.Operation")
+                raise codec.CodecError(
+                    f"json: cannot unmarshal {go_values.kind(one)} into Go value of type jsonpatch.Operation"
+                )
     except codec.CodecError as error:
         raise NoVerdict(f"received undecodable patch in webhook response: {error}") from None
     if operations and patch_type != JSON_PATCH:

@@ -1,6 +1,7 @@
 """Pure: whether client-go can read a JSONPath (`spec.validations[0].expression`), and its words if not.
 
-`apimachinery.jsonpath` evaluates templates, and finds a fault only where a document leads it. This is about syntax alone.
+`apimachinery.jsonpath` evaluates templates, and finds a fault only where a document leads it. This is about syntax
+alone.
 """
 
 import re

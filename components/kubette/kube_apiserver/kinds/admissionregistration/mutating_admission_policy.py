@@ -45,4 +45,6 @@ def _mutation(mutation: Field, compiler: "Compiler") -> Iterator[FieldError]:
     else:
         yield from expression.required()
     for other in mutation.value.keys() - {"patchType", own}:
-        yield from mutation[other].showing(f"{{{other}}}").invalid(f"must not be specified when patchType is {patch_type}")
+        yield from (
+            mutation[other].showing(f"{{{other}}}").invalid(f"must not be specified when patchType is {patch_type}")
+        )

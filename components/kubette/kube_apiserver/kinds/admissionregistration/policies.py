@@ -28,7 +28,11 @@ def _api_version(given: str, path: str) -> Errors:
 
 def _kind(given: str, path: str) -> Errors:
     problems = names.dns1035_label(given.lower())
-    return [invalid(path, given, f"may have mixed case, but should otherwise match: {','.join(problems)}")] if problems else []
+    return (
+        [invalid(path, given, f"may have mixed case, but should otherwise match: {','.join(problems)}")]
+        if problems
+        else []
+    )
 
 
 _SPEC = struct(
@@ -71,7 +75,12 @@ class PolicyStrategy(Strategy):
 
         spec = Field(obj)["spec"]
         has_params = spec["paramKind"].is_set
-        compiler = Compiler(DYN if has_params else None, spec["variables"].is_set or spec["mutations"].is_set, minor=self.minor, stored=stored)
+        compiler = Compiler(
+            DYN if has_params else None,
+            spec["variables"].is_set or spec["mutations"].is_set,
+            minor=self.minor,
+            stored=stored,
+        )
         errors = spec.check(_SPEC) + self.validate_constraints(spec["matchConstraints"])
         errors += spec["matchConditions"].otherwise([]).check(check_match_conditions, has_params, stored, self.minor)
         for variable in spec["variables"]:

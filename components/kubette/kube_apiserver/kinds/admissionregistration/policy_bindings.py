@@ -14,7 +14,11 @@ from kubette.kube_apiserver.kinds.strategy import Strategy
 
 def _name_or_selector(reference: Object, path: str) -> Errors:
     found = Field(reference, path)
-    given = {name: rule for name, rule in (("name", text(names.path_segment)), ("selector", label_selector)) if found[name].is_set}
+    given = {
+        name: rule
+        for name, rule in (("name", text(names.path_segment)), ("selector", label_selector))
+        if found[name].is_set
+    }
     errors = [] if given else found.required("one of name or selector must be specified")
     for name, rule in given.items():
         errors += found[name].check(rule)
@@ -44,7 +48,12 @@ class PolicyBindingStrategy(Strategy):
 
     def cells(self, obj: Object, now: float) -> list[Any]:
         spec = cells.spec(obj)
-        return [cells.name(obj), spec.get("policyName", ""), _reference_text(spec.get("paramRef") or {}), cells.age(obj, now)]
+        return [
+            cells.name(obj),
+            spec.get("policyName", ""),
+            _reference_text(spec.get("paramRef") or {}),
+            cells.age(obj, now),
+        ]
 
 
 def _reference_text(reference: Object) -> str:
@@ -55,7 +64,13 @@ def _reference_text(reference: Object) -> str:
     # Upstream prints its struct.
     labels = "".join(f"{key}: {value}," for key, value in sorted(reference["selector"].get("matchLabels", {}).items()))
     requirements = "".join(
-        f"LabelSelectorRequirement{{Key:{one['key']},Operator:{one['operator']},Values:[{' '.join(one.get('values', ()))}],}},"
+        (
+            f"LabelSelectorRequirement{{Key:{one['key']},Operator:{one['operator']},"
+            f"Values:[{' '.join(one.get('values', ()))}],}},"
+        )
         for one in reference["selector"].get("matchExpressions", ())
     )
-    return f"&LabelSelector{{MatchLabels:map[string]string{{{labels}}},MatchExpressions:[]LabelSelectorRequirement{{{requirements}}},}}"
+    return (
+        f"&LabelSelector{{MatchLabels:map[string]string{{{labels}}},"
+        f"MatchExpressions:[]LabelSelectorRequirement{{{requirements}}},}}"
+    )

@@ -28,7 +28,10 @@ def _field_reference(given: str | None, path: str) -> Errors:
     return reference.invalid(f"invalid JSONPath: {why}") if (why := field_reference.fault(reference.value)) else []
 
 
-_STATUS = struct(typeChecking=struct(expressionWarnings=each(struct(warning=required(), fieldRef=_field_reference))), conditions=CONDITIONS)
+_STATUS = struct(
+    typeChecking=struct(expressionWarnings=each(struct(warning=required(), fieldRef=_field_reference))),
+    conditions=CONDITIONS,
+)
 
 
 class ValidatingAdmissionPolicyStrategy(PolicyStrategy):
@@ -46,8 +49,13 @@ class ValidatingAdmissionPolicyStrategy(PolicyStrategy):
         for validation in validations:
             yield from _validation(validation, compiler)
         if len(annotations.value) > _ANNOTATIONS_MAX:
-            shown = [Struct(Key=one.get("key", ""), ValueExpression=one.get("valueExpression", "")) for one in annotations.value]
-            yield from annotations.showing(shown).invalid(f"must not have more than {_ANNOTATIONS_MAX} auditAnnotations")
+            shown = [
+                Struct(Key=one.get("key", ""), ValueExpression=one.get("valueExpression", ""))
+                for one in annotations.value
+            ]
+            yield from annotations.showing(shown).invalid(
+                f"must not have more than {_ANNOTATIONS_MAX} auditAnnotations"
+            )
         seen = set()
         for annotation in annotations:
             key = annotation["key"].otherwise("")
@@ -81,7 +89,11 @@ def _validation(validation: Field, compiler: "Compiler") -> Iterator[FieldError]
 
 
 def _annotation_key(policy: str, key: Field) -> Errors:
-    return key.showing(f"{policy}/{key.value}").check(QUALIFIED_NAME) if policy else key.invalid("requires metadata.name be non-empty")
+    return (
+        key.showing(f"{policy}/{key.value}").check(QUALIFIED_NAME)
+        if policy
+        else key.invalid("requires metadata.name be non-empty")
+    )
 
 
 def _annotation_value(expression: Field, compiler: "Compiler") -> Errors:

@@ -1,4 +1,6 @@
-"""Pure: ValidatingAdmissionPolicyBinding: where a policy holds, with which parameters, and what follows when it is broken."""
+"""Pure: ValidatingAdmissionPolicyBinding: where a policy holds, with which parameters, and what follows when it is
+broken.
+"""
 
 from collections.abc import Iterator
 
@@ -8,7 +10,10 @@ from kubette.kube_apiserver.kinds.admissionregistration.policy_bindings import P
 from kubette.kube_apiserver.kinds.shared.rules import Errors, word
 from kubette.kube_apiserver.kinds.shared.walk import Field
 
-_TWICE = "must not contain both Deny and Warn (repeating the same validation failure information in the API response and headers serves no purpose)"
+_TWICE = (
+    "must not contain both Deny and Warn (repeating the same validation failure information in the API response and "
+    "headers serves no purpose)"
+)
 _ACTION = word("Audit", "Deny", "Warn")
 
 

@@ -60,14 +60,22 @@ class WebhookConfigurationStrategy(Strategy):
 
 def _webhook(hook: Field, stored: set[str], minor: int) -> Errors:
     errors = _name(hook["name"]) + hook["rules"].check(each(rules.validate))
-    errors += hook["failurePolicy"].if_set_one_of("Fail", "Ignore") + hook["matchPolicy"].if_set_one_of("Equivalent", "Exact")
+    errors += hook["failurePolicy"].if_set_one_of("Fail", "Ignore") + hook["matchPolicy"].if_set_one_of(
+        "Equivalent", "Exact"
+    )
     effects = hook["sideEffects"]
-    errors += effects.one_of(*_SIDE_EFFECTS) if effects.is_set else effects.required(f"must specify one of {', '.join(_SIDE_EFFECTS)}")
+    errors += (
+        effects.one_of(*_SIDE_EFFECTS)
+        if effects.is_set
+        else effects.required(f"must specify one of {', '.join(_SIDE_EFFECTS)}")
+    )
     if not 1 <= hook["timeoutSeconds"].value <= 30:
         errors += hook["timeoutSeconds"].invalid("the timeout value must be between 1 and 30 seconds")
     for name in _SELECTORS:
         errors += hook[name].check(object_meta.label_selector)
-    errors += hook["reinvocationPolicy"].if_set_one_of("IfNeeded", "Never") + hook["clientConfig"].check(client_config.validate)
+    errors += hook["reinvocationPolicy"].if_set_one_of("IfNeeded", "Never") + hook["clientConfig"].check(
+        client_config.validate
+    )
     if hook["matchConditions"]:
         from kubette.kube_apiserver.expressions.match_conditions import check_match_conditions
 
@@ -83,4 +91,8 @@ def _name(name: Field) -> Errors:
         return name.required()
     if texts := names.dns1123_subdomain(name.value):
         return name.invalid(",".join(texts))
-    return [] if name.value.count(".") >= 2 else name.invalid("should be a domain with at least three segments separated by dots")
+    return (
+        []
+        if name.value.count(".") >= 2
+        else name.invalid("should be a domain with at least three segments separated by dots")
+    )

@@ -1,4 +1,7 @@
-"""Pure: whether the `caBundle` of a conversion webhook can be used. Manifests often hold a placeholder until an injector fills it in."""
+"""Pure: whether the `caBundle` of a conversion webhook can be used.
+
+Manifests often hold a placeholder until an injector fills it in.
+"""
 
 import base64
 from typing import Any
@@ -15,6 +18,10 @@ def fault(crd: dict[str, Any]) -> str:
     try:
         x509.load_pem_x509_certificates(bundle)
     except (ValueError, x509.InvalidVersion):
-        why = "no valid certificate authority data seen" if b"-----BEGIN" in bundle else "unable to parse bytes as PEM block"
+        why = (
+            "no valid certificate authority data seen"
+            if b"-----BEGIN" in bundle
+            else "unable to parse bytes as PEM block"
+        )
         return f"unable to load root certificates: {why}"
     return ""

@@ -1,4 +1,6 @@
-"""Pure: the status of a definition: which of its names are its own, whether it is established, approved, structural, and how far its deletion is."""
+"""Pure: the status of a definition: which of its names are its own, whether it is established, approved, structural,
+and how far its deletion is.
+"""
 
 import re
 from collections.abc import Iterable, Iterator
@@ -26,12 +28,19 @@ class Condition(NamedTuple):
 
 
 DELETION_PENDING = Condition(
-    "Terminating", True, "InstanceDeletionPending", "CustomResourceDefinition marked for deletion; CustomResource deletion will begin soon"
+    "Terminating",
+    True,
+    "InstanceDeletionPending",
+    "CustomResourceDefinition marked for deletion; CustomResource deletion will begin soon",
 )
-DELETION_IN_PROGRESS = Condition("Terminating", True, "InstanceDeletionInProgress", "CustomResource deletion is in progress")
+DELETION_IN_PROGRESS = Condition(
+    "Terminating", True, "InstanceDeletionInProgress", "CustomResource deletion is in progress"
+)
 DELETION_COMPLETED = Condition("Terminating", False, "InstanceDeletionCompleted", "removed all instances")
 NEVER_ESTABLISHED = Condition("Terminating", False, "NeverEstablished", "resource was never established")
-OVERLAPPING = Condition("Terminating", False, "OverlappingBuiltInResource", "instances overlap with built-in resources in storage")
+OVERLAPPING = Condition(
+    "Terminating", False, "OverlappingBuiltInResource", "instances overlap with built-in resources in storage"
+)
 
 
 def deletion_failed(why: str) -> Condition:
@@ -51,7 +60,9 @@ def put(status: Object, condition: Condition, now: str) -> None:
 
 def begin_deletion(crd: Object, now: str) -> None:
     """A definition never goes at once: its objects go first."""
-    meta.metadata(crd).update(deletionTimestamp=now, finalizers=list(dict.fromkeys([*meta.finalizers(crd), CLEANUP_FINALIZER])))
+    meta.metadata(crd).update(
+        deletionTimestamp=now, finalizers=list(dict.fromkeys([*meta.finalizers(crd), CLEANUP_FINALIZER]))
+    )
     put(crd.setdefault("status", {}), DELETION_PENDING, now)
 
 
@@ -63,7 +74,9 @@ def plan_status(crd: Object, group: Iterable[Object], now: str) -> Object:
     if crd["spec"].get("preserveUnknownFields"):
         put(status, _non_structural(crd), now)
     else:
-        status["conditions"] = [one for one in status.get("conditions") or () if one.get("type") != "NonStructuralSchema"]
+        status["conditions"] = [
+            one for one in status.get("conditions") or () if one.get("type") != "NonStructuralSchema"
+        ]
     status["acceptedNames"], accepted = _claim_names(crd, [accepted_names(other) for other in group])
     put(status, accepted, now)
     if not meta.is_condition_true(crd, "Established"):

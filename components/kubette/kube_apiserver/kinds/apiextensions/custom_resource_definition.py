@@ -1,6 +1,7 @@
 """Pure: CustomResourceDefinition. What is asked of its schemas is in `extensions.custom_resources`.
 
-Errors name the fields of upstream's internal form, in which what all versions have alike stands once, beside them: `spec.validation.openAPIV3Schema`.
+Errors name the fields of upstream's internal form, in which what all versions have alike stands once, beside them:
+`spec.validation.openAPIV3Schema`.
 """
 
 import re
@@ -52,7 +53,9 @@ class CustomResourceDefinitionStrategy(Strategy):
         super().prepare_for_create(obj, context)
         _note_storage_version(obj)
 
-    def prepare_for_update(self, obj: Object, old: Object, subresource: str = "", context: Context | None = None) -> None:
+    def prepare_for_update(
+        self, obj: Object, old: Object, subresource: str = "", context: Context | None = None
+    ) -> None:
         super().prepare_for_update(obj, old, subresource, context)
         if subresource:
             restore(obj["metadata"], old["metadata"], "annotations")
@@ -66,9 +69,16 @@ class CustomResourceDefinitionStrategy(Strategy):
         wanted = f"{obj['spec']['names'].get('plural', '')}.{obj['spec'].get('group', '')}"
 
         def name_check(name: str) -> list[str]:
-            return names.dns1123_subdomain(name) + ([] if name == wanted else ['must be spec.names.plural+"."+spec.group'])
+            return names.dns1123_subdomain(name) + (
+                [] if name == wanted else ['must be spec.names.plural+"."+spec.group']
+            )
 
-        return [*object_meta.validate(obj, False, name_check), *_spec(obj, None, self.minor), *_stored_versions(obj), *_policies(obj, None)]
+        return [
+            *object_meta.validate(obj, False, name_check),
+            *_spec(obj, None, self.minor),
+            *_stored_versions(obj),
+            *_policies(obj, None),
+        ]
 
     def validate_update(self, obj: Object, old: Object, subresource: str = "") -> list[FieldError]:
         errors = object_meta.validate_update(obj, old)
@@ -81,7 +91,11 @@ class CustomResourceDefinitionStrategy(Strategy):
         if old is not None and obj["spec"] == old["spec"]:
             return []
         before = _string_formats(old) if old is not None else []
-        return [f"unrecognized format {show(name)}" for name in _string_formats(obj) if name not in before and not formats.check_of(name, self.minor)]
+        return [
+            f"unrecognized format {show(name)}"
+            for name in _string_formats(obj)
+            if name not in before and not formats.check_of(name, self.minor)
+        ]
 
 
 def _schemas(crd: Object) -> list[Node]:
@@ -89,12 +103,20 @@ def _schemas(crd: Object) -> list[Node]:
 
 
 def _string_formats(crd: Object) -> list[str]:
-    return [node["format"] for schema in _schemas(crd) for node in keywords.every(schema) if "format" in node and node.get("type") == "string"]
+    return [
+        node["format"]
+        for schema in _schemas(crd)
+        for node in keywords.every(schema)
+        if "format" in node and node.get("type") == "string"
+    ]
 
 
 def _note_storage_version(obj: Object) -> None:
     storage = [version.get("name", "") for version in obj["spec"].get("versions", ()) if version.get("storage")][:1]
-    obj["status"] = {**obj["status"], "storedVersions": list(dict.fromkeys([*(obj["status"].get("storedVersions") or ()), *storage]))}
+    obj["status"] = {
+        **obj["status"],
+        "storedVersions": list(dict.fromkeys([*(obj["status"].get("storedVersions") or ()), *storage])),
+    }
 
 
 def _label(name: Field) -> Errors:
@@ -111,7 +133,9 @@ def _spec(crd: Object, old: Object | None, minor: int) -> Errors:
             common[name] = versions[0][name]
     # The internal form has these beside the versions, and no longer in them.
     shared = spec.showing(common)
-    own = spec["versions"].showing([{name: value for name, value in version.items() if name not in common} for version in versions])
+    own = spec["versions"].showing(
+        [{name: value for name, value in version.items() if name not in common} for version in versions]
+    )
     former = _schemas(old) if old is not None else []
     # What an older cluster let in may stay as it is.
     is_legacy = old is not None and old["spec"].get("preserveUnknownFields") and spec["preserveUnknownFields"].value
@@ -128,7 +152,9 @@ def _spec(crd: Object, old: Object | None, minor: int) -> Errors:
     for version in spec["versions"]:
         if not (schema := version["schema"]["openAPIV3Schema"]).is_set and not is_legacy:
             yield from schema.required()
-    if spec["preserveUnknownFields"] and any("default" in node for one in _schemas(crd) for node in keywords.every(one)):
+    if spec["preserveUnknownFields"] and any(
+        "default" in node for one in _schemas(crd) for node in keywords.every(one)
+    ):
         yield from spec["preserveUnknownFields"].invalid("must be false in order to use defaults in the schema")
     for version, whole in zip(own, versions, strict=True):
         yield from _label(version["name"].otherwise(""))
@@ -180,7 +206,10 @@ def _warning_faults(version: Object) -> Iterator[str]:
         yield f"must be <= {WARNING_BYTES_MAX} characters long" if text else "must not be an empty string"
     if not text.isprintable():
         index = next(index for index, char in enumerate(text) if not char.isprintable())
-        yield f"must only contain printable UTF-8 characters; non-printable character found at index {len(text[:index].encode())}"
+        yield (
+            "must only contain printable UTF-8 characters; non-printable character found at index "
+            f"{len(text[:index].encode())}"
+        )
 
 
 def _versions_together(versions: Field) -> Errors:
@@ -212,7 +241,9 @@ def _json_path(text: Field, *roots: str) -> Errors:
     elif not text.value.startswith("."):
         yield from text.invalid("must be a simple json path starting with .")
     elif roots and not any(text.value.startswith(f"{root}.") for root in roots):
-        yield from text.invalid(f"should be a json path under {'either ' if len(roots) > 1 else ''}{' or '.join(roots)}")
+        yield from text.invalid(
+            f"should be a json path under {'either ' if len(roots) > 1 else ''}{' or '.join(roots)}"
+        )
 
 
 def _column(column: Field) -> Errors:
@@ -239,7 +270,10 @@ def _selectable(fields: Field, schema: Node) -> Errors:
             if text.value.split(".")[1] == "metadata":
                 yield from text.invalid("must not point to fields in metadata")
             if found.get("type") not in ("string", "boolean", "integer"):
-                why = "must point to a field of type string, boolean or integer. Enum string fields and strings with formats are allowed."
+                why = (
+                    "must point to a field of type string, boolean or integer. Enum string fields and strings with "
+                    "formats are allowed."
+                )
                 yield from text.invalid(why)
             if text.value in seen:
                 yield from text.duplicate()
@@ -282,7 +316,12 @@ def _conversion(crd: Object, old: Object | None) -> Errors:
     else:
         yield from config.check(client_config.validate)
         # A placeholder keeps a new definition from being established; one that works may not be broken.
-        if old is not None and meta.is_condition_true(old, "Established") and (why := authorities.fault(crd)) and not authorities.fault(old):
+        if (
+            old is not None
+            and meta.is_condition_true(old, "Established")
+            and (why := authorities.fault(crd))
+            and not authorities.fault(old)
+        ):
             yield from config["caBundle"].invalid(why)
     yield from client_config.review_versions(understood) if understood else understood.required()
 
@@ -310,8 +349,9 @@ def _stored_versions(crd: Object) -> Errors:
         unmatched.discard(name)
     for name in sorted(unmatched):
         why = (
-            f"missing from spec.versions; {name} was previously a storage version, and must remain in spec.versions until a storage migration "
-            f"ensures no data remains persisted in {name} and removes {name} from status.storedVersions"
+            f"missing from spec.versions; {name} was previously a storage version, and must remain in spec.versions "
+            f"until a storage migration ensures no data remains persisted in {name} and removes {name} from "
+            "status.storedVersions"
         )
         yield from stored[stored.value.index(name)].invalid(why)
 
@@ -327,4 +367,6 @@ def _policies(crd: Object, old: Object | None) -> Errors:
             yield from annotation.invalid(approval.message)
     preserves = Field(crd)["spec"]["preserveUnknownFields"]
     if preserves and not (old and old["spec"].get("preserveUnknownFields")):
-        yield from preserves.invalid(f"cannot set to true, set {keywords.PRESERVE} to true in spec.versions[*].schema instead")
+        yield from preserves.invalid(
+            f"cannot set to true, set {keywords.PRESERVE} to true in spec.versions[*].schema instead"
+        )

@@ -4,7 +4,10 @@ from kubette.apimachinery.objects import Object
 
 API_VERSION = "apiextensions.k8s.io/v1beta1"
 # What stands once for all versions there, and its name in each.
-_SHARED = {"validation": "schema", **{name: name for name in ("subresources", "additionalPrinterColumns", "selectableFields")}}
+_SHARED = {
+    "validation": "schema",
+    **{name: name for name in ("subresources", "additionalPrinterColumns", "selectableFields")},
+}
 _OF_WEBHOOK = {"webhookClientConfig": "clientConfig", "conversionReviewVersions": "conversionReviewVersions"}
 
 
@@ -15,7 +18,9 @@ def to_v1(crd: Object) -> Object:
     spec["versions"] = [version | _picked(before, _SHARED) for version in versions]
     for version in spec["versions"]:
         if columns := version.get("additionalPrinterColumns"):
-            version["additionalPrinterColumns"] = [{name.replace("JSON", "json"): value for name, value in one.items()} for one in columns]
+            version["additionalPrinterColumns"] = [
+                {name.replace("JSON", "json"): value for name, value in one.items()} for one in columns
+            ]
     conversion = before.get("conversion", {})
     spec["conversion"] = {"strategy": conversion.get("strategy", "None")}
     if webhook := _picked(conversion, _OF_WEBHOOK):

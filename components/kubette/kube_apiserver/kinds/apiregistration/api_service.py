@@ -29,7 +29,9 @@ class APIServiceStrategy(Strategy):
             service.setdefault("port", 443)
 
     def prepare_for_create(self, obj: Object, context: Context) -> None:
-        obj["status"] = conditions.status_of({}, conditions.LOCAL, context.now) if cells.spec(obj).get("service") is None else {}
+        obj["status"] = (
+            conditions.status_of({}, conditions.LOCAL, context.now) if cells.spec(obj).get("service") is None else {}
+        )
 
     def validate_spec(self, obj: Object) -> Errors:
         spec = Field(obj)["spec"]
@@ -54,12 +56,20 @@ class APIServiceStrategy(Strategy):
                 errors += spec[name].otherwise(0).invalid(f"must be positive and less than {high}")
         if not service.is_set:
             if authorities:
-                errors += authorities.showing(f"{len(authorities.value)} bytes").invalid("local APIServices may not have a caBundle")
-            return errors + (is_unverified.invalid("local APIServices may not have insecureSkipTLSVerify") if is_unverified else [])
+                errors += authorities.showing(f"{len(authorities.value)} bytes").invalid(
+                    "local APIServices may not have a caBundle"
+                )
+            return errors + (
+                is_unverified.invalid("local APIServices may not have insecureSkipTLSVerify") if is_unverified else []
+            )
         errors += [error for name in ("namespace", "name") if not service[name] for error in service[name].required()]
         port = service["port"].otherwise(0)
-        errors += [error for text in names.port_number(port.value) for error in port.invalid(f"port is not valid: {text}")]
-        return errors + (is_unverified.invalid("may not be true if caBundle is present") if is_unverified and authorities else [])
+        errors += [
+            error for text in names.port_number(port.value) for error in port.invalid(f"port is not valid: {text}")
+        ]
+        return errors + (
+            is_unverified.invalid("may not be true if caBundle is present") if is_unverified and authorities else []
+        )
 
     def validate_status(self, obj: Object, old: Object) -> list[FieldError]:
         return Field(obj)["status"].check(_STATUS)

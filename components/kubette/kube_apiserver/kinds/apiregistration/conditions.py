@@ -24,5 +24,14 @@ def status_of(api_service: Object, found: Availability, now: str) -> Object:
     since = before.get("lastTransitionTime", now) if before.get("status") == said else now
     others = [one for one in get_in(api_service, "status", "conditions") or () if one is not before]
     return {
-        "conditions": [{"type": "Available", "status": said, "lastTransitionTime": since, "reason": found.reason, "message": found.message}, *others]
+        "conditions": [
+            {
+                "type": "Available",
+                "status": said,
+                "lastTransitionTime": since,
+                "reason": found.reason,
+                "message": found.message,
+            },
+            *others,
+        ]
     }

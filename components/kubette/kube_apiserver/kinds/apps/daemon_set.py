@@ -18,16 +18,33 @@ Errors = list[FieldError]
 _TEMPLATE_GENERATION = "deprecated.daemonset.template.generation"
 
 _STATUS = rules.all_of(
-    rules.counts("currentNumberScheduled", "numberMisscheduled", "desiredNumberScheduled", "numberReady", "observedGeneration"),
+    rules.counts(
+        "currentNumberScheduled", "numberMisscheduled", "desiredNumberScheduled", "numberReady", "observedGeneration"
+    ),
     rules.counts("updatedNumberScheduled", "numberAvailable", "numberUnavailable", "collisionCount"),
 )
 
 
 class DaemonSetStrategy(workload.WorkloadStrategy):
-    initial_status = {"currentNumberScheduled": 0, "numberMisscheduled": 0, "desiredNumberScheduled": 0, "numberReady": 0}
+    initial_status = {
+        "currentNumberScheduled": 0,
+        "numberMisscheduled": 0,
+        "desiredNumberScheduled": 0,
+        "numberReady": 0,
+    }
     status_rule = staticmethod(_STATUS)
     printer_columns = cells.columns(
-        "Name", "Desired#", "Current#", "Ready#", "Up-to-date#", "Available#", "Node Selector", "Age", "Containers*", "Images*", "Selector*"
+        "Name",
+        "Desired#",
+        "Current#",
+        "Ready#",
+        "Up-to-date#",
+        "Available#",
+        "Node Selector",
+        "Age",
+        "Containers*",
+        "Images*",
+        "Selector*",
     )
 
     def default(self, obj: Object) -> None:
@@ -46,7 +63,9 @@ class DaemonSetStrategy(workload.WorkloadStrategy):
         super().prepare_for_create(obj, context)
         meta.metadata(obj).setdefault("annotations", {}).setdefault(_TEMPLATE_GENERATION, "1")
 
-    def prepare_for_update(self, obj: Object, old: Object, subresource: str = "", context: Context | None = None) -> None:
+    def prepare_for_update(
+        self, obj: Object, old: Object, subresource: str = "", context: Context | None = None
+    ) -> None:
         super().prepare_for_update(obj, old, subresource, context)
         if subresource == "status":
             return
@@ -76,7 +95,13 @@ class DaemonSetStrategy(workload.WorkloadStrategy):
         return self.validate_transition(obj, old) + self.validate_spec(obj)
 
     def cells(self, obj: Object, now: float) -> list[Any]:
-        fields = ("desiredNumberScheduled", "currentNumberScheduled", "numberReady", "updatedNumberScheduled", "numberAvailable")
+        fields = (
+            "desiredNumberScheduled",
+            "currentNumberScheduled",
+            "numberReady",
+            "updatedNumberScheduled",
+            "numberAvailable",
+        )
         node_selector = cells.labels(get_in(cells.template(obj), "spec", "nodeSelector"))
         counts = [cells.status(obj).get(field) or 0 for field in fields]
         return [
@@ -95,7 +120,9 @@ def _rolling_update(rolling: Object, path: str) -> Errors:
     errors += [error for value, where in fields for error in workload.at_most_all(value, where)]
     unavailable, surge = (not workload.is_zero(value) for value, _ in fields)
     if unavailable and surge:
-        errors.append(field_errors.invalid(fields[1][1], fields[1][0], "may not be set when maxUnavailable is non-zero"))
+        errors.append(
+            field_errors.invalid(fields[1][1], fields[1][0], "may not be set when maxUnavailable is non-zero")
+        )
     elif not unavailable and not surge:
         errors.append(field_errors.required(fields[0][1], "cannot be 0 when maxSurge is 0"))
     return errors

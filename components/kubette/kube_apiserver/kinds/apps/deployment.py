@@ -12,7 +12,9 @@ from kubette.kube_apiserver.kinds.shared.walk import Field
 Errors = list[FieldError]
 
 _STATUS = rules.all_of(
-    rules.counts("observedGeneration", "replicas", "updatedReplicas", "readyReplicas", "availableReplicas", "unavailableReplicas"),
+    rules.counts(
+        "observedGeneration", "replicas", "updatedReplicas", "readyReplicas", "availableReplicas", "unavailableReplicas"
+    ),
     rules.counts("terminatingReplicas", "collisionCount"),
     rules.not_above("replicas", "updatedReplicas", "readyReplicas", "availableReplicas"),
     rules.not_above("readyReplicas", "availableReplicas", called="readyReplicas"),
@@ -23,7 +25,9 @@ class DeploymentStrategy(workload.WorkloadStrategy):
     initial_status = {}
     gated = {"DeploymentReplicaSetTerminatingReplicas": ("status.terminatingReplicas",)}
     status_rule = staticmethod(_STATUS)
-    printer_columns = cells.columns("Name", "Ready", "Up-to-date", "Available", "Age", "Containers*", "Images*", "Selector*")
+    printer_columns = cells.columns(
+        "Name", "Ready", "Up-to-date", "Available", "Age", "Containers*", "Images*", "Selector*"
+    )
 
     def default(self, obj: Object) -> None:
         spec = workload.spec_of(obj)
@@ -58,7 +62,14 @@ class DeploymentStrategy(workload.WorkloadStrategy):
         status = cells.status(obj)
         ready = f"{status.get('readyReplicas') or 0}/{spec.get('replicas', 1)}"
         counts = [status.get("updatedReplicas") or 0, status.get("availableReplicas") or 0]
-        return [cells.name(obj), ready, *counts, cells.age(obj, now), *cells.containers(cells.template(obj)), cells.selector(spec.get("selector"))]
+        return [
+            cells.name(obj),
+            ready,
+            *counts,
+            cells.age(obj, now),
+            *cells.containers(cells.template(obj)),
+            cells.selector(spec.get("selector")),
+        ]
 
 
 def _strategy(strategy: Object, path: str) -> Errors:

@@ -12,7 +12,14 @@ from kubette.stdx.mappings import get_in
 Errors = list[FieldError]
 
 _STATUS = rules.all_of(
-    rules.counts("replicas", "fullyLabeledReplicas", "readyReplicas", "availableReplicas", "observedGeneration", "terminatingReplicas"),
+    rules.counts(
+        "replicas",
+        "fullyLabeledReplicas",
+        "readyReplicas",
+        "availableReplicas",
+        "observedGeneration",
+        "terminatingReplicas",
+    ),
     rules.not_above("replicas", "fullyLabeledReplicas", "readyReplicas", "availableReplicas"),
     rules.not_above("readyReplicas", "availableReplicas", called="readyReplicas"),
 )
@@ -23,7 +30,9 @@ class ReplicaSetStrategy(workload.WorkloadStrategy):
     selectable = ("status.replicas",)
     gated = {"DeploymentReplicaSetTerminatingReplicas": ("status.terminatingReplicas",)}
     status_rule = staticmethod(_STATUS)
-    printer_columns = cells.columns("Name", "Desired#", "Current#", "Ready#", "Age", "Containers*", "Images*", "Selector*")
+    printer_columns = cells.columns(
+        "Name", "Desired#", "Current#", "Ready#", "Age", "Containers*", "Images*", "Selector*"
+    )
 
     def default(self, obj: Object) -> None:
         spec = workload.spec_of(obj)
@@ -43,4 +52,10 @@ class ReplicaSetStrategy(workload.WorkloadStrategy):
         spec = cells.spec(obj)
         status = cells.status(obj)
         counts = [spec.get("replicas", 1), status.get("replicas") or 0, status.get("readyReplicas") or 0]
-        return [cells.name(obj), *counts, cells.age(obj, now), *cells.containers(cells.template(obj)), cells.selector(spec.get("selector"))]
+        return [
+            cells.name(obj),
+            *counts,
+            cells.age(obj, now),
+            *cells.containers(cells.template(obj)),
+            cells.selector(spec.get("selector")),
+        ]

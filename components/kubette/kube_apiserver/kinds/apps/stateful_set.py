@@ -29,12 +29,20 @@ _MUTABLE = (
     "minReadySeconds",
 )
 _IMMUTABLE_TEXT = (
-    "updates to statefulset spec for fields other than 'replicas', 'ordinals', 'template', 'updateStrategy', 'revisionHistoryLimit', "
-    "'persistentVolumeClaimRetentionPolicy' and 'minReadySeconds' are forbidden"
+    "updates to statefulset spec for fields other than 'replicas', 'ordinals', 'template', 'updateStrategy', "
+    "'revisionHistoryLimit', 'persistentVolumeClaimRetentionPolicy' and 'minReadySeconds' are forbidden"
 )
 
 _STATUS = rules.all_of(
-    rules.counts("replicas", "readyReplicas", "currentReplicas", "updatedReplicas", "availableReplicas", "observedGeneration", "collisionCount"),
+    rules.counts(
+        "replicas",
+        "readyReplicas",
+        "currentReplicas",
+        "updatedReplicas",
+        "availableReplicas",
+        "observedGeneration",
+        "collisionCount",
+    ),
     rules.not_above("replicas", "readyReplicas", "currentReplicas", "updatedReplicas", "availableReplicas"),
     rules.not_above("readyReplicas", "availableReplicas"),
 )
@@ -71,7 +79,9 @@ class StatefulSetStrategy(workload.WorkloadStrategy):
         super().prepare_for_create(obj, context)
         _prepare_max_unavailable(obj, context)
 
-    def prepare_for_update(self, obj: Object, old: Object, subresource: str = "", context: Context | None = None) -> None:
+    def prepare_for_update(
+        self, obj: Object, old: Object, subresource: str = "", context: Context | None = None
+    ) -> None:
         assert context is not None
         if not subresource and "maxUnavailable" not in _rolling_update(old):
             _prepare_max_unavailable(obj, context)
@@ -96,7 +106,11 @@ class StatefulSetStrategy(workload.WorkloadStrategy):
         spec = Field(obj)["spec"]
         policy = spec["podManagementPolicy"]
         strategy = spec["updateStrategy"].otherwise({})
-        errors = [] if policy.value in ("OrderedReady", "Parallel") else policy.invalid("must be 'OrderedReady' or 'Parallel'")
+        errors = (
+            []
+            if policy.value in ("OrderedReady", "Parallel")
+            else policy.invalid("must be 'OrderedReady' or 'Parallel'")
+        )
         rolling = strategy["rollingUpdate"]
         if strategy["type"].value == "OnDelete":
             errors += rolling.invalid("only allowed for updateStrategy 'RollingUpdate'") if rolling.is_set else []
@@ -107,7 +121,9 @@ class StatefulSetStrategy(workload.WorkloadStrategy):
         for name in ("whenDeleted", "whenScaled"):
             errors += spec["persistentVolumeClaimRetentionPolicy"][name].one_of(*_RETENTION)
         errors += spec.check(rules.counts("replicas", "minReadySeconds")) + spec["ordinals"]["start"].not_negative()
-        errors += workload.selected_template(spec, "statefulset", template=_pods_template(spec.value or {}), no_selector="")
+        errors += workload.selected_template(
+            spec, "statefulset", template=_pods_template(spec.value or {}), no_selector=""
+        )
         return errors + workload.runs_for_ever(spec["template"], "StatefulSet")
 
     def validate_transition(self, obj: Object, old: Object) -> Errors:
@@ -133,9 +149,13 @@ class StatefulSetStrategy(workload.WorkloadStrategy):
 
 
 def _pods_template(spec: Object) -> Object:
-    """The template as the pods will have it: each claim template is a volume, before the template's own, and hides one of its name."""
+    """The template as the pods will have it: each claim template is a volume, before the template's own, and hides one
+    of its name.
+    """
     template: Object = spec.get("template") or {}
-    pod: Object = {name: value for name, value in (template.get("spec") or {}).items() if name not in ("hostname", "subdomain")}
+    pod: Object = {
+        name: value for name, value in (template.get("spec") or {}).items() if name not in ("hostname", "subdomain")
+    }
     claims = dict.fromkeys(get_in(claim, "metadata", "name") or "" for claim in spec.get("volumeClaimTemplates") or [])
     if claims:
         own = [volume for volume in pod.get("volumes") or [] if volume.get("name") not in claims]

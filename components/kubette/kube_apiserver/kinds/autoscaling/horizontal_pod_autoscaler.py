@@ -18,13 +18,22 @@ Errors = list[FieldError]
 _SCALE_UP = {
     "stabilizationWindowSeconds": 0,
     "selectPolicy": "Max",
-    "policies": [{"type": "Pods", "value": 4, "periodSeconds": 15}, {"type": "Percent", "value": 100, "periodSeconds": 15}],
+    "policies": [
+        {"type": "Pods", "value": 4, "periodSeconds": 15},
+        {"type": "Percent", "value": 100, "periodSeconds": 15},
+    ],
 }
 _SCALE_DOWN = {"selectPolicy": "Max", "policies": [{"type": "Percent", "value": 100, "periodSeconds": 15}]}
 _DIRECTIONS = (("scaleUp", _SCALE_UP), ("scaleDown", _SCALE_DOWN))
 _WINDOW_S_MAX = 3600
 _PERIOD_S_MAX = 1800
-_SOURCES = {"ContainerResource": "containerResource", "External": "external", "Object": "object", "Pods": "pods", "Resource": "resource"}
+_SOURCES = {
+    "ContainerResource": "containerResource",
+    "External": "external",
+    "Object": "object",
+    "Pods": "pods",
+    "Resource": "resource",
+}
 
 
 def _directions(obj: Object) -> list[Object]:
@@ -59,7 +68,9 @@ class HorizontalPodAutoscalerStrategy(Strategy):
         super().prepare_for_create(obj, context)
         _drop_tolerances(obj, context)
 
-    def prepare_for_update(self, obj: Object, old: Object, subresource: str = "", context: Context | None = None) -> None:
+    def prepare_for_update(
+        self, obj: Object, old: Object, subresource: str = "", context: Context | None = None
+    ) -> None:
         if context is not None and not subresource and not any("tolerance" in rules for rules in _directions(old)):
             _drop_tolerances(obj, context)
         super().prepare_for_update(obj, old, subresource, context)
@@ -77,7 +88,9 @@ class HorizontalPodAutoscalerStrategy(Strategy):
         errors += spec["scaleTargetRef"].check_struct(_reference, versioned=True)
         errors += [error for metric in metrics for error in metric.check(_metric)]
         if low.value == 0 and not any(metric["type"].value in ("Object", "External") for metric in metrics):
-            errors += metrics.forbidden("must specify at least one Object or External metric to support scaling to zero replicas")
+            errors += metrics.forbidden(
+                "must specify at least one Object or External metric to support scaling to zero replicas"
+            )
         for name, _ in _DIRECTIONS:
             if spec["behavior"][name].is_set:
                 errors += spec["behavior"][name].check(_rules)
@@ -92,8 +105,12 @@ class HorizontalPodAutoscalerStrategy(Strategy):
         reference = spec.get("scaleTargetRef") or {}
         metrics = spec.get("metrics") or []
         current = status.get("currentMetrics") or []
-        texts = [_metric_cell(metric, current[index] if index < len(current) else {}) for index, metric in enumerate(metrics)]
-        targets = ", ".join(texts[:2]) + (f" + {len(texts) - 2} more..." if len(texts) > 2 else "") if texts else "<none>"
+        texts = [
+            _metric_cell(metric, current[index] if index < len(current) else {}) for index, metric in enumerate(metrics)
+        ]
+        targets = (
+            ", ".join(texts[:2]) + (f" + {len(texts) - 2} more..." if len(texts) > 2 else "") if texts else "<none>"
+        )
         minimum = spec.get("minReplicas")
         return [
             cells.name(obj),
@@ -127,12 +144,16 @@ def _metric(metric: Object, path: str) -> Errors:
         errors.append(field_errors.required(child(path, "type"), "must specify a metric source type"))
     if kind not in _SOURCES:
         errors.append(field_errors.not_supported(child(path, "type"), kind, tuple(_SOURCES)))
-    given = [name for name in ("object", "external", "pods", "resource", "containerResource") if metric.get(name) is not None]
+    given = [
+        name for name in ("object", "external", "pods", "resource", "containerResource") if metric.get(name) is not None
+    ]
     if given:
         errors += _source(given[0], metric[given[0]], child(path, given[0]))
     expected = _SOURCES.get(kind)
     if expected is not None and expected not in given:
-        errors.append(field_errors.required(child(path, expected), "must populate information for the given metric source"))
+        errors.append(
+            field_errors.required(child(path, expected), "must populate information for the given metric source")
+        )
     if len(given) > 1:
         text = "must populate the given metric source only"
         errors += [field_errors.forbidden(child(path, name), text) for name in given if name != expected]
@@ -151,7 +172,11 @@ def _source(kind: str, source: Object, path: str) -> Errors:
             container = source.get("container") or ""
             if not container:
                 errors.append(field_errors.required(child(path, "container"), "must specify a container"))
-            errors += [field_errors.invalid(child(path, "container"), container, text) for text in names.dns1123_label(container) if container]
+            errors += [
+                field_errors.invalid(child(path, "container"), container, text)
+                for text in names.dns1123_label(container)
+                if container
+            ]
         name = source.get("name") or ""
         if not name:
             errors.insert(0, field_errors.required(child(path, "name"), "must specify a resource name"))
@@ -172,14 +197,22 @@ def _source(kind: str, source: Object, path: str) -> Errors:
     errors += _target(target, where)
     if kind == "pods":
         if average is None:
-            errors.append(field_errors.required(child(where, "averageValue"), "must specify a positive target averageValue"))
+            errors.append(
+                field_errors.required(child(where, "averageValue"), "must specify a positive target averageValue")
+            )
     elif value is None and average is None:
         text = (
-            "must set either a target value or averageValue" if kind == "object" else "must set either a target value for metric or a per-pod target"
+            "must set either a target value or averageValue"
+            if kind == "object"
+            else "must set either a target value for metric or a per-pod target"
         )
         errors.append(field_errors.required(child(where, "averageValue"), text))
     elif kind == "external" and value is not None and average is not None:
-        errors.append(field_errors.forbidden(child(where, "value"), "may not set both a target value for metric and a per-pod target"))
+        errors.append(
+            field_errors.forbidden(
+                child(where, "value"), "may not set both a target value for metric and a per-pod target"
+            )
+        )
     return errors
 
 
@@ -187,9 +220,15 @@ def _target(target: Object, path: str) -> Errors:
     kind = target.get("type") or ""
     errors = [] if kind else [field_errors.required(child(path, "type"), "must specify a metric target type")]
     if kind not in ("Utilization", "Value", "AverageValue"):
-        errors.append(field_errors.invalid(child(path, "type"), kind, "must be either Utilization, Value, or AverageValue"))
+        errors.append(
+            field_errors.invalid(child(path, "type"), kind, "must be either Utilization, Value, or AverageValue")
+        )
     amounts = {name: target[name] for name in ("value", "averageValue") if target.get(name) is not None}
-    errors += [field_errors.invalid(child(path, name), one, "must be positive") for name, one in amounts.items() if quantity.parse(one).nanos <= 0]
+    errors += [
+        field_errors.invalid(child(path, name), one, "must be positive")
+        for name, one in amounts.items()
+        if quantity.parse(one).nanos <= 0
+    ]
     utilization = target.get("averageUtilization")
     if utilization is not None and utilization < 1:
         errors.append(field_errors.invalid(child(path, "averageUtilization"), utilization, "must be greater than 0"))
@@ -198,22 +237,34 @@ def _target(target: Object, path: str) -> Errors:
 
 def _within(value: Any, path: str, limit: int, *, zero: bool = False) -> Errors:
     if value < 0 or (value == 0 and not zero):
-        return [field_errors.invalid(path, value, "must be greater than or equal to zero" if zero else "must be greater than zero")]
-    return [field_errors.invalid(path, value, f"must be less than or equal to {limit}")] if limit and value > limit else []
+        return [
+            field_errors.invalid(
+                path, value, "must be greater than or equal to zero" if zero else "must be greater than zero"
+            )
+        ]
+    return (
+        [field_errors.invalid(path, value, f"must be less than or equal to {limit}")] if limit and value > limit else []
+    )
 
 
 def _rules(rules: Object, path: str) -> Errors:
     errors: Errors = []
     if rules.get("stabilizationWindowSeconds") is not None:
-        errors += _within(rules["stabilizationWindowSeconds"], child(path, "stabilizationWindowSeconds"), _WINDOW_S_MAX, zero=True)
+        errors += _within(
+            rules["stabilizationWindowSeconds"], child(path, "stabilizationWindowSeconds"), _WINDOW_S_MAX, zero=True
+        )
     if rules.get("selectPolicy") not in (None, "Disabled", "Max", "Min"):
-        errors.append(field_errors.not_supported(child(path, "selectPolicy"), rules["selectPolicy"], ("Disabled", "Max", "Min")))
+        errors.append(
+            field_errors.not_supported(child(path, "selectPolicy"), rules["selectPolicy"], ("Disabled", "Max", "Min"))
+        )
     if not rules.get("policies"):
         errors.append(field_errors.required(child(path, "policies"), "must specify at least one Policy"))
     for index, policy in enumerate(rules.get("policies") or []):
         where = child(child(path, "policies"), index)
         if policy.get("type") not in ("Percent", "Pods"):
-            errors.append(field_errors.not_supported(child(where, "type"), policy.get("type") or "", ("Percent", "Pods")))
+            errors.append(
+                field_errors.not_supported(child(where, "type"), policy.get("type") or "", ("Percent", "Pods"))
+            )
         errors += _within(policy.get("value") or 0, child(where, "value"), 0)
         errors += _within(policy.get("periodSeconds") or 0, child(where, "periodSeconds"), _PERIOD_S_MAX)
     return errors

@@ -24,7 +24,16 @@ class CronJobStrategy(Strategy):
     has_generation = True
     initial_status = {}
     printer_columns = cells.columns(
-        "Name", "Schedule", "Timezone", "Suspend?", "Active#", "Last Schedule", "Age", "Containers*", "Images*", "Selector*"
+        "Name",
+        "Schedule",
+        "Timezone",
+        "Suspend?",
+        "Active#",
+        "Last Schedule",
+        "Age",
+        "Containers*",
+        "Images*",
+        "Selector*",
     )
 
     def default(self, obj: Object) -> None:
@@ -43,11 +52,17 @@ class CronJobStrategy(Strategy):
         feature_fields.drop_disabled(workload.pod_of(obj["spec"]["jobTemplate"]), None, context.features)
         feature_fields.drop_newer(obj, workload.pod_of(obj["spec"]["jobTemplate"]), None, self.minor)
 
-    def prepare_for_update(self, obj: Object, old: Object, subresource: str = "", context: Context | None = None) -> None:
+    def prepare_for_update(
+        self, obj: Object, old: Object, subresource: str = "", context: Context | None = None
+    ) -> None:
         if context is not None and not subresource:
             before = get_in(old, "spec", "jobTemplate") or {}
-            feature_fields.drop_disabled(workload.pod_of(obj["spec"]["jobTemplate"]), workload.pod_of(before), context.features)
-            feature_fields.drop_newer(obj, workload.pod_of(obj["spec"]["jobTemplate"]), workload.pod_of(before), self.minor)
+            feature_fields.drop_disabled(
+                workload.pod_of(obj["spec"]["jobTemplate"]), workload.pod_of(before), context.features
+            )
+            feature_fields.drop_newer(
+                obj, workload.pod_of(obj["spec"]["jobTemplate"]), workload.pod_of(before), self.minor
+            )
         super().prepare_for_update(obj, old, subresource, context)
 
     def warnings(self, obj: Object, old: Object | None = None) -> list[str]:
@@ -61,7 +76,9 @@ class CronJobStrategy(Strategy):
 
     def validate(self, obj: Object) -> Errors:
         is_too_long = len(meta.name(obj)) > names.LABEL_LENGTH_MAX - _SUFFIX_LENGTH
-        return super().validate(obj) + (Field(obj)["metadata"]["name"].invalid("must be no more than 52 characters") if is_too_long else [])
+        return super().validate(obj) + (
+            Field(obj)["metadata"]["name"].invalid("must be no more than 52 characters") if is_too_long else []
+        )
 
     def validate_spec(self, obj: Object) -> Errors:
         spec = Field(obj)["spec"]
@@ -69,13 +86,17 @@ class CronJobStrategy(Strategy):
         zone = spec["timeZone"]
         jobs = spec["jobTemplate"]["spec"]
         errors = schedule.text(cron_schedule.problems) if schedule else schedule.required()
-        errors += spec["startingDeadlineSeconds"].not_negative() + (zone.text(cron_schedule.zone_problems) if zone.is_set else [])
+        errors += spec["startingDeadlineSeconds"].not_negative() + (
+            zone.text(cron_schedule.zone_problems) if zone.is_set else []
+        )
         errors += spec["concurrencyPolicy"].one_of("Allow", "Forbid", "Replace") + jobs.check_struct(job.job_spec)
         if jobs["selector"].is_set:
             errors += jobs["selector"].invalid("`selector` will be auto-generated")
         if jobs["manualSelector"]:
             errors += jobs["manualSelector"].not_supported(("nil", "false"))
-        return errors + spec["successfulJobsHistoryLimit"].not_negative() + spec["failedJobsHistoryLimit"].not_negative()
+        return (
+            errors + spec["successfulJobsHistoryLimit"].not_negative() + spec["failedJobsHistoryLimit"].not_negative()
+        )
 
     def cells(self, obj: Object, now: float) -> list[Any]:
         spec = cells.spec(obj)

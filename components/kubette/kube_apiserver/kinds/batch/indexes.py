@@ -10,7 +10,8 @@ def intervals(text: str, completions: int) -> list[range]:
         ends = interval.split("-")
         if len(ends) > 2:
             raise ValueError(
-                f"the fragment \"{interval}\" violates the requirement that an index interval can have at most two parts separated by '-'"
+                f'the fragment "{interval}" violates the requirement that an index interval can have at most two '
+                "parts separated by '-'"
             )
         numbers = [_index(end, completions) for end in ends]
         if numbers[0] > numbers[-1]:

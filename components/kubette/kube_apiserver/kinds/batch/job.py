@@ -50,7 +50,9 @@ class JobStrategy(Strategy):
     has_generation = True
     initial_status = {}
     selectable = ("status.successful",)
-    printer_columns = cells.columns("Name", "Status", "Completions", "Duration", "Age", "Containers*", "Images*", "Selector*")
+    printer_columns = cells.columns(
+        "Name", "Status", "Completions", "Duration", "Age", "Containers*", "Images*", "Selector*"
+    )
 
     def default(self, obj: Object) -> None:
         spec = workload.spec_of(obj)
@@ -63,7 +65,9 @@ class JobStrategy(Strategy):
         spec.setdefault("completionMode", "NonIndexed")
         spec.setdefault("suspend", False)
         spec.setdefault("manualSelector", False)
-        spec.setdefault("podReplacementPolicy", "Failed" if spec.get("podFailurePolicy") is not None else "TerminatingOrFailed")
+        spec.setdefault(
+            "podReplacementPolicy", "Failed" if spec.get("podFailurePolicy") is not None else "TerminatingOrFailed"
+        )
         default_failure_policy(spec)
         labels = get_in(spec, "template", "metadata", "labels")
         if labels and not meta.labels(obj):
@@ -85,7 +89,9 @@ class JobStrategy(Strategy):
                 # Upstream's defaulting runs again when the object is read, so a job shows the labels of its template.
                 meta.metadata(obj)["labels"] = dict(labels)
 
-    def prepare_for_update(self, obj: Object, old: Object, subresource: str = "", context: Context | None = None) -> None:
+    def prepare_for_update(
+        self, obj: Object, old: Object, subresource: str = "", context: Context | None = None
+    ) -> None:
         if context is not None and not subresource:
             feature_fields.drop_disabled(workload.pod_of(obj), workload.pod_of(old), context.features)
             feature_fields.drop_newer(obj, workload.pod_of(obj), workload.pod_of(old), self.minor)
@@ -146,7 +152,9 @@ class JobStrategy(Strategy):
         if wanted is not None:
             completions = f"{succeeded}/{wanted}"
         else:
-            completions = f"{succeeded}/1 of {parallelism}" if parallelism is not None and parallelism > 1 else f"{succeeded}/1"
+            completions = (
+                f"{succeeded}/1 of {parallelism}" if parallelism is not None and parallelism > 1 else f"{succeeded}/1"
+            )
         started = status.get("startTime")
         finished = status.get("completionTime")
         duration = ""
@@ -177,7 +185,9 @@ def _generated_selector(obj: Object) -> Errors:
         why = f"must be '{value}'"
         if label.value != value:
             errors += label.showing(labels.value).invalid(why) if label.is_set else label.required(why)
-    if not selector.check(object_meta.label_selector) and workload.unmatched(Field({"metadata": {"labels": expected}}), selector.value):
+    if not selector.check(object_meta.label_selector) and workload.unmatched(
+        Field({"metadata": {"labels": expected}}), selector.value
+    ):
         errors += selector.invalid("`selector` not auto-generated")
     return errors
 
@@ -195,12 +205,21 @@ def _completions_transition(spec: Field, before: Field) -> Errors:
 
 def job_spec(spec: Object, path: str) -> Errors:
     errors: Errors = []
-    for name in ("parallelism", "completions", "activeDeadlineSeconds", "backoffLimit", "ttlSecondsAfterFinished", "backoffLimitPerIndex"):
+    for name in (
+        "parallelism",
+        "completions",
+        "activeDeadlineSeconds",
+        "backoffLimit",
+        "ttlSecondsAfterFinished",
+        "backoffLimitPerIndex",
+    ):
         errors += not_negative(spec.get(name), child(path, name))
     if spec.get("maxFailedIndexes") is not None:
         errors += not_negative(spec["maxFailedIndexes"], child(path, "maxFailedIndexes"))
         if spec.get("backoffLimitPerIndex") is None:
-            errors.append(field_errors.required(child(path, "backoffLimitPerIndex"), "when maxFailedIndexes is specified"))
+            errors.append(
+                field_errors.required(child(path, "backoffLimitPerIndex"), "when maxFailedIndexes is specified")
+            )
     if spec.get("managedBy") is not None:
         errors += field_checks.domain_prefixed_path(spec["managedBy"], child(path, "managedBy"))
         if len(spec["managedBy"]) > _MANAGED_BY_LENGTH_MAX:
@@ -225,7 +244,9 @@ def _template(spec: Object, path: str) -> Errors:
     elif policy not in ("OnFailure", "Never"):
         errors.append(field_errors.not_supported(where, policy, ("OnFailure", "Never")))
     elif spec.get("podFailurePolicy") is not None and policy != "Never":
-        errors.append(field_errors.invalid(where, policy, 'only "Never" is supported when podFailurePolicy is specified'))
+        errors.append(
+            field_errors.invalid(where, policy, 'only "Never" is supported when podFailurePolicy is specified')
+        )
     return errors
 
 
@@ -258,7 +279,11 @@ def _indexed(spec: Object, path: str) -> Errors:
     at_most("parallelism", parallelism, _INDEXED_PARALLELISM_MAX, f" when completion mode is {_INDEXED}")
     if failed is not None:
         if completions is not None and failed > completions:
-            errors.append(field_errors.invalid(child(path, "maxFailedIndexes"), failed, "must be less than or equal to completions"))
+            errors.append(
+                field_errors.invalid(
+                    child(path, "maxFailedIndexes"), failed, "must be less than or equal to completions"
+                )
+            )
         at_most("maxFailedIndexes", failed, _FAILED_INDEXES_MAX)
     if (completions or 0) > _COMPLETIONS_SOFT_LIMIT and spec.get("backoffLimitPerIndex") is not None:
         why = f" when completions are above {_COMPLETIONS_SOFT_LIMIT} and used with backoff limit per index"
@@ -300,7 +325,9 @@ def _failure_policy(spec: Object, path: str) -> Errors:
 
 def _failure_rule(spec: Object, rule: Object, path: str, containers: set[Any]) -> Errors:
     if rule.get("action") == "FailIndex" and spec.get("backoffLimitPerIndex") is None:
-        errors = [field_errors.invalid(child(path, "action"), "FailIndex", "requires the backoffLimitPerIndex to be set")]
+        errors = [
+            field_errors.invalid(child(path, "action"), "FailIndex", "requires the backoffLimitPerIndex to be set")
+        ]
     else:
         errors = _required_word(rule.get("action"), child(path, "action"), _ACTIONS)
     codes = rule.get("onExitCodes")
@@ -316,9 +343,13 @@ def _failure_rule(spec: Object, rule: Object, path: str, containers: set[Any]) -
         errors += [field_errors.invalid(child(at, "type"), kind, text) for text in names.qualified_name(kind)]
         errors += _required_word(condition.get("status"), child(at, "status"), ("False", "True", "Unknown"))
     if codes is not None and conditions:
-        errors.append(field_errors.invalid(path, OMITTED, "specifying both OnExitCodes and OnPodConditions is not supported"))
+        errors.append(
+            field_errors.invalid(path, OMITTED, "specifying both OnExitCodes and OnPodConditions is not supported")
+        )
     elif codes is None and not conditions:
-        errors.append(field_errors.invalid(path, OMITTED, "specifying one of OnExitCodes and OnPodConditions is required"))
+        errors.append(
+            field_errors.invalid(path, OMITTED, "specifying one of OnExitCodes and OnPodConditions is required")
+        )
     return errors
 
 
@@ -351,7 +382,9 @@ def _success_policy(spec: Object, path: str) -> Errors:
         return [field_errors.invalid(path, spec["successPolicy"], "requires indexed completion mode")]
     errors: Errors = []
     if not rules:
-        errors.append(field_errors.required(where, "at least one rules must be specified when the successPolicy is specified"))
+        errors.append(
+            field_errors.required(where, "at least one rules must be specified when the successPolicy is specified")
+        )
     if len(rules) > _RULES_MAX:
         errors.append(field_errors.too_many(where, len(rules), _RULES_MAX))
     for index, rule in enumerate(rules):
@@ -381,7 +414,9 @@ def _success_rule(rule: Object, completions: int, path: str) -> Errors:
             text = f"must be less than or equal to {completions} (the number of specified completions)"
             errors.append(field_errors.invalid(where, count, text))
         if listed is not None and count > total:
-            text = f"must be less than or equal to {total} (the number of indexes in the specified succeededIndexes field)"
+            text = (
+                f"must be less than or equal to {total} (the number of indexes in the specified succeededIndexes field)"
+            )
             errors.append(field_errors.invalid(where, count, text))
     return errors
 

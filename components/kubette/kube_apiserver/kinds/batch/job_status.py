@@ -1,6 +1,8 @@
-"""Pure: how the status of a job may change. Another controller may manage a job (`managedBy`), and its readers rely on the same course of things.
+"""Pure: how the status of a job may change. Another controller may manage a job (`managedBy`), and its readers rely on
+the same course of things.
 
-Most rules are asked only when what they are about changes: an old fault must not keep the controller from writing anything else.
+Most rules are asked only when what they are about changes: an old fault must not keep the controller from writing
+anything else.
 """
 
 from collections.abc import Iterator
@@ -44,10 +46,14 @@ class _Change:
 
     def finishes(self, name: str) -> bool:
         """Whether this field of a finished job is to be looked at."""
-        return (self.has(COMPLETE) or self.has(FAILED)) and (self.touches(name) or not (self.had(COMPLETE) or self.had(FAILED)))
+        return (self.has(COMPLETE) or self.has(FAILED)) and (
+            self.touches(name) or not (self.had(COMPLETE) or self.had(FAILED))
+        )
 
     def invalid(self, name: str, why: str, absent: Any = None) -> FieldError:
-        return field_errors.invalid(child(self.path, name), OMITTED if name == "conditions" else self.new.get(name, absent), why)
+        return field_errors.invalid(
+            child(self.path, name), OMITTED if name == "conditions" else self.new.get(name, absent), why
+        )
 
     def required(self, name: str, why: str) -> FieldError:
         return field_errors.required(child(self.path, name), why)
@@ -63,7 +69,9 @@ def validate(job: Object, old: Object, minor: int) -> list[FieldError]:
     errors = rules.counts("active", "succeeded", "failed", "ready", "terminating")(change.new, change.path)
     errors += rules.struct(uncountedTerminatedPods=_uncounted)(change.new, change.path)
     if minor >= STRICT_SINCE_MINOR:
-        errors += [error for rule in (_outcome, _finished, _indexes, _pods, _success, _no_way_back) for error in rule(change)]
+        errors += [
+            error for rule in (_outcome, _finished, _indexes, _pods, _success, _no_way_back) for error in rule(change)
+        ]
     return errors
 
 
@@ -119,8 +127,14 @@ def _indexes(change: _Change) -> Errors:
         except ValueError as error:
             if change.touches(name) and (is_per_index or name == "completedIndexes"):
                 yield change.invalid(name, f"error parsing {name}: {error}")
-    if change.touches("completedIndexes") and change.new.get("completedIndexes") and change.spec.get("completionMode") != "Indexed":
-        yield change.invalid("completedIndexes", "cannot set non-empty completedIndexes when non-indexed completion mode")
+    if (
+        change.touches("completedIndexes")
+        and change.new.get("completedIndexes")
+        and change.spec.get("completionMode") != "Indexed"
+    ):
+        yield change.invalid(
+            "completedIndexes", "cannot set non-empty completedIndexes when non-indexed completion mode"
+        )
     if change.touches("failedIndexes") and "failedIndexes" in change.new and not is_per_index:
         yield change.invalid("failedIndexes", "cannot set non-null failedIndexes when backoffLimitPerIndex is null")
     if change.touches(*sets) and (shared := indexes.first_in_both(*sets.values())) is not None:
@@ -130,7 +144,11 @@ def _indexes(change: _Change) -> Errors:
 def _pods(change: _Change) -> Errors:
     if change.finishes("terminating") and change.new.get("terminating", 0) > 0:
         yield change.invalid("terminating", "terminating>0 is invalid for finished job")
-    if change.touches("ready", "active") and "ready" in change.new and change.new["ready"] > change.new.get("active", 0):
+    if (
+        change.touches("ready", "active")
+        and "ready" in change.new
+        and change.new["ready"] > change.new.get("active", 0)
+    ):
         yield change.invalid("ready", "cannot set more ready pods than active")
 
 
@@ -139,7 +157,9 @@ def _success(change: _Change) -> Errors:
         if change.has(SUCCEEDING) and change.has(other):
             yield change.invalid("conditions", f"cannot set SuccessCriteriaMet=True and {other}=true conditions")
     if "successPolicy" in change.spec and change.has(COMPLETE) and not change.has(SUCCEEDING):
-        yield change.invalid("conditions", "cannot set Complete=True for Job with SuccessPolicy unless SuccessCriteriaMet=True")
+        yield change.invalid(
+            "conditions", "cannot set Complete=True for Job with SuccessPolicy unless SuccessCriteriaMet=True"
+        )
 
 
 def _no_way_back(change: _Change) -> Errors:
@@ -164,4 +184,6 @@ def _no_way_back(change: _Change) -> Errors:
     if change.had(SUCCEEDING) and not change.has(SUCCEEDING):
         yield change.invalid("conditions", "cannot disable the SuccessCriteriaMet=True condition")
     if change.had(COMPLETE) and not change.had(SUCCEEDING) and change.has(SUCCEEDING):
-        yield change.invalid("conditions", "cannot set SuccessCriteriaMet=True for Job already has Complete=true conditions")
+        yield change.invalid(
+            "conditions", "cannot set SuccessCriteriaMet=True for Job already has Complete=true conditions"
+        )

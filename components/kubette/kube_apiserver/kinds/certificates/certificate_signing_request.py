@@ -1,4 +1,7 @@
-"""Pure: requests for certificates. The requester's identity is recorded by the server; approval and issuing have a subresource each."""
+"""Pure: requests for certificates.
+
+The requester's identity is recorded by the server; approval and issuing have a subresource each.
+"""
 
 import base64
 import re
@@ -68,7 +71,9 @@ class CertificateSigningRequestStrategy(Strategy):
         if context.extra:
             spec["extra"] = copy(dict(context.extra))
 
-    def prepare_for_update(self, obj: Object, old: Object, subresource: str = "", context: Context | None = None) -> None:
+    def prepare_for_update(
+        self, obj: Object, old: Object, subresource: str = "", context: Context | None = None
+    ) -> None:
         super().prepare_for_update(obj, old, subresource, context)
         restore(obj, old, "spec")
         if subresource not in ("approval", "status"):
@@ -108,7 +113,11 @@ class CertificateSigningRequestStrategy(Strategy):
         usages = spec["usages"]
         signer = spec["signerName"].otherwise("")
         seconds = spec["expirationSeconds"]
-        errors = [error for text in _request_problems(request.value or "") for error in request.showing(request.value or None).invalid(text)]
+        errors = [
+            error
+            for text in _request_problems(request.value or "")
+            for error in request.showing(request.value or None).invalid(text)
+        ]
         errors += [] if usages else usages.required()
         for index, usage in enumerate(usages):
             errors += usage.one_of(*_USAGES) + (usage.duplicate() if usage.value in usages.value[:index] else [])
@@ -123,7 +132,14 @@ class CertificateSigningRequestStrategy(Strategy):
         spec = cells.spec(obj)
         seconds = spec.get("expirationSeconds")
         duration = "<none>" if seconds is None else timestamps.human_duration(seconds)
-        return [cells.name(obj), cells.age(obj, now), spec.get("signerName") or "<none>", spec.get("username") or "", duration, _condition_cell(obj)]
+        return [
+            cells.name(obj),
+            cells.age(obj, now),
+            spec.get("signerName") or "<none>",
+            spec.get("username") or "",
+            duration,
+            _condition_cell(obj),
+        ]
 
 
 def _request_problems(request: str) -> list[str]:
@@ -146,7 +162,11 @@ def signer_name(signer: str, path: str) -> Errors:
         return [field_errors.required(path)]
     domain, *rest = signer.split("/")
     if len(rest) != 1:
-        return [field_errors.invalid(path, signer, "must be a fully qualified domain and path of the form 'example.com/signer-name'")]
+        return [
+            field_errors.invalid(
+                path, signer, "must be a fully qualified domain and path of the form 'example.com/signer-name'"
+            )
+        ]
     labels = domain.split(".")
     errors = [
         field_errors.invalid(path, domain, f'validating label "{label}": {text}')
@@ -154,8 +174,13 @@ def signer_name(signer: str, path: str) -> Errors:
         for text in names.dns1123_label(label)
     ]  # fmt: skip
     if len(labels) < 2:
-        errors.append(field_errors.invalid(path, domain, "should be a domain with at least two segments separated by dots"))
-    errors += [field_errors.invalid(path, rest[0], f'validating label "{rest[0]}": {text}') for text in names.dns1123_subdomain(rest[0])]
+        errors.append(
+            field_errors.invalid(path, domain, "should be a domain with at least two segments separated by dots")
+        )
+    errors += [
+        field_errors.invalid(path, rest[0], f'validating label "{rest[0]}": {text}')
+        for text in names.dns1123_subdomain(rest[0])
+    ]
     if len(signer) > _SIGNER_LENGTH_MAX:
         errors.append(field_errors.too_long(path, _SIGNER_LENGTH_MAX))
     return errors

@@ -1,4 +1,7 @@
-"""Pure: trust bundles: the certificates of CAs, for everybody to read. One that belongs to a signer has that in its name."""
+"""Pure: trust bundles: the certificates of CAs, for everybody to read.
+
+One that belongs to a signer has that in its name.
+"""
 
 import re
 from typing import Any
@@ -26,7 +29,9 @@ class ClusterTrustBundleStrategy(Strategy):
     printer_columns = cells.columns("Name", "SignerName")
 
     def validate_metadata(self, obj: Object) -> Errors:
-        return object_meta.validate(obj, False, lambda name: _name_problems(name, _signer(obj))) + object_meta.unqualified_finalizers(obj)
+        return object_meta.validate(
+            obj, False, lambda name: _name_problems(name, _signer(obj))
+        ) + object_meta.unqualified_finalizers(obj)
 
     def validate_spec(self, obj: Object) -> Errors:
         return Field(obj)["spec"].check(struct(signerName=optional(signer_name), trustBundle=_bundle))
@@ -52,7 +57,9 @@ def _name_problems(name: str, signer: str) -> list[str]:
 
 
 def _bundle(bundle: str | None, path: str) -> Errors:
-    return bytes_at_most(_BYTES_MAX)(bundle, path) or [field_errors.invalid(path, "<value omitted>", why) for why in _problems(bundle or "")]
+    return bytes_at_most(_BYTES_MAX)(bundle, path) or [
+        field_errors.invalid(path, "<value omitted>", why) for why in _problems(bundle or "")
+    ]
 
 
 def _problems(bundle: str) -> list[str]:
@@ -63,7 +70,9 @@ def _problems(bundle: str) -> list[str]:
     for index, block in enumerate(blocks):
         places.setdefault(b"".join(block[0].split()), []).append(str(index))
     wrong = [f"entry {index} {why}" for index, block in enumerate(blocks) if (why := _why_no_anchor(block))]
-    return wrong or [f"duplicate trust anchor (indices [{' '.join(found)}])" for found in places.values() if len(found) > 1]
+    return wrong or [
+        f"duplicate trust anchor (indices [{' '.join(found)}])" for found in places.values() if len(found) > 1
+    ]
 
 
 def _why_no_anchor(block: re.Match[bytes]) -> str:
@@ -77,4 +86,8 @@ def _why_no_anchor(block: re.Match[bytes]) -> str:
         extensions = x509.load_pem_x509_certificate(block[0]).extensions
     except (ValueError, x509.DuplicateExtension, x509.InvalidVersion, x509.UnsupportedGeneralNameType):
         return "does not parse as X.509"
-    return "" if any(isinstance(one.value, x509.BasicConstraints) and one.value.ca for one in extensions) else "does not have the CA bit set"
+    return (
+        ""
+        if any(isinstance(one.value, x509.BasicConstraints) and one.value.ca for one in extensions)
+        else "does not have the CA bit set"
+    )

@@ -104,9 +104,17 @@ def _request(encoded: str, path: str) -> Errors:
     except (ValueError, x509.InvalidVersion, exceptions.UnsupportedAlgorithm):
         return _refused(path, "must be a valid PKCS#10 CSR")
     if isinstance(key, rsa.RSAPublicKey) and key.key_size not in (3072, 4096):
-        return [field_errors.invalid(path, f"{key.key_size}-bit modulus", "RSA keys must have modulus size 3072 or 4096")]
-    if isinstance(key, ec.EllipticCurvePublicKey) and not isinstance(key.curve, ec.SECP256R1 | ec.SECP384R1 | ec.SECP521R1):
-        return [field_errors.invalid(path, f"curve {key.curve.name}", "elliptic public keys must use curve P256, P384, or P521")]
+        return [
+            field_errors.invalid(path, f"{key.key_size}-bit modulus", "RSA keys must have modulus size 3072 or 4096")
+        ]
+    if isinstance(key, ec.EllipticCurvePublicKey) and not isinstance(
+        key.curve, ec.SECP256R1 | ec.SECP384R1 | ec.SECP521R1
+    ):
+        return [
+            field_errors.invalid(
+                path, f"curve {key.curve.name}", "elliptic public keys must use curve P256, P384, or P521"
+            )
+        ]
     if not isinstance(key, rsa.RSAPublicKey | ec.EllipticCurvePublicKey | ed25519.Ed25519PublicKey):
         return _refused(path, "unknown public key type; supported types are Ed25519, ECDSA, and RSA")
     return [] if request.is_signature_valid else _refused(path, "invalid signature")
@@ -137,11 +145,19 @@ def _issued(spec: Object, status: Field) -> Errors:
         return chain.showing(int(end - begin) * 10**9).invalid(f"leaf certificate lifetime must be {bound}")
     at = timestamps.parse_time
     times = struct(
-        notBefore=required(holds(lambda time: at(time) == begin, "must be set to the NotBefore time encoded in the leaf certificate")),
-        notAfter=required(holds(lambda time: at(time) == end, "must be set to the NotAfter time encoded in the leaf certificate")),
+        notBefore=required(
+            holds(lambda time: at(time) == begin, "must be set to the NotBefore time encoded in the leaf certificate")
+        ),
+        notAfter=required(
+            holds(lambda time: at(time) == end, "must be set to the NotAfter time encoded in the leaf certificate")
+        ),
         beginRefreshAt=required(
-            holds(lambda time: at(time) >= begin + _REFRESH_MARGIN_S, "must be at least 10 minutes after status.notBefore"),
-            holds(lambda time: at(time) <= end - _REFRESH_MARGIN_S, "must be at least 10 minutes before status.notAfter"),
+            holds(
+                lambda time: at(time) >= begin + _REFRESH_MARGIN_S, "must be at least 10 minutes after status.notBefore"
+            ),
+            holds(
+                lambda time: at(time) <= end - _REFRESH_MARGIN_S, "must be at least 10 minutes before status.notAfter"
+            ),
         ),
     )
     return status.check(times)

@@ -20,7 +20,9 @@ def immutable_data(obj: Object, old: Object, fields: tuple[str, ...]) -> Errors:
         return []
     changed = [] if obj.get("immutable") else ["immutable"]
     changed += [name for name in fields if (obj.get(name) or {}) != (old.get(name) or {})]
-    return [error for name in changed for error in Field(obj)[name].forbidden("field is immutable when `immutable` is set")]
+    return [
+        error for name in changed for error in Field(obj)[name].forbidden("field is immutable when `immutable` is set")
+    ]
 
 
 class ConfigMapStrategy(Strategy):

@@ -36,7 +36,9 @@ class EndpointsStrategy(Strategy):
                     errors += port["name"].text(names.dns1123_label)
                 elif len(subset["ports"].value) > 1:
                     errors += port["name"].required()
-                errors += port["port"].check(field_checks.port_or_name) + port["protocol"].check(field_checks.one_of, field_checks.PROTOCOLS)
+                errors += port["port"].check(field_checks.port_or_name) + port["protocol"].check(
+                    field_checks.one_of, field_checks.PROTOCOLS
+                )
                 if port["appProtocol"].is_set:
                     errors += port["appProtocol"].text(names.qualified_name)
         return errors

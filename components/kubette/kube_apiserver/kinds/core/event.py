@@ -34,7 +34,9 @@ class EventStrategy(Strategy):
         "source",
         "type",
     )
-    printer_columns = cells.columns("Last Seen", "Type", "Reason", "Object", "Subobject*", "Source*", "Message", "First Seen*", "Count*", "Name*")
+    printer_columns = cells.columns(
+        "Last Seen", "Type", "Reason", "Object", "Subobject*", "Source*", "Message", "First Seen*", "Count*", "Name*"
+    )
 
     def selectable_fields(self, obj: Object) -> dict[str, str]:
         source = get_in(obj, "source", "component") or obj.get("reportingComponent") or ""
@@ -55,7 +57,9 @@ class EventStrategy(Strategy):
         return errors + (_reported(Field(obj), self.reporter) if is_new else [])
 
     def cells(self, obj: Object, now: float) -> list[Any]:
-        first = cells.since(obj.get("firstTimestamp") or obj.get("deprecatedFirstTimestamp") or obj.get("eventTime"), now)
+        first = cells.since(
+            obj.get("firstTimestamp") or obj.get("deprecatedFirstTimestamp") or obj.get("eventTime"), now
+        )
         last_time = obj.get("lastTimestamp") or obj.get("deprecatedLastTimestamp")
         last = cells.since(last_time, now) if last_time else first
         count = obj.get("count") or obj.get("deprecatedCount") or 1

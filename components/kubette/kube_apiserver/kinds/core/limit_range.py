@@ -15,7 +15,8 @@ Errors = list[FieldError]
 
 _TYPES = ("Container", "PersistentVolumeClaim", "Pod")
 _AMOUNTS = ("max", "min", "default", "defaultRequest", "maxLimitRequestRatio")
-# (field that is wrong, the lesser amount, the greater one, their names): where the first is more than the second, upstream says so.
+# (field that is wrong, the lesser amount, the greater one, their names): where the first is more than the second,
+# upstream says so.
 _ORDER = (
     ("min", "min", "max", "min value", "max value"),
     ("defaultRequest", "min", "defaultRequest", "min value", "default request value"),
@@ -68,7 +69,9 @@ def _type_problems(kind: str) -> list[str]:
 def _limit(item: Object, kind: str, path: str) -> Errors:
     errors: Errors = []
     is_of_pods = kind in ("Pod", "Container")
-    check: Callable[[str, str], Errors] = resource_validation.container_resource if is_of_pods else resource_validation.standard_name
+    check: Callable[[str, str], Errors] = (
+        resource_validation.container_resource if is_of_pods else resource_validation.standard_name
+    )
     amounts: dict[str, dict[str, Quantity]] = {}
     for field in _AMOUNTS:
         found = item.get(field) or {}
@@ -81,7 +84,9 @@ def _limit(item: Object, kind: str, path: str) -> Errors:
         for name in found:
             errors += check(name, key(where, name))
     if kind == "PersistentVolumeClaim" and "storage" not in {**amounts["min"], **amounts["max"]}:
-        errors.append(field_errors.required(path, "either minimum or maximum storage value is required, but neither was provided"))
+        errors.append(
+            field_errors.required(path, "either minimum or maximum storage value is required, but neither was provided")
+        )
     for name in dict.fromkeys(name for found in amounts.values() for name in found):
         errors += _order({field: found[name] for field, found in amounts.items() if name in found}, name, path)
     return errors
@@ -103,5 +108,9 @@ def _order(amounts: dict[str, Quantity], name: str, path: str) -> Errors:
         low = amounts.get("min")
         high = amounts.get("max")
         if low and high is not None and ratio.nanos * low.nanos > high.nanos * 10**9:
-            errors.append(field_errors.invalid(where, str(ratio), f"ratio {ratio} is greater than max/min = {high.nanos / low.nanos:f}"))
+            errors.append(
+                field_errors.invalid(
+                    where, str(ratio), f"ratio {ratio} is greater than max/min = {high.nanos / low.nanos:f}"
+                )
+            )
     return errors

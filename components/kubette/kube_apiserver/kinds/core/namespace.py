@@ -35,7 +35,9 @@ class NamespaceStrategy(Strategy):
         if "kubernetes" not in finalizers:
             finalizers.append("kubernetes")
 
-    def prepare_for_update(self, obj: Object, old: Object, subresource: str = "", context: Context | None = None) -> None:
+    def prepare_for_update(
+        self, obj: Object, old: Object, subresource: str = "", context: Context | None = None
+    ) -> None:
         super().prepare_for_update(obj, old, subresource, context)
         if subresource == "finalize":
             restore(obj, old, "status")
@@ -49,13 +51,19 @@ class NamespaceStrategy(Strategy):
     def validate_spec(self, obj: Object) -> Errors:
         finalizers = Field(obj)["spec"]["finalizers"]
         each = (one.named_as(finalizers) for one in finalizers)
-        return [error for one in each for error in one.text(names.qualified_name) or one.check(object_meta.unqualified_finalizer)]
+        return [
+            error
+            for one in each
+            for error in one.text(names.qualified_name) or one.check(object_meta.unqualified_finalizer)
+        ]
 
     def validate_status(self, obj: Object, old: Object) -> Errors:
         status = Field(obj)["status"]
         wanted, when = ("Terminating", "not empty") if meta.is_being_deleted(obj) else ("Active", "empty")
         phase = status["phase"].named_as(status["Phase"])
-        return [] if phase.value == wanted else phase.invalid(f"may only be '{wanted}' if `deletionTimestamp` is {when}")
+        return (
+            [] if phase.value == wanted else phase.invalid(f"may only be '{wanted}' if `deletionTimestamp` is {when}")
+        )
 
     def cells(self, obj: Object, now: float) -> list[Any]:
         return [cells.name(obj), cells.status(obj).get("phase") or "", cells.age(obj, now)]

@@ -31,7 +31,11 @@ _NODE_INFO = (
 
 
 def _amounts(amounts: Object | None, path: str) -> Errors:
-    return [error for name, amount in (amounts or {}).items() for error in field_checks.resource_amount(name, amount, child(path, name))]
+    return [
+        error
+        for name, amount in (amounts or {}).items()
+        for error in field_checks.resource_amount(name, amount, child(path, name))
+    ]
 
 
 def _addresses(found: list[Object] | None, path: str) -> Errors:
@@ -52,7 +56,16 @@ class NodeStrategy(Strategy):
 
     selectable = ("spec.unschedulable",)
     printer_columns = cells.columns(
-        "Name", "Status", "Roles", "Age", "Version", "Internal-IP*", "External-IP*", "OS-Image*", "Kernel-Version*", "Container-Runtime*"
+        "Name",
+        "Status",
+        "Roles",
+        "Age",
+        "Version",
+        "Internal-IP*",
+        "External-IP*",
+        "OS-Image*",
+        "Kernel-Version*",
+        "Container-Runtime*",
     )
 
     def default(self, obj: Object) -> None:
@@ -73,7 +86,10 @@ class NodeStrategy(Strategy):
         super().prepare_for_create(obj, context)
         status = obj.get("status") or {}
         # Two fields whose parts are always written; a kubelet fills them in.
-        obj["status"] = {"daemonEndpoints": {"kubeletEndpoint": {"Port": 0}}, "nodeInfo": dict.fromkeys(_NODE_INFO, "")} | status
+        obj["status"] = {
+            "daemonEndpoints": {"kubeletEndpoint": {"Port": 0}},
+            "nodeInfo": dict.fromkeys(_NODE_INFO, ""),
+        } | status
 
     def warnings(self, obj: Object, old: Object | None = None) -> list[str]:
         external = Field(obj)["spec"]["externalID"]
@@ -90,7 +106,11 @@ class NodeStrategy(Strategy):
             errors += taint["effect"].check(field_checks.one_of, ("NoSchedule", "PreferNoSchedule", "NoExecute"))
             pair = (taint["key"].value, taint["effect"].value)
             if pair in seen:
-                errors.append(FieldError("Duplicate value", taint.path, taint.value, "taints must be unique by key and effect pair"))
+                errors.append(
+                    FieldError(
+                        "Duplicate value", taint.path, taint.value, "taints must be unique by key and effect pair"
+                    )
+                )
             seen.add(pair)
         for cidr in node["spec"]["podCIDRs"]:
             try:
@@ -116,7 +136,9 @@ class NodeStrategy(Strategy):
         return status.check(_RESOURCES) + status["addresses"].check(_addresses)
 
     def selectable_fields(self, obj: Object) -> dict[str, str]:
-        return super().selectable_fields(obj) | {"spec.unschedulable": "true" if get_in(obj, "spec", "unschedulable") else "false"}
+        return super().selectable_fields(obj) | {
+            "spec.unschedulable": "true" if get_in(obj, "spec", "unschedulable") else "false"
+        }
 
     def cells(self, obj: Object, now: float) -> list[Any]:
         status = cells.status(obj)

@@ -83,7 +83,8 @@ class PersistentVolumeStrategy(Strategy):
         if new != former:
             source = spec["persistentvolumesource"]  # the struct of Go's that holds them all
             errors += source.forbidden(
-                f"{source.path} is immutable after creation" + go_structs.difference(former, new, "core.PersistentVolumeSource")
+                f"{source.path} is immutable after creation"
+                + go_structs.difference(former, new, "core.PersistentVolumeSource")
             )
         errors += spec["volumeMode"].named_as(Field(obj)["volumeMode"]).same_as(before["volumeMode"])
         return errors + (spec["nodeAffinity"].same_as(before["nodeAffinity"]) if before["nodeAffinity"].is_set else [])
@@ -92,7 +93,10 @@ class PersistentVolumeStrategy(Strategy):
         policy = Field(obj)["spec"]["persistentVolumeReclaimPolicy"]
         if policy.value != "Recycle":
             return []
-        return policy.warning("The Recycle reclaim policy is deprecated. Instead, the recommended approach is to use dynamic provisioning.")
+        return policy.warning(
+            "The Recycle reclaim policy is deprecated. Instead, the recommended approach is to use "
+            "dynamic provisioning."
+        )
 
     def cells(self, obj: Object, now: float) -> list[Any]:
         spec = cells.spec(obj)
@@ -128,4 +132,6 @@ def _attributes_class(spec: Field) -> Errors:
     if not name.is_set:
         return []
     errors = name.text(names.dns1123_subdomain) if name else name.required("an empty string is disallowed")
-    return errors + ([] if spec["csi"].is_set else spec["csi"].required("has to be specified when using volumeAttributesClassName"))
+    return errors + (
+        [] if spec["csi"].is_set else spec["csi"].required("has to be specified when using volumeAttributesClassName")
+    )

@@ -52,7 +52,9 @@ def claim_spec(spec: Object, path: str) -> Errors:
         errors.append(field_errors.invalid(where, storage, "must be greater than zero"))
     errors += _class_name(spec.get("storageClassName"), child(path, "storageClassName"))
     if spec.get("volumeMode") not in (None, "Block", "Filesystem"):
-        errors.append(field_errors.not_supported(child(path, "volumeMode"), spec["volumeMode"], ("Block", "Filesystem")))
+        errors.append(
+            field_errors.not_supported(child(path, "volumeMode"), spec["volumeMode"], ("Block", "Filesystem"))
+        )
     for name in ("dataSource", "dataSourceRef"):
         if spec.get(name) is not None:
             errors += _data_source(spec[name], child(path, name))
@@ -71,18 +73,27 @@ def _data_source(source: Object, path: str) -> Errors:
         text = "must be 'PersistentVolumeClaim' when referencing the default apiGroup"
         errors.append(field_errors.invalid(path, source.get("kind") or "", text))
     if group:
-        errors += [field_errors.invalid(child(path, "apiGroup"), group, text) for text in names.dns1123_subdomain(group)]
+        errors += [
+            field_errors.invalid(child(path, "apiGroup"), group, text) for text in names.dns1123_subdomain(group)
+        ]
     if namespace:
-        errors += [field_errors.invalid(child(path, "namespace"), namespace, text) for text in names.dns1123_label(namespace)]
+        errors += [
+            field_errors.invalid(child(path, "namespace"), namespace, text) for text in names.dns1123_label(namespace)
+        ]
     return errors
 
 
 _OLD_SOURCES = (("", "PersistentVolumeClaim"), ("snapshot.storage.k8s.io", "VolumeSnapshot"))
-_CLAIM_TEXT = "spec is immutable after creation except resources.requests and volumeAttributesClassName for bound claims"
+_CLAIM_TEXT = (
+    "spec is immutable after creation except resources.requests and volumeAttributesClassName for bound claims"
+)
 
 
 def _normalize_sources(spec: Object) -> None:
-    """`dataSource` and `dataSourceRef` are two spellings of one field. The older one only knows claims and snapshots, and forgets all else."""
+    """`dataSource` and `dataSourceRef` are two spellings of one field.
+
+    The older one only knows claims and snapshots, and forgets all else.
+    """
     source = spec.get("dataSource")
     reference = spec.get("dataSourceRef")
     if source is not None and (source.get("apiGroup") or "", source.get("kind")) not in _OLD_SOURCES:
@@ -116,7 +127,11 @@ def _attributes_class_stays(wanted: Field, old: Field) -> Errors:
 
 def _capacities(amounts: Object | None, path: str) -> Errors:
     numbers = {name: quantity.parse(amount).nanos // 10**9 for name, amount in (amounts or {}).items()}
-    return [field_errors.invalid(field_errors.key(path, name), one, "must be a valid resource quantity") for name, one in numbers.items() if one < 0]
+    return [
+        field_errors.invalid(field_errors.key(path, name), one, "must be a valid resource quantity")
+        for name, one in numbers.items()
+        if one < 0
+    ]
 
 
 def _of_resources(of_value: rules.Rule) -> rules.Rule:
@@ -134,12 +149,21 @@ def _of_resources(of_value: rules.Rule) -> rules.Rule:
     return check
 
 
-_RESIZE_STATES = ("ControllerResizeInProgress", "ControllerResizeInfeasible", "NodeResizeInProgress", "NodeResizeInfeasible", "NodeResizePending")
+_RESIZE_STATES = (
+    "ControllerResizeInProgress",
+    "ControllerResizeInfeasible",
+    "NodeResizeInProgress",
+    "NodeResizeInfeasible",
+    "NodeResizePending",
+)
 _STATUS = rules.struct(
     capacity=_capacities,
     allocatedResourceStatuses=_of_resources(
         lambda found, path: [
-            error for name, state in found.items() if state not in _RESIZE_STATES for error in rules.word(*_RESIZE_STATES)(name, path)
+            error
+            for name, state in found.items()
+            if state not in _RESIZE_STATES
+            for error in rules.word(*_RESIZE_STATES)(name, path)
         ]
     ),
     allocatedResources=_of_resources(_capacities),
@@ -153,7 +177,15 @@ class PersistentVolumeClaimStrategy(Strategy):
         34: ("spec.volumeAttributesClassName", "status.currentVolumeAttributesClassName", "status.modifyVolumeStatus"),
     }
     printer_columns = cells.columns(
-        "Name", "Status", "Volume", "Capacity", "Access Modes", "StorageClass", "VolumeAttributesClass", "Age", "VolumeMode*"
+        "Name",
+        "Status",
+        "Volume",
+        "Capacity",
+        "Access Modes",
+        "StorageClass",
+        "VolumeAttributesClass",
+        "Age",
+        "VolumeMode*",
     )
 
     def default(self, obj: Object) -> None:
@@ -163,7 +195,9 @@ class PersistentVolumeClaimStrategy(Strategy):
         super().prepare_for_create(obj, context)
         _normalize_sources(obj["spec"])
 
-    def prepare_for_update(self, obj: Object, old: Object, subresource: str = "", context: Context | None = None) -> None:
+    def prepare_for_update(
+        self, obj: Object, old: Object, subresource: str = "", context: Context | None = None
+    ) -> None:
         super().prepare_for_update(obj, old, subresource, context)
         if not subresource:
             _normalize_sources(obj.setdefault("spec", {}))
@@ -185,7 +219,11 @@ class PersistentVolumeClaimStrategy(Strategy):
         if former.get("storageClassName") is None:
             restore(new, former, "storageClassName")
         wanted = Field(obj)["spec"]
-        errors = [] if new == former else wanted.forbidden(_CLAIM_TEXT + go_structs.difference(former, new, "core.PersistentVolumeClaimSpec"))
+        errors = (
+            []
+            if new == former
+            else wanted.forbidden(_CLAIM_TEXT + go_structs.difference(former, new, "core.PersistentVolumeClaimSpec"))
+        )
         before = _requested(old)
         after = _requested(obj)
         if after < before and self.minor < _RECOVERY_SINCE_MINOR:
@@ -195,7 +233,9 @@ class PersistentVolumeClaimStrategy(Strategy):
             errors += wanted["resources"]["requests"]["storage"].forbidden("field can not be less than status.capacity")
         errors += _attributes_class_stays(wanted["volumeAttributesClassName"], Field(old))
         # Upstream names the mode without its spec.
-        return errors + wanted["volumeMode"].named_as(Field(obj)["volumeMode"]).same_as(Field(old)["spec"]["volumeMode"])
+        return errors + wanted["volumeMode"].named_as(Field(obj)["volumeMode"]).same_as(
+            Field(old)["spec"]["volumeMode"]
+        )
 
     def warnings(self, obj: Object, old: Object | None = None) -> list[str]:
         if old is not None and self.differs(obj, old, "status"):

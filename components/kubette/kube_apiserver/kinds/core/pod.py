@@ -29,7 +29,8 @@ _GENERATION_SINCE_MINOR = 33
 
 # What an update of a pod may change (beside adding tolerations and lowering activeDeadlineSeconds).
 _UPDATE_TEXT = (
-    "pod updates may not change fields other than `spec.containers[*].image`,`spec.initContainers[*].image`,`spec.activeDeadlineSeconds`,"
+    "pod updates may not change fields other than `spec.containers[*].image`,`spec.initContainers[*].image`,"
+    "`spec.activeDeadlineSeconds`,"
     "`spec.tolerations` (only additions to existing tolerations),`spec.terminationGracePeriodSeconds` "
     "(allow it to be set to 1 if it was previously negative)"
 )
@@ -54,7 +55,9 @@ class PodStrategy(Strategy):
         "DRAExtendedResource": ("status.extendedResourceClaimStatus",),
         "PodObservedGenerationTracking": ("status.observedGeneration", "status.conditions.observedGeneration"),
     }
-    printer_columns = cells.columns("Name", "Ready", "Status", "Restarts", "Age", "IP*", "Node*", "Nominated Node*", "Readiness Gates*")
+    printer_columns = cells.columns(
+        "Name", "Ready", "Status", "Restarts", "Age", "IP*", "Node*", "Nominated Node*", "Readiness Gates*"
+    )
 
     def default(self, obj: Object) -> None:
         pod_defaults.default_pod(obj)
@@ -82,7 +85,9 @@ class PodStrategy(Strategy):
                 }
             ]
 
-    def prepare_for_update(self, obj: Object, old: Object, subresource: str = "", context: Context | None = None) -> None:
+    def prepare_for_update(
+        self, obj: Object, old: Object, subresource: str = "", context: Context | None = None
+    ) -> None:
         if context is not None:
             feature_fields.drop_disabled(obj.setdefault("spec", {}), old.get("spec") or {}, context.features)
             feature_fields.drop_newer(obj, obj.setdefault("spec", {}), old.get("spec") or {}, self.minor)
@@ -136,7 +141,9 @@ class PodStrategy(Strategy):
             errors = self.validate_metadata_update(obj, old) + self.new_violations(obj, old)
             if subresource == "resize":
                 return errors + self.validate_spec(obj) + pod_resize.validate(obj, old, self.minor)
-            return errors + (container_validation.ephemeral_containers(obj, old) if subresource == "ephemeralcontainers" else [])
+            return errors + (
+                container_validation.ephemeral_containers(obj, old) if subresource == "ephemeralcontainers" else []
+            )
         return super().validate_update(obj, old, subresource)
 
     def new_violations(self, obj: Object, old: Object) -> list[FieldError]:
@@ -168,7 +175,9 @@ class PodStrategy(Strategy):
         restore(allowed, old_spec, "activeDeadlineSeconds")
         errors += _tolerations_only_grow(spec["tolerations"], old_spec.get("tolerations") or [])
         restore(allowed, old_spec, "tolerations")
-        if (old_spec.get("terminationGracePeriodSeconds") or 0) < 0 and new_spec.get("terminationGracePeriodSeconds") == 1:
+        if (old_spec.get("terminationGracePeriodSeconds") or 0) < 0 and new_spec.get(
+            "terminationGracePeriodSeconds"
+        ) == 1:
             restore(allowed, old_spec, "terminationGracePeriodSeconds")
         old_gates = [gate.get("name") for gate in old_spec.get("schedulingGates") or []]
         errors += _gates_only_shrink(spec["schedulingGates"], old_gates)
@@ -237,7 +246,12 @@ def _mend_grace_period(spec: Object) -> None:
 def _tokens_without_account(volumes: Field) -> list[FieldError]:
     """Projected tokens need an account; admission has set one by now if there is any."""
     tokens = (source["serviceAccountToken"] for volume in volumes for source in volume["projected"]["sources"])
-    return [error for token in tokens if token.is_set for error in token.forbidden("must not be specified when serviceAccountName is not set")]
+    return [
+        error
+        for token in tokens
+        if token.is_set
+        for error in token.forbidden("must not be specified when serviceAccountName is not set")
+    ]
 
 
 def _images_without_reference(volumes: Field) -> list[FieldError]:
@@ -251,7 +265,11 @@ def _deadline(wanted: Field, current: int | None) -> list[FieldError]:
         return [] if current is None else wanted.invalid("must not update from a positive integer to nil value")
     if not 0 <= wanted.value <= INT32_MAX:
         return wanted.invalid(names.between(0, INT32_MAX))
-    return wanted.invalid("must be less than or equal to previous value") if current is not None and current < wanted.value else []
+    return (
+        wanted.invalid("must be less than or equal to previous value")
+        if current is not None and current < wanted.value
+        else []
+    )
 
 
 def _tolerations_only_grow(new: Field, old: list[Any]) -> list[FieldError]:
@@ -263,4 +281,8 @@ def _tolerations_only_grow(new: Field, old: list[Any]) -> list[FieldError]:
 
 def _gates_only_shrink(new: Field, old_names: list[Any]) -> list[FieldError]:
     added = (gate["name"] for gate in new if gate["name"].value not in old_names)
-    return [error for name in added for error in name.forbidden(f"only deletion is allowed, but found new scheduling gate '{name.value or ''}'")]
+    return [
+        error
+        for name in added
+        for error in name.forbidden(f"only deletion is allowed, but found new scheduling gate '{name.value or ''}'")
+    ]

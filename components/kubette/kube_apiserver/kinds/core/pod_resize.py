@@ -18,7 +18,10 @@ _ONLY_CPU_AND_MEMORY = "only cpu and memory resources are mutable"
 
 
 def resized_spec(wanted: Object, old: Object, minor: int) -> Object:
-    """Return the old spec with the resources of the wanted one. A request that names other containers is left as it is, for validation to refuse."""
+    """Return the old spec with the resources of the wanted one.
+
+    A request that names other containers is left as it is, for validation to refuse.
+    """
     if any(_names(wanted, name) != _names(old, name) for name in _LISTS):
         return wanted
     spec: Object = copy(old)
@@ -62,7 +65,10 @@ def validate(pod: Object, old: Object, minor: int) -> Errors:
 def _no_pod_level_resize(minor: int) -> str:
     if minor < _POD_LEVEL_SINCE_MINOR - 1:
         return "pods with pod-level resources cannot be resized"
-    return "resize of pods with pod-level resources is forbidden when InPlacePodLevelResourcesVerticalScalingEnabled feature gate is disabled"
+    return (
+        "resize of pods with pod-level resources is forbidden when InPlacePodLevelResourcesVerticalScalingEnabled "
+        "feature gate is disabled"
+    )
 
 
 def _pod_level(spec: Field, before: Object | None) -> Errors:
@@ -95,10 +101,16 @@ def _init_container(spec: Field, container: Field, before: Object, minor: int) -
         if is_sidecar:
             return _container(container, before, spec.forbidden(_ONLY_CPU_AND_MEMORY))
         return spec.forbidden("resources for non-sidecar init containers are immutable") if is_changed else []
-    errors = _container(container, before, container.forbidden("only cpu and memory resources for init or sidecar containers are mutable"))
+    errors = _container(
+        container,
+        before,
+        container.forbidden("only cpu and memory resources for init or sidecar containers are mutable"),
+    )
     for policy in container["resizePolicy"]:
         if is_changed and not is_sidecar and policy["restartPolicy"].value == "RestartContainer":
-            errors += container.forbidden("non-sidecar init containers with a resize policy of RestartContainer cannot be resized")
+            errors += container.forbidden(
+                "non-sidecar init containers with a resize policy of RestartContainer cannot be resized"
+            )
     return errors
 
 

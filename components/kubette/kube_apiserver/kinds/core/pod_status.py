@@ -10,15 +10,23 @@ from kubette.stdx.mappings import get_in
 
 Errors = list[FieldError]
 
-_LISTS = {"containerStatuses": "containers", "initContainerStatuses": "initContainers", "ephemeralContainerStatuses": "ephemeralContainers"}
+_LISTS = {
+    "containerStatuses": "containers",
+    "initContainerStatuses": "initContainers",
+    "ephemeralContainerStatuses": "ephemeralContainers",
+}
 _HEALTH = "allocatedResourcesStatus"
 _HEALTH_SINCE_MINOR = 36  # ResourceHealthStatus is on
 NO_NOMINATION_WHEN_BOUND_SINCE_MINOR = 35  # ClearingNominatedNodeNameAfterBinding is on
 _IMMUTABLE_QOS_CLASS_SINCE_MINOR = 32
 _ONE_A_FAMILY = "may specify no more than one IP for each IP family"
 _GENERATION = rules.struct(observedGeneration=rules.at_least(0, "must be a non-negative integer"))
-_ID = rules.text(lambda number: [] if 0 <= int(number or 0) <= field_checks.INT32_MAX else [names.between(0, field_checks.INT32_MAX)])
-_USERS = rules.each(rules.struct(user=rules.struct(linux=rules.struct(uid=_ID, gid=_ID, supplementalGroups=rules.each(_ID)))))
+_ID = rules.text(
+    lambda number: [] if 0 <= int(number or 0) <= field_checks.INT32_MAX else [names.between(0, field_checks.INT32_MAX)]
+)
+_USERS = rules.each(
+    rules.struct(user=rules.struct(linux=rules.struct(uid=_ID, gid=_ID, supplementalGroups=rules.each(_ID))))
+)
 
 
 def default(status: Object) -> None:
@@ -57,7 +65,9 @@ def validate(status: Object, path: str, old: Object, minor: int = NEWEST_MINOR) 
     if status.get("nominatedNodeName") != before.get("nominatedNodeName"):
         errors += rules.struct(nominatedNodeName=rules.optional(rules.SUBDOMAIN))(status, path)
         if minor >= NO_NOMINATION_WHEN_BOUND_SINCE_MINOR and spec.get("nodeName") and status.get("nominatedNodeName"):
-            errors += Field(status, path)["nominatedNodeName"].forbidden("may not be set on pods that are already bound to a node")
+            errors += Field(status, path)["nominatedNodeName"].forbidden(
+                "may not be set on pods that are already bound to a node"
+            )
     errors += _GENERATION(status, path)
     if minor >= _IMMUTABLE_QOS_CLASS_SINCE_MINOR and status.get("qosClass") != before.get("qosClass"):
         errors.append(field_errors.invalid(child(path, "qosClass"), status.get("qosClass", ""), field_errors.IMMUTABLE))
@@ -96,9 +106,19 @@ def _health_of_devices(statuses: Field, spec: Object, group: str) -> Errors:
 
 def _asked_for(name: Field, resources: Object) -> Errors:
     if not name.value.startswith("claim:"):
-        return [] if name.value in resources.get("requests", ()) else name.invalid("must match one of the container's resource requests")
-    claims = [f"claim:{one.get('name', '')}" + (f"/{one['request']}" if one.get("request") else "") for one in resources.get("claims", ())]
-    why = "must match one of the container's resource claims in a format 'claim:<claimName>/<request>' or 'claim:<claimName>' if request is empty"
+        return (
+            []
+            if name.value in resources.get("requests", ())
+            else name.invalid("must match one of the container's resource requests")
+        )
+    claims = [
+        f"claim:{one.get('name', '')}" + (f"/{one['request']}" if one.get("request") else "")
+        for one in resources.get("claims", ())
+    ]
+    why = (
+        "must match one of the container's resource claims in a format 'claim:<claimName>/<request>' or "
+        "'claim:<claimName>' if request is empty"
+    )
     return [] if name.value in claims else name.invalid(why)
 
 
@@ -114,7 +134,11 @@ def _ended_for_good(spec: Object, listed_in: str, statuses: list[Object], before
         if end is None or _may_restart(spec, listed_in, one.get("name"), end.get("exitCode", 0)):
             continue
         if any(new.get("name") == one.get("name") and "terminated" not in (new.get("state") or {}) for new in statuses):
-            errors.append(field_errors.forbidden(child(child(path, index), "state"), "may not be transitioned to non-terminated state"))
+            errors.append(
+                field_errors.forbidden(
+                    child(child(path, index), "state"), "may not be transitioned to non-terminated state"
+                )
+            )
     return errors
 
 
@@ -136,7 +160,11 @@ def _claims(statuses: list[Object], spec: Object, path: str) -> Errors:
         name = one.get("name", "")
         where = child(path, index)
         if name not in wanted:
-            errors.append(field_errors.invalid(child(where, "name"), name, "must match the name of an entry in `spec.resourceClaims`"))
+            errors.append(
+                field_errors.invalid(
+                    child(where, "name"), name, "must match the name of an entry in `spec.resourceClaims`"
+                )
+            )
         if name in seen:
             errors.append(field_errors.duplicate(child(where, "name"), name))
         seen.add(name)
@@ -151,7 +179,14 @@ def _addresses(listed: list[Object], path: str) -> Errors:
         return errors
     wrong = next((index for index, one in enumerate(addresses) if not field_checks.is_ip(one)), None)
     if wrong is not None:
-        errors.append(FieldError("Internal error", path, None, f"failed to check for dual stack with error:invalid IP[{wrong}]: {addresses[wrong]}"))
+        errors.append(
+            FieldError(
+                "Internal error",
+                path,
+                None,
+                f"failed to check for dual stack with error:invalid IP[{wrong}]: {addresses[wrong]}",
+            )
+        )
     if wrong is not None or sorted(":" in one for one in addresses) != [False, True]:
         errors.append(field_errors.invalid(path, listed, _ONE_A_FAMILY))
     return errors

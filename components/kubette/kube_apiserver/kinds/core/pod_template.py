@@ -5,7 +5,13 @@ from typing import Any
 from kubette.apimachinery.field_errors import FieldError
 from kubette.apimachinery.objects import Object
 from kubette.kube_apiserver.kinds import cells
-from kubette.kube_apiserver.kinds.pod_spec import feature_fields, pod_defaults, pod_validation, pod_warnings, release_rules
+from kubette.kube_apiserver.kinds.pod_spec import (
+    feature_fields,
+    pod_defaults,
+    pod_validation,
+    pod_warnings,
+    release_rules,
+)
 from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Context, Strategy
 from kubette.stdx.mappings import get_in
@@ -29,7 +35,9 @@ class PodTemplateStrategy(Strategy):
         feature_fields.drop_disabled(obj["template"]["spec"], None, context.features)
         feature_fields.drop_newer(obj, obj["template"]["spec"], None, self.minor)
 
-    def prepare_for_update(self, obj: Object, old: Object, subresource: str = "", context: Context | None = None) -> None:
+    def prepare_for_update(
+        self, obj: Object, old: Object, subresource: str = "", context: Context | None = None
+    ) -> None:
         if context is not None:
             feature_fields.drop_disabled(obj["template"]["spec"], old["template"]["spec"], context.features)
             feature_fields.drop_newer(obj, obj["template"]["spec"], old["template"]["spec"], self.minor)

@@ -20,7 +20,9 @@ class ReplicationControllerStrategy(ReplicaSetStrategy):
 
     rechecks_name = True
     status_keeps_labels = False
-    printer_columns = cells.columns("Name", "Desired#", "Current#", "Ready#", "Age", "Containers*", "Images*", "Selector*")
+    printer_columns = cells.columns(
+        "Name", "Desired#", "Current#", "Ready#", "Age", "Containers*", "Images*", "Selector*"
+    )
 
     def default(self, obj: Object) -> None:
         spec = workload.spec_of(obj)
@@ -38,10 +40,16 @@ class ReplicationControllerStrategy(ReplicaSetStrategy):
         spec = Field(obj)["spec"]
         selector = spec["selector"]
         template = spec["template"]
-        errors = spec["minReadySeconds"].not_negative() + ([] if selector else selector.required()) + spec["replicas"].not_negative()
+        errors = (
+            spec["minReadySeconds"].not_negative()
+            + ([] if selector else selector.required())
+            + spec["replicas"].not_negative()
+        )
         if not template.is_set:
             return errors + template.required()
-        errors += workload.unmatched(template, {"matchLabels": selector.value or {}}) + template.check(pod_validation.pod_template)
+        errors += workload.unmatched(template, {"matchLabels": selector.value or {}}) + template.check(
+            pod_validation.pod_template
+        )
         return errors + workload.runs_for_ever(template, "ReplicationController")
 
     def validate_transition(self, obj: Object, old: Object) -> Errors:
@@ -52,4 +60,10 @@ class ReplicationControllerStrategy(ReplicaSetStrategy):
         status = cells.status(obj)
         template = spec.get("template") or {}
         counts = [spec.get("replicas") or 0, status.get("replicas") or 0, status.get("readyReplicas") or 0]
-        return [cells.name(obj), *counts, cells.age(obj, now), *cells.containers(template), cells.labels(spec.get("selector"))]
+        return [
+            cells.name(obj),
+            *counts,
+            cells.age(obj, now),
+            *cells.containers(template),
+            cells.labels(spec.get("selector")),
+        ]

@@ -27,8 +27,8 @@ _SCOPES = {
 _CONFLICTS = (frozenset({"BestEffort", "NotBestEffort"}), frozenset({"Terminating", "NotTerminating"}))
 _WITH_VALUES = ("PriorityClass", "VolumeAttributesClass")
 _EXISTS_TEXT = (
-    "must be 'Exist' when scope is any of ResourceQuotaScopeTerminating, ResourceQuotaScopeNotTerminating, ResourceQuotaScopeBestEffort, "
-    "ResourceQuotaScopeNotBestEffort or ResourceQuotaScopeCrossNamespacePodAffinity"
+    "must be 'Exist' when scope is any of ResourceQuotaScopeTerminating, ResourceQuotaScopeNotTerminating, "
+    "ResourceQuotaScopeBestEffort, ResourceQuotaScopeNotBestEffort or ResourceQuotaScopeCrossNamespacePodAffinity"
 )
 _NOT_FOR_IT = "unsupported scope applied to resource"
 
@@ -87,7 +87,11 @@ def _amounts(amounts: Object | None, path: str) -> Errors:
     for name, amount in (amounts or {}).items():
         where = key(path, name)
         errors += resource_validation.standard_name(name, where)
-        if "/" not in name and name not in resource_validation.OF_QUOTAS and not name.startswith(("hugepages-", "requests.hugepages-")):
+        if (
+            "/" not in name
+            and name not in resource_validation.OF_QUOTAS
+            and not name.startswith(("hugepages-", "requests.hugepages-"))
+        ):
             errors.append(field_errors.invalid(where, name, "must be a standard resource for quota"))
         errors += field_checks.resource_amount(name, amount, where)
     return errors
@@ -108,7 +112,12 @@ def _selector(spec: Field, hard: set[str]) -> Errors:
     expressions = spec["scopeSelector"]["matchExpressions"]
     # Printed with the names of Go's fields.
     shown = [
-        {"ScopeName": one["scopeName"].value or "", "Operator": one["operator"].value or "", "Values": one["values"].value} for one in expressions
+        {
+            "ScopeName": one["scopeName"].value or "",
+            "Operator": one["operator"].value or "",
+            "Values": one["values"].value,
+        }
+        for one in expressions
     ]
     for expression in (one.named_as(expressions) for one in expressions):
         scope = expression["scopeName"].otherwise("")
@@ -121,13 +130,26 @@ def _selector(spec: Field, hard: set[str]) -> Errors:
         if scope.value in _SCOPES and scope.value not in _WITH_VALUES and operator.value != "Exists":
             errors += operator.invalid(_EXISTS_TEXT)
         if operator.value in ("In", "NotIn"):
-            errors += [] if values else values.required("must be at least one value when `operator` is 'In' or 'NotIn' for scope selector")
+            errors += (
+                []
+                if values
+                else values.required("must be at least one value when `operator` is 'In' or 'NotIn' for scope selector")
+            )
         elif operator.value in ("Exists", "DoesNotExist"):
-            errors += values.invalid("must be no value when `operator` is 'Exist' or 'DoesNotExist' for scope selector") if values else []
+            errors += (
+                values.invalid("must be no value when `operator` is 'Exist' or 'DoesNotExist' for scope selector")
+                if values
+                else []
+            )
         else:
             errors += operator.invalid("not a valid selector operator")
     return errors + _conflicts(spec["scopes"].showing(sorted({one["scopeName"].value or "" for one in expressions})))
 
 
 def _conflicts(scopes: Field) -> Errors:
-    return [error for pair in _CONFLICTS if pair <= set(scopes.value or ()) for error in scopes.invalid("conflicting scopes")]
+    return [
+        error
+        for pair in _CONFLICTS
+        if pair <= set(scopes.value or ())
+        for error in scopes.invalid("conflicting scopes")
+    ]

@@ -38,7 +38,11 @@ def _json_problem(content: bytes) -> str:
         text = content.decode(errors="replace").lstrip()
         if not text:
             return "unexpected end of JSON input"
-        return f"invalid character '{text[0]}' looking for beginning of value" if text[0] not in '{["-0123456789tfn' else str(error)
+        return (
+            f"invalid character '{text[0]}' looking for beginning of value"
+            if text[0] not in '{["-0123456789tfn'
+            else str(error)
+        )
     if isinstance(found, dict) or found is None:
         return ""
     return f"json: cannot unmarshal {go_values.kind(found)} into Go value of type map[string]interface {{}}"

@@ -1,4 +1,7 @@
-"""Pure: services (upstream's `pkg/registry/core/service`). Addresses and node ports are allocated by the caller, between preparation and validation."""
+"""Pure: services (upstream's `pkg/registry/core/service`).
+
+Addresses and node ports are allocated by the caller, between preparation and validation.
+"""
 
 from typing import Any
 
@@ -63,7 +66,9 @@ class ServiceStrategy(Strategy):
         super().prepare_for_create(obj, context)
         _default_families(obj["spec"])
 
-    def prepare_for_update(self, obj: Object, old: Object, subresource: str = "", context: Context | None = None) -> None:
+    def prepare_for_update(
+        self, obj: Object, old: Object, subresource: str = "", context: Context | None = None
+    ) -> None:
         super().prepare_for_update(obj, old, subresource, context)
         if subresource:
             return
@@ -89,7 +94,9 @@ class ServiceStrategy(Strategy):
         address = spec["clusterIP"].value
         if "ExternalName" not in types and before["clusterIP"] and address != before["clusterIP"].value:
             if address == "None" or field_checks.is_ip(address):
-                errors += spec["clusterIPs"].otherwise([]).named_as(spec["clusterIPs"][0]).invalid("may not change once set")
+                errors += (
+                    spec["clusterIPs"].otherwise([]).named_as(spec["clusterIPs"][0]).invalid("may not change once set")
+                )
         if types == ("LoadBalancer", "LoadBalancer") and spec["loadBalancerClass"] != before["loadBalancerClass"]:
             errors += spec["loadBalancerClass"].invalid("may not change once set")
         return errors
@@ -106,7 +113,14 @@ class ServiceStrategy(Strategy):
             ports.append(f"{port.get('port')}{node_port}/{port.get('protocol')}")
         cluster_ips = spec.get("clusterIPs") or []
         address = cluster_ips[0] if cluster_ips else spec.get("clusterIP") or "<none>"
-        first = [cells.name(obj), spec.get("type"), address, _external_ip(obj), ",".join(ports) or "<none>", cells.age(obj, now)]
+        first = [
+            cells.name(obj),
+            spec.get("type"),
+            address,
+            _external_ip(obj),
+            ",".join(ports) or "<none>",
+            cells.age(obj, now),
+        ]
         return [*first, cells.labels(spec.get("selector"))]
 
 
@@ -122,7 +136,9 @@ def _default_families(spec: Object) -> None:
 
 
 def _keep_allocated(spec: Object, old: Object) -> None:
-    """An update that does not mention what was allocated keeps it (`patchAllocatedValues`); a change of type drops what no longer fits."""
+    """An update that does not mention what was allocated keeps it (`patchAllocatedValues`); a change of type drops what
+    no longer fits.
+    """
     needs_ip = spec.get("type") != "ExternalName"
     if needs_ip and old.get("type") != "ExternalName":
         if old.get("clusterIP"):
@@ -155,7 +171,11 @@ def _keep_allocated(spec: Object, old: Object) -> None:
         for name in ("allocateLoadBalancerNodePorts", "healthCheckNodePort", "loadBalancerClass"):
             if spec.get(name) == old.get(name):
                 spec.pop(name, None)
-    elif spec.get("type") == old.get("type") == "LoadBalancer" and not spec.get("healthCheckNodePort") and old.get("healthCheckNodePort"):
+    elif (
+        spec.get("type") == old.get("type") == "LoadBalancer"
+        and not spec.get("healthCheckNodePort")
+        and old.get("healthCheckNodePort")
+    ):
         if spec.get("externalTrafficPolicy") == "Local":
             spec["healthCheckNodePort"] = old["healthCheckNodePort"]
 

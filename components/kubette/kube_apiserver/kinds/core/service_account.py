@@ -16,7 +16,9 @@ class ServiceAccountStrategy(Strategy):
         super().prepare_for_create(obj, context)
         _keep_names(obj)
 
-    def prepare_for_update(self, obj: Object, old: Object, subresource: str = "", context: Context | None = None) -> None:
+    def prepare_for_update(
+        self, obj: Object, old: Object, subresource: str = "", context: Context | None = None
+    ) -> None:
         super().prepare_for_update(obj, old, subresource, context)
         _keep_names(obj)
 

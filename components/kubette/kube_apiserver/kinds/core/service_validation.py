@@ -37,7 +37,9 @@ def service(obj: Object) -> Errors:
     ports = spec["ports"]
     errors = ports.required() if not ports and not headless and kind != "ExternalName" else []
     if headless and kind in NEEDS_NODE_PORT:
-        errors += spec["clusterIP"].named_as(spec["clusterIPs"][0]).invalid(f"may not be set to 'None' for {kind} services")
+        errors += (
+            spec["clusterIP"].named_as(spec["clusterIPs"][0]).invalid(f"may not be set to 'None' for {kind} services")
+        )
     if kind == "ExternalName":
         errors += _external_name(spec)
     errors += _ports(ports) + spec["selector"].check(object_meta.labels) + _affinity(spec)
@@ -61,7 +63,11 @@ def of_release(obj: Object, minor: int) -> Errors:
     if minor < _KUBELET_PORT_ALLOWED_SINCE_MINOR and spec["type"].value == "LoadBalancer":
         for port in spec["ports"]:
             if port["port"].value == _KUBELET_PORT:
-                errors += port["port"].named_as(port).invalid(f"may not expose port {_KUBELET_PORT} externally since it is used by kubelet")
+                errors += (
+                    port["port"]
+                    .named_as(port)
+                    .invalid(f"may not expose port {_KUBELET_PORT} externally since it is used by kubelet")
+                )
     distribution = spec["trafficDistribution"]
     if minor < _PREFER_SAME_SINCE_MINOR and distribution.value in ("PreferSameZone", "PreferSameNode"):
         errors += distribution.not_supported(["PreferClose"])
@@ -74,7 +80,9 @@ def warnings(obj: Object, minor: int = NEWEST_MINOR) -> list[str]:
     spec = obj.get("spec") or {}
     texts: list[str] = []
     if _TOPOLOGY_HINTS in meta.annotations(obj):
-        texts.append(f"annotation {_TOPOLOGY_HINTS} is deprecated, please use service.kubernetes.io/topology-mode instead")
+        texts.append(
+            f"annotation {_TOPOLOGY_HINTS} is deprecated, please use service.kubernetes.io/topology-mode instead"
+        )
     if spec.get("type") == "ClusterIP" and spec.get("clusterIP") == "None":
         texts += _ignored_when_headless(spec, minor)
     elif spec.get("externalIPs") and spec.get("type") != "ExternalName" and minor >= 36:
@@ -121,8 +129,12 @@ def _ports(ports: Field) -> Errors:
             seen.add(name.value)
         elif len(ports.value) > 1:
             errors += name.required()
-        errors += number.check(field_checks.port_or_name) + port["protocol"].check(field_checks.one_of, field_checks.PROTOCOLS)
-        errors += port["targetPort"].check(field_checks.port_or_name) + (protocol.text(names.qualified_name) if protocol.is_set else [])
+        errors += number.check(field_checks.port_or_name) + port["protocol"].check(
+            field_checks.one_of, field_checks.PROTOCOLS
+        )
+        errors += port["targetPort"].check(field_checks.port_or_name) + (
+            protocol.text(names.qualified_name) if protocol.is_set else []
+        )
     return errors
 
 
@@ -226,7 +238,17 @@ def _traffic(spec: Field, kind: Any) -> Errors:
     errors: Errors = []
     if external := spec["externalTrafficPolicy"]:
         is_reachable = kind in NEEDS_NODE_PORT or spec["externalIPs"]
-        errors += external.one_of("Cluster", "Local") if is_reachable else external.invalid("may only be set for externally-accessible services")
+        errors += (
+            external.one_of("Cluster", "Local")
+            if is_reachable
+            else external.invalid("may only be set for externally-accessible services")
+        )
     if spec["healthCheckNodePort"] and not (kind == "LoadBalancer" and external.value == "Local"):
-        errors += spec["healthCheckNodePort"].invalid("may only be set when `type` is 'LoadBalancer' and `externalTrafficPolicy` is 'Local'")
-    return errors + spec["internalTrafficPolicy"].if_set_one_of("Cluster", "Local") + spec["trafficDistribution"].if_set_one_of(*_DISTRIBUTIONS)
+        errors += spec["healthCheckNodePort"].invalid(
+            "may only be set when `type` is 'LoadBalancer' and `externalTrafficPolicy` is 'Local'"
+        )
+    return (
+        errors
+        + spec["internalTrafficPolicy"].if_set_one_of("Cluster", "Local")
+        + spec["trafficDistribution"].if_set_one_of(*_DISTRIBUTIONS)
+    )

@@ -33,14 +33,20 @@ class EndpointSliceStrategy(Strategy):
     def prepare_for_create(self, obj: Object, context: Context) -> None:
         meta.metadata(obj)["generation"] = 1
 
-    def prepare_for_update(self, obj: Object, old: Object, subresource: str = "", context: Context | None = None) -> None:
+    def prepare_for_update(
+        self, obj: Object, old: Object, subresource: str = "", context: Context | None = None
+    ) -> None:
         same = all(obj.get(name) == old.get(name) for name in ("endpoints", "ports", "addressType"))
         same = same and meta.labels(obj) == meta.labels(old)
         meta.metadata(obj)["generation"] = meta.generation(old) + (not same)
 
     def warnings(self, obj: Object, old: Object | None = None) -> list[str]:
         # Upstream names a spec, which the kind has not.
-        return Field(obj)["spec"]["addressType"].warning("FQDN endpoints are deprecated") if obj.get("addressType") == "FQDN" else []
+        return (
+            Field(obj)["spec"]["addressType"].warning("FQDN endpoints are deprecated")
+            if obj.get("addressType") == "FQDN"
+            else []
+        )
 
     def validate_spec(self, obj: Object) -> Errors:
         family = Field(obj)["addressType"]
@@ -66,7 +72,8 @@ class EndpointSliceStrategy(Strategy):
 
     def cells(self, obj: Object, now: float) -> list[Any]:
         ports = [
-            "*" if port.get("port") is None and not port.get("name") else str(port.get("port") or port.get("name")) for port in obj.get("ports") or []
+            "*" if port.get("port") is None and not port.get("name") else str(port.get("port") or port.get("name"))
+            for port in obj.get("ports") or []
         ]
         addresses = [address for endpoint in obj.get("endpoints") or [] for address in endpoint.get("addresses") or []]
         return [
@@ -88,7 +95,9 @@ def _endpoint(endpoint: Object, family: Any, path: str) -> Errors:
         errors.append(field_errors.too_many(where, len(addresses), _ADDRESSES_MAX))
     for index, address in enumerate(addresses):
         if family == "FQDN":
-            errors += [field_errors.invalid(child(where, index), address, text) for text in names.dns1123_subdomain(address)]
+            errors += [
+                field_errors.invalid(child(where, index), address, text) for text in names.dns1123_subdomain(address)
+            ]
         elif family in ("IPv4", "IPv6"):
             errors += _ip_of_family(address, family, where, index)
     node = endpoint.get("nodeName")
@@ -99,7 +108,9 @@ def _endpoint(endpoint: Object, family: Any, path: str) -> Errors:
     if host is not None:
         errors += [field_errors.invalid(child(path, "hostname"), host, text) for text in names.dns1123_label(host)]
     for field, check in (("forZones", names.label_value), ("forNodes", names.dns1123_subdomain)):
-        errors += _hints([one.get("name") or "" for one in hints.get(field) or []], check, child(child(path, "hints"), field))
+        errors += _hints(
+            [one.get("name") or "" for one in hints.get(field) or []], check, child(child(path, "hints"), field)
+        )
     return errors
 
 

@@ -31,7 +31,9 @@ class EventStrategy(event.EventStrategy):
     reporter = "reportingController"
 
     def validate_metadata(self, obj: Object) -> Errors:
-        return object_meta.validate(obj, self.kind.namespaced, names.dns1123_subdomain) + object_meta.unqualified_finalizers(obj)
+        return object_meta.validate(
+            obj, self.kind.namespaced, names.dns1123_subdomain
+        ) + object_meta.unqualified_finalizers(obj)
 
     def validate(self, obj: Object) -> Errors:
         new = Field(obj)
@@ -49,7 +51,9 @@ class EventStrategy(event.EventStrategy):
         before = Field(old)
 
         def kept(name: str, zero: Any, called: str = "") -> Errors:
-            return new[called or name].showing(obj.get(name) or zero).same_as(before[name].showing(old.get(name) or zero))
+            return (
+                new[called or name].showing(obj.get(name) or zero).same_as(before[name].showing(old.get(name) or zero))
+            )
 
         errors = _series(new["series"]) if obj.get("series") != old.get("series") else []
         errors += [error for name, zero in _FIXED.items() for error in kept(name, zero)]

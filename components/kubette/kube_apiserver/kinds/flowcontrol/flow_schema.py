@@ -22,7 +22,9 @@ _SUBJECTS = {"Group": "group", "ServiceAccount": "serviceAccount", "User": "user
 class FlowSchemaStrategy(Strategy):
     has_generation = True
     initial_status = {}
-    printer_columns = cells.columns("Name", "PriorityLevel", "MatchingPrecedence", "DistinguisherMethod", "Age", "MissingPL")
+    printer_columns = cells.columns(
+        "Name", "PriorityLevel", "MatchingPrecedence", "DistinguisherMethod", "Age", "MissingPL"
+    )
 
     def default(self, obj: Object) -> None:
         spec = obj.setdefault("spec", {})
@@ -39,7 +41,9 @@ class FlowSchemaStrategy(Strategy):
         if precedence.value == 1 and meta.name(obj) != "exempt":
             errors += precedence.invalid("only the schema named 'exempt' may have matchingPrecedence 1")
         if method.is_set and method["type"].value not in ("ByNamespace", "ByUser"):
-            errors += method["type"].showing({"Type": method["type"].value or ""}).not_supported(("ByNamespace", "ByUser"))
+            errors += (
+                method["type"].showing({"Type": method["type"].value or ""}).not_supported(("ByNamespace", "ByUser"))
+            )
         errors += level.text(names.dns1123_subdomain) if level else level.required("must reference a priority level")
         return errors + [error for rule in spec["rules"] for error in rule.check(_rule)]
 
@@ -52,7 +56,14 @@ class FlowSchemaStrategy(Strategy):
         dangling = meta.condition(obj, "Dangling")
         level = get_in(spec, "priorityLevelConfiguration", "name") or ""
         missing = "?" if dangling is None else str(dangling.get("status"))
-        return [cells.name(obj), level, spec.get("matchingPrecedence") or 0, method.get("type") or "<none>", cells.age(obj, now), missing]
+        return [
+            cells.name(obj),
+            level,
+            spec.get("matchingPrecedence") or 0,
+            method.get("type") or "<none>",
+            cells.age(obj, now),
+            missing,
+        ]
 
 
 def _rule(rule: Object, path: str) -> Errors:
@@ -62,7 +73,9 @@ def _rule(rule: Object, path: str) -> Errors:
     for index, subject in enumerate(rule.get("subjects") or []):
         errors += _subject(subject, child(child(path, "subjects"), index))
     if not rule.get("resourceRules") and not rule.get("nonResourceRules"):
-        errors.append(field_errors.required(path, "at least one of resourceRules and nonResourceRules has to be non-empty"))
+        errors.append(
+            field_errors.required(path, "at least one of resourceRules and nonResourceRules has to be non-empty")
+        )
     for index, resources in enumerate(rule.get("resourceRules") or []):
         errors += _resource_rule(resources, child(child(path, "resourceRules"), index))
     for index, urls in enumerate(rule.get("nonResourceRules") or []):
@@ -77,7 +90,9 @@ def _subject(subject: Object, path: str) -> Errors:
     errors: Errors = []
     for other, field in _SUBJECTS.items():
         if other != kind and subject.get(field) is not None:
-            errors.append(field_errors.forbidden(child(path, field), f"{field} is forbidden when subject kind is not '{other}'"))
+            errors.append(
+                field_errors.forbidden(child(path, field), f"{field} is forbidden when subject kind is not '{other}'")
+            )
     field = _SUBJECTS[kind]
     found = subject.get(field)
     where = child(path, field)
@@ -91,9 +106,14 @@ def _subject(subject: Object, path: str) -> Errors:
     if kind == "ServiceAccount":
         namespace = found.get("namespace") or ""
         if not namespace:
-            errors.append(field_errors.required(child(where, "namespace"), "must specify namespace for service account"))
+            errors.append(
+                field_errors.required(child(where, "namespace"), "must specify namespace for service account")
+            )
         else:
-            errors += [field_errors.invalid(child(where, "namespace"), namespace, text) for text in names.dns1123_label(namespace)]
+            errors += [
+                field_errors.invalid(child(where, "namespace"), namespace, text)
+                for text in names.dns1123_label(namespace)
+            ]
     return errors
 
 
@@ -103,7 +123,11 @@ def _verbs(rule: Object, path: str) -> Errors:
     if not verbs:
         return [field_errors.required(where, "verbs must contain at least one value")]
     if "*" in verbs:
-        return [] if len(verbs) == 1 else [field_errors.invalid(where, verbs, "if '*' is present, must not specify other verbs")]
+        return (
+            []
+            if len(verbs) == 1
+            else [field_errors.invalid(where, verbs, "if '*' is present, must not specify other verbs")]
+        )
     return [] if set(verbs) <= set(_VERBS) else [field_errors.not_supported(where, verbs, _VERBS)]
 
 
@@ -119,13 +143,21 @@ def _resource_rule(rule: Object, path: str) -> Errors:
     namespaces = rule.get("namespaces") or []
     where = child(path, "namespaces")
     if not namespaces and not rule.get("clusterScope"):
-        errors.append(field_errors.required(where, "resource rules that are not cluster scoped must supply at least one namespace"))
+        errors.append(
+            field_errors.required(
+                where, "resource rules that are not cluster scoped must supply at least one namespace"
+            )
+        )
     elif "*" in namespaces:
         if len(namespaces) > 1:
-            errors.append(field_errors.invalid(where, namespaces, "if '*' is present, must not specify other namespaces"))
+            errors.append(
+                field_errors.invalid(where, namespaces, "if '*' is present, must not specify other namespaces")
+            )
     else:
         for index, namespace in enumerate(namespaces):
-            errors += [field_errors.invalid(child(where, index), namespace, text) for text in names.dns1123_label(namespace)]
+            errors += [
+                field_errors.invalid(child(where, index), namespace, text) for text in names.dns1123_label(namespace)
+            ]
     return errors
 
 

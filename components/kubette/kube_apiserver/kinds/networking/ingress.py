@@ -22,7 +22,11 @@ class IngressStrategy(Strategy):
     printer_columns = cells.columns("Name", "Class", "Hosts", "Address", "Ports", "Age")
 
     def warnings(self, obj: Object, old: Object | None = None) -> list[str]:
-        if old is not None or _CLASS_ANNOTATION not in meta.annotations(obj) or get_in(obj, "spec", "ingressClassName") is not None:
+        if (
+            old is not None
+            or _CLASS_ANNOTATION not in meta.annotations(obj)
+            or get_in(obj, "spec", "ingressClassName") is not None
+        ):
             return []
         return [f"annotation \"{_CLASS_ANNOTATION}\" is deprecated, please use 'spec.ingressClassName' instead"]
 
@@ -35,7 +39,9 @@ class IngressStrategy(Strategy):
             errors += spec["rules"].named_as(spec).invalid("either `defaultBackend` or `rules` must be specified")
         for rule in spec["rules"]:
             if host := rule["host"]:
-                errors += host.invalid("must be a DNS name, not an IP address") if field_checks.is_ip(host.value) else []
+                errors += (
+                    host.invalid("must be a DNS name, not an IP address") if field_checks.is_ip(host.value) else []
+                )
                 errors += host.text(_host_problems)
             if rule["http"].is_set:
                 errors += rule["http"]["paths"].otherwise([]).check(_http_paths, self.minor)
@@ -55,7 +61,14 @@ class IngressStrategy(Strategy):
         if hosts and len(rules) > 3:
             shown += f" + {len(rules) - 3} more..."
         ports = "80, 443" if spec.get("tls") else "80"
-        return [cells.name(obj), spec.get("ingressClassName") or "<none>", shown, cells.load_balancer(obj), ports, cells.age(obj, now)]
+        return [
+            cells.name(obj),
+            spec.get("ingressClassName") or "<none>",
+            shown,
+            cells.load_balancer(obj),
+            ports,
+            cells.age(obj, now),
+        ]
 
 
 def _host_problems(host: str) -> list[str]:
@@ -72,7 +85,9 @@ def _http_paths(paths: list[Object], where: str, minor: int) -> Errors:
         if kind is None:
             errors.append(field_errors.required(child(at, "pathType"), "pathType must be specified"))
         elif kind not in ("Exact", "ImplementationSpecific", "Prefix"):
-            errors.append(field_errors.not_supported(child(at, "pathType"), kind, ("Exact", "ImplementationSpecific", "Prefix")))
+            errors.append(
+                field_errors.not_supported(child(at, "pathType"), kind, ("Exact", "ImplementationSpecific", "Prefix"))
+            )
         elif (kind != "ImplementationSpecific" or path.get("path")) and not str(path.get("path") or "").startswith("/"):
             errors.append(field_errors.invalid(child(at, "path"), path.get("path") or "", "must be an absolute path"))
         errors += _backend(path.get("backend") or {}, child(at, "backend"), minor)
@@ -89,7 +104,9 @@ def _backend(backend: Object, path: str, minor: int) -> Errors:
         group = resource.get("apiGroup")
         found: Errors = []
         if group is not None:
-            found += [field_errors.invalid(child(where, "apiGroup"), group, text) for text in names.dns1123_subdomain(group)]
+            found += [
+                field_errors.invalid(child(where, "apiGroup"), group, text) for text in names.dns1123_subdomain(group)
+            ]
         for name in ("kind", "name"):
             found += field_checks.segment(resource.get(name), child(where, name))
         return found
@@ -105,9 +122,15 @@ def _backend(backend: Object, path: str, minor: int) -> Errors:
     if port.get("name") and port.get("number"):
         errors.append(field_errors.invalid(path, "", "cannot set both port name & port number"))
     elif port.get("name"):
-        errors += [field_errors.invalid(child(where, "port.name"), port["name"], text) for text in names.port_name(port["name"])]
+        errors += [
+            field_errors.invalid(child(where, "port.name"), port["name"], text)
+            for text in names.port_name(port["name"])
+        ]
     elif port.get("number"):
-        errors += [field_errors.invalid(child(where, "port.number"), port["number"], text) for text in names.port_number(port["number"])]
+        errors += [
+            field_errors.invalid(child(where, "port.number"), port["number"], text)
+            for text in names.port_number(port["number"])
+        ]
     else:
         errors.append(field_errors.required(path, "port name or number is required"))
     return errors

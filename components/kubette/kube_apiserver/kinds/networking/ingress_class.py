@@ -29,7 +29,11 @@ class IngressClassStrategy(Strategy):
         spec = Field(obj)["spec"]
         controller = spec["controller"].otherwise("")
         parameters = spec["parameters"]
-        errors = [field_errors.too_long(controller.path, _CONTROLLER_LENGTH_MAX)] if len(controller.value) > _CONTROLLER_LENGTH_MAX else []
+        errors = (
+            [field_errors.too_long(controller.path, _CONTROLLER_LENGTH_MAX)]
+            if len(controller.value) > _CONTROLLER_LENGTH_MAX
+            else []
+        )
         errors += controller.check(field_checks.domain_prefixed_path)
         return errors + (parameters.check(_class_parameters) if parameters.is_set else [])
 
@@ -59,7 +63,11 @@ def _class_parameters(reference: Object, path: str) -> Errors:
     group = reference.get("apiGroup")
     scope = reference.get("scope")
     namespace = reference.get("namespace")
-    errors = [field_errors.invalid(child(path, "apiGroup"), group, text) for text in names.dns1123_subdomain(group)] if group is not None else []
+    errors = (
+        [field_errors.invalid(child(path, "apiGroup"), group, text) for text in names.dns1123_subdomain(group)]
+        if group is not None
+        else []
+    )
     for name in ("kind", "name"):
         value = reference.get(name) or ""
         errors += [field_errors.invalid(child(path, name), value, text) for text in names.path_segment(value)]

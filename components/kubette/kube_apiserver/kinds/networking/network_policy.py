@@ -99,6 +99,10 @@ def _block(block: Object, path: str) -> Errors:
         inner = field_checks.network(cidr)
         if inner is None:
             return [field_checks.NOT_A_CIDR]
-        return [] if inner.network_address in network and inner.prefixlen > network.prefixlen else ["must be a strict subset of `cidr`"]
+        return (
+            []
+            if inner.network_address in network and inner.prefixlen > network.prefixlen
+            else ["must be a strict subset of `cidr`"]
+        )
 
     return rules.each(rules.text(problems))(block.get("except"), child(path, "except"))

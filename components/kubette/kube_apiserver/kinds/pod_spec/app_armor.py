@@ -1,4 +1,6 @@
-"""Pure: AppArmor profiles were written as annotations before they had fields (upstream's `applyAppArmorVersionSkew`, `ValidateAppArmorPodAnnotations`)."""
+"""Pure: AppArmor profiles were written as annotations before they had fields (upstream's `applyAppArmorVersionSkew`,
+`ValidateAppArmorPodAnnotations`).
+"""
 
 from kubette.apimachinery import field_errors
 from kubette.apimachinery.field_errors import FieldError, child, key
@@ -28,7 +30,11 @@ def copy_to_fields(annotations: dict[str, str], spec: Object) -> None:
 
 def warnings(annotations: Field) -> list[str]:
     found = sorted(name for name in annotations.value or () if name.startswith(_PREFIX))
-    return [text for name in found for text in annotations.entry(name).warning('deprecated since v1.30; use the "appArmorProfile" field instead')]
+    return [
+        text
+        for name in found
+        for text in annotations.entry(name).warning('deprecated since v1.30; use the "appArmorProfile" field instead')
+    ]
 
 
 def validate(annotations: dict[str, str], spec: Object, annotations_path: str, spec_path: str) -> Errors:
@@ -42,7 +48,9 @@ def validate(annotations: dict[str, str], spec: Object, annotations_path: str, s
         if container not in [one.get("name") for _, one in containers]:
             errors.append(field_errors.invalid(key(annotations_path, name), container, "container not found"))
         if text and text not in _TYPES and not text.startswith(_LOCAL):
-            errors.append(field_errors.invalid(key(annotations_path, name), text, f'invalid AppArmor profile name: "{text}"'))
+            errors.append(
+                field_errors.invalid(key(annotations_path, name), text, f'invalid AppArmor profile name: "{text}"')
+            )
     return errors if _is_for_windows(spec) else errors + _contradictions(found, spec, containers)
 
 
@@ -57,9 +65,15 @@ def _contradictions(found: dict[str, str], spec: Object, containers: list[tuple[
             continue
         written = _profile(text) or {"type": "Localhost" if text.startswith(_LOCAL) else ""}
         if written["type"] != profile.get("type"):
-            errors.append(field_errors.forbidden(child(where, "type"), "apparmor type in annotation and field must match"))
+            errors.append(
+                field_errors.forbidden(child(where, "type"), "apparmor type in annotation and field must match")
+            )
         elif written.get("localhostProfile") != profile.get("localhostProfile"):
-            errors.append(field_errors.forbidden(child(where, "localhostProfile"), "apparmor profile in annotation and field must match"))
+            errors.append(
+                field_errors.forbidden(
+                    child(where, "localhostProfile"), "apparmor profile in annotation and field must match"
+                )
+            )
     return errors
 
 

@@ -5,7 +5,12 @@ from typing import Any
 from kubette.apimachinery import field_errors, names
 from kubette.apimachinery.field_errors import FieldError, child
 from kubette.apimachinery.objects import Object
-from kubette.kube_apiserver.kinds.pod_spec import environment_validation, resource_validation, security_validation, volume_validation
+from kubette.kube_apiserver.kinds.pod_spec import (
+    environment_validation,
+    resource_validation,
+    security_validation,
+    volume_validation,
+)
 from kubette.kube_apiserver.kinds.shared import field_checks
 from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.stdx.mappings import get_in
@@ -102,12 +107,18 @@ def containers(spec: Object, volumes: dict[str, Object], path: str) -> Errors:
     where = child(path, "initContainers")
     for index, container in enumerate(spec.get("initContainers") or []):
         at = child(where, index)
-        errors += _container(container, volumes, at, spec) + _restart_policy(container, at) + _unique(container, seen, at)
+        errors += (
+            _container(container, volumes, at, spec) + _restart_policy(container, at) + _unique(container, seen, at)
+        )
         errors += _host_ports([container], where)
         if container.get("restartPolicy") == "Always":
             errors += _life(container, at, spec)
         else:
-            given = [name for name in ("lifecycle", "livenessProbe", "readinessProbe", "startupProbe") if container.get(name) is not None]
+            given = [
+                name
+                for name in ("lifecycle", "livenessProbe", "readinessProbe", "startupProbe")
+                if container.get(name) is not None
+            ]
             errors += [field_errors.forbidden(child(at, name), _ALWAYS) for name in given]
     where = child(path, "ephemeralContainers")
     regular = set(seen)
@@ -136,16 +147,22 @@ def _container(container: Object, volumes: dict[str, Object], path: str, spec: O
     if not container.get("image"):
         errors.append(field_errors.required(child(path, "image")))
     errors += field_checks.one_of(
-        container.get("terminationMessagePolicy"), child(path, "terminationMessagePolicy"), ("File", "FallbackToLogsOnError")
+        container.get("terminationMessagePolicy"),
+        child(path, "terminationMessagePolicy"),
+        ("File", "FallbackToLogsOnError"),
     )
     errors += _ports(container.get("ports") or [], child(path, "ports"))
     errors += environment_validation.variables(container.get("env") or [], child(path, "env"))
     errors += environment_validation.sources(container.get("envFrom") or [], child(path, "envFrom"))
     errors += volume_validation.mounts(container, volumes, path)
-    errors += field_checks.one_of(container.get("imagePullPolicy"), child(path, "imagePullPolicy"), ("Always", "IfNotPresent", "Never"))
+    errors += field_checks.one_of(
+        container.get("imagePullPolicy"), child(path, "imagePullPolicy"), ("Always", "IfNotPresent", "Never")
+    )
     claims = {one.get("name") for one in spec.get("resourceClaims") or []}
     errors += resource_validation.of_container(container.get("resources") or {}, claims, child(path, "resources"))
-    errors += _resize_policy(container.get("resizePolicy") or [], spec.get("restartPolicy"), child(path, "resizePolicy"))
+    errors += _resize_policy(
+        container.get("resizePolicy") or [], spec.get("restartPolicy"), child(path, "resizePolicy")
+    )
     host_users = spec.get("hostUsers") is not False
     return errors + security_validation.container_context(
         container.get("securityContext") or {}, child(path, "securityContext"), host_users=host_users
@@ -176,7 +193,11 @@ def _restart_policy(container: Object, path: str) -> Errors:
     if policy is None:
         if not rules:
             return []
-        errors.append(field_errors.required(child(path, "restartPolicy"), "must specify restartPolicy when restart rules are used"))
+        errors.append(
+            field_errors.required(
+                child(path, "restartPolicy"), "must specify restartPolicy when restart rules are used"
+            )
+        )
     elif policy not in supported:
         errors.append(field_errors.not_supported(child(path, "restartPolicy"), policy, supported))
     where = child(path, "restartPolicyRules")
@@ -191,7 +212,11 @@ def _restart_policy(container: Object, path: str) -> Errors:
             errors.append(field_errors.required(child(at, "exitCodes"), "must be specified"))
             continue
         if codes.get("operator") not in ("In", "NotIn"):
-            errors.append(field_errors.not_supported(child(at, "exitCodes.operator"), codes.get("operator") or "", ("In", "NotIn")))
+            errors.append(
+                field_errors.not_supported(
+                    child(at, "exitCodes.operator"), codes.get("operator") or "", ("In", "NotIn")
+                )
+            )
         if len(codes.get("values") or []) > _EXIT_CODES_MAX:
             errors.append(field_errors.too_many(child(at, "exitCodes.values"), len(codes["values"]), _EXIT_CODES_MAX))
     return errors
@@ -206,7 +231,9 @@ def newer_restart_rules(spec: Field, minor: int) -> Errors:
         for container in spec[name]:
             restart_rules = container["restartPolicyRules"]
             if restart_rules and name == "initContainers" and container["restartPolicy"].value == "Always":
-                errors += restart_rules.forbidden("restartPolicyRules are not allowed for init containers with restart policy Always")
+                errors += restart_rules.forbidden(
+                    "restartPolicyRules are not allowed for init containers with restart policy Always"
+                )
                 continue
             for rule in restart_rules:
                 if rule["action"].value == "RestartAllContainers":
@@ -226,23 +253,33 @@ def _resize_policy(policies: list[Object], restart_policy: Any, path: str) -> Er
         errors += field_checks.one_of(resource, path, ("cpu", "memory"))
         errors += field_checks.one_of(restart, path, ("NotRequired", "RestartContainer"))
         if restart_policy == "Never" and restart != "NotRequired":
-            errors.append(field_errors.invalid(path, restart, "must be 'NotRequired' when pod `restartPolicy` is 'Never'"))
+            errors.append(
+                field_errors.invalid(path, restart, "must be 'NotRequired' when pod `restartPolicy` is 'Never'")
+            )
     return errors
 
 
 # --- ephemeral containers ---------------------------------------------------------------------------------------------
 
 
-def _ephemeral_container(container: Object, volumes: dict[str, Object], path: str, seen: set[str], regular: set[str], spec: Object) -> Errors:
+def _ephemeral_container(
+    container: Object, volumes: dict[str, Object], path: str, seen: set[str], regular: set[str], spec: Object
+) -> Errors:
     errors = _container(container, volumes, path, spec) + _unique(container, seen, path)
     target = container.get("targetContainerName")
     if target and target not in regular:
         errors.append(field_errors.not_found(child(path, "targetContainerName"), target))
     text = "cannot be set for an Ephemeral Container"
-    errors += [field_errors.forbidden(child(path, name), text) for name, value in container.items() if value and name not in _FOR_EPHEMERAL]
+    errors += [
+        field_errors.forbidden(child(path, name), text)
+        for name, value in container.items()
+        if value and name not in _FOR_EPHEMERAL
+    ]
     for index, mount in enumerate(container.get("volumeMounts") or []):
         where = child(child(path, "volumeMounts"), index)
-        errors += [field_errors.forbidden(child(where, name), text) for name in ("subPath", "subPathExpr") if mount.get(name)]
+        errors += [
+            field_errors.forbidden(child(where, name), text) for name in ("subPath", "subPathExpr") if mount.get(name)
+        ]
     return errors
 
 
@@ -286,9 +323,15 @@ def _life(container: Object, path: str, spec: Object) -> Errors:
         if name == "readinessProbe":
             given = probe.get("terminationGracePeriodSeconds")
             if given is not None:
-                errors.append(field_errors.invalid(child(where, "terminationGracePeriodSeconds"), given, "must not be set for readinessProbes"))
+                errors.append(
+                    field_errors.invalid(
+                        child(where, "terminationGracePeriodSeconds"), given, "must not be set for readinessProbes"
+                    )
+                )
         elif probe.get("successThreshold", 1) != 1:
-            errors.append(field_errors.invalid(child(where, "successThreshold"), probe["successThreshold"], "must be 1"))
+            errors.append(
+                field_errors.invalid(child(where, "successThreshold"), probe["successThreshold"], "must be 1")
+            )
     return errors
 
 
@@ -325,10 +368,15 @@ def _handler(handler: Object, path: str, grace: Any) -> Errors:
                 errors.append(field_errors.required(child(where, "path")))
             errors += field_checks.port_or_name(action.get("port"), child(where, "port"))
             if action.get("scheme") not in ("HTTP", "HTTPS"):
-                errors.append(field_errors.not_supported(child(where, "scheme"), action.get("scheme"), ("HTTP", "HTTPS")))
+                errors.append(
+                    field_errors.not_supported(child(where, "scheme"), action.get("scheme"), ("HTTP", "HTTPS"))
+                )
             for header in action.get("httpHeaders") or []:
                 problems = names.http_header_name(header.get("name") or "")
-                errors += [field_errors.invalid(child(where, "httpHeaders"), header.get("name") or "", text) for text in problems]
+                errors += [
+                    field_errors.invalid(child(where, "httpHeaders"), header.get("name") or "", text)
+                    for text in problems
+                ]
         case "tcpSocket":
             errors += field_checks.port_or_name(action.get("port"), child(where, "port"))
         case "grpc":
@@ -339,7 +387,9 @@ def _handler(handler: Object, path: str, grace: Any) -> Errors:
             if grace is not None and not 0 <= seconds <= grace:
                 text = f"must be non-negative and less than terminationGracePeriodSeconds ({grace})"
                 errors.append(field_errors.invalid(where, seconds, text))
-    return errors + [field_errors.forbidden(child(path, name), "may not specify more than 1 handler type") for name in kinds[1:]]
+    return errors + [
+        field_errors.forbidden(child(path, name), "may not specify more than 1 handler type") for name in kinds[1:]
+    ]
 
 
 # --- ports ------------------------------------------------------------------------------------------------------------
@@ -361,16 +411,23 @@ def _ports(ports: list[Object], path: str) -> Errors:
         if not number:
             errors.append(field_errors.required(child(where, "containerPort")))
         else:
-            errors += [field_errors.invalid(child(where, "containerPort"), number, text) for text in names.port_number(number)]
+            errors += [
+                field_errors.invalid(child(where, "containerPort"), number, text) for text in names.port_number(number)
+            ]
         host_port = port.get("hostPort") or 0
         if host_port:
-            errors += [field_errors.invalid(child(where, "hostPort"), host_port, text) for text in names.port_number(host_port)]
+            errors += [
+                field_errors.invalid(child(where, "hostPort"), host_port, text) for text in names.port_number(host_port)
+            ]
         errors += field_checks.one_of(port.get("protocol"), child(where, "protocol"), _PROTOCOLS)
     return errors
 
 
 def ports_on_the_host(spec: Object, path: str) -> Errors:
-    """In the host's network a container's port is the host's. A template may leave it out, and its pods get it as a default."""
+    """In the host's network a container's port is the host's.
+
+    A template may leave it out, and its pods get it as a default.
+    """
     errors: Errors = []
     for index, container in enumerate(spec.get("containers") or [] if spec.get("hostNetwork") else []):
         for number, port in enumerate(container.get("ports") or []):

@@ -1,4 +1,6 @@
-"""Pure: references from a container to its own pod: fields and resources, in variables and in files (upstream's `validateObjectFieldSelector`)."""
+"""Pure: references from a container to its own pod: fields and resources, in variables and in files (upstream's
+`validateObjectFieldSelector`).
+"""
 
 import re
 from typing import Any
@@ -77,7 +79,13 @@ def _divisor(wanted: str, divisor: Any, path: str) -> Errors:
         supported: tuple[str, ...] = ("1m", "1")
         text = "only divisor's values 1m and 1 are supported with the cpu resource"
     elif wanted in _RESOURCES or wanted.startswith(_HUGE_PAGES):
-        what = "hugepages" if wanted.startswith(_HUGE_PAGES) else "memory" if wanted.endswith(".memory") else "local ephemeral storage"
+        what = (
+            "hugepages"
+            if wanted.startswith(_HUGE_PAGES)
+            else "memory"
+            if wanted.endswith(".memory")
+            else "local ephemeral storage"
+        )
         supported = _BYTES
         text = f"only divisor's values {', '.join(_BYTES)} are supported with the {what} resource"
     else:

@@ -25,7 +25,11 @@ def variables(variables: list[Object], path: str) -> Errors:
 
 def _env_source(variable: Object, source: Object, path: str) -> Errors:
     errors: Errors = []
-    kinds = [name for name in ("fieldRef", "resourceFieldRef", "configMapKeyRef", "secretKeyRef", "fileKeyRef") if source.get(name) is not None]
+    kinds = [
+        name
+        for name in ("fieldRef", "resourceFieldRef", "configMapKeyRef", "secretKeyRef", "fileKeyRef")
+        if source.get(name) is not None
+    ]
     if not kinds:
         text = "must specify one of: `fieldRef`, `resourceFieldRef`, `configMapKeyRef`, `secretKeyRef` or `fileKeyRef`"
         return [field_errors.invalid(path, "", text)]
@@ -48,7 +52,10 @@ def _env_source(variable: Object, source: Object, path: str) -> Errors:
             if not reference.get("key"):
                 errors.append(field_errors.required(child(where, "key")))
             else:
-                errors += [field_errors.invalid(child(where, "key"), reference["key"], text) for text in names.config_key(reference["key"])]
+                errors += [
+                    field_errors.invalid(child(where, "key"), reference["key"], text)
+                    for text in names.config_key(reference["key"])
+                ]
     return errors
 
 
@@ -57,7 +64,10 @@ def sources(sources: list[Object], path: str) -> Errors:
     for index, source in enumerate(sources):
         where = child(path, index)
         if source.get("prefix"):
-            errors += [field_errors.invalid(child(where, "prefix"), source["prefix"], text) for text in names.env_name(source["prefix"])]
+            errors += [
+                field_errors.invalid(child(where, "prefix"), source["prefix"], text)
+                for text in names.env_name(source["prefix"])
+            ]
         kinds = [name for name in ("configMapRef", "secretRef") if source.get(name) is not None]
         if not kinds:
             errors.append(field_errors.invalid(path, "", "must specify one of: `configMapRef` or `secretRef`"))
@@ -68,5 +78,8 @@ def sources(sources: list[Object], path: str) -> Errors:
             if not name:
                 errors.append(field_errors.required(child(child(where, kind), "name")))
             else:
-                errors += [field_errors.invalid(child(child(where, kind), "name"), name, text) for text in names.dns1123_subdomain(name)]
+                errors += [
+                    field_errors.invalid(child(child(where, kind), "name"), name, text)
+                    for text in names.dns1123_subdomain(name)
+                ]
     return errors

@@ -1,4 +1,5 @@
-"""Pure: fields of pods whose features are off in a release: they are as if nobody had sent them (upstream's `dropDisabledFields`).
+"""Pure: fields of pods whose features are off in a release: they are as if nobody had sent them (upstream's
+`dropDisabledFields`).
 
 What an object has from a time when the feature was on stays.
 """
@@ -34,7 +35,10 @@ def drop_disabled(spec: Object, old: Object | None, features: FeatureGates) -> N
 
 
 def drop_newer(obj: Object, spec: Object, old: Object | None, minor: int) -> None:
-    """Drop the fields of features that have no gate here and that the release has off. `spec` is the pod spec of `obj`."""
+    """Drop the fields of features that have no gate here and that the release has off.
+
+    `spec` is the pod spec of `obj`.
+    """
     if minor >= _LAST_INTRODUCTION or release_rules.is_made_from_template(obj):
         return
     gated_fields.drop_newer(_INTRODUCED, spec, old, minor)
@@ -90,7 +94,11 @@ def _restart_rules(spec: Object) -> Places:
 
 def _file_variables(spec: Object) -> Places:
     for container in all_containers(spec):
-        yield from ((variable["valueFrom"], "fileKeyRef") for variable in container.get("env") or [] if variable.get("valueFrom"))
+        yield from (
+            (variable["valueFrom"], "fileKeyRef")
+            for variable in container.get("env") or []
+            if variable.get("valueFrom")
+        )
 
 
 def _projected(name: str) -> Callable[[Object], Places]:

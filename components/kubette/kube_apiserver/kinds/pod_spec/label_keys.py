@@ -1,4 +1,7 @@
-"""Pure: `matchLabelKeys` and `mismatchLabelKeys`. A new pod's own values for these labels are merged into the selector beside them."""
+"""Pure: `matchLabelKeys` and `mismatchLabelKeys`.
+
+A new pod's own values for these labels are merged into the selector beside them.
+"""
 
 from kubette.apimachinery.field_errors import FieldError
 from kubette.apimachinery.objects import Object
@@ -17,7 +20,9 @@ def affinity_terms(spec: Field) -> list[Field]:
         return terms
     for affinity in (spec["affinity"]["podAffinity"], spec["affinity"]["podAntiAffinity"]):
         terms += affinity["requiredDuringSchedulingIgnoredDuringExecution"]
-        terms += (weighted["podAffinityTerm"] for weighted in affinity["preferredDuringSchedulingIgnoredDuringExecution"])
+        terms += (
+            weighted["podAffinityTerm"] for weighted in affinity["preferredDuringSchedulingIgnoredDuringExecution"]
+        )
     return terms
 
 

@@ -72,7 +72,9 @@ def default_pod_level_resources(spec: Object) -> None:
 
 
 def image_tag(image: str) -> str:
-    """`latest` if the reference has neither tag nor digest; nothing for a digest and for what is no name of an image."""
+    """`latest` if the reference has neither tag nor digest;
+    nothing for a digest and for what is no name of an image.
+    """
     if "@" in image:
         return ""
     name, _, tag = image.rpartition("/")[2].partition(":")
@@ -81,7 +83,9 @@ def image_tag(image: str) -> str:
 
 def default_container(container: Object, host_network: bool = False) -> None:
     if not container.get("imagePullPolicy"):
-        container["imagePullPolicy"] = "Always" if image_tag(str(container.get("image") or "")) == "latest" else "IfNotPresent"
+        container["imagePullPolicy"] = (
+            "Always" if image_tag(str(container.get("image") or "")) == "latest" else "IfNotPresent"
+        )
     container.setdefault("terminationMessagePath", "/dev/termination-log")
     container.setdefault("terminationMessagePolicy", "File")
     # Resources are a Go struct that is always written.

@@ -28,9 +28,15 @@ def pod_template(template: Object, path: str) -> Errors:
     errors = object_meta.labels(metadata.get("labels"), child(path, "labels"))
     errors += object_meta.annotations(metadata.get("annotations"), child(path, "annotations"))
     if get_in(template, "spec", "ephemeralContainers"):
-        errors.append(field_errors.forbidden(child(child(path, "spec"), "ephemeralContainers"), "ephemeral containers not allowed in pod template"))
+        errors.append(
+            field_errors.forbidden(
+                child(child(path, "spec"), "ephemeralContainers"), "ephemeral containers not allowed in pod template"
+            )
+        )
     errors += pod_spec(template.get("spec") or {}, child(path, "spec"))
-    return errors + app_armor.validate(metadata.get("annotations") or {}, template.get("spec") or {}, child(path, "annotations"), child(path, "spec"))
+    return errors + app_armor.validate(
+        metadata.get("annotations") or {}, template.get("spec") or {}, child(path, "annotations"), child(path, "spec")
+    )
 
 
 def pod_spec(spec: Object, path: str) -> Errors:
@@ -41,8 +47,12 @@ def pod_spec(spec: Object, path: str) -> Errors:
     errors += container_validation.containers(spec, volumes, path)
     errors += resource_validation.of_pod(spec, child(path, "resources"))
     errors += container_validation.ports_on_the_host(spec, path)
-    errors += field_checks.one_of(spec.get("restartPolicy"), child(path, "restartPolicy"), ("Always", "OnFailure", "Never"))
-    errors += field_checks.one_of(spec.get("dnsPolicy"), child(path, "dnsPolicy"), ("ClusterFirstWithHostNet", "ClusterFirst", "Default", "None"))
+    errors += field_checks.one_of(
+        spec.get("restartPolicy"), child(path, "restartPolicy"), ("Always", "OnFailure", "Never")
+    )
+    errors += field_checks.one_of(
+        spec.get("dnsPolicy"), child(path, "dnsPolicy"), ("ClusterFirstWithHostNet", "ClusterFirst", "Default", "None")
+    )
     errors += object_meta.labels(spec.get("nodeSelector"), child(path, "nodeSelector"))
     errors += security_validation.pod_context(spec, path)
     errors += _pull_secrets(spec.get("imagePullSecrets") or [], child(path, "imagePullSecrets"))
@@ -52,14 +62,20 @@ def pod_spec(spec: Object, path: str) -> Errors:
     for index, gate in enumerate(spec.get("readinessGates") or []):
         where = child(child(child(path, "readinessGates"), index), "conditionType")
         errors += [
-            field_errors.invalid(where, gate.get("conditionType") or "", text) for text in names.qualified_name(gate.get("conditionType") or "")
+            field_errors.invalid(where, gate.get("conditionType") or "", text)
+            for text in names.qualified_name(gate.get("conditionType") or "")
         ]
     for index, gate in enumerate(spec.get("schedulingGates") or []):
         where = child(child(path, "schedulingGates"), index)
-        errors += [field_errors.invalid(where, gate.get("name") or "", text) for text in names.qualified_name(gate.get("name") or "")]
+        errors += [
+            field_errors.invalid(where, gate.get("name") or "", text)
+            for text in names.qualified_name(gate.get("name") or "")
+        ]
         if gate in spec["schedulingGates"][:index]:
             errors.append(field_errors.duplicate(where, gate.get("name")))
-    errors += scheduling_validation.topology_spread(spec.get("topologySpreadConstraints") or [], child(path, "topologySpreadConstraints"))
+    errors += scheduling_validation.topology_spread(
+        spec.get("topologySpreadConstraints") or [], child(path, "topologySpreadConstraints")
+    )
     errors += _host_processes(spec, path) + _names(spec, path)
     errors += scheduling_validation.tolerations(spec.get("tolerations") or [], child(path, "tolerations"))
     for index, alias in enumerate(spec.get("hostAliases") or []):
@@ -71,7 +87,11 @@ def pod_spec(spec: Object, path: str) -> Errors:
             errors += [field_errors.invalid(at, hostname, text) for text in names.dns1123_subdomain(hostname)]
     deadline = spec.get("activeDeadlineSeconds")
     if deadline is not None and not 1 <= deadline <= field_checks.INT32_MAX:
-        errors.append(field_errors.invalid(child(path, "activeDeadlineSeconds"), deadline, names.between(1, field_checks.INT32_MAX)))
+        errors.append(
+            field_errors.invalid(
+                child(path, "activeDeadlineSeconds"), deadline, names.between(1, field_checks.INT32_MAX)
+            )
+        )
     # A negative terminationGracePeriodSeconds is accepted for old clients' sake, with a warning.
     if "overhead" in spec:
         errors += resource_validation.of_container({"limits": spec["overhead"]}, set(), child(path, "overhead"))
@@ -95,7 +115,11 @@ def _resource_claims(claims: list[Object], path: str) -> Errors:
             text = "at most one of `resourceClaimName` or `resourceClaimTemplateName` may be specified"
             text = text if given else "must specify one of: `resourceClaimName`, `resourceClaimTemplateName`"
             errors.append(field_errors.invalid(where, claim, text))
-        errors += [field_errors.invalid(child(where, one), claim[one], text) for one in given for text in names.dns1123_subdomain(claim[one])]
+        errors += [
+            field_errors.invalid(child(where, one), claim[one], text)
+            for one in given
+            for text in names.dns1123_subdomain(claim[one])
+        ]
     return errors
 
 
@@ -111,7 +135,11 @@ def _host_processes(spec: Object, path: str) -> Errors:
     why = "If pod contains any hostProcess containers then all containers must be HostProcess containers"
     errors = [] if all(wishes) else [field_errors.invalid(path, "", why)]
     if not spec.get("hostNetwork"):
-        errors.append(field_errors.invalid(child(path, "hostNetwork"), False, "hostNetwork must be true if pod contains any hostProcess containers"))
+        errors.append(
+            field_errors.invalid(
+                child(path, "hostNetwork"), False, "hostNetwork must be true if pod contains any hostProcess containers"
+            )
+        )
     return errors
 
 
@@ -133,7 +161,11 @@ def _system(spec: Object, path: str) -> Errors:
     if name not in ("linux", "windows"):
         return [field_errors.not_supported(child(path, "os"), name, ("linux", "windows"))]
     if name == "linux" and get_in(spec, "securityContext", "windowsOptions") is not None:
-        return [field_errors.forbidden(child(path, "securityContext.windowsOptions"), "windows options cannot be set for a linux pod")]
+        return [
+            field_errors.forbidden(
+                child(path, "securityContext.windowsOptions"), "windows options cannot be set for a linux pod"
+            )
+        ]
     return []
 
 
@@ -151,7 +183,9 @@ def _names(spec: Object, path: str) -> Errors:
             errors += [field_errors.invalid(child(path, name), spec[name], text) for text in check(spec[name])]
     if spec.get("runtimeClassName") is not None:
         problems = names.dns1123_subdomain(spec["runtimeClassName"])
-        errors += [field_errors.invalid(child(path, "runtimeClassName"), spec["runtimeClassName"], text) for text in problems]
+        errors += [
+            field_errors.invalid(child(path, "runtimeClassName"), spec["runtimeClassName"], text) for text in problems
+        ]
     policy = spec.get("preemptionPolicy")
     if policy is not None:
         errors += field_checks.one_of(policy, child(path, "preemptionPolicy"), ("PreemptLowerPriority", "Never"))
@@ -174,7 +208,11 @@ def _dns_config(spec: Object, path: str) -> Errors:
         if config is None:
             return [field_errors.required(where, "must provide `dnsConfig` when `dnsPolicy` is None")]
         if not config.get("nameservers"):
-            return [field_errors.required(child(where, "nameservers"), "must provide at least one DNS nameserver when `dnsPolicy` is None")]
+            return [
+                field_errors.required(
+                    child(where, "nameservers"), "must provide at least one DNS nameserver when `dnsPolicy` is None"
+                )
+            ]
     if not config:
         return errors
     servers = config.get("nameservers") or []
@@ -184,7 +222,9 @@ def _dns_config(spec: Object, path: str) -> Errors:
         errors.append(field_errors.invalid(child(where, "nameservers"), servers, text))
     for index, server in enumerate(servers):
         if not field_checks.is_ip(server):
-            errors.append(field_errors.invalid(child(child(where, "nameservers"), index), server, field_checks.NOT_AN_IP))
+            errors.append(
+                field_errors.invalid(child(child(where, "nameservers"), index), server, field_checks.NOT_AN_IP)
+            )
     if len(searches) > DNS_SEARCHES_MAX:
         text = f"must not have more than {DNS_SEARCHES_MAX} search paths"
         errors.append(field_errors.invalid(child(where, "searches"), searches, text))
@@ -194,7 +234,10 @@ def _dns_config(spec: Object, path: str) -> Errors:
     for index, search in enumerate(searches):
         # Underscores are fine in what is searched.
         problems = names.dns1123_subdomain(search.removesuffix(".").replace("_", "a")) if search != "." else []
-        errors += [field_errors.invalid(child(child(where, "searches"), index), search.removesuffix("."), text) for text in problems]
+        errors += [
+            field_errors.invalid(child(child(where, "searches"), index), search.removesuffix("."), text)
+            for text in problems
+        ]
     for index, option in enumerate(config.get("options") or []):
         if not option.get("name"):
             errors.append(field_errors.required(child(child(where, "options"), index), "must not be empty"))

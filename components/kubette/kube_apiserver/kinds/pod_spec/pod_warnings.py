@@ -215,5 +215,8 @@ def _duplicate_port_names(ports: list[Field]) -> list[str]:
         name = port["name"].value
         first = first_paths.setdefault(name, port.path)
         if name and first != port.path:
-            texts += port.warning(f'duplicate port name "{name}" with {first}, services and probes that select ports by name will use {first}')
+            texts += port.warning(
+                f'duplicate port name "{name}" with {first}, services and probes that select ports by name '
+                f"will use {first}"
+            )
     return texts

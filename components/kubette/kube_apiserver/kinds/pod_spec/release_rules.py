@@ -22,7 +22,8 @@ _NO_RESTART_OF_INIT_CONTAINERS_SINCE_MINOR = 36
 
 _VARIABLE_NAME = "[-._a-zA-Z][-._a-zA-Z0-9]*"
 _VARIABLE_NAME_TEXT = (
-    "a valid environment variable name must consist of alphabetic characters, digits, '_', '-', or '.', and must not start with a digit"
+    "a valid environment variable name must consist of alphabetic characters, digits, '_', '-', or '.', and must not "
+    "start with a digit"
 )
 _HOSTNAME_LENGTH_MAX = 64
 _TEMPLATE_OWNERS = {
@@ -35,7 +36,8 @@ _TEMPLATE_OWNERS = {
 def is_made_from_template(obj: Object) -> bool:
     """Whether a built-in controller made the object.
 
-    Its owner's template has either met the rules of the release or was stored without them. Such a workload must go on making pods.
+    Its owner's template has either met the rules of the release or was stored without them. Such a workload must go on
+    making pods.
     """
     owner = meta.controller_of(obj)
     return owner is not None and owner.get("kind") in _TEMPLATE_OWNERS.get(owner.get("apiVersion", ""), ())
@@ -100,7 +102,9 @@ def _strict_variable_names(container: Field) -> Errors:
     errors: Errors = []
     for name in given:
         if name and not re.fullmatch(_VARIABLE_NAME, name.value):
-            errors += name.invalid(names.regex_error(_VARIABLE_NAME_TEXT, _VARIABLE_NAME, "my.env-name", "MY_ENV.NAME", "MyEnvName1"))
+            errors += name.invalid(
+                names.regex_error(_VARIABLE_NAME_TEXT, _VARIABLE_NAME, "my.env-name", "MY_ENV.NAME", "MyEnvName1")
+            )
     return errors
 
 
@@ -123,7 +127,9 @@ def _restarts_on_resize(init_containers: Field) -> Errors:
             continue
         for policy in container["resizePolicy"]:
             if policy["restartPolicy"].value == "RestartContainer":
-                errors += policy["restartPolicy"].invalid("must not be set to 'RestartContainer' for non-sidecar initContainers")
+                errors += policy["restartPolicy"].invalid(
+                    "must not be set to 'RestartContainer' for non-sidecar initContainers"
+                )
     return errors
 
 

@@ -1,4 +1,6 @@
-"""Pure: requests, limits and claims of containers and of whole pods (upstream's `ValidateContainerResourceRequirements`, `validatePodResources`)."""
+"""Pure: requests, limits and claims of containers and of whole pods (upstream's
+`ValidateContainerResourceRequirements`, `validatePodResources`).
+"""
 
 from typing import Any
 
@@ -14,15 +16,32 @@ _OF_CONTAINERS = frozenset({"cpu", "memory", "ephemeral-storage"})
 _OF_PODS = frozenset({"cpu", "memory"})
 _HUGE_PAGES = "hugepages-"
 OF_QUOTAS = _OF_CONTAINERS | {
-    *("requests.cpu", "requests.memory", "requests.ephemeral-storage", "limits.cpu", "limits.memory", "limits.ephemeral-storage"),
-    *("pods", "resourcequotas", "services", "replicationcontrollers", "secrets", "configmaps", "persistentvolumeclaims"),
+    *(
+        "requests.cpu",
+        "requests.memory",
+        "requests.ephemeral-storage",
+        "limits.cpu",
+        "limits.memory",
+        "limits.ephemeral-storage",
+    ),
+    *(
+        "pods",
+        "resourcequotas",
+        "services",
+        "replicationcontrollers",
+        "secrets",
+        "configmaps",
+        "persistentvolumeclaims",
+    ),
     *("requests.storage", "services.nodeports", "services.loadbalancers"),
 }
 _STANDARD = OF_QUOTAS | {"storage"}
 
 
 def of_container(resources: Object, claims: set[Any], path: str) -> Errors:
-    return _requirements(resources, path, container_resource) + _claims(resources.get("claims") or [], claims, child(path, "claims"))
+    return _requirements(resources, path, container_resource) + _claims(
+        resources.get("claims") or [], claims, child(path, "claims")
+    )
 
 
 def of_pod(spec: Object, path: str) -> Errors:
@@ -33,7 +52,9 @@ def of_pod(spec: Object, path: str) -> Errors:
     errors: Errors = []
     if resources.get("claims") is not None:
         errors.append(field_errors.forbidden(child(path, "claims"), "claims may not be set for Resources at pod-level"))
-        errors += _claims(resources["claims"], {one.get("name") for one in spec.get("resourceClaims") or []}, child(path, "claims"))
+        errors += _claims(
+            resources["claims"], {one.get("name") for one in spec.get("resourceClaims") or []}, child(path, "claims")
+        )
     errors += _requirements(resources, path, _pod_resource)
     return errors + _consistency(spec, resources, path)
 
@@ -55,7 +76,9 @@ def _consistency(spec: Object, resources: Object, path: str) -> Errors:
         for name, amount in (get_in(container, "resources", "limits") or {}).items():
             if name in limits and quantity.parse(amount) > quantity.parse(limits[name]):
                 where = f"{child(child(path, 'containers'), index)}[{name}].limits"
-                errors.append(field_errors.invalid(where, amount, f"must be less than or equal to pod limits of {limits[name]}"))
+                errors.append(
+                    field_errors.invalid(where, amount, f"must be less than or equal to pod limits of {limits[name]}")
+                )
     return errors
 
 
@@ -74,11 +97,19 @@ def _requirements(resources: Object, path: str, check: Any) -> Errors:
         shared = "/" not in name and not name.startswith(_HUGE_PAGES)
         if limit is None:
             if not shared:
-                errors.append(field_errors.required(child(path, "limits"), "Limit must be set for non overcommitable resources"))
+                errors.append(
+                    field_errors.required(child(path, "limits"), "Limit must be set for non overcommitable resources")
+                )
         elif not shared and quantity.parse(amount) != quantity.parse(limit):
-            errors.append(field_errors.invalid(child(path, "requests"), amount, f"must be equal to {name} limit of {limit}"))
+            errors.append(
+                field_errors.invalid(child(path, "requests"), amount, f"must be equal to {name} limit of {limit}")
+            )
         elif quantity.parse(amount) > quantity.parse(limit):
-            errors.append(field_errors.invalid(child(path, "requests"), amount, f"must be less than or equal to {name} limit of {limit}"))
+            errors.append(
+                field_errors.invalid(
+                    child(path, "requests"), amount, f"must be less than or equal to {name} limit of {limit}"
+                )
+            )
     return errors
 
 
@@ -125,12 +156,16 @@ def _claims(found: list[Object], known: set[Any], path: str) -> Errors:
             errors.append(field_errors.required(where))
             continue
         if request:
-            errors += [field_errors.invalid(child(where, "request"), request, text) for text in names.dns1123_label(request)]
+            errors += [
+                field_errors.invalid(child(where, "request"), request, text) for text in names.dns1123_label(request)
+            ]
         pair = f"{name}/{request}" if request else name
         if pair in seen:
             errors.append(field_errors.duplicate(where, pair))
         seen.add(pair)
         if name not in known:
             listed = "which is empty" if not known else "which has: " + ", ".join(sorted(str(one) for one in known))
-            errors.append(FieldError("Not found", where, name, f"must be one of the names in pod.spec.resourceClaims {listed}"))
+            errors.append(
+                FieldError("Not found", where, name, f"must be one of the names in pod.spec.resourceClaims {listed}")
+            )
     return errors

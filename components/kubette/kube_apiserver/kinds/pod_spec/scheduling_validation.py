@@ -30,7 +30,9 @@ def tolerations(found: list[Object], path: str) -> Errors:
             case None | "" | "Equal":
                 problems = names.label_value(toleration.get("value") or "")
                 if problems:
-                    errors.append(field_errors.invalid(child(where, "operator"), toleration.get("value"), ";".join(problems)))
+                    errors.append(
+                        field_errors.invalid(child(where, "operator"), toleration.get("value"), ";".join(problems))
+                    )
             case "Exists":
                 if toleration.get("value"):
                     text = "value must be empty when `operator` is 'Exists'"
@@ -67,7 +69,11 @@ def affinity(affinity: Object, path: str) -> Errors:
 
 
 def _weight(weight: Any, path: str) -> Errors:
-    return [] if isinstance(weight, int) and 1 <= weight <= 100 else [field_errors.invalid(path, weight or 0, "must be in the range 1-100")]
+    return (
+        []
+        if isinstance(weight, int) and 1 <= weight <= 100
+        else [field_errors.invalid(path, weight or 0, "must be in the range 1-100")]
+    )
 
 
 def node_selector(selector: Object, path: str) -> Errors:
@@ -87,7 +93,11 @@ def _node_selector_term(term: Object, path: str) -> Errors:
         match operator:
             case "In" | "NotIn":
                 if not values:
-                    errors.append(field_errors.required(child(where, "values"), "must be specified when `operator` is 'In' or 'NotIn'"))
+                    errors.append(
+                        field_errors.required(
+                            child(where, "values"), "must be specified when `operator` is 'In' or 'NotIn'"
+                        )
+                    )
             case "Exists" | "DoesNotExist":
                 if values:
                     text = "may not be specified when `operator` is 'Exists' or 'DoesNotExist'"
@@ -97,18 +107,28 @@ def _node_selector_term(term: Object, path: str) -> Errors:
                     text = "must be specified single value when `operator` is 'Lt' or 'Gt'"
                     errors.append(field_errors.required(child(where, "values"), text))
             case _:
-                errors.append(field_errors.invalid(child(where, "operator"), operator or "", "not a valid selector operator"))
+                errors.append(
+                    field_errors.invalid(child(where, "operator"), operator or "", "not a valid selector operator")
+                )
         problems = names.qualified_name(requirement.get("key") or "")
         errors += [field_errors.invalid(child(where, "key"), requirement.get("key") or "", text) for text in problems]
     for index, requirement in enumerate(term.get("matchFields") or []):
         where = child(child(path, "matchFields"), index)
         if requirement.get("operator") not in ("In", "NotIn"):
-            errors.append(field_errors.invalid(child(where, "operator"), requirement.get("operator") or "", "not a valid selector operator"))
+            errors.append(
+                field_errors.invalid(
+                    child(where, "operator"), requirement.get("operator") or "", "not a valid selector operator"
+                )
+            )
         elif len(requirement.get("values") or []) != 1:
             text = "must be only one value when `operator` is 'In' or 'NotIn' for node field selector"
             errors.append(field_errors.required(child(where, "values"), text))
         if requirement.get("key") != "metadata.name":
-            errors.append(field_errors.invalid(child(where, "key"), requirement.get("key") or "", "not a valid field selector key"))
+            errors.append(
+                field_errors.invalid(
+                    child(where, "key"), requirement.get("key") or "", "not a valid field selector key"
+                )
+            )
     return errors
 
 
@@ -116,12 +136,16 @@ def _pod_affinity_term(term: Object, path: str) -> Errors:
     errors = object_meta.label_selector(term.get("labelSelector"), child(path, "labelSelector"))
     errors += object_meta.label_selector(term.get("namespaceSelector"), child(path, "namespaceSelector"))
     for namespace in term.get("namespaces") or []:
-        errors += [field_errors.invalid(child(path, "namespace"), namespace, text) for text in names.dns1123_label(namespace)]
+        errors += [
+            field_errors.invalid(child(path, "namespace"), namespace, text) for text in names.dns1123_label(namespace)
+        ]
     errors += _label_keys(term, path)
     topology = term.get("topologyKey") or ""
     if not topology:
         errors.append(field_errors.required(child(path, "topologyKey"), "can not be empty"))
-    return errors + [field_errors.invalid(child(path, "topologyKey"), topology, text) for text in names.qualified_name(topology)]
+    return errors + [
+        field_errors.invalid(child(path, "topologyKey"), topology, text) for text in names.qualified_name(topology)
+    ]
 
 
 def _label_keys(term: Object, path: str) -> Errors:
@@ -138,7 +162,11 @@ def _label_keys(term: Object, path: str) -> Errors:
             errors += [field_errors.invalid(child(where, index), name, text) for text in names.qualified_name(name)]
     both = [index for index, name in enumerate(matched) if name in mismatched]
     return errors + [
-        field_errors.invalid(child(child(path, "matchLabelKeys"), index), matched[index], "exists in both matchLabelKeys and mismatchLabelKeys")
+        field_errors.invalid(
+            child(child(path, "matchLabelKeys"), index),
+            matched[index],
+            "exists in both matchLabelKeys and mismatchLabelKeys",
+        )
         for index in both
     ]
 
@@ -154,10 +182,18 @@ def topology_spread(constraints: list[Object], path: str) -> Errors:
             errors.append(field_errors.required(child(where, "topologyKey"), "can not be empty"))
         policy = constraint.get("whenUnsatisfiable", "")
         if policy not in ("DoNotSchedule", "ScheduleAnyway"):
-            errors.append(field_errors.not_supported(child(where, "whenUnsatisfiable"), policy, ("DoNotSchedule", "ScheduleAnyway")))
+            errors.append(
+                field_errors.not_supported(
+                    child(where, "whenUnsatisfiable"), policy, ("DoNotSchedule", "ScheduleAnyway")
+                )
+            )
         pair = (constraint.get("topologyKey"), policy)
-        if any(pair == (later.get("topologyKey"), later.get("whenUnsatisfiable", "")) for later in constraints[index + 1 :]):
-            errors.append(field_errors.duplicate(child(where, "{topologyKey, whenUnsatisfiable}"), f"{{{pair[0]}, {pair[1]}}}"))
+        if any(
+            pair == (later.get("topologyKey"), later.get("whenUnsatisfiable", "")) for later in constraints[index + 1 :]
+        ):
+            errors.append(
+                field_errors.duplicate(child(where, "{topologyKey, whenUnsatisfiable}"), f"{{{pair[0]}, {pair[1]}}}")
+            )
         minimum = constraint.get("minDomains")
         if minimum is not None:
             if minimum <= 0:

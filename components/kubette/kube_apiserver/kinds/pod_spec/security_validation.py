@@ -1,4 +1,6 @@
-"""Pure: the security contexts of pods and containers (upstream's `validatePodSpecSecurityContext`, `ValidateSecurityContext`)."""
+"""Pure: the security contexts of pods and containers (upstream's `validatePodSpecSecurityContext`,
+`ValidateSecurityContext`).
+"""
 
 import re
 
@@ -33,7 +35,11 @@ def pod_context(spec: Object, path: str) -> Errors:
     for index, group in enumerate(context.get("supplementalGroups") or []):
         errors += _identifier(group, child(child(where, "supplementalGroups"), index))
     if spec.get("shareProcessNamespace") and spec.get("hostPID"):
-        errors.append(field_errors.invalid(child(where, "shareProcessNamespace"), True, "ShareProcessNamespace and HostPID cannot both be enabled"))
+        errors.append(
+            field_errors.invalid(
+                child(where, "shareProcessNamespace"), True, "ShareProcessNamespace and HostPID cannot both be enabled"
+            )
+        )
     errors += _sysctls(context.get("sysctls") or [], spec, child(where, "sysctls"))
     errors += _word(context, "fsGroupChangePolicy", ("Always", "OnRootMismatch"), where)
     errors += _seccomp(context.get("seccompProfile"), child(where, "seccompProfile"))
@@ -51,11 +57,19 @@ def container_context(context: Object, path: str, *, host_users: bool = True) ->
     if context.get("procMount") is not None:
         errors += _word(context, "procMount", ("Default", "Unmasked"), path)
         if host_users and context["procMount"] == "Unmasked":
-            errors.append(field_errors.invalid(child(path, "procMount"), "Unmasked", "`hostUsers` must be false to use `Unmasked`"))
+            errors.append(
+                field_errors.invalid(
+                    child(path, "procMount"), "Unmasked", "`hostUsers` must be false to use `Unmasked`"
+                )
+            )
     errors += _seccomp(context.get("seccompProfile"), child(path, "seccompProfile"))
     if context.get("allowPrivilegeEscalation") is False:
         if context.get("privileged"):
-            errors.append(field_errors.invalid(path, context, "cannot set `allowPrivilegeEscalation` to false and `privileged` to true"))
+            errors.append(
+                field_errors.invalid(
+                    path, context, "cannot set `allowPrivilegeEscalation` to false and `privileged` to true"
+                )
+            )
         added = get_in(context, "capabilities", "add") or []
         if "CAP_SYS_ADMIN" in added:
             text = "cannot set `allowPrivilegeEscalation` to false and `capabilities.Add` CAP_SYS_ADMIN"
@@ -66,11 +80,17 @@ def container_context(context: Object, path: str, *, host_users: bool = True) ->
 
 def _word(context: Object, name: str, supported: tuple[str, ...], path: str) -> Errors:
     value = context.get(name)
-    return [] if value is None or value in supported else [field_errors.not_supported(child(path, name), value, supported)]
+    return (
+        [] if value is None or value in supported else [field_errors.not_supported(child(path, name), value, supported)]
+    )
 
 
 def _identifier(value: int, path: str) -> Errors:
-    return [] if 0 <= value <= field_checks.INT32_MAX else [field_errors.invalid(path, value, names.between(0, field_checks.INT32_MAX))]
+    return (
+        []
+        if 0 <= value <= field_checks.INT32_MAX
+        else [field_errors.invalid(path, value, names.between(0, field_checks.INT32_MAX))]
+    )
 
 
 def _sysctls(found: list[Object], spec: Object, path: str) -> Errors:
@@ -82,7 +102,11 @@ def _sysctls(found: list[Object], spec: Object, path: str) -> Errors:
         if not name:
             errors.append(field_errors.required(where))
         elif len(name) > _SYSCTL_LENGTH_MAX or not re.match(_SYSCTL, name):
-            errors.append(field_errors.invalid(where, name, f"must have at most {_SYSCTL_LENGTH_MAX} characters and match regex {_SYSCTL}"))
+            errors.append(
+                field_errors.invalid(
+                    where, name, f"must have at most {_SYSCTL_LENGTH_MAX} characters and match regex {_SYSCTL}"
+                )
+            )
         elif name in seen:
             errors.append(field_errors.duplicate(where, name))
         dotted = name.replace("/", ".")
@@ -106,7 +130,11 @@ def _seccomp(profile: Object | None, path: str) -> Errors:
         errors.append(field_errors.not_supported(child(path, "type"), kind, _PROFILES))
     if kind != "Localhost":
         text = "can only be set when seccomp type is Localhost"
-        return errors if local is None else [*errors, field_errors.invalid(where, field_errors.Struct(Type=kind, LocalhostProfile=local), text)]
+        return (
+            errors
+            if local is None
+            else [*errors, field_errors.invalid(where, field_errors.Struct(Type=kind, LocalhostProfile=local), text)]
+        )
     if local is None:
         return [*errors, field_errors.required(where, "must be set when seccomp type is Localhost")]
     return errors + volume_sources.descending_path(local, where)
@@ -123,10 +151,16 @@ def _app_armor(profile: Object | None, path: str) -> Errors:
     if kind not in _PROFILES:
         return [field_errors.not_supported(child(path, "type"), kind, _PROFILES)]
     if kind != "Localhost":
-        return [] if local is None else [field_errors.invalid(where, local, "can only be set when AppArmor type is Localhost")]
+        return (
+            []
+            if local is None
+            else [field_errors.invalid(where, local, "can only be set when AppArmor type is Localhost")]
+        )
     if not local:
         return [field_errors.required(where, "must be set when AppArmor type is Localhost")]
-    errors = [field_errors.invalid(where, local, "must not be padded with whitespace")] if local != local.strip() else []
+    errors = (
+        [field_errors.invalid(where, local, "must not be padded with whitespace")] if local != local.strip() else []
+    )
     if len(local) > _LOCAL_PROFILE_LENGTH_MAX:
         errors.append(field_errors.too_long(where, _LOCAL_PROFILE_LENGTH_MAX))
     return errors
@@ -140,17 +174,27 @@ def _windows(options: Object | None, path: str) -> Errors:
     spec = options.get("gmsaCredentialSpec")
     user = options.get("runAsUserName")
     if name is not None:
-        errors += [field_errors.invalid(child(path, "gmsaCredentialSpecName"), name, text) for text in names.dns1123_subdomain(name)]
+        errors += [
+            field_errors.invalid(child(path, "gmsaCredentialSpecName"), name, text)
+            for text in names.dns1123_subdomain(name)
+        ]
     if spec == "":
-        errors.append(field_errors.invalid(child(path, "gmsaCredentialSpec"), "", "gmsaCredentialSpec cannot be an empty string"))
+        errors.append(
+            field_errors.invalid(child(path, "gmsaCredentialSpec"), "", "gmsaCredentialSpec cannot be an empty string")
+        )
     elif spec is not None and len(spec) > _GMSA_SPEC_LENGTH_MAX:
         errors.append(
             field_errors.invalid(
-                child(path, "gmsaCredentialSpec"), spec, f"gmsaCredentialSpec size must be under {_GMSA_SPEC_LENGTH_MAX // 1024} KiB"
+                child(path, "gmsaCredentialSpec"),
+                spec,
+                f"gmsaCredentialSpec size must be under {_GMSA_SPEC_LENGTH_MAX // 1024} KiB",
             )
         )
     if user is not None:
-        errors += [field_errors.invalid(child(path, "runAsUserName"), user, f"runAsUserName{text}") for text in _user_problems(user)]
+        errors += [
+            field_errors.invalid(child(path, "runAsUserName"), user, f"runAsUserName{text}")
+            for text in _user_problems(user)
+        ]
     return errors
 
 

@@ -1,6 +1,8 @@
-"""Pure: where the content of a volume comes from, in pods and in persistent volumes (upstream's `validateVolumeSource`, `ValidatePersistentVolumeSpec`).
+"""Pure: where the content of a volume comes from, in pods and in persistent volumes (upstream's `validateVolumeSource`,
+`ValidatePersistentVolumeSpec`).
 
-Most sources are of storage that nobody can reach from here. They are checked nevertheless: a manifest is right or wrong wherever it is applied.
+Most sources are of storage that nobody can reach from here. They are checked nevertheless: a manifest is right or wrong
+wherever it is applied.
 """
 
 import re
@@ -52,9 +54,43 @@ _NAMED_SECRET = frozenset({"cinder", "storageos"})
 _PATHS = {"gcePersistentDisk": "persistentDisk"}
 # In the order in which upstream looks: of several sources the first is judged and the others are too many.
 _ORDER = (
-    *("emptyDir", "hostPath", "gitRepo", "gcePersistentDisk", "awsElasticBlockStore", "secret", "nfs", "iscsi", "glusterfs", "flocker"),
-    *("persistentVolumeClaim", "rbd", "cinder", "cephfs", "quobyte", "downwardAPI", "fc", "flexVolume", "configMap", "azureFile", "vsphereVolume"),
-    *("photonPersistentDisk", "portworxVolume", "azureDisk", "local", "storageos", "projected", "scaleIO", "csi", "ephemeral", "image"),
+    *(
+        "emptyDir",
+        "hostPath",
+        "gitRepo",
+        "gcePersistentDisk",
+        "awsElasticBlockStore",
+        "secret",
+        "nfs",
+        "iscsi",
+        "glusterfs",
+        "flocker",
+    ),
+    *(
+        "persistentVolumeClaim",
+        "rbd",
+        "cinder",
+        "cephfs",
+        "quobyte",
+        "downwardAPI",
+        "fc",
+        "flexVolume",
+        "configMap",
+        "azureFile",
+        "vsphereVolume",
+    ),
+    *(
+        "photonPersistentDisk",
+        "portworxVolume",
+        "azureDisk",
+        "local",
+        "storageos",
+        "projected",
+        "scaleIO",
+        "csi",
+        "ephemeral",
+        "image",
+    ),
 )
 
 
@@ -67,8 +103,13 @@ def source(holder: Object, path: str, *, persistent: bool = False) -> Errors:
     kinds = [name for name in _ORDER if holder.get(name) is not None]
     if persistent and len(kinds) > 1 and "flexVolume" in kinds[1:]:
         # Upstream forgot to count it: it is judged beside the other.
-        flex = [field_errors.required(child(path, "flexVolume.driver"))] if not holder["flexVolume"].get("driver") else []
-        return source({name: value for name, value in holder.items() if name != "flexVolume"}, path, persistent=True) + flex
+        flex = (
+            [field_errors.required(child(path, "flexVolume.driver"))] if not holder["flexVolume"].get("driver") else []
+        )
+        return (
+            source({name: value for name, value in holder.items() if name != "flexVolume"}, path, persistent=True)
+            + flex
+        )
     if not kinds:
         return [field_errors.required(path, "must specify a volume type")]
     name = kinds[0]
@@ -78,12 +119,16 @@ def source(holder: Object, path: str, *, persistent: bool = False) -> Errors:
     secret = found.get("secretRef")
     if name in _NAMED_SECRET and secret is not None:
         fields = ("name", "namespace") if persistent else ("name",)
-        errors += [field_errors.required(child(where, f"secretRef.{field}")) for field in fields if not secret.get(field)]
+        errors += [
+            field_errors.required(child(where, f"secretRef.{field}")) for field in fields if not secret.get(field)
+        ]
     check = (_OF_PERSISTENT_VOLUMES.get(name) if persistent else None) or _CHECKS.get(name)
     if check is not None:
         errors += check(found, where)
     others = ["cephFS" if other == "cephfs" else other for other in kinds[1:]]
-    return errors + [field_errors.forbidden(child(path, other), "may not specify more than 1 volume type") for other in others]
+    return errors + [
+        field_errors.forbidden(child(path, other), "may not specify more than 1 volume type") for other in others
+    ]
 
 
 # --- what several have ------------------------------------------------------------------------------------------------
@@ -109,7 +154,11 @@ def _file_path(found: str, path: str) -> Errors:
 
 def _mode(holder: Object, name: str, path: str) -> Errors:
     mode = holder.get(name)
-    return [field_errors.invalid(child(path, name), mode, _MODE_TEXT)] if mode is not None and not 0 <= mode <= FILE_MODE_MAX else []
+    return (
+        [field_errors.invalid(child(path, name), mode, _MODE_TEXT)]
+        if mode is not None and not 0 <= mode <= FILE_MODE_MAX
+        else []
+    )
 
 
 def _items(found: Object, path: str) -> Errors:
@@ -133,7 +182,11 @@ def _files(found: Object, path: str) -> Errors:
         if field is not None:
             errors += downward_references.field(field, downward_references.IN_FILES, child(path, "fieldRef"))
             if resource is not None:
-                errors.append(field_errors.invalid(path, "resource", "fieldRef and resourceFieldRef can not be specified simultaneously"))
+                errors.append(
+                    field_errors.invalid(
+                        path, "resource", "fieldRef and resourceFieldRef can not be specified simultaneously"
+                    )
+                )
         elif resource is not None:
             errors += downward_references.resource(resource, child(path, "resourceFieldRef"), in_file=True)
         else:
@@ -177,7 +230,9 @@ def _key_files(found: Object, path: str) -> Errors:
 
 def _nfs(found: Object, path: str) -> Errors:
     where = found.get("path") or ""
-    return [] if where.startswith("/") else [field_errors.invalid(child(path, "path"), where, "must be an absolute path")]
+    return (
+        [] if where.startswith("/") else [field_errors.invalid(child(path, "path"), where, "must be an absolute path")]
+    )
 
 
 _ISCSI_NAMES = {
@@ -195,7 +250,9 @@ def _iscsi(found: Object, path: str) -> Errors:
             continue
         pattern = _ISCSI_NAMES.get(value[:3])
         if pattern is None:
-            errors.append(field_errors.invalid(child(path, where), value, "must be valid format starting with iqn, eui, or naa"))
+            errors.append(
+                field_errors.invalid(child(path, where), value, "must be valid format starting with iqn, eui, or naa")
+            )
         elif not pattern.match(value):
             errors.append(field_errors.invalid(child(path, where), value, "must be valid format"))
     errors += _in_range(found, "lun", _LUN_MAX, path, names.between(0, _LUN_MAX))
@@ -211,7 +268,9 @@ def _flocker(found: Object, path: str) -> Errors:
     if not name and not uuid:
         errors.append(field_errors.required(path, "one of datasetName and datasetUUID is required"))
     if name and uuid:
-        errors.append(field_errors.invalid(path, "resource", "datasetName and datasetUUID can not be specified simultaneously"))
+        errors.append(
+            field_errors.invalid(path, "resource", "datasetName and datasetUUID can not be specified simultaneously")
+        )
     if "/" in name:
         errors.append(field_errors.invalid(child(path, "datasetName"), name, "must not contain '/'"))
     return errors
@@ -225,7 +284,9 @@ def _quobyte(found: Object, path: str) -> Errors:
     if not registry:
         errors = [field_errors.required(child(path, "registry"), _QUOBYTE_TEXT)]
     elif len(found.get("tenant") or "") > 64:
-        errors = [field_errors.required(child(path, "tenant"), "must be a UUID and may not exceed a length of 64 characters")]
+        errors = [
+            field_errors.required(child(path, "tenant"), "must be a UUID and may not exceed a length of 64 characters")
+        ]
     else:
         bad = [pair for pair in registry.split(",") if not re.fullmatch(r"[^:\[\]]*:[^:]*|\[[^\[\]]*\]:[^:]*", pair)]
         errors = [field_errors.invalid(child(path, "registry"), registry, _QUOBYTE_TEXT) for _ in bad]
@@ -253,7 +314,9 @@ def _fibre_channel(found: Object, path: str) -> Errors:
 
 def _flex(found: Object, path: str) -> Errors:
     return [
-        field_errors.invalid(key(child(path, "options"), name), name, "kubernetes.io and k8s.io namespaces are reserved")
+        field_errors.invalid(
+            key(child(path, "options"), name), name, "kubernetes.io and k8s.io namespaces are reserved"
+        )
         for name in found.get("options") or {}
         if ("." + name.partition("/")[0].lower()).endswith((".kubernetes.io", ".k8s.io"))
     ]
@@ -269,7 +332,9 @@ def _azure_disk(found: Object, path: str) -> Errors:
     uri = found.get("diskURI") or ""
     errors: Errors = []
     if caching not in (None, "None", "ReadOnly", "ReadWrite"):
-        errors.append(field_errors.not_supported(child(path, "cachingMode"), caching, ("None", "ReadOnly", "ReadWrite")))
+        errors.append(
+            field_errors.not_supported(child(path, "cachingMode"), caching, ("None", "ReadOnly", "ReadWrite"))
+        )
     if kind not in (None, "Dedicated", "Managed", "Shared"):
         errors.append(field_errors.not_supported(child(path, "kind"), kind, ("Dedicated", "Managed", "Shared")))
     start, example = ("/subscriptions/", _AZURE_MANAGED) if kind == "Managed" else ("https://", _AZURE_BLOB)
@@ -280,7 +345,11 @@ def _azure_disk(found: Object, path: str) -> Errors:
 
 def _storage_os(found: Object, path: str) -> Errors:
     given = [name for name in ("volumeName", "volumeNamespace") if found.get(name)]
-    return [field_errors.invalid(child(path, name), found[name], text) for name in given for text in names.dns1123_label(found[name])]
+    return [
+        field_errors.invalid(child(path, name), found[name], text)
+        for name in given
+        for text in names.dns1123_label(found[name])
+    ]
 
 
 def csi_driver(name: str, path: str) -> Errors:
@@ -297,21 +366,33 @@ def _csi(found: Object, path: str) -> Errors:
         return errors
     if not secret.get("name"):
         return [*errors, field_errors.required(child(path, "nodePublishSecretRef.name"))]
-    return errors + [field_errors.invalid(child(path, "name"), secret["name"], text) for text in names.dns1123_subdomain(secret["name"])]
+    return errors + [
+        field_errors.invalid(child(path, "name"), secret["name"], text)
+        for text in names.dns1123_subdomain(secret["name"])
+    ]
 
 
 def _csi_of_volume(found: Object, path: str) -> Errors:
     errors = csi_driver(found.get("driver") or "", child(path, "driver"))
     if not found.get("volumeHandle"):
         errors.append(field_errors.required(child(path, "volumeHandle")))
-    for name in ("controllerPublishSecretRef", "controllerExpandSecretRef", "nodePublishSecretRef", "nodeExpandSecretRef"):
+    for name in (
+        "controllerPublishSecretRef",
+        "controllerExpandSecretRef",
+        "nodePublishSecretRef",
+        "nodeExpandSecretRef",
+    ):
         secret = found.get(name)
         if secret is None:
             continue
         for part, check in (("name", names.dns1123_subdomain), ("namespace", names.dns1123_label)):
             where = child(child(path, name), part)
             value = secret.get(part)
-            errors += [field_errors.invalid(where, value, text) for text in check(value)] if value else [field_errors.required(where)]
+            errors += (
+                [field_errors.invalid(where, value, text) for text in check(value)]
+                if value
+                else [field_errors.required(where)]
+            )
     return errors
 
 
@@ -327,7 +408,9 @@ def _ephemeral(found: Object, path: str) -> Errors:
 def _image(found: Object, path: str) -> Errors:
     policy = found.get("pullPolicy")
     supported = ("Always", "IfNotPresent", "Never")
-    return [] if policy in supported else [field_errors.not_supported(child(path, "pullPolicy"), policy or "", supported)]
+    return (
+        [] if policy in supported else [field_errors.not_supported(child(path, "pullPolicy"), policy or "", supported)]
+    )
 
 
 def _glusterfs_of_volume(found: Object, path: str) -> Errors:
@@ -335,7 +418,9 @@ def _glusterfs_of_volume(found: Object, path: str) -> Errors:
     where = child(path, "endpointsNamespace")
     if namespace == "":
         return [field_errors.invalid(where, "", "if the endpointnamespace is set, it must be a valid namespace name")]
-    return [field_errors.invalid(where, namespace, text) for text in names.dns1123_label(namespace)] if namespace else []
+    return (
+        [field_errors.invalid(where, namespace, text) for text in names.dns1123_label(namespace)] if namespace else []
+    )
 
 
 def _azure_file_of_volume(found: Object, path: str) -> Errors:
@@ -359,7 +444,9 @@ def _projected(found: Object, path: str) -> Errors:
     for index, projection in enumerate(found.get("sources") or []):
         where = child(child(path, "sources"), index)
         kinds = [
-            name for name in ("secret", "configMap", "downwardAPI", "serviceAccountToken", "clusterTrustBundle") if projection.get(name) is not None
+            name
+            for name in ("secret", "configMap", "downwardAPI", "serviceAccountToken", "clusterTrustBundle")
+            if projection.get(name) is not None
         ]
         for kind in kinds:
             one = projection[kind]
@@ -408,7 +495,10 @@ def _trust_bundle(bundle: Object, path: str) -> Errors:
         if not name:
             errors.append(field_errors.required(child(path, "name"), "must be a valid object name"))
         problems = names.dns1123_subdomain(name.rpartition(":")[2])
-        errors += [field_errors.invalid(child(path, "name"), name, f"not a valid clustertrustbundlename: {text}") for text in problems]
+        errors += [
+            field_errors.invalid(child(path, "name"), name, f"not a valid clustertrustbundlename: {text}")
+            for text in problems
+        ]
         if bundle.get("labelSelector") is not None:
             text = "labelSelector must be unset if name is specified"
             errors.append(field_errors.invalid(child(path, "labelSelector"), bundle["labelSelector"], text))
@@ -448,4 +538,8 @@ _CHECKS: dict[str, _Check] = {
     "local": _local,
 }
 # What persistent volumes say more, or otherwise.
-_OF_PERSISTENT_VOLUMES: dict[str, _Check] = {"csi": _csi_of_volume, "glusterfs": _glusterfs_of_volume, "azureFile": _azure_file_of_volume}
+_OF_PERSISTENT_VOLUMES: dict[str, _Check] = {
+    "csi": _csi_of_volume,
+    "glusterfs": _glusterfs_of_volume,
+    "azureFile": _azure_file_of_volume,
+}

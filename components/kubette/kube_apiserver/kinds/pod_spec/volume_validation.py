@@ -60,7 +60,11 @@ def mounts(container: Object, known: dict[str, Object], path: str) -> Errors:
         if name in device_names:
             errors.append(field_errors.invalid(child(where, "name"), name, "must not already exist in volumeDevices"))
         if mount_path in device_paths:
-            errors.append(field_errors.invalid(child(where, "mountPath"), mount_path, "must not already exist as a path in volumeDevices"))
+            errors.append(
+                field_errors.invalid(
+                    child(where, "mountPath"), mount_path, "must not already exist as a path in volumeDevices"
+                )
+            )
         errors += _mount_options(mount, container, where, child(path, "volumeMounts"))
     return errors + _devices(devices, found, known, child(path, "volumeDevices"))
 
@@ -72,21 +76,27 @@ def _mount_options(mount: Object, container: Object, where: str, list_path: str)
         if not mount.get(name):
             continue
         if name == "subPathExpr" and mount.get("subPath"):
-            errors.append(field_errors.invalid(child(where, name), mount[name], "subPathExpr and subPath are mutually exclusive"))
+            errors.append(
+                field_errors.invalid(child(where, name), mount[name], "subPathExpr and subPath are mutually exclusive")
+            )
         errors += volume_sources.descending_path(mount[name], child(list_path, name))
     propagation = mount.get("mountPropagation")
     at = child(list_path, "mountPropagation")
     if propagation is not None and propagation not in _PROPAGATIONS:
         errors.append(field_errors.not_supported(at, propagation, _PROPAGATIONS))
     if propagation == "Bidirectional" and not get_in(container, "securityContext", "privileged"):
-        errors.append(field_errors.forbidden(at, "Bidirectional mount propagation is available only to privileged containers"))
+        errors.append(
+            field_errors.forbidden(at, "Bidirectional mount propagation is available only to privileged containers")
+        )
     recursive = mount.get("recursiveReadOnly")
     at = child(list_path, "recursiveReadOnly")
     if recursive in ("Enabled", "IfPossible"):
         if not mount.get("readOnly"):
             errors.append(field_errors.forbidden(at, "may only be specified when readOnly is true"))
         if propagation not in (None, "None"):
-            errors.append(field_errors.forbidden(at, "may only be specified when mountPropagation is None or not specified"))
+            errors.append(
+                field_errors.forbidden(at, "may only be specified when mountPropagation is None or not specified")
+            )
     elif recursive not in (None, "Disabled"):
         errors.append(field_errors.not_supported(at, recursive, ("Disabled", "Enabled", "IfPossible")))
     return errors
@@ -117,13 +127,19 @@ def _devices(devices: list[Object], found: list[Object], known: dict[str, Object
         if device_path in seen_paths:
             errors.append(field_errors.invalid(child(where, "devicePath"), device_path, "must be unique"))
         if ".." in device_path.split("/"):
-            errors.append(field_errors.invalid(child(where, "devicePath"), device_path, "can not contain backsteps ('..')"))
+            errors.append(
+                field_errors.invalid(child(where, "devicePath"), device_path, "can not contain backsteps ('..')")
+            )
         else:
             seen_paths.add(device_path)
         if name in mount_names:
             errors.append(field_errors.invalid(child(where, "name"), name, "must not already exist in volumeMounts"))
         if device_path in mount_paths:
-            errors.append(field_errors.invalid(child(where, "devicePath"), device_path, "must not already exist as a path in volumeMounts"))
+            errors.append(
+                field_errors.invalid(
+                    child(where, "devicePath"), device_path, "must not already exist as a path in volumeMounts"
+                )
+            )
         if name:
             seen_names.add(name)
     return errors

@@ -13,7 +13,10 @@ from kubette.kube_apiserver.kinds.strategy import Strategy
 
 Errors = list[FieldError]
 
-_STATUS = rules.all_of(rules.struct(conditions=CONDITIONS), rules.counts("disruptionsAllowed", "currentHealthy", "desiredHealthy", "expectedPods"))
+_STATUS = rules.all_of(
+    rules.struct(conditions=CONDITIONS),
+    rules.counts("disruptionsAllowed", "currentHealthy", "desiredHealthy", "expectedPods"),
+)
 
 
 class PodDisruptionBudgetStrategy(Strategy):
@@ -38,5 +41,7 @@ class PodDisruptionBudgetStrategy(Strategy):
 
     def cells(self, obj: Object, now: float) -> list[Any]:
         spec = cells.spec(obj)
-        bounds = [str(spec[field]) if spec.get(field) is not None else "N/A" for field in ("minAvailable", "maxUnavailable")]
+        bounds = [
+            str(spec[field]) if spec.get(field) is not None else "N/A" for field in ("minAvailable", "maxUnavailable")
+        ]
         return [cells.name(obj), *bounds, cells.status(obj).get("disruptionsAllowed") or 0, cells.age(obj, now)]

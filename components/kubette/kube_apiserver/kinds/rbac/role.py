@@ -24,9 +24,13 @@ def _rules(rules: list[Object], path: str, *, cluster: bool) -> Errors:
                 errors.append(field_errors.invalid(child(where, "nonResourceURLs"), rule["nonResourceURLs"], text))
             continue
         if not rule.get("apiGroups"):
-            errors.append(field_errors.required(child(where, "apiGroups"), "resource rules must supply at least one api group"))
+            errors.append(
+                field_errors.required(child(where, "apiGroups"), "resource rules must supply at least one api group")
+            )
         if not rule.get("resources"):
-            errors.append(field_errors.required(child(where, "resources"), "resource rules must supply at least one resource"))
+            errors.append(
+                field_errors.required(child(where, "resources"), "resource rules must supply at least one resource")
+            )
     return errors
 
 

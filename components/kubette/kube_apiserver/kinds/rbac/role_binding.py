@@ -52,16 +52,23 @@ def _subject(subject: Object, path: str, *, namespaced: bool) -> Errors:
     match subject.get("kind"):
         case "ServiceAccount":
             if subject.get("name"):
-                errors += [field_errors.invalid(child(path, "name"), subject["name"], text) for text in names.dns1123_subdomain(subject["name"])]
+                errors += [
+                    field_errors.invalid(child(path, "name"), subject["name"], text)
+                    for text in names.dns1123_subdomain(subject["name"])
+                ]
             if subject.get("apiGroup"):
                 errors.append(field_errors.not_supported(child(path, "apiGroup"), subject["apiGroup"], [""]))
             if not subject.get("namespace") and not namespaced:
                 errors.append(field_errors.required(child(path, "namespace")))
         case "User" | "Group":
             if subject.get("apiGroup") != _RBAC:
-                errors.append(field_errors.not_supported(child(path, "apiGroup"), subject.get("apiGroup") or "", [_RBAC]))
+                errors.append(
+                    field_errors.not_supported(child(path, "apiGroup"), subject.get("apiGroup") or "", [_RBAC])
+                )
         case kind:
-            errors.append(field_errors.not_supported(child(path, "kind"), kind or "", ("ServiceAccount", "User", "Group")))
+            errors.append(
+                field_errors.not_supported(child(path, "kind"), kind or "", ("ServiceAccount", "User", "Group"))
+            )
     return errors
 
 

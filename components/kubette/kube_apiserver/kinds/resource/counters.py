@@ -1,6 +1,7 @@
 """Pure: the counters that the partitions of one device share, and what each partition consumes of them.
 
-At first both stood in one slice, which limited their totals and held the references. Later they stand in slices of their own, and each list has a limit.
+At first both stood in one slice, which limited their totals and held the references. Later they stand in slices of
+their own, and each list has a limit.
 """
 
 from kubette.kube_apiserver.kinds.shared.rules import LABEL, Errors, at_most, each, entries, required, struct, unique
@@ -28,7 +29,9 @@ def consumed(device: Field, spec: Field, minor: int) -> Errors:
     if not uses:
         return []
     if minor >= APART_SINCE_MINOR:
-        return uses.check(each(struct(counterSet=required(LABEL), counters=_FEW_NAMES), at_most(2), unique("counterSet")))
+        return uses.check(
+            each(struct(counterSet=required(LABEL), counters=_FEW_NAMES), at_most(2), unique("counterSet"))
+        )
     errors = uses.check(each(struct(counterSet=required(LABEL), counters=_NAMES), unique("counterSet")))
     errors += _limited(device.showing(_total(uses)), "counters", _COUNTERS_MAX)
     known = {one.get("name", ""): one.get("counters", {}) for one in spec["sharedCounters"].value or ()}
@@ -38,7 +41,11 @@ def consumed(device: Field, spec: Field, minor: int) -> Errors:
             errors += name.invalid("must reference a counterSet defined in the ResourceSlice sharedCounters")
             continue
         for counter in sorted(use["counters"].otherwise({}).value.keys() - known[name.value].keys()):
-            errors += use["counters"].showing(counter).invalid("must reference a counter defined in the ResourceSlice sharedCounters")
+            errors += (
+                use["counters"]
+                .showing(counter)
+                .invalid("must reference a counter defined in the ResourceSlice sharedCounters")
+            )
     return errors
 
 

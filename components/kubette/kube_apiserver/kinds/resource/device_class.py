@@ -20,7 +20,12 @@ from kubette.kube_apiserver.kinds.strategy import Strategy
 
 
 def _is_extended_resource(name: str) -> bool:
-    return "/" in name and "kubernetes.io/" not in name and not name.startswith("requests.") and not names.qualified_name(f"requests.{name}")
+    return (
+        "/" in name
+        and "kubernetes.io/" not in name
+        and not name.startswith("requests.")
+        and not names.qualified_name(f"requests.{name}")
+    )
 
 
 _SPEC = struct(

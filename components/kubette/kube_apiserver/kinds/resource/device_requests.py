@@ -30,7 +30,10 @@ _ONE_WAY = "exactly one of `exactly` or `firstAvailable` is required"
 
 
 def gated(spec: str) -> dict[str, tuple[str, ...]]:
-    """`spec` is the path of the claim's spec. Upstream keeps tolerations and `distinctAttribute` whatever the gates say."""
+    """`spec` is the path of the claim's spec.
+
+    Upstream keeps tolerations and `distinctAttribute` whatever the gates say.
+    """
     exactly, first = (f"{spec}.devices.requests.{way}" for way in ("exactly", "firstAvailable"))
     return {
         "DRAAdminAccess": (f"{exactly}.adminAccess",),
@@ -63,7 +66,9 @@ def reference(spec: Object) -> Rule:
     """The name of one of this spec's requests."""
     requests = spec["devices"].get("requests", ())
     known = {one.get("name", "") for one in requests}
-    known |= {f"{one.get('name', '')}/{sub.get('name', '')}" for one in requests for sub in one.get("firstAvailable", ())}
+    known |= {
+        f"{one.get('name', '')}/{sub.get('name', '')}" for one in requests for sub in one.get("firstAvailable", ())
+    }
 
     def check(name: str | None, path: str) -> Errors:
         parts = (name or "").split("/")
@@ -88,22 +93,31 @@ def _request(minor: int, request: Object, path: str) -> Errors:
         _amount,
         struct(tolerations=each(partial(_toleration, minor))),
     )
-    return struct(exactly=optional(wish), firstAvailable=each(all_of(struct(name=LABEL), wish), at_most(8), unique("name")))(request, path)
+    return struct(
+        exactly=optional(wish), firstAvailable=each(all_of(struct(name=LABEL), wish), at_most(8), unique("name"))
+    )(request, path)
 
 
 def _amount(wish: Object, path: str) -> Errors:
     match wish["allocationMode"]:
         case "All":
-            return struct(count=holds(lambda count: not count, "must not be specified when allocationMode is 'All'"))(wish, path)
+            return struct(count=holds(lambda count: not count, "must not be specified when allocationMode is 'All'"))(
+                wish, path
+            )
         case "ExactCount":
             return struct(count=devices.POSITIVE)(wish, path)
     return struct(allocationMode=word("All", "ExactCount"))(wish, path)
 
 
 def _toleration(minor: int, toleration: Object, path: str) -> Errors:
-    by_operator = {"Equal": LABEL_VALUE, "Exists": holds(lambda value: not value, "must be empty for operator `Exists`")}
+    by_operator = {
+        "Equal": LABEL_VALUE,
+        "Exists": holds(lambda value: not value, "must be empty for operator `Exists`"),
+    }
     value = by_operator.get(toleration["operator"], all_of())
-    return struct(key=optional(QUALIFIED_NAME), operator=word(*by_operator), value=value, effect=optional(devices.effect(minor)))(toleration, path)
+    return struct(
+        key=optional(QUALIFIED_NAME), operator=word(*by_operator), value=value, effect=optional(devices.effect(minor))
+    )(toleration, path)
 
 
 def _constraint(constraint: Object, path: str) -> Errors:

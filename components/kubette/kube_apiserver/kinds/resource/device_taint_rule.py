@@ -32,7 +32,9 @@ class DeviceTaintRuleStrategy(Strategy):
         devices.stamp(obj["spec"]["taint"], context.now)
         super().prepare_for_create(obj, context)
 
-    def prepare_for_update(self, obj: Object, old: Object, subresource: str = "", context: Context | None = None) -> None:
+    def prepare_for_update(
+        self, obj: Object, old: Object, subresource: str = "", context: Context | None = None
+    ) -> None:
         """With another effect it is a new taint."""
         taint = obj["spec"]["taint"]
         before = old["spec"]["taint"]

@@ -1,4 +1,6 @@
-"""Pure: what the kinds about devices share: names of drivers, pools and attributes, selectors, taints, configuration."""
+"""Pure: what the kinds about devices share: names of drivers, pools and attributes, selectors, taints,
+configuration.
+"""
 
 import re
 from typing import Any
@@ -29,7 +31,10 @@ POSITIVE = at_least(1, "must be greater than zero")
 _PARAMETERS_BYTES_MAX = 10 * 1024
 _C_NAME = "[A-Za-z_][A-Za-z0-9_]*"
 _NO_C_NAME = names.regex_error(
-    "a valid C identifier must start with alphabetic character or '_', followed by a string of alphanumeric characters or '_'",
+    (
+        "a valid C identifier must start with alphabetic character or '_', followed by a string of alphanumeric "
+        "characters or '_'"
+    ),
     _C_NAME,
     "my_name",
     "MY_NAME",
@@ -38,7 +43,9 @@ _NO_C_NAME = names.regex_error(
 _IDENTIFIER = all_of(bytes_at_most(32), holds(re.compile(_C_NAME).fullmatch, _NO_C_NAME))
 _CONDITION_TYPES = each(QUALIFIED_NAME, at_most(4))
 
-POOL = required(bytes_at_most(253), lambda name, path: [error for part in name.split("/") for error in SUBDOMAIN(part, path)])
+POOL = required(
+    bytes_at_most(253), lambda name, path: [error for part in name.split("/") for error in SUBDOMAIN(part, path)]
+)
 NEWER_TAINTS_SINCE_MINOR = 35  # a device may have more of them, and they may be without effect
 
 
@@ -63,7 +70,11 @@ def attribute_name(name: str, path: str) -> Errors:
             return _IDENTIFIER(identifier, path)
         case [domain, identifier]:
             errors = driver(domain, path) if domain else [field_errors.required(path, "the domain must not be empty")]
-            return errors + (_IDENTIFIER(identifier, path) if identifier else [field_errors.required(path, "the name must not be empty")])
+            return errors + (
+                _IDENTIFIER(identifier, path)
+                if identifier
+                else [field_errors.required(path, "the name must not be empty")]
+            )
     return []
 
 

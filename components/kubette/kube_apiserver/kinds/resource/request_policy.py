@@ -14,7 +14,9 @@ def validate(capacity: Field) -> Errors:
     policy = capacity["requestPolicy"]
     given = [name for name in ("validValues", "validRange") if policy[name].is_set]
     if len(given) > 1:
-        return policy.forbidden('exactly one policy can be specified, cannot specify "validValues" and "validRange" at the same time')
+        return policy.forbidden(
+            'exactly one policy can be specified, cannot specify "validValues" and "validRange" at the same time'
+        )
     if not given:
         return []
     if not policy["default"].is_set:
@@ -36,7 +38,9 @@ def _values(values: Field, default: Quantity, whole: Quantity) -> Errors:
         if _amount(one) > whole:
             errors += one.invalid(f"option is larger than capacity value: {whole}")
     # Upstream tells amounts apart by their whole units only.
-    errors += values.check(at_most(_VALUES_MAX)) or values.showing([str(_amount(one).value) for one in values]).check(unique())
+    errors += values.check(at_most(_VALUES_MAX)) or values.showing([str(_amount(one).value) for one in values]).check(
+        unique()
+    )
     if default not in map(_amount, values):
         errors += values.showing(str(default)).invalid("default value is not valid according to the requestPolicy")
     return errors
@@ -64,10 +68,14 @@ def _range(bounds: Field, default: Quantity, whole: Quantity) -> Errors:
             (default > most, high, default, f"default is more than max: {most}"),
         ]
     if step.is_set and (size := _amount(step)):
-        faults.append((least + size > whole, step, size, f"one step {least + size} is larger than capacity value: {whole}"))
+        faults.append(
+            (least + size > whole, step, size, f"one step {least + size} is larger than capacity value: {whole}")
+        )
         why = f"value is not a multiple of a given step ({size}) from ({least})"
         faults += [((one.value - least.value) % size.value != 0, step, one, why) for one in on_steps]
     elif step.is_set:
         # Upstream divides by it, and gives no response.
         faults.append((True, step, quantity.zero(), "must not be zero"))
-    return [error for applies, field, shown, why in faults if applies for error in field.showing(str(shown)).invalid(why)]
+    return [
+        error for applies, field, shown, why in faults if applies for error in field.showing(str(shown)).invalid(why)
+    ]

@@ -27,12 +27,20 @@ from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Strategy
 
 _DEVICE = struct(driver=devices.driver, pool=devices.POOL, device=LABEL)
-_NETWORK = struct(interfaceName=bytes_at_most(256), hardwareAddress=bytes_at_most(128), ips=all_of(at_most(16), unique()))
+_NETWORK = struct(
+    interfaceName=bytes_at_most(256), hardwareAddress=bytes_at_most(128), ips=all_of(at_most(16), unique())
+)
 _STATUS = struct(
     reservedFor=each(struct(resource=required(), name=required(), uid=required()), at_most(256), unique("uid")),
-    devices=each(all_of(_DEVICE, struct(conditions=all_of(at_most(8), CONDITIONS), data=optional(devices.raw_object), networkData=_NETWORK))),
+    devices=each(
+        all_of(
+            _DEVICE,
+            struct(conditions=all_of(at_most(8), CONDITIONS), data=optional(devices.raw_object), networkData=_NETWORK),
+        )
+    ),
 )
-_UNPRINTED_DEVICE = field_errors.Struct(Driver={}, Pool={}, Device={}, ShareID={})  # upstream prints a struct whose parts are private
+# upstream prints a struct whose parts are private
+_UNPRINTED_DEVICE = field_errors.Struct(Driver={}, Pool={}, Device={}, ShareID={})
 _UUID = "[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}"
 _RESULT = "status.allocation.devices.results"
 _GATED = device_requests.gated("spec")
@@ -80,21 +88,42 @@ class ResourceClaimStrategy(Strategy):
         allocation = status["allocation"]
         if users and not allocation.is_set:
             errors += users.forbidden("may not be specified when `allocated` is not set")
-        elif meta.is_being_deleted(obj) and any(user.value not in (before["reservedFor"].value or ()) for user in users):
-            errors += users.forbidden("new entries may not be added while `deallocationRequested` or `deletionTimestamp` are set")
+        elif meta.is_being_deleted(obj) and any(
+            user.value not in (before["reservedFor"].value or ()) for user in users
+        ):
+            errors += users.forbidden(
+                "new entries may not be added while `deallocationRequested` or `deletionTimestamp` are set"
+            )
         if allocation.is_set and before["allocation"].is_set:
             return errors + allocation.same_as(before["allocation"])
         return errors + allocation.check(_allocation(obj["spec"]))
 
     def cells(self, obj: Object, now: float) -> list[Any]:
         status = cells.status(obj)
-        states = {"deleted": meta.is_being_deleted(obj), "allocated": "allocation" in status, "reserved": status.get("reservedFor")}
-        return [cells.name(obj), ",".join(state for state, is_so in states.items() if is_so) or "pending", cells.age(obj, now)]
+        states = {
+            "deleted": meta.is_being_deleted(obj),
+            "allocated": "allocation" in status,
+            "reserved": status.get("reservedFor"),
+        }
+        return [
+            cells.name(obj),
+            ",".join(state for state, is_so in states.items() if is_so) or "pending",
+            cells.age(obj, now),
+        ]
 
 
 def _allocation(spec: Object) -> Rule:
-    result = all_of(struct(request=device_requests.reference(spec)), _DEVICE, devices.binding_conditions, struct(shareID=optional(_share_id)))
-    config = all_of(struct(source=required(word("FromClaim", "FromClass"))), device_requests.of_requests(spec), devices.CONFIGURATION)
+    result = all_of(
+        struct(request=device_requests.reference(spec)),
+        _DEVICE,
+        devices.binding_conditions,
+        struct(shareID=optional(_share_id)),
+    )
+    config = all_of(
+        struct(source=required(word("FromClaim", "FromClass"))),
+        device_requests.of_requests(spec),
+        devices.CONFIGURATION,
+    )
     return struct(
         devices=struct(results=each(result, at_most(32)), config=each(config, at_most(64))),
         nodeSelector=optional(scheduling_validation.node_selector),
@@ -111,7 +140,10 @@ def _share_id(given: str, path: str) -> Errors:
         return share.invalid(f"error validating uid: invalid UUID length: {length}")
     if not re.fullmatch(f"(?i)[0-9a-f]{{32}}|(urn:uuid:)?{_UUID}|.{_UUID}.", given):
         return share.invalid("error validating uid: invalid UUID format")
-    return share.invalid("uid must be in RFC 4122 normalized form, `xxxxxxxx-xxxx-xxxx-xxxx-xxxxxxxxxxxx` with lowercase hexadecimal characters")
+    return share.invalid(
+        "uid must be in RFC 4122 normalized form, `xxxxxxxx-xxxx-xxxx-xxxx-xxxxxxxxxxxx` with lowercase "
+        "hexadecimal characters"
+    )
 
 
 def _identity(device: Object) -> str:

@@ -22,7 +22,9 @@ class ResourceClaimTemplateStrategy(Strategy):
 
     def validate_spec(self, obj: Object) -> Errors:
         spec = Field(obj)["spec"]
-        return spec["metadata"].check(object_meta.of_template) + spec["spec"].check(device_requests.validate, self.minor)
+        return spec["metadata"].check(object_meta.of_template) + spec["spec"].check(
+            device_requests.validate, self.minor
+        )
 
     def validate_transition(self, obj: Object, old: Object) -> Errors:
         return Field(obj)["spec"].same_as(Field(old)["spec"])

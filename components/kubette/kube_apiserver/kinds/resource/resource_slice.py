@@ -33,7 +33,9 @@ _DEVICES_MAX = 128
 _LARGE_DEVICES_MAX = 64  # where any has taints or consumes counters
 _NUMBER = "(0|[1-9][0-9]*)"
 _PRERELEASE = f"({_NUMBER}|[0-9]*[A-Za-z-][0-9A-Za-z-]*)"
-_SEMVER = re.compile(rf"{_NUMBER}(\.{_NUMBER}){{2}}(-{_PRERELEASE}(\.{_PRERELEASE})*)?(\+[0-9A-Za-z-]+(\.[0-9A-Za-z-]+)*)?")
+_SEMVER = re.compile(
+    rf"{_NUMBER}(\.{_NUMBER}){{2}}(-{_PRERELEASE}(\.{_PRERELEASE})*)?(\+[0-9A-Za-z-]+(\.[0-9A-Za-z-]+)*)?"
+)
 
 
 class ResourceSliceStrategy(Strategy):
@@ -42,10 +44,16 @@ class ResourceSliceStrategy(Strategy):
     selectable = ("spec.nodeName", "spec.driver")
     gated = {
         "DRAConsumableCapacity": ("spec.devices.allowMultipleAllocations", "spec.devices.capacity.*.requestPolicy"),
-        "DRADeviceBindingConditions": ("spec.devices.bindsToNode", "spec.devices.bindingConditions", "spec.devices.bindingFailureConditions"),
+        "DRADeviceBindingConditions": (
+            "spec.devices.bindsToNode",
+            "spec.devices.bindingConditions",
+            "spec.devices.bindingFailureConditions",
+        ),
         "DRADeviceCompatibilityGroups": ("spec.devices.consumesCounters.compatibilityGroups",),
         "DRADeviceTaints": ("spec.devices.taints",),
-        "DRAListTypeAttributes": tuple(f"spec.devices.attributes.*.{name}" for name in ("bools", "ints", "strings", "versions")),
+        "DRAListTypeAttributes": tuple(
+            f"spec.devices.attributes.*.{name}" for name in ("bools", "ints", "strings", "versions")
+        ),
         "DRANodeAllocatableResources": ("spec.devices.nodeAllocatableResources",),
         "DRAOptionalNodeOperations": ("spec.skipNodeOperations",),
         "DRAPartitionableDevicesType": ("spec.partitionTypeAttribute",),
@@ -68,7 +76,9 @@ class ResourceSliceStrategy(Strategy):
         _stamp_taints(obj, context.now)
         super().prepare_for_create(obj, context)
 
-    def prepare_for_update(self, obj: Object, old: Object, subresource: str = "", context: Context | None = None) -> None:
+    def prepare_for_update(
+        self, obj: Object, old: Object, subresource: str = "", context: Context | None = None
+    ) -> None:
         """As upstream, the generation counts also a change that is dropped."""
         assert context is not None
         _stamp_taints(obj, context.now)
@@ -81,7 +91,9 @@ class ResourceSliceStrategy(Strategy):
     def validate_transition(self, obj: Object, old: Object) -> Errors:
         spec = Field(obj)["spec"]
         before = Field(old)["spec"]
-        errors = spec["pool"]["name"].otherwise("").same_as(before["pool"]["name"]) + spec["driver"].otherwise("").same_as(before["driver"])
+        errors = spec["pool"]["name"].otherwise("").same_as(before["pool"]["name"]) + spec["driver"].otherwise(
+            ""
+        ).same_as(before["driver"])
         return errors + spec["nodeName"].same_as(before["nodeName"])
 
     def validate_change(self, obj: Object, old: Object) -> Errors:
@@ -90,7 +102,13 @@ class ResourceSliceStrategy(Strategy):
 
     def cells(self, obj: Object, now: float) -> list[Any]:
         spec = cells.spec(obj)
-        return [cells.name(obj), spec.get("nodeName", ""), spec.get("driver", ""), spec.get("pool", {}).get("name", ""), cells.age(obj, now)]
+        return [
+            cells.name(obj),
+            spec.get("nodeName", ""),
+            spec.get("driver", ""),
+            spec.get("pool", {}).get("name", ""),
+            cells.age(obj, now),
+        ]
 
 
 def _stamp_taints(obj: Object, now: str) -> None:
@@ -127,8 +145,15 @@ def _offer(spec: Field, minor: int) -> Errors:
 
 def _device(device: Field, spec: Field, minor: int) -> Errors:
     errors = device["name"].check(LABEL) + _properties(device)
-    errors += device["taints"].check(each(devices.taint(minor), at_most(16 if minor >= devices.NEWER_TAINTS_SINCE_MINOR else 4)))
-    return errors + counters.consumed(device, spec, minor) + _place_of_device(device, spec) + device.check(devices.binding_conditions)
+    errors += device["taints"].check(
+        each(devices.taint(minor), at_most(16 if minor >= devices.NEWER_TAINTS_SINCE_MINOR else 4))
+    )
+    return (
+        errors
+        + counters.consumed(device, spec, minor)
+        + _place_of_device(device, spec)
+        + device.check(devices.binding_conditions)
+    )
 
 
 def _place_of_device(device: Field, spec: Field) -> Errors:
@@ -156,7 +181,9 @@ def _properties(device: Field) -> Errors:
     capacities = device["capacity"].otherwise({})
     errors: Errors = []
     if (count := len(attributes.value) + len(capacities.value)) > _PROPERTIES_MAX:
-        errors += device.showing(count).invalid(f"the total number of attributes and capacities must not exceed {_PROPERTIES_MAX}")
+        errors += device.showing(count).invalid(
+            f"the total number of attributes and capacities must not exceed {_PROPERTIES_MAX}"
+        )
     errors += attributes.check(entries(devices.attribute_name, _VALUE, _one_value))
     for name in capacities.value:
         capacity = capacities.entry(name)
@@ -171,19 +198,34 @@ def _properties(device: Field) -> Errors:
 _TRUE = optional(holds(bool, "must be either unset or set to true"))
 _ORIGIN = struct(
     driver=devices.driver,
-    pool=struct(name=devices.POOL, resourceSliceCount=devices.POSITIVE, generation=at_least(0, "must be greater than or equal to zero")),
+    pool=struct(
+        name=devices.POOL,
+        resourceSliceCount=devices.POSITIVE,
+        generation=at_least(0, "must be greater than or equal to zero"),
+    ),
 )
 _PLACE = struct(
-    nodeName=optional(text(lambda name: names.dns1123_subdomain(name) if name else ["must be either unset or set to a non-empty string"])),
+    nodeName=optional(
+        text(
+            lambda name: (
+                names.dns1123_subdomain(name) if name else ["must be either unset or set to a non-empty string"]
+            )
+        )
+    ),
     nodeSelector=optional(
         scheduling_validation.node_selector,
-        struct(nodeSelectorTerms=holds(lambda terms: len(terms or ()) == 1, "must have exactly one node selector term")),
+        struct(
+            nodeSelectorTerms=holds(lambda terms: len(terms or ()) == 1, "must have exactly one node selector term")
+        ),
     ),
     allNodes=_TRUE,
     perDeviceNodeSelection=_TRUE,
 )
 _VALUE = struct(
-    string=bytes_at_most(64), version=optional(holds(_SEMVER.fullmatch, "must be a string compatible with semver.org spec 2.0.0"), bytes_at_most(64))
+    string=bytes_at_most(64),
+    version=optional(
+        holds(_SEMVER.fullmatch, "must be a string compatible with semver.org spec 2.0.0"), bytes_at_most(64)
+    ),
 )
 _PLACE_OF_DEVICE = struct(
     nodeName=optional(text(lambda name: names.dns1123_subdomain(name) if name else ["must not be empty"])),

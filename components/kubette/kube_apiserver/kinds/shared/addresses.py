@@ -1,4 +1,7 @@
-"""Pure: IP addresses and CIDRs that programs may read in different ways. They get a warning from 1.33 and are refused from 1.36."""
+"""Pure: IP addresses and CIDRs that programs may read in different ways.
+
+They get a warning from 1.33 and are refused from 1.36.
+"""
 
 import ipaddress
 import re
@@ -46,7 +49,9 @@ def _cidr_problem(cidr: str) -> str:
 
 
 def strict_detail(error: FieldError) -> str:
-    """Return the error's detail, or a more exact one if it is about a malformed address that strict validation explains."""
+    """Return the error's detail, or a more exact one if it is about a malformed address that strict validation
+    explains.
+    """
     if error.detail == field_checks.NOT_AN_IP and field_checks.is_ip(_without_leading_zeros(error.value)):
         return "must not have leading 0s"
     if error.detail != field_checks.NOT_A_CIDR:
@@ -71,10 +76,16 @@ def ip_warnings(addresses: Iterable[Field], minor: int) -> list[str]:
         if parsed is None:
             continue
         if parsed.ipv4_mapped is not None:
-            verdict = "is invalid" if minor >= STRICT_SINCE_MINOR else "will be considered invalid in a future Kubernetes release"
+            verdict = (
+                "is invalid"
+                if minor >= STRICT_SINCE_MINOR
+                else "will be considered invalid in a future Kubernetes release"
+            )
             texts += address.warning(f'non-standard IP address "{address.value}" {verdict}: use "{parsed.ipv4_mapped}"')
         elif str(parsed) != address.value:
-            texts += address.warning(f'IPv6 address "{address.value}" should be in RFC 5952 canonical format ("{parsed}")')
+            texts += address.warning(
+                f'IPv6 address "{address.value}" should be in RFC 5952 canonical format ("{parsed}")'
+            )
     return texts
 
 

@@ -11,7 +11,10 @@ Errors = list[FieldError]
 
 _FORM = "; desired format: https://host[/path]"
 # RFC 3986, appendix B.
-_URL = r"(?s)(?:(?P<scheme>[A-Za-z][A-Za-z0-9+.-]*):)?(?://(?:(?P<user>[^/?#]*)@)?(?P<host>[^/?#]*))?(?P<path>[^?#]*)\??(?P<query>[^#]*)#?(?P<fragment>.*)"
+_URL = (
+    r"(?s)(?:(?P<scheme>[A-Za-z][A-Za-z0-9+.-]*):)?(?://(?:(?P<user>[^/?#]*)@)?(?P<host>[^/"
+    r"?#]*))?(?P<path>[^?#]*)\??(?P<query>[^#]*)#?(?P<fragment>.*)"
+)
 
 REVIEW_VERSIONS = ("v1", "v1beta1")  # of AdmissionReview and of ConversionReview
 
@@ -45,7 +48,11 @@ def _url(url: str, path: str) -> Errors:
     parts = re.fullmatch(_URL, url)
     assert parts is not None, "every part may be empty"
     if why := _unparsable(parts):
-        return [field_errors.required(path, f"url must be a valid URL: parse {field_errors.show(url.partition('#')[0])}: {why}{_FORM}")]
+        return [
+            field_errors.required(
+                path, f"url must be a valid URL: parse {field_errors.show(url.partition('#')[0])}: {why}{_FORM}"
+            )
+        ]
     scheme = (parts["scheme"] or "").lower()
     faults = (
         (scheme != "https", scheme, "'https' is the only allowed URL scheme" + _FORM),
@@ -80,13 +87,24 @@ def _unparsable(parts: re.Match[str]) -> str:
 
 def _service(service: Object, path: str) -> Errors:
     # Upstream mistakes the two for each other.
-    errors = [field_errors.required(child(path, blamed)) for name, blamed in (("namespace", "name"), ("name", "namespace")) if not service.get(name)]
+    errors = [
+        field_errors.required(child(path, blamed))
+        for name, blamed in (("namespace", "name"), ("name", "namespace"))
+        if not service.get(name)
+    ]
     port = service.get("port", 443)
     given = service.get("path") or "/"
-    errors += [field_errors.invalid(child(path, "port"), port, f"port is not valid: {text}") for text in names.port_number(port)]
+    errors += [
+        field_errors.invalid(child(path, "port"), port, f"port is not valid: {text}")
+        for text in names.port_number(port)
+    ]
     if given == "/":
         return errors
     texts = [] if given.startswith("/") else ["must start with a '/'"]
     for index, step in enumerate(given[1:].removesuffix("/").split("/")):
-        texts += [f"segment[{index}]: {text}" for text in names.dns1123_subdomain(step)] if step else [f"segment[{index}] may not be empty"]
+        texts += (
+            [f"segment[{index}]: {text}" for text in names.dns1123_subdomain(step)]
+            if step
+            else [f"segment[{index}] may not be empty"]
+        )
     return errors + [field_errors.invalid(child(path, "path"), given, text) for text in texts]

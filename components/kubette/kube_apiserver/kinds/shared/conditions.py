@@ -19,8 +19,8 @@ from kubette.kube_apiserver.kinds.shared.rules import (
 
 _REASON = "[A-Za-z]([A-Za-z0-9_,:]*[A-Za-z0-9_])?"
 _NO_REASON = names.regex_error(
-    "a condition reason must start with alphabetic character, optionally followed by a string of alphanumeric characters or '_,:', "
-    "and must end with an alphanumeric character or '_'",
+    "a condition reason must start with alphabetic character, optionally followed by a string of alphanumeric "
+    "characters or '_,:', and must end with an alphanumeric character or '_'",
     _REASON,
     *("my_name", "MY_NAME", "MyName", "ReasonA,ReasonB", "ReasonA:ReasonB"),
 )

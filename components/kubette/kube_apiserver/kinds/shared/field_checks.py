@@ -60,7 +60,12 @@ def cidr_warnings(cidr: str, path: str) -> list[str]:
     address = cidr.partition("/")[0]
     if found is None or found.network_address == ipaddress.ip_address(address):
         return []
-    return [f'{path}: CIDR value "{cidr}" is ambiguous in this context (should be "{found}" or "{address}/{found.max_prefixlen}"?)']
+    return [
+        (
+            f'{path}: CIDR value "{cidr}" is ambiguous in this context (should be "{found}" or '
+            f'"{address}/{found.max_prefixlen}"?)'
+        )
+    ]
 
 
 def resource_amount(name: str, amount: Any, path: str) -> Errors:
@@ -97,4 +102,8 @@ def domain_prefixed_path(value: str, path: str) -> Errors:
 
 def segment(value: str | None, path: str) -> Errors:
     """A name of anything, which has to fit into a URL."""
-    return [field_errors.invalid(path, value, text) for text in names.path_segment(value)] if value else [field_errors.required(path)]
+    return (
+        [field_errors.invalid(path, value, text) for text in names.path_segment(value)]
+        if value
+        else [field_errors.required(path)]
+    )

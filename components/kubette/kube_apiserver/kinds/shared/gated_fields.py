@@ -1,4 +1,7 @@
-"""Pure: fields of a feature that is off are as if nobody had sent them. An object that uses the feature already keeps it."""
+"""Pure: fields of a feature that is off are as if nobody had sent them.
+
+An object that uses the feature already keeps it.
+"""
 
 from collections.abc import Iterator, Mapping
 from typing import Any
@@ -6,7 +9,8 @@ from typing import Any
 from kubette.apimachinery.objects import Object
 from kubette.component_base.feature_gates import FeatureGates
 
-# By feature gate, paths such as `spec.devices.capacity.*.requestPolicy`: lists are passed through, `*` is every entry of a map.
+# By feature gate, paths such as `spec.devices.capacity.*.requestPolicy`: lists are passed through, `*` is every entry
+# of a map.
 Gated = Mapping[str, tuple[str, ...]]
 # The same paths, by the first minor release that keeps them.
 Introduced = Mapping[int, tuple[str, ...]]

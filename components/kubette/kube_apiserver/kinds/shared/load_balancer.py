@@ -8,7 +8,9 @@ from kubette.kube_apiserver.kinds.shared import field_checks, rules
 Errors = list[FieldError]
 
 _HOSTNAME = rules.struct(
-    hostname=rules.optional(rules.SUBDOMAIN, rules.holds(lambda name: not field_checks.is_ip(name), "must be a DNS name, not an IP address"))
+    hostname=rules.optional(
+        rules.SUBDOMAIN, rules.holds(lambda name: not field_checks.is_ip(name), "must be a DNS name, not an IP address")
+    )
 )
 _ADDRESS = rules.struct(ip=rules.optional(field_checks.ip))
 

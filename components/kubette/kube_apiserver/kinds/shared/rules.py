@@ -3,7 +3,8 @@
     POOL = struct(name=required(SUBDOMAIN), generation=at_least(0, "must not be negative"))
     Field(obj)["spec"]["pool"].check(POOL)
 
-A rule is any function from a value and its path to errors. An absent field comes as None, and is read as Go's zero value unless it is `optional`.
+A rule is any function from a value and its path to errors. An absent field comes as None, and is read as Go's zero
+value unless it is `optional`.
 """
 
 from collections.abc import Callable
@@ -21,7 +22,9 @@ def all_of(*rules: Rule) -> Rule:
 
 
 def struct(**fields: Rule) -> Rule:
-    return lambda value, path: [error for name, rule in fields.items() for error in rule((value or {}).get(name), child(path, name))]
+    return lambda value, path: [
+        error for name, rule in fields.items() for error in rule((value or {}).get(name), child(path, name))
+    ]
 
 
 def required(*rules: Rule) -> Rule:
@@ -61,7 +64,12 @@ def at_most(limit: int) -> Rule:
 
 
 def each(rule: Rule, *of_the_list: Rule) -> Rule:
-    return all_of(lambda items, path: [error for index, item in enumerate(items or ()) for error in rule(item, child(path, index))], *of_the_list)
+    return all_of(
+        lambda items, path: [
+            error for index, item in enumerate(items or ()) for error in rule(item, child(path, index))
+        ],
+        *of_the_list,
+    )
 
 
 def unique(key: str = "") -> Rule:
@@ -99,12 +107,19 @@ def counts(*fields: str) -> Rule:
 
 
 def not_above(whole: str, *parts: str, called: str = "") -> Rule:
-    """Of a struct: each of `parts` counts some of what `whole` counts. `called` is its name in the error, where that is not its path."""
+    """Of a struct: each of `parts` counts some of what `whole` counts.
+
+    `called` is its name in the error, where that is not its path.
+    """
 
     def check(found: dict[str, Any] | None, path: str) -> Errors:
         numbers = found or {}
         why = f"cannot be greater than {called or child(path, whole)}"
-        return [field_errors.invalid(child(path, part), numbers.get(part, 0), why) for part in parts if numbers.get(part, 0) > numbers.get(whole, 0)]
+        return [
+            field_errors.invalid(child(path, part), numbers.get(part, 0), why)
+            for part in parts
+            if numbers.get(part, 0) > numbers.get(whole, 0)
+        ]
 
     return check
 

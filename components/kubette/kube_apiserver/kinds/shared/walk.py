@@ -1,9 +1,11 @@
-"""Pure: a value of an object together with the path that has led to it, for rules that are decisions. An error made of it cannot name another field.
+"""Pure: a value of an object together with the path that has led to it, for rules that are decisions. An error made of
+it cannot name another field.
 
     spec = Field(obj)["spec"]
     errors = spec["replicas"].not_negative() + spec["template"].check(pod_template)
 
-Patterns are declared with `rules`, which `check` takes too. Below what is absent all is absent. Methods that refuse return lists, as rules do.
+Patterns are declared with `rules`, which `check` takes too. Below what is absent all is absent. Methods that refuse
+return lists, as rules do.
 """
 
 from collections.abc import Callable, Iterable, Iterator

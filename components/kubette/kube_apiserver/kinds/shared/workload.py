@@ -6,7 +6,13 @@ from typing import Any
 from kubette.apimachinery import field_errors, meta, names, object_meta, selectors
 from kubette.apimachinery.field_errors import FieldError
 from kubette.apimachinery.objects import Object
-from kubette.kube_apiserver.kinds.pod_spec import feature_fields, pod_defaults, pod_validation, pod_warnings, release_rules
+from kubette.kube_apiserver.kinds.pod_spec import (
+    feature_fields,
+    pod_defaults,
+    pod_validation,
+    pod_warnings,
+    release_rules,
+)
 from kubette.kube_apiserver.kinds.shared import rules
 from kubette.kube_apiserver.kinds.shared.field_checks import not_negative
 from kubette.kube_apiserver.kinds.shared.walk import Field
@@ -44,7 +50,9 @@ def int_or_percent(value: Any, path: str) -> Errors:
 
 
 def at_most_all(value: Any, path: str) -> Errors:
-    return [field_errors.invalid(path, value, "must not be greater than 100%")] if (_percent_of(value) or 0) > 100 else []
+    return (
+        [field_errors.invalid(path, value, "must not be greater than 100%")] if (_percent_of(value) or 0) > 100 else []
+    )
 
 
 def _percent_of(value: Any) -> int | None:
@@ -61,10 +69,13 @@ def is_zero(value: Any) -> bool:
 # --- selector and template --------------------------------------------------------------------------------------------
 
 
-def selected_template(spec: Field, kind: str, *, template: Object | None = None, no_selector: str = "invalid label selector") -> Errors:
+def selected_template(
+    spec: Field, kind: str, *, template: Object | None = None, no_selector: str = "invalid label selector"
+) -> Errors:
     """What is wrong with the selector (required, not empty) and with the template of the pods that it has to match.
 
-    `kind` is what upstream calls it in its texts (`deployment`, `ReplicaSet`); `template` where pods get more than the object's own says.
+    `kind` is what upstream calls it in its texts (`deployment`, `ReplicaSet`); `template` where pods get more than the
+    object's own says.
     """
     selector = spec["selector"]
     if not selector.is_set:
@@ -83,7 +94,11 @@ def selected_template(spec: Field, kind: str, *, template: Object | None = None,
 def unmatched(template: Field, selector: Object | None) -> Errors:
     """A valid selector has to match the labels of the template."""
     labels = template["metadata"]["labels"]
-    return [] if selectors.from_label_selector(selector).matches(labels.value) else labels.invalid("`selector` does not match template `labels`")
+    return (
+        []
+        if selectors.from_label_selector(selector).matches(labels.value)
+        else labels.invalid("`selector` does not match template `labels`")
+    )
 
 
 def runs_for_ever(template: Field, kind: str) -> Errors:
@@ -107,7 +122,9 @@ class WorkloadStrategy(Strategy):
         feature_fields.drop_disabled(pod_of(obj), None, context.features)
         feature_fields.drop_newer(obj, pod_of(obj), None, self.minor)
 
-    def prepare_for_update(self, obj: Object, old: Object, subresource: str = "", context: Context | None = None) -> None:
+    def prepare_for_update(
+        self, obj: Object, old: Object, subresource: str = "", context: Context | None = None
+    ) -> None:
         if context is not None and not subresource:
             feature_fields.drop_disabled(pod_of(obj), pod_of(old), context.features)
             feature_fields.drop_newer(obj, pod_of(obj), pod_of(old), self.minor)
@@ -132,6 +149,7 @@ class WorkloadStrategy(Strategy):
         before = Field(old)["status"]["collisionCount"]
         errors = status.check(self.status_rule)
         count = status["collisionCount"]
-        if before.is_set and (not count.is_set or count.value < before.value):  # names of revisions that were taken would be tried again
+        # names of revisions that were taken would be tried again
+        if before.is_set and (not count.is_set or count.value < before.value):
             errors += count.otherwise(0).invalid("cannot be decremented")
         return errors

@@ -22,7 +22,14 @@ class CSIDriverStrategy(Strategy):
     gated = {"MutableCSINodeAllocatableCount": ("spec.nodeAllocatableUpdatePeriodSeconds",)}
     rechecks_name = False
     printer_columns = cells.columns(
-        "Name", "AttachRequired?", "PodInfoOnMount?", "StorageCapacity?", "TokenRequests", "RequiresRepublish?", "Modes", "Age"
+        "Name",
+        "AttachRequired?",
+        "PodInfoOnMount?",
+        "StorageCapacity?",
+        "TokenRequests",
+        "RequiresRepublish?",
+        "Modes",
+        "Age",
     )
 
     def prepare_for_create(self, obj: Object, context: Context) -> None:

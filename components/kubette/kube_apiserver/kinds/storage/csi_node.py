@@ -32,7 +32,12 @@ class CSINodeStrategy(Strategy):
             elif len(node.value) > _NODE_ID_LENGTH_MAX:
                 errors += node.invalid(f"must be {_NODE_ID_LENGTH_MAX} characters or less")
             errors += driver["allocatable"]["count"].not_negative()
-            errors += [error for number, one in enumerate(keys) if one in keys[:number] for error in driver.showing(one).duplicate()]
+            errors += [
+                error
+                for number, one in enumerate(keys)
+                if one in keys[:number]
+                for error in driver.showing(one).duplicate()
+            ]
             errors += [error for one in keys for error in driver.showing(one).text(names.qualified_name)]
             if name.value in seen:
                 errors += name.duplicate()
@@ -43,8 +48,14 @@ class CSINodeStrategy(Strategy):
         """Drivers come and go, but do not change; from some release on the number of their volumes may."""
         before = {driver.get("name"): driver for driver in cells.spec(old).get("drivers") or ()}
         free = {"allocatable": None} if self.minor >= _MUTABLE_COUNT_SINCE_MINOR else {}
-        changed = [one for one in cells.spec(obj).get("drivers") or () if one | free != before.get(one.get("name"), one) | free]
-        return [error for driver in changed for error in Field(obj)["spec"]["drivers"].showing(driver).invalid(field_errors.IMMUTABLE)]
+        changed = [
+            one for one in cells.spec(obj).get("drivers") or () if one | free != before.get(one.get("name"), one) | free
+        ]
+        return [
+            error
+            for driver in changed
+            for error in Field(obj)["spec"]["drivers"].showing(driver).invalid(field_errors.IMMUTABLE)
+        ]
 
     def cells(self, obj: Object, now: float) -> list[Any]:
         return [cells.name(obj), len(cells.spec(obj).get("drivers") or []), cells.age(obj, now)]

@@ -13,10 +13,16 @@ Errors = list[FieldError]
 class CSIStorageCapacityStrategy(Strategy):
     def validate_spec(self, obj: Object) -> Errors:
         new = Field(obj)
-        errors = new["storageClassName"].text(names.dns1123_subdomain) + new["nodeTopology"].check(object_meta.label_selector)
+        errors = new["storageClassName"].text(names.dns1123_subdomain) + new["nodeTopology"].check(
+            object_meta.label_selector
+        )
         if quantity.parse(obj.get("capacity", "0")).nanos < 0:
             errors += new["capacity"].invalid(field_checks.NOT_NEGATIVE)
         return errors
 
     def validate_transition(self, obj: Object, old: Object) -> Errors:
-        return [error for name in ("nodeTopology", "storageClassName") for error in Field(obj)[name].same_as(Field(old)[name])]
+        return [
+            error
+            for name in ("nodeTopology", "storageClassName")
+            for error in Field(obj)[name].same_as(Field(old)[name])
+        ]

@@ -14,7 +14,9 @@ Errors = list[FieldError]
 
 
 class StorageClassStrategy(Strategy):
-    printer_columns = cells.columns("Name", "Provisioner", "ReclaimPolicy", "VolumeBindingMode", "AllowVolumeExpansion", "Age")
+    printer_columns = cells.columns(
+        "Name", "Provisioner", "ReclaimPolicy", "VolumeBindingMode", "AllowVolumeExpansion", "Age"
+    )
 
     def default(self, obj: Object) -> None:
         obj.setdefault("reclaimPolicy", "Delete")
@@ -27,7 +29,11 @@ class StorageClassStrategy(Strategy):
             errors += unnamed.named_as(new["parameters"]).invalid("field can not be empty.")
         if new["reclaimPolicy"].value != "":
             errors += new["reclaimPolicy"].one_of("Delete", "Retain")
-        return errors + new["volumeBindingMode"].one_of("Immediate", "WaitForFirstConsumer") + _topologies(new["allowedTopologies"])
+        return (
+            errors
+            + new["volumeBindingMode"].one_of("Immediate", "WaitForFirstConsumer")
+            + _topologies(new["allowedTopologies"])
+        )
 
     def validate_transition(self, obj: Object, old: Object) -> Errors:
         errors = fixed(obj, old, "parameters", "provisioner", "reclaimPolicy")
@@ -48,7 +54,11 @@ class StorageClassStrategy(Strategy):
 
 
 def driver_name(name: str | None, path: str) -> Errors:
-    return [field_errors.invalid(path, name.lower(), text) for text in names.qualified_name(name.lower())] if name else [field_errors.required(path)]
+    return (
+        [field_errors.invalid(path, name.lower(), text) for text in names.qualified_name(name.lower())]
+        if name
+        else [field_errors.required(path)]
+    )
 
 
 def fixed(obj: Object, old: Object, *fields: str) -> Errors:

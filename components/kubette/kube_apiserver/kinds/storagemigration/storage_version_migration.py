@@ -17,7 +17,9 @@ from kubette.kube_apiserver.kinds.shared.rules import (
 from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Strategy
 
-_STATUS = struct(resourceVersion=optional(holds(str.isdecimal, "must be a non-negative integer")), conditions=CONDITIONS)
+_STATUS = struct(
+    resourceVersion=optional(holds(str.isdecimal, "must be a non-negative integer")), conditions=CONDITIONS
+)
 _ENDS = {"Succeeded": "success", "Failed": "failed"}
 
 
@@ -45,8 +47,14 @@ class StorageVersionMigrationStrategy(Strategy):
         ends = [end for condition, end in _ENDS.items() if meta.is_condition_true(obj, condition)]
         ended = [end for condition, end in _ENDS.items() if meta.is_condition_true(old, condition)]
         problems = ["Both success and failed conditions cannot be true at the same time"] if len(ends) > 1 else []
-        problems += [f"Running condition cannot be true when {end} condition is true" for end in ends if meta.is_condition_true(obj, "Running")]
-        problems += [f"{end.title()} condition cannot be set to false once it is true" for end in ended if end not in ends]
+        problems += [
+            f"Running condition cannot be true when {end} condition is true"
+            for end in ends
+            if meta.is_condition_true(obj, "Running")
+        ]
+        problems += [
+            f"{end.title()} condition cannot be set to false once it is true" for end in ended if end not in ends
+        ]
         return errors + [error for why in problems for error in status["conditions"].invalid(why)]
 
     def cells(self, obj: Object, now: float) -> list[Any]:

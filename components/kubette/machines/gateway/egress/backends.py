@@ -23,14 +23,20 @@ SWITCH = "/proc/self/fd/0"  # pasta first gives up the right to look at our /pro
 # Each is told to leave out the host's loopback, names, and ports that lead inwards.
 ARGUMENTS = {
     "pasta": (
-        "--foreground --quiet --ipv4-only --no-dhcp --no-map-gw --runas=0 --tcp-ports=none --udp-ports=none --tcp-ns=none --udp-ns=none "
-        f"--address={uplink.ADDRESS} --netmask=24 --gateway={uplink.ROUTER} --ns-ifname={uplink.DEVICE} --no-netns-quit --netns={SWITCH}"
+        "--foreground --quiet --ipv4-only --no-dhcp --no-map-gw --runas=0 --tcp-ports=none --udp-ports=none "
+        "--tcp-ns=none --udp-ns=none "
+        f"--address={uplink.ADDRESS} --netmask=24 --gateway={uplink.ROUTER} --ns-ifname={uplink.DEVICE} "
+        f"--no-netns-quit --netns={SWITCH}"
     ),
-    "slirp4netns": f"--disable-host-loopback --disable-dns --cidr={uplink.NETWORK} --netns-type=path {SWITCH} {uplink.DEVICE}",
+    "slirp4netns": (
+        f"--disable-host-loopback --disable-dns --cidr={uplink.NETWORK} --netns-type=path {SWITCH} {uplink.DEVICE}"
+    ),
 }
 
 
-async def keep_open(choice: str, pod_network: str, host: sockets.Host, report: Callable[[dict[str, str]], None]) -> None:
+async def keep_open(
+    choice: str, pod_network: str, host: sockets.Host, report: Callable[[dict[str, str]], None]
+) -> None:
     """Run forever. `report` gets the backend's name under the key `carrier`, or an `error` while none works."""
     installed = [name for name in spec.EGRESS_BACKENDS if name not in ARGUMENTS or shutil.which(name)]
     failures: dict[str, str] = {}

@@ -1,4 +1,6 @@
-"""The ports of the host's loopback that the user has opened to the cluster (`kubette up --host-ports`), at the switch's address."""
+"""The ports of the host's loopback that the user has opened to the cluster (`kubette up --host-ports`), at the switch's
+address.
+"""
 
 import contextlib
 import socket

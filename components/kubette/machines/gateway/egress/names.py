@@ -1,6 +1,7 @@
 """The machines' name server, on the switch: it knows the host's name, and asks the host's own servers for all others.
 
-It asks from the host's network, so a server on the host's loopback (systemd-resolved, Docker) serves as well as one of a VPN.
+It asks from the host's network, so a server on the host's loopback (systemd-resolved, Docker) serves as well as one of
+a VPN.
 """
 
 import asyncio
@@ -50,7 +51,9 @@ async def _exactly(sock: socket.socket, count: int) -> bytes:
 
 
 async def _send(sock: socket.socket, message: bytes) -> None:
-    await asyncio.get_running_loop().sock_sendall(sock, message if sock.type == socket.SOCK_DGRAM else len(message).to_bytes(2) + message)
+    await asyncio.get_running_loop().sock_sendall(
+        sock, message if sock.type == socket.SOCK_DGRAM else len(message).to_bytes(2) + message
+    )
 
 
 class NameServer:
@@ -64,7 +67,10 @@ class NameServer:
 
     async def serve(self) -> None:
         address = spec.SWITCH_ADDRESS, PORT
-        with sockets.bound(socket.SOCK_STREAM, address) as listener, sockets.bound(socket.SOCK_DGRAM, address) as datagrams:
+        with (
+            sockets.bound(socket.SOCK_STREAM, address) as listener,
+            sockets.bound(socket.SOCK_DGRAM, address) as datagrams,
+        ):
             async with tasks.Scope() as scope:
                 scope.start(sockets.accept_each(listener, self._serve_connection))
                 while True:

@@ -36,9 +36,19 @@ class Syn:
 
     def again(self) -> bytes:
         """To be sent on. Its sender has left the checksum to a network card, and there was none."""
-        return self._header + _with_checksum(self._segment, 16, self._header[12:20] + struct.pack("!HH", _TCP, len(self._segment)))
+        return self._header + _with_checksum(
+            self._segment, 16, self._header[12:20] + struct.pack("!HH", _TCP, len(self._segment))
+        )
 
     def refusal(self, error: int | None) -> bytes:
-        """What makes the sender's `connect` fail with this error. Length and checksum of the IP header are the kernel's to fill in."""
+        """What makes the sender's `connect` fail with this error.
+
+        Length and checksum of the IP header are the kernel's to fill in.
+        """
         message = struct.pack("!BB6x", _UNREACHABLE, _CODES.get(error or 0, _HOST)) + self._header + self._segment[:8]
-        return struct.pack("!B7xBB2x", 0x45, 64, _ICMP) + self._header[16:20] + self._header[12:16] + _with_checksum(message, 2)
+        return (
+            struct.pack("!B7xBB2x", 0x45, 64, _ICMP)
+            + self._header[16:20]
+            + self._header[12:16]
+            + _with_checksum(message, 2)
+        )

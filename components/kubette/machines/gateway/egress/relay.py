@@ -1,7 +1,9 @@
-"""The egress backend that needs no program: the switch's own kernel ends TCP and UDP in the name of any address, and the gateway does the same from the host.
+"""The egress backend that needs no program: the switch's own kernel ends TCP and UDP in the name of any address, and
+the gateway does the same from the host.
 
-The default route is a cable whose other end is on the switch too. What arrives there is taken for local, and given to two listeners (TPROXY).
-The first packet of a connection is held back until the host's own `connect` has ended: a port that is closed, or silent, is so for a pod too.
+The default route is a cable whose other end is on the switch too. What arrives there is taken for local, and given to
+two listeners (TPROXY). The first packet of a connection is held back until the host's own `connect` has ended: a port
+that is closed, or silent, is so for a pod too.
 """
 
 import asyncio
@@ -56,20 +58,35 @@ def _lay_cable() -> None:
     batch.chain("outside")
     batch.rule("outside", nft.tcp_flags(_SYN | _ACK, _SYN), nft.mark(), nft.equals(bytes(4)), nft.verdict(nft.DROP))
     for protocol in ("TCP", "UDP"):
-        batch.rule("outside", nft.protocol(), nft.equals(nft.PROTOCOLS[protocol]), nft.hand_to(*LISTENER), nft.verdict(nft.ACCEPT))
+        batch.rule(
+            "outside",
+            nft.protocol(),
+            nft.equals(nft.PROTOCOLS[protocol]),
+            nft.hand_to(*LISTENER),
+            nft.verdict(nft.ACCEPT),
+        )
     batch.rule("outside", nft.verdict(nft.DROP), comment="or the switch would answer every ping")
     batch.hooked_chain("prerouting", nft.PREROUTING, nft.FILTER)
     batch.rule("prerouting", nft.comes_by(FAR_END), nft.jump("outside"))
     batch.commit()
     with uplink.netlink() as netlink:
-        netlink.link("add", ifname=uplink.DEVICE, address=MAC_ADDRESS, kind="veth", peer={"ifname": FAR_END, "address": MAC_ADDRESS})
+        netlink.link(
+            "add",
+            ifname=uplink.DEVICE,
+            address=MAC_ADDRESS,
+            kind="veth",
+            peer={"ifname": FAR_END, "address": MAC_ADDRESS},
+        )
         near = socket.if_nametoindex(uplink.DEVICE)
         far = socket.if_nametoindex(FAR_END)
         netlink.link("set", index=near, flags=_IFF_NOARP, change=_IFF_NOARP)
         for index in (near, far):
             netlink.link("set", index=index, state="up")
-        netlink.addr("add", index=far, address=uplink.ROUTER, prefixlen=32)  # rp_filter lets nothing in by a device without one
-        netlink.route("replace", dst="0.0.0.0/0", oif=socket.if_nametoindex("lo"), type="local", table=ROUTING_TABLE, scope="host")
+        # rp_filter lets nothing in by a device without one
+        netlink.addr("add", index=far, address=uplink.ROUTER, prefixlen=32)
+        netlink.route(
+            "replace", dst="0.0.0.0/0", oif=socket.if_nametoindex("lo"), type="local", table=ROUTING_TABLE, scope="host"
+        )
         if not any(rule["table"] == ROUTING_TABLE for rule in netlink.get_rules()):
             netlink.rule("add", table=ROUTING_TABLE, iifname=FAR_END)
         netlink.route("replace", dst="0.0.0.0/0", oif=near, scope="link")
@@ -78,7 +95,9 @@ def _lay_cable() -> None:
 def _first_packets() -> socket.socket:
     sock = socket.socket(socket.AF_PACKET, socket.SOCK_DGRAM | socket.SOCK_NONBLOCK)
     program = ctypes.create_string_buffer(b"".join(struct.pack("HBBI", *line) for line in _UNMARKED_SYNS))
-    sock.setsockopt(socket.SOL_SOCKET, _SO_ATTACH_FILTER, struct.pack("HP", len(_UNMARKED_SYNS), ctypes.addressof(program)))
+    sock.setsockopt(
+        socket.SOL_SOCKET, _SO_ATTACH_FILTER, struct.pack("HP", len(_UNMARKED_SYNS), ctypes.addressof(program))
+    )
     sock.bind((FAR_END, _ETH_P_IP))
     return sock
 
@@ -116,7 +135,10 @@ class _Connections:
             if not isinstance(error, TimeoutError):
                 self._send(syn.refusal(error.errno), syn.source)
             return
-        self._waiting[key] = outside, asyncio.get_running_loop().call_later(HANDSHAKE_TIMEOUT_S, lambda: self._take(key).close())
+        self._waiting[key] = (
+            outside,
+            asyncio.get_running_loop().call_later(HANDSHAKE_TIMEOUT_S, lambda: self._take(key).close()),
+        )
         self._send(syn.again(), syn.destination)
 
     def _send(self, packet: bytes, to: Address) -> None:

@@ -1,4 +1,6 @@
-"""Sockets of the host's network for a process that lives on the switch, and the passing of bytes and datagrams between the two."""
+"""Sockets of the host's network for a process that lives on the switch, and the passing of bytes and datagrams between
+the two.
+"""
 
 import asyncio
 import concurrent.futures
@@ -26,7 +28,9 @@ class Host:
 
     async def connect(self, kind: socket.SocketKind, address: Address) -> socket.socket:
         loop = asyncio.get_running_loop()
-        sock = await loop.run_in_executor(self.thread, socket.socket, socket.AF_INET6 if ":" in address[0] else socket.AF_INET, kind)
+        sock = await loop.run_in_executor(
+            self.thread, socket.socket, socket.AF_INET6 if ":" in address[0] else socket.AF_INET, kind
+        )
         try:
             sock.setblocking(False)
             await loop.sock_connect(sock, address)
@@ -123,10 +127,14 @@ class Flows:
     def __init__(self, host: Host, scope: tasks.Scope) -> None:
         self._host = host
         self._scope = scope
-        self._flows: dict[tuple[Address, Address], tuple[socket.socket, asyncio.Task[None]]] = {}  # the latest to talk is the last
+        # the latest to talk is the last
+        self._flows: dict[tuple[Address, Address], tuple[socket.socket, asyncio.Task[None]]] = {}
 
     async def send(self, data: bytes, client: Address, called: Address, target: Address) -> None:
-        """What a listener has received, one after the other. Once there is a flow, the kernel gives its datagrams to its own socket."""
+        """What a listener has received, one after the other.
+
+        Once there is a flow, the kernel gives its datagrams to its own socket.
+        """
         key = client, called
         with contextlib.suppress(OSError):  # a datagram may be lost
             if key not in self._flows:

@@ -1,4 +1,7 @@
-"""The switch's device and routes towards the outside. These calls block, and act on the network of the calling thread."""
+"""The switch's device and routes towards the outside.
+
+These calls block, and act on the network of the calling thread.
+"""
 
 import contextlib
 import os
@@ -49,6 +52,7 @@ def route_by_tap() -> None:
     batch.commit()
     with netlink() as link:
         index = socket.if_nametoindex(DEVICE)
-        link.addr("add", index=index, address=ADDRESS, prefixlen=32)  # the program's own addresses may stand for the host: no route leads to them
+        # the program's own addresses may stand for the host: no route leads to them
+        link.addr("add", index=index, address=ADDRESS, prefixlen=32)
         link.link("set", index=index, state="up")
         link.route("replace", dst="0.0.0.0/0", gateway=ROUTER, oif=index, flags=["onlink"])

@@ -12,7 +12,8 @@ PROVISIONER = "rancher.io/local-path"
 BASE = "/var/local-path-provisioner"  # kind's
 SELECTED_NODE = "local.path.provisioner/selected-node"
 HOSTNAME = "kubernetes.io/hostname"
-# Upstream's word for "its files are still there" (KEP-2644): a volume that somebody deletes before its claim would else leave them behind.
+# Upstream's word for "its files are still there" (KEP-2644): a volume that somebody deletes before its claim would else
+# leave them behind.
 FINALIZER = "external-provisioner.volume.kubernetes.io/finalizer"
 
 _ACCESS_MODES = ("ReadWriteOnce", "ReadWriteOncePod")
@@ -47,7 +48,9 @@ def path_of(claim: Object, storage_class: Object) -> str:
     parameters = storage_class.get("parameters") or {}
     wanted = parameters.get("nodePath")
     if wanted and wanted.rstrip("/") != BASE:
-        raise Refused(f"config doesn't contain path {wanted} on node {meta.annotations(claim).get(volumes.SELECTED_NODE)}")
+        raise Refused(
+            f"config doesn't contain path {wanted} on node {meta.annotations(claim).get(volumes.SELECTED_NODE)}"
+        )
     pattern = parameters.get("pathPattern")
     if not pattern:
         return f"{BASE}/{volume_name(claim)}_{meta.namespace(claim)}_{meta.name(claim)}"
@@ -55,7 +58,8 @@ def path_of(claim: Object, storage_class: Object) -> str:
     own = f"{meta.namespace(claim)}/{meta.name(claim)}/"
     if not path.startswith(own) and str(parameters.get("allowUnsafePathPattern")).lower() != "true":
         raise Refused(
-            f"failed to create path from pattern {pattern}: pathPattern must start with {{{{ .PVC.Namespace }}}}/{{{{ .PVC.Name }}}}/: {path}"
+            f"failed to create path from pattern {pattern}: pathPattern must start with {{{{ .PVC.Namespace }}}}/{{{{ "
+            f".PVC.Name }}}}/: {path}"
         )
     parts = [part for part in path.split("/") if part not in ("", ".")]
     if not parts or ".." in parts:
@@ -64,7 +68,12 @@ def path_of(claim: Object, storage_class: Object) -> str:
 
 
 def _filled(pattern: str, claim: Object) -> str:
-    metadata = {"Name": meta.name(claim), "Namespace": meta.namespace(claim), "Labels": meta.labels(claim), "Annotations": meta.annotations(claim)}
+    metadata = {
+        "Name": meta.name(claim),
+        "Namespace": meta.namespace(claim),
+        "Labels": meta.labels(claim),
+        "Annotations": meta.annotations(claim),
+    }
     try:
         path = go_template.render(pattern, {"PVName": volume_name(claim), "PVC": metadata})
     except go_template.GoTemplateError as error:
@@ -85,14 +94,25 @@ def volume_for(claim: Object, storage_class: Object, node: Object | None) -> Obj
         raise Refused(f'{PROVISIONER} cannot fill a volume from {wanted.get("kind")} "{wanted.get("name")}"')
     if options := storage_class.get("mountOptions"):
         name = meta.name(storage_class)
-        raise Refused(f'Mount options are not supported by the provisioner but StorageClass "{name}" has mount options [{" ".join(options)}]')
+        raise Refused(
+            f'Mount options are not supported by the provisioner but StorageClass "{name}" has mount options '
+            f"[{' '.join(options)}]"
+        )
     if node is None:
         raise Refused("configuration error, no node was specified")
     path = path_of(claim, storage_class)
-    kind = meta.annotations(claim).get("volumeType") or meta.annotations(storage_class).get("defaultVolumeType") or "hostPath"
+    kind = (
+        meta.annotations(claim).get("volumeType")
+        or meta.annotations(storage_class).get("defaultVolumeType")
+        or "hostPath"
+    )
     if kind.lower() not in ("hostpath", "local"):
         raise Refused(f'failed to create persistent volume source: "{kind}" is not a recognised volume type')
-    source = {"local": {"path": path}} if kind.lower() == "local" else {"hostPath": {"path": path, "type": "DirectoryOrCreate"}}
+    source = (
+        {"local": {"path": path}}
+        if kind.lower() == "local"
+        else {"hostPath": {"path": path, "type": "DirectoryOrCreate"}}
+    )
     expression = {"key": HOSTNAME, "operator": "In", "values": [meta.labels(node).get(HOSTNAME) or meta.name(node)]}
     body = {
         "capacity": {"storage": requested(claim)},
@@ -143,12 +163,18 @@ def finalizers(volume: Object) -> list[str]:
 
 
 def folder_of(volume: Object) -> tuple[str, tuple[str, ...]]:
-    """The node, and the parts of the directory's path below BASE. Raises Refused for a path that no volume of ours has: a person may have written it."""
+    """The node, and the parts of the directory's path below BASE.
+
+    Raises Refused for a path that no volume of ours has: a person may have written it.
+    """
     source = volume["spec"].get("hostPath") or volume["spec"].get("local") or {}
     path = str(source.get("path") or "")
     node = _node_of(volume)
     if not path or not node:
-        raise Refused(f"failed to delete volume {meta.name(volume)}: {'no path set' if not path else 'cannot find affinited node'}")
+        raise Refused(
+            f"failed to delete volume {meta.name(volume)}: "
+            f"{'no path set' if not path else 'cannot find affinited node'}"
+        )
     parts = tuple(part for part in path.removeprefix(BASE + "/").split("/") if part not in ("", "."))
     if not path.startswith(BASE + "/") or not parts or ".." in parts:
         raise Refused(f"failed to delete volume {meta.name(volume)}: path {path} is not below {BASE}")
@@ -157,7 +183,12 @@ def folder_of(volume: Object) -> tuple[str, tuple[str, ...]]:
 
 def _node_of(volume: Object) -> str:
     terms = get_in(volume["spec"], "nodeAffinity", "required", "nodeSelectorTerms") or ()
-    named = [e["values"][0] for term in terms for e in term.get("matchExpressions") or () if e.get("operator") == "In" and len(e["values"]) == 1]
+    named = [
+        e["values"][0]
+        for term in terms
+        for e in term.get("matchExpressions") or ()
+        if e.get("operator") == "In" and len(e["values"]) == 1
+    ]
     return str(meta.annotations(volume).get(SELECTED_NODE) or (named[0] if named else ""))
 
 
@@ -184,17 +215,27 @@ def growing(claim: Object, now: str) -> Object:
     condition = {"type": "Resizing", "status": "True", "lastProbeTime": None, "lastTransitionTime": now}
     status["conditions"] = [*_others(status), condition]
     status["allocatedResources"] = {**(status.get("allocatedResources") or {}), "storage": requested(claim)}
-    status["allocatedResourceStatuses"] = {**(status.get("allocatedResourceStatuses") or {}), "storage": "ControllerResizeInProgress"}
+    status["allocatedResourceStatuses"] = {
+        **(status.get("allocatedResourceStatuses") or {}),
+        "storage": "ControllerResizeInProgress",
+    }
     return status
 
 
 def grown(claim: Object) -> Object:
-    """The claim's status afterwards. A directory has no file system of its own: nothing is left to be done on the node."""
+    """The claim's status afterwards.
+
+    A directory has no file system of its own: nothing is left to be done on the node.
+    """
     status = dict(claim.get("status") or {})
     status["capacity"] = {**(status.get("capacity") or {}), "storage": requested(claim)}
     status["conditions"] = _others(status)
-    status["allocatedResourceStatuses"] = {k: v for k, v in (status.get("allocatedResourceStatuses") or {}).items() if k != "storage"}
-    return {key: value for key, value in status.items() if value or key not in ("conditions", "allocatedResourceStatuses")}
+    status["allocatedResourceStatuses"] = {
+        k: v for k, v in (status.get("allocatedResourceStatuses") or {}).items() if k != "storage"
+    }
+    return {
+        key: value for key, value in status.items() if value or key not in ("conditions", "allocatedResourceStatuses")
+    }
 
 
 def _others(status: Object) -> list[Object]:

@@ -1,4 +1,6 @@
-"""Does what `plan.py` decides: directories on the machines' disks, PersistentVolumes in the API (upstream: sig-storage-lib-external-provisioner, external-resizer)."""
+"""Does what `plan.py` decides: directories on the machines' disks, PersistentVolumes in the API (upstream:
+sig-storage-lib-external-provisioner, external-resizer).
+"""
 
 import asyncio
 import uuid
@@ -72,7 +74,11 @@ class Provisioner:
         if self._volumes.get(plan.volume_name(claim)) is not None:
             return  # The binder's turn.
         storage_class = await self._find(resources.STORAGECLASSES, volumes.class_of(claim))
-        if storage_class is None or storage_class.get("provisioner") != plan.PROVISIONER or not plan.is_due(claim, storage_class):
+        if (
+            storage_class is None
+            or storage_class.get("provisioner") != plan.PROVISIONER
+            or not plan.is_due(claim, storage_class)
+        ):
             return
         name = meta.annotations(claim).get(volumes.SELECTED_NODE) or ""
         node = await self._find(resources.NODES, name)
@@ -80,14 +86,24 @@ class Provisioner:
         if name and (node is None or machine is None):
             await self._choose_again(claim, name)
             return
-        self._tell(claim, events.NORMAL, "Provisioning", f'External provisioner is provisioning volume for claim "{meta.key(claim)}"')
+        self._tell(
+            claim,
+            events.NORMAL,
+            "Provisioning",
+            f'External provisioner is provisioning volume for claim "{meta.key(claim)}"',
+        )
         try:
             volume = plan.volume_for(claim, storage_class, node)
             assert machine is not None
-            await asyncio.to_thread(folders.make, self._layout.machine_root(machine.name), plan.BASE, plan.folder_of(volume)[1])
+            await asyncio.to_thread(
+                folders.make, self._layout.machine_root(machine.name), plan.BASE, plan.folder_of(volume)[1]
+            )
         except (plan.Refused, OSError) as error:
             self._tell(
-                claim, events.WARNING, "ProvisioningFailed", f'failed to provision volume with StorageClass "{meta.name(storage_class)}": {error}'
+                claim,
+                events.WARNING,
+                "ProvisioningFailed",
+                f'failed to provision volume with StorageClass "{meta.name(storage_class)}": {error}',
             )
             raise NotYetError(str(error)) from error
         try:
@@ -96,13 +112,17 @@ class Provisioner:
             if not status.is_already_exists(error):
                 raise
         log.info("Provisioned volume", volume=meta.name(volume), claim=meta.key(claim), machine=machine.name)
-        self._tell(claim, events.NORMAL, "ProvisioningSucceeded", f"Successfully provisioned volume {meta.name(volume)}")
+        self._tell(
+            claim, events.NORMAL, "ProvisioningSucceeded", f"Successfully provisioned volume {meta.name(volume)}"
+        )
 
     async def _choose_again(self, claim: Object, node: str) -> None:
         """The node went between the scheduler's word and ours: without it the pod is scheduled anew."""
         self._tell(claim, events.WARNING, "ProvisioningFailed", f'nodes "{node}" not found')
         marks = {key: value for key, value in meta.annotations(claim).items() if key != volumes.SELECTED_NODE}
-        await self._client.update(resources.PERSISTENTVOLUMECLAIMS, {**claim, "metadata": {**claim["metadata"], "annotations": marks}})
+        await self._client.update(
+            resources.PERSISTENTVOLUMECLAIMS, {**claim, "metadata": {**claim["metadata"], "annotations": marks}}
+        )
 
     async def _find(self, resource: resources.Resource, name: str) -> Object | None:
         if not name:
@@ -126,7 +146,12 @@ class Provisioner:
             if machine is not None:
                 await asyncio.to_thread(folders.remove, self._layout.machine_root(machine.name), plan.BASE, parts)
         except (plan.Refused, OSError) as error:
-            self._tell({"apiVersion": "v1", "kind": "PersistentVolume", **now}, events.WARNING, "VolumeFailedDelete", str(error))
+            self._tell(
+                {"apiVersion": "v1", "kind": "PersistentVolume", **now},
+                events.WARNING,
+                "VolumeFailedDelete",
+                str(error),
+            )
             raise NotYetError(str(error)) from error
         if not meta.is_being_deleted(now):
             now = await self._client.delete(resources.PERSISTENTVOLUMES, "", meta.name(now), uid=meta.uid(now))
@@ -135,18 +160,26 @@ class Provisioner:
             await self._set_finalizers(now, [one for one in meta.finalizers(now) if one != plan.FINALIZER])
 
     async def _set_finalizers(self, volume: Object, wanted: list[str]) -> None:
-        await self._client.update(resources.PERSISTENTVOLUMES, {**volume, "metadata": {**volume["metadata"], "finalizers": wanted}})
+        await self._client.update(
+            resources.PERSISTENTVOLUMES, {**volume, "metadata": {**volume["metadata"], "finalizers": wanted}}
+        )
 
     # A claim grows
 
     async def _grow(self, claim: Object, volume: Object) -> None:
         now = timestamps.format_time(SYSTEM_CLOCK.wall())
-        claim = await self._client.update(resources.PERSISTENTVOLUMECLAIMS, {**claim, "status": plan.growing(claim, now)}, "status")
+        claim = await self._client.update(
+            resources.PERSISTENTVOLUMECLAIMS, {**claim, "status": plan.growing(claim, now)}, "status"
+        )
         self._tell(claim, events.NORMAL, "Resizing", f"External resizer is resizing volume {meta.name(volume)}")
         capacity = {**volume["spec"]["capacity"], "storage": plan.requested(claim)}
         if capacity != volume["spec"]["capacity"]:
-            await self._client.update(resources.PERSISTENTVOLUMES, {**volume, "spec": {**volume["spec"], "capacity": capacity}})
-        claim = await self._client.update(resources.PERSISTENTVOLUMECLAIMS, {**claim, "status": plan.grown(claim)}, "status")
+            await self._client.update(
+                resources.PERSISTENTVOLUMES, {**volume, "spec": {**volume["spec"], "capacity": capacity}}
+            )
+        claim = await self._client.update(
+            resources.PERSISTENTVOLUMECLAIMS, {**claim, "status": plan.grown(claim)}, "status"
+        )
         self._tell(claim, events.NORMAL, "VolumeResizeSuccessful", "Resize volume succeeded")
 
     def _tell(self, obj: Object, kind: str, reason: str, message: str) -> None:

@@ -1,4 +1,6 @@
-"""Reads kubelets, through the API server, and only while somebody asks: a cluster without `kubectl top` and autoscalers pays nothing."""
+"""Reads kubelets, through the API server, and only while somebody asks: a cluster without `kubectl top` and autoscalers
+pays nothing.
+"""
 
 import asyncio
 from collections.abc import Collection
@@ -40,7 +42,9 @@ class Scraper:
     async def usage(self, names: Collection[str]) -> dict[str, Usage]:
         """Of those of these nodes that answer."""
         oldest = self._clock.monotonic() - WINDOW_S_MAX
-        self._nodes = {name: node for name, node in self._nodes.items() if node.turn.locked() or node.fresh_until > oldest}
+        self._nodes = {
+            name: node for name, node in self._nodes.items() if node.turn.locked() or node.fresh_until > oldest
+        }
         found = await asyncio.gather(*map(self._usage_of, names))
         return {name: one for name, one in zip(names, found, strict=True) if one is not None}
 
@@ -68,5 +72,7 @@ class Scraper:
 
     async def _read(self, name: str) -> Reading:
         async with self._asking, asyncio.timeout(TIMEOUT_S):
-            summary = await self._client.request("GET", resources.NODES.path("", name, "proxy/stats/summary"), {"only_cpu_and_memory": "true"})
+            summary = await self._client.request(
+                "GET", resources.NODES.path("", name, "proxy/stats/summary"), {"only_cpu_and_memory": "true"}
+            )
         return Reading(self._clock.monotonic(), summary, cluster_time.lead_s())

@@ -1,4 +1,6 @@
-"""The routes. Who asks is learnt from the API server's front proxy or a token, and whether he may by a SubjectAccessReview."""
+"""The routes. Who asks is learnt from the API server's front proxy or a token, and whether he may by a
+SubjectAccessReview.
+"""
 
 import contextlib
 import ssl
@@ -46,9 +48,12 @@ class MetricsServer:
             await self._certificates.follow(self._client)
 
     async def _describe(self, request: web.Request) -> web.Response:
-        """To anybody: it is the same in every cluster, and an API server that has lost its front proxy's flags keeps a whole discovery."""
+        """To anybody: it is the same in every cluster, and an API server that has lost its front proxy's flags keeps a
+        whole discovery.
+        """
         if self._certificates.context.verify_mode == ssl.CERT_NONE:
-            # The watch may still be backing off from before there was an API server, and this answer makes the API available.
+            # The watch may still be backing off from before there was an API server, and this answer makes the API
+            # available.
             with contextlib.suppress(*FAILURES):
                 self._certificates.replace([await self._client.get(resources.CONFIGMAPS, NAMESPACE, CONFIG_MAP)])
         return web.json_response(self._documents[request.path])
@@ -69,7 +74,9 @@ class MetricsServer:
             raise status.unauthorized()
         if request.method != "GET" or request.query.get("watch", "0").lower() not in ("0", "false"):
             raise status.method_not_allowed()
-        await self._auth.authorize_resource(user, ResourceAttributes("get" if name else "list", GROUP, VERSION, resource, namespace, name))
+        await self._auth.authorize_resource(
+            user, ResourceAttributes("get" if name else "list", GROUP, VERSION, resource, namespace, name)
+        )
         measured = resources.PODS if resource == "pods" else resources.NODES
         if name:
             objects = [await self._client.get(measured, namespace, name)]
@@ -93,7 +100,11 @@ class MetricsServer:
     async def _of_pods(self, pods: list[Object]) -> list[Object]:
         found = await self._scraper.usage({one["spec"]["nodeName"] for one in pods if one["spec"].get("nodeName")})
         placed = [(one, found[one["spec"]["nodeName"]]) for one in pods if one["spec"].get("nodeName") in found]
-        return [self._item(one, used) for one, node in placed if (used := node.pods.get((meta.namespace(one), meta.name(one))))]
+        return [
+            self._item(one, used)
+            for one, node in placed
+            if (used := node.pods.get((meta.namespace(one), meta.name(one))))
+        ]
 
     def _item(self, obj: Object, used: Object) -> Object:
         kept = {key: obj["metadata"][key] for key in ("name", "namespace", "labels") if key in obj["metadata"]}

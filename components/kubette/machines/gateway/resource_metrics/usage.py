@@ -33,13 +33,23 @@ def between(first: Reading, last: Reading) -> Usage:
     if used is None:
         return Usage(None, {})
     when = {"timestamp": node["cpu"]["time"], "window": f"{round(window_s, 3):g}s"}
-    before = {(pod["podRef"]["uid"], one["name"]): one for pod in first.summary.get("pods") or () for one in pod.get("containers") or ()}
+    before = {
+        (pod["podRef"]["uid"], one["name"]): one
+        for pod in first.summary.get("pods") or ()
+        for one in pod.get("containers") or ()
+    }
     pods = {}
     for pod in last.summary.get("pods") or ():
         ref = pod["podRef"]
-        found = {one["name"]: _used(before.get((ref["uid"], one["name"]), {}), one, window_s, has_true_stamps) for one in pod.get("containers") or ()}
+        found = {
+            one["name"]: _used(before.get((ref["uid"], one["name"]), {}), one, window_s, has_true_stamps)
+            for one in pod.get("containers") or ()
+        }
         if found and all(found.values()):
-            pods[ref["namespace"], ref["name"]] = {**when, "containers": [{"name": name, "usage": found[name]} for name in sorted(found)]}
+            pods[ref["namespace"], ref["name"]] = {
+                **when,
+                "containers": [{"name": name, "usage": found[name]} for name in sorted(found)],
+            }
     return Usage({**when, "usage": used}, pods)
 
 

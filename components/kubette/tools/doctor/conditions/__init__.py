@@ -1,6 +1,20 @@
-"""Pure: the doctor's table. Its order goes from causes to effects: what a stopped machine brings about stands below it."""
+"""Pure: the doctor's table.
 
-from kubette.tools.doctor.conditions import certificates, control_plane, etcd, machines, nodes, pods, stand_ins, static_pods, surroundings, workloads
+Its order goes from causes to effects: what a stopped machine brings about stands below it.
+"""
+
+from kubette.tools.doctor.conditions import (
+    certificates,
+    control_plane,
+    etcd,
+    machines,
+    nodes,
+    pods,
+    stand_ins,
+    static_pods,
+    surroundings,
+    workloads,
+)
 from kubette.tools.doctor.finding import Condition
 
 TABLE: tuple[Condition, ...] = (

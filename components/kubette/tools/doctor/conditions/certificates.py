@@ -8,7 +8,10 @@ from kubette.tools.doctor.facts import Certificate, Facts, Machine
 from kubette.tools.doctor.finding import ERROR, WARNING, Condition, Seen
 
 SOON_S = 30 * 86400.0  # kubeadm's certificates live a year; a month is time enough to notice
-_PRIVATE = re.compile(r"\.key$|/pki/kubelet-client-.*\.pem$|^/etc/kubernetes/[^/]+\.conf$|\.kubeconfig$|/var/lib/(kubelet|kube-proxy)/kubeconfig$")
+_PRIVATE = re.compile(
+    r"\.key$|/pki/kubelet-client-.*\.pem$|^/etc/kubernetes/[^/]+\.conf$|\.kubeconfig$|/var/lib/(kubelet|kube-proxy)/"
+    r"kubeconfig$"
+)
 # Who must have signed what: certificate → CA, as kubeadm lays them out and as the hard way does.
 _SIGNERS = {
     "/etc/kubernetes/pki/apiserver.crt": "/etc/kubernetes/pki/ca.crt",
@@ -26,9 +29,27 @@ _SIGNERS = {
 _AUTHORITIES = ("/etc/kubernetes/pki/ca.crt", "/var/lib/kubernetes/ca.crt", "/var/lib/kubelet/ca.crt")
 # Flag with a certificate of etcd's clients or of etcd, and the flag on the other side that must have signed it.
 _TRUST = (
-    ("kube-apiserver", "etcd-certfile", "etcd", "trusted-ca-file", "etcd does not know the CA of this client certificate and refuses the connection"),
-    ("etcd", "cert-file", "kube-apiserver", "etcd-cafile", "kube-apiserver does not know the CA that signed etcd's serving certificate"),
-    ("kube-apiserver", "kubelet-client-certificate", "kube-apiserver", "client-ca-file", "kubelets do not know the CA of this client certificate"),
+    (
+        "kube-apiserver",
+        "etcd-certfile",
+        "etcd",
+        "trusted-ca-file",
+        "etcd does not know the CA of this client certificate and refuses the connection",
+    ),
+    (
+        "etcd",
+        "cert-file",
+        "kube-apiserver",
+        "etcd-cafile",
+        "kube-apiserver does not know the CA that signed etcd's serving certificate",
+    ),
+    (
+        "kube-apiserver",
+        "kubelet-client-certificate",
+        "kube-apiserver",
+        "client-ca-file",
+        "kubelets do not know the CA of this client certificate",
+    ),
 )
 _PAIRS = (
     ("tls-cert-file", "tls-private-key-file"),
@@ -48,10 +69,14 @@ def _date(seconds: float) -> str:
 
 def _renewal(facts: Facts, path: str) -> str:
     if facts.style == "systemd":
-        return f"openssl x509 -in {path.partition(' ')[0]} -noout -dates; sign a new one with the CA and restart what uses it"
+        return (
+            f"openssl x509 -in {path.partition(' ')[0]} -noout -dates; sign a new one with the CA and "
+            "restart what uses it"
+        )
     if "/var/lib/kubelet/pki" in path or path.startswith("/etc/kubernetes/kubelet.conf"):
         return (
-            "rm /var/lib/kubelet/pki/kubelet-client-*; kubeadm init phase kubeconfig kubelet (workers: kubeadm join again); systemctl restart kubelet"
+            "rm /var/lib/kubelet/pki/kubelet-client-*; kubeadm init phase kubeconfig kubelet (workers: kubeadm join "
+            "again); systemctl restart kubelet"
         )
     return "kubeadm certs check-expiration; kubeadm certs renew all; then restart the control plane's static pods"
 
@@ -68,15 +93,26 @@ def expired(facts: Facts) -> Iterator[Seen]:
         for certificate in _in_use(machine):
             if certificate.not_after <= facts.now:
                 what = (
-                    "x509: certificate has expired or is not yet valid: current time " + f"{_date(facts.now)} is after {_date(certificate.not_after)}"
+                    "x509: certificate has expired or is not yet valid: current time "
+                    + f"{_date(facts.now)} is after {_date(certificate.not_after)}"
                 )
-                yield Seen(machine.name, f"{certificate.path}: {what}", f"{certificate.subject} ended", _renewal(facts, certificate.path))
+                yield Seen(
+                    machine.name,
+                    f"{certificate.path}: {what}",
+                    f"{certificate.subject} ended",
+                    _renewal(facts, certificate.path),
+                )
             elif certificate.not_before > facts.now + 60:
                 what = (
                     "x509: certificate has expired or is not yet valid: current time "
                     + f"{_date(facts.now)} is before {_date(certificate.not_before)}"
                 )
-                yield Seen(machine.name, f"{certificate.path}: {what}", "the clock was ahead when it was made", _renewal(facts, certificate.path))
+                yield Seen(
+                    machine.name,
+                    f"{certificate.path}: {what}",
+                    "the clock was ahead when it was made",
+                    _renewal(facts, certificate.path),
+                )
 
 
 def expiring(facts: Facts) -> Iterator[Seen]:
@@ -85,7 +121,12 @@ def expiring(facts: Facts) -> Iterator[Seen]:
             left = certificate.not_after - facts.now
             if 0 < left < min(SOON_S, (certificate.not_after - certificate.not_before) / 3):
                 what = f"{certificate.path} expires {_date(certificate.not_after)}"
-                yield Seen(machine.name, what, f"in {int(left // 86400)} days nobody accepts it any more", _renewal(facts, certificate.path))
+                yield Seen(
+                    machine.name,
+                    what,
+                    f"in {int(left // 86400)} days nobody accepts it any more",
+                    _renewal(facts, certificate.path),
+                )
 
 
 def wrong_signer(facts: Facts) -> Iterator[Seen]:
@@ -95,9 +136,16 @@ def wrong_signer(facts: Facts) -> Iterator[Seen]:
             if path in known and authority in known and not _is_signed_by(known[path], known[authority], known):
                 what = f"{path}: x509: certificate signed by unknown authority"
                 by = (
-                    f"it was signed by {known[path].signer}" if known[path].signer else f"its issuer {known[path].issuer} is not a CA of this machine"
+                    f"it was signed by {known[path].signer}"
+                    if known[path].signer
+                    else f"its issuer {known[path].issuer} is not a CA of this machine"
                 )
-                yield Seen(machine.name, what, f"{by}, not by {authority}", f"openssl verify -CAfile {authority} {path}; {_renewal(facts, path)}")
+                yield Seen(
+                    machine.name,
+                    what,
+                    f"{by}, not by {authority}",
+                    f"openssl verify -CAfile {authority} {path}; {_renewal(facts, path)}",
+                )
 
 
 def _is_signed_by(leaf: Certificate, authority: Certificate, known: dict[str, Certificate]) -> bool:
@@ -114,21 +162,30 @@ def trust(facts: Facts) -> Iterator[Seen]:
             authority = machine.flags(judge).get(judge_flag, "")
             if path in known and authority in known and not _is_signed_by(known[path], known[authority], known):
                 what = f"{component} --{flag}={path}: x509: certificate signed by unknown authority"
-                yield Seen(machine.name, what, f"{why} ({judge} --{judge_flag}={authority})", f"vi {machine.file_to_edit(component, path)}")
+                yield Seen(
+                    machine.name,
+                    what,
+                    f"{why} ({judge} --{judge_flag}={authority})",
+                    f"vi {machine.file_to_edit(component, path)}",
+                )
 
 
 def key_mismatch(facts: Facts) -> Iterator[Seen]:
     for machine in facts.machines:
         known = _by_path(machine)
         pairs = {(path, path.removesuffix(".crt") + ".key") for path in known if path.endswith(".crt")}
-        pairs |= {(p, p.replace("(client certificate)", "(client key)")) for p in known if p.endswith("(client certificate)")}
+        pairs |= {
+            (p, p.replace("(client certificate)", "(client key)")) for p in known if p.endswith("(client certificate)")
+        }
         for component in ("etcd", "kube-apiserver"):
             flags = machine.flags(component)
             pairs |= {(flags.get(certificate, ""), flags.get(key, "")) for certificate, key in _PAIRS}
         for certificate, key in sorted(pairs):
             if certificate in known and machine.keys.get(key) and machine.keys[key] != known[certificate].key:
                 what = f"{certificate}, {key}: tls: private key does not match public key"
-                yield Seen(machine.name, what, "certificate and key are of two different pairs", _renewal(facts, certificate))
+                yield Seen(
+                    machine.name, what, "certificate and key are of two different pairs", _renewal(facts, certificate)
+                )
 
 
 def service_account_key(facts: Facts) -> Iterator[Seen]:
@@ -138,11 +195,17 @@ def service_account_key(facts: Facts) -> Iterator[Seen]:
         verify = apiserver.get("service-account-key-file", "")
         sign = apiserver.get("service-account-signing-key-file", "")
         known = dict(machine.keys) | {c.path: c.key for c in machine.certificates if c.path not in machine.keys}
-        for other, who in ((sign, "kube-apiserver"), (manager.get("service-account-private-key-file", ""), "kube-controller-manager")):
+        for other, who in (
+            (sign, "kube-apiserver"),
+            (manager.get("service-account-private-key-file", ""), "kube-controller-manager"),
+        ):
             if known.get(verify) and known.get(other) and known[verify] != known[other]:
                 what = f"{verify} is not the public key of {other}"
                 yield Seen(
-                    machine.name, what, f"tokens that {who} signs are refused: Unauthorized", f"openssl pkey -in {other} -pubout -out {verify}"
+                    machine.name,
+                    what,
+                    f"tokens that {who} signs are refused: Unauthorized",
+                    f"openssl pkey -in {other} -pubout -out {verify}",
                 )
 
 
@@ -156,8 +219,16 @@ def serving_names(facts: Facts) -> Iterator[Seen]:
             if certificate and name not in certificate.names:
                 kind = "IP SANs" if name[0].isdigit() else "SANs"
                 what = f"x509: certificate is valid for {', '.join(certificate.names)}, not {name}"
-                remedy = f"rm {path.removesuffix('.crt')}.*; kubeadm init phase certs apiserver --apiserver-cert-extra-sans={name}"
-                yield Seen(machine.name, what, f"{path} lacks {name} among its {kind}: clients that use it refuse the server", remedy)
+                remedy = (
+                    f"rm {path.removesuffix('.crt')}.*; kubeadm init phase certs apiserver "
+                    f"--apiserver-cert-extra-sans={name}"
+                )
+                yield Seen(
+                    machine.name,
+                    what,
+                    f"{path} lacks {name} among its {kind}: clients that use it refuse the server",
+                    remedy,
+                )
 
 
 def permissions(facts: Facts) -> Iterator[Seen]:
@@ -165,7 +236,9 @@ def permissions(facts: Facts) -> Iterator[Seen]:
         for path, file in machine.files.items():
             if _PRIVATE.search(path) and file.text and file.mode & 0o077:
                 what = f"{path}: permissions 0{file.mode:o} are too open"
-                yield Seen(machine.name, what, "whoever reads this private key can act in its name", f"chmod 600 {path}")
+                yield Seen(
+                    machine.name, what, "whoever reads this private key can act in its name", f"chmod 600 {path}"
+                )
 
 
 def _kubeconfigs(machine: Machine) -> Iterator[tuple[str, str]]:
@@ -179,12 +252,23 @@ def kubeconfig_server(facts: Facts) -> Iterator[Seen]:
     for machine in facts.machines:
         allowed = {f"https://{facts.endpoint}"}
         if machine.is_control_plane:
-            allowed |= {f"https://{host}:6443" for host in (machine.address, "127.0.0.1", "localhost", *(m.address for m in facts.control_planes))}
+            allowed |= {
+                f"https://{host}:6443"
+                for host in (machine.address, "127.0.0.1", "localhost", *(m.address for m in facts.control_planes))
+            }
         for path, server in _kubeconfigs(machine):
             if server.rstrip("/") not in allowed:
                 what = f"{path}: server: {server}"
-                why = f"the API server answers at https://{facts.endpoint}: whoever uses this file is told connection refused, or nothing"
-                yield Seen(machine.name, what, why, f"kubectl config set-cluster kubernetes --server=https://{facts.endpoint} --kubeconfig={path}")
+                why = (
+                    f"the API server answers at https://{facts.endpoint}: whoever uses this file is told connection "
+                    "refused, or nothing"
+                )
+                yield Seen(
+                    machine.name,
+                    what,
+                    why,
+                    f"kubectl config set-cluster kubernetes --server=https://{facts.endpoint} --kubeconfig={path}",
+                )
 
 
 def kubeconfig_authority(facts: Facts) -> Iterator[Seen]:
@@ -200,7 +284,10 @@ def kubeconfig_authority(facts: Facts) -> Iterator[Seen]:
                     machine.name,
                     what,
                     why,
-                    f"take certificate-authority-data from another kubeconfig, or: kubeadm init phase kubeconfig {_phase(path)}",
+                    (
+                        "take certificate-authority-data from another kubeconfig, or: kubeadm init phase "
+                        f"kubeconfig {_phase(path)}"
+                    ),
                 )
 
 
@@ -226,13 +313,39 @@ def _phase(path: str) -> str:
 CONDITIONS = (
     Condition("certificate-expired", ERROR, "a certificate has expired", expired),
     Condition("certificate-expiring", WARNING, "a certificate expires soon", expiring),
-    Condition("certificate-signer-wrong", ERROR, "a certificate was signed by another CA than its readers trust", wrong_signer),
+    Condition(
+        "certificate-signer-wrong", ERROR, "a certificate was signed by another CA than its readers trust", wrong_signer
+    ),
     Condition("certificate-not-trusted", ERROR, "a flag names a certificate that the other side does not trust", trust),
-    Condition("certificate-key-mismatch", ERROR, "a certificate and its private key do not belong together", key_mismatch),
-    Condition("service-account-key-mismatch", ERROR, "service account tokens are signed with one key and verified with another", service_account_key),
-    Condition("apiserver-certificate-names", ERROR, "kube-apiserver's certificate lacks an address it is asked by", serving_names),
+    Condition(
+        "certificate-key-mismatch", ERROR, "a certificate and its private key do not belong together", key_mismatch
+    ),
+    Condition(
+        "service-account-key-mismatch",
+        ERROR,
+        "service account tokens are signed with one key and verified with another",
+        service_account_key,
+    ),
+    Condition(
+        "apiserver-certificate-names",
+        ERROR,
+        "kube-apiserver's certificate lacks an address it is asked by",
+        serving_names,
+    ),
     Condition("key-permissions", WARNING, "a private key or kubeconfig can be read by everybody", permissions),
-    Condition("kubeconfig-server-wrong", ERROR, "a kubeconfig points to a server or port where no API server is", kubeconfig_server),
-    Condition("kubeconfig-ca-mismatch", ERROR, "a kubeconfig trusts another CA than this cluster's", kubeconfig_authority),
-    Condition("kubeconfig-client-unknown", ERROR, "a kubeconfig's client certificate is not of this cluster", kubeconfig_client),
+    Condition(
+        "kubeconfig-server-wrong",
+        ERROR,
+        "a kubeconfig points to a server or port where no API server is",
+        kubeconfig_server,
+    ),
+    Condition(
+        "kubeconfig-ca-mismatch", ERROR, "a kubeconfig trusts another CA than this cluster's", kubeconfig_authority
+    ),
+    Condition(
+        "kubeconfig-client-unknown",
+        ERROR,
+        "a kubeconfig's client certificate is not of this cluster",
+        kubeconfig_client,
+    ),
 )

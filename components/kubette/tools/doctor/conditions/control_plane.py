@@ -23,7 +23,10 @@ def apiserver_down(facts: Facts) -> Iterator[Seen]:
             container = machine.container("kube-apiserver")
             unit = machine.units.get("kube-apiserver") or {}
             if container:
-                states.append(f"{machine.name}: its container is {container.state.removeprefix('CONTAINER_').lower()} (attempt {container.attempt})")
+                states.append(
+                    f"{machine.name}: its container is {container.state.removeprefix('CONTAINER_').lower()} (attempt "
+                    f"{container.attempt})"
+                )
             elif unit.get("LoadState") == "loaded":
                 states.append(f"{machine.name}: its unit is {unit.get('ActiveState')}")
         why = "; ".join(states) or "no kube-apiserver was started: the kubelet or its manifest is the cause"
@@ -36,10 +39,22 @@ def apiserver_down(facts: Facts) -> Iterator[Seen]:
 
 
 def administrator_forbidden(facts: Facts) -> Iterator[Seen]:
-    if facts.objects is not None and "is forbidden: User" in facts.api_error and not any(m.etcd and m.etcd.lacks for m in facts.machines):
+    if (
+        facts.objects is not None
+        and "is forbidden: User" in facts.api_error
+        and not any(m.etcd and m.etcd.lacks for m in facts.machines)
+    ):
         binding = "clusterrolebinding kubeadm:cluster-admins --clusterrole=cluster-admin --group=kubeadm:cluster-admins"
-        why = "no binding gives the group in the administrator's certificate its rights: ClusterRoleBinding kubeadm:cluster-admins does on a kubeadm cluster"
-        yield Seen("kube-apiserver", facts.api_error, why, f"kubectl --kubeconfig=/etc/kubernetes/super-admin.conf create {binding}")
+        why = (
+            "no binding gives the group in the administrator's certificate its rights: ClusterRoleBinding "
+            "kubeadm:cluster-admins does on a kubeadm cluster"
+        )
+        yield Seen(
+            "kube-apiserver",
+            facts.api_error,
+            why,
+            f"kubectl --kubeconfig=/etc/kubernetes/super-admin.conf create {binding}",
+        )
 
 
 def leader_lost(facts: Facts) -> Iterator[Seen]:
@@ -55,8 +70,15 @@ def leader_lost(facts: Facts) -> Iterator[Seen]:
         elif not spec.get("holderIdentity"):
             what = f"lease kube-system/{name}: holderIdentity is empty"
         else:
-            what = f"lease kube-system/{name}: held by {spec['holderIdentity']}, not renewed for {int(facts.now - renewed)} s"
-        where = f"crictl ps -a --name {name}; ls /etc/kubernetes/manifests" if facts.style == "kubeadm" else f"systemctl status {name}"
+            what = (
+                f"lease kube-system/{name}: held by {spec['holderIdentity']}, not renewed for "
+                f"{int(facts.now - renewed)} s"
+            )
+        where = (
+            f"crictl ps -a --name {name}; ls /etc/kubernetes/manifests"
+            if facts.style == "kubeadm"
+            else f"systemctl status {name}"
+        )
         yield Seen(name, what, f"no {name} is at work: {_EFFECTS[name]}", where)
 
 
@@ -76,11 +98,20 @@ def component_skew(facts: Facts) -> Iterator[Seen]:
     apiserver = _version(facts.version)
     for pod in facts.listed("pods") if apiserver else ():
         component = get_in(pod["metadata"], "labels", "component", default="")
-        version = _version(_image_tag(pod)) if component in LEADERS and pod["metadata"].get("namespace") == "kube-system" else None
+        version = (
+            _version(_image_tag(pod))
+            if component in LEADERS and pod["metadata"].get("namespace") == "kube-system"
+            else None
+        )
         against = releases.component_skew(version, apiserver) if version and apiserver else ""
         if version and against:
             node = get_in(pod, "spec", "nodeName") or "?"
-            yield Seen(node, f"{component} {version} beside kube-apiserver {apiserver}", f"{component} {against}", "kubeadm upgrade plan")
+            yield Seen(
+                node,
+                f"{component} {version} beside kube-apiserver {apiserver}",
+                f"{component} {against}",
+                "kubeadm upgrade plan",
+            )
 
 
 def kubelet_skew(facts: Facts) -> Iterator[Seen]:
@@ -92,7 +123,10 @@ def kubelet_skew(facts: Facts) -> Iterator[Seen]:
         name = reading.name(node)
         what = f"kubelet {version} beside kube-apiserver {apiserver}"
         if releases.is_newer_line(version, apiserver):
-            remedy = f"upgrade the control plane first (kubeadm upgrade apply {version}), or: apt-get install kubelet={str(apiserver)[1:]}-1.1"
+            remedy = (
+                f"upgrade the control plane first (kubeadm upgrade apply {version}), or: apt-get install "
+                f"kubelet={str(apiserver)[1:]}-1.1"
+            )
             yield Seen(name, what, "kubelet must not be newer than kube-apiserver", remedy)
         elif releases.is_newer_line(releases.oldest_kubelet(apiserver), version):
             why = f"kubelet may be at most {releases.KUBELET_LINES_BEHIND} minor versions older than kube-apiserver"
@@ -100,7 +134,10 @@ def kubelet_skew(facts: Facts) -> Iterator[Seen]:
                 name,
                 what,
                 why,
-                f"kubectl drain {name} --ignore-daemonsets; apt-get install kubelet; systemctl restart kubelet; kubectl uncordon {name}",
+                (
+                    f"kubectl drain {name} --ignore-daemonsets; apt-get install kubelet; systemctl restart kubelet; "
+                    f"kubectl uncordon {name}"
+                ),
             )
 
 
@@ -113,22 +150,31 @@ def proxy_skew(facts: Facts) -> Iterator[Seen]:
         if (
             version
             and apiserver
-            and (releases.is_newer_line(version, apiserver) or releases.is_newer_line(releases.oldest_kubelet(apiserver), version))
+            and (
+                releases.is_newer_line(version, apiserver)
+                or releases.is_newer_line(releases.oldest_kubelet(apiserver), version)
+            )
         ):
             what = f"kube-proxy {version} beside kube-apiserver {apiserver}"
-            why = f"kube-proxy must not be newer than kube-apiserver and may be at most {releases.KUBELET_LINES_BEHIND} minor versions older"
+            why = (
+                f"kube-proxy must not be newer than kube-apiserver and may be at most {releases.KUBELET_LINES_BEHIND} "
+                "minor versions older"
+            )
             yield Seen(
                 get_in(pod, "spec", "nodeName") or "?",
                 what,
                 why,
-                "kubectl -n kube-system set image daemonset/kube-proxy kube-proxy=registry.k8s.io/kube-proxy:" + str(apiserver),
+                "kubectl -n kube-system set image daemonset/kube-proxy kube-proxy=registry.k8s.io/kube-proxy:"
+                + str(apiserver),
             )
 
 
 def apiservers_skew(facts: Facts) -> Iterator[Seen]:
     versions = {}
     for pod in facts.listed("pods"):
-        if get_in(pod["metadata"], "labels", "component") == "kube-apiserver" and (version := _version(_image_tag(pod))):
+        if get_in(pod["metadata"], "labels", "component") == "kube-apiserver" and (
+            version := _version(_image_tag(pod))
+        ):
             versions[version] = get_in(pod, "spec", "nodeName") or "?"
     if versions and max(versions).minor - min(versions).minor > 1:
         oldest = min(versions)
@@ -147,7 +193,10 @@ def apiservice_unavailable(facts: Facts) -> Iterator[Seen]:
         condition = reading.condition(service, "Available")
         if condition.get("status") == "False":
             name = reading.name(service)
-            why = "an API served by somebody else cannot be reached: kubectl warns, and namespaces cannot be deleted meanwhile"
+            why = (
+                "an API served by somebody else cannot be reached: kubectl warns, and namespaces cannot be "
+                "deleted meanwhile"
+            )
             yield Seen(
                 f"apiservice/{name}",
                 f"{condition.get('reason')}: {condition.get('message')}",
@@ -192,15 +241,23 @@ def csr_pending(facts: Facts) -> Iterator[Seen]:
         if not conditions and reading.age_s(csr, facts.now) > 30:
             name = reading.name(csr)
             spec = csr.get("spec") or {}
-            why = f"{spec.get('username')} asks {spec.get('signerName')} for a certificate, and nobody has approved or denied it"
-            yield Seen(f"csr/{name}", "Pending", why, f"kubectl describe csr {name}; kubectl certificate approve {name}")
+            why = (
+                f"{spec.get('username')} asks {spec.get('signerName')} for a certificate, and nobody has "
+                "approved or denied it"
+            )
+            yield Seen(
+                f"csr/{name}", "Pending", why, f"kubectl describe csr {name}; kubectl certificate approve {name}"
+            )
 
 
 def token_expired(facts: Facts) -> Iterator[Seen]:
     for token in reading.bootstrap_tokens(facts.listed("secrets")):
         if token.expires <= facts.now:
             what = f"bootstrap token {token.id} has expired"
-            why = f'kubeadm join with it fails: could not find a JWS signature in the cluster-info ConfigMap for token ID "{token.id}"'
+            why = (
+                "kubeadm join with it fails: could not find a JWS signature in the cluster-info ConfigMap for "
+                f'token ID "{token.id}"'
+            )
             yield Seen(f"secret/bootstrap-token-{token.id}", what, why, "kubeadm token create --print-join-command")
 
 
@@ -209,11 +266,16 @@ CONDITIONS = (
     Condition("administrator-forbidden", ERROR, "the administrator has no rights", administrator_forbidden),
     Condition("leader-lost", ERROR, "no scheduler or no controller manager is at work", leader_lost),
     Condition(
-        "component-version-skew", ERROR, "a controller manager or scheduler is of a version that does not go with the API server", component_skew
+        "component-version-skew",
+        ERROR,
+        "a controller manager or scheduler is of a version that does not go with the API server",
+        component_skew,
     ),
     Condition("apiserver-version-skew", ERROR, "API servers are more than one minor version apart", apiservers_skew),
     Condition("kubelet-version-skew", ERROR, "a kubelet is newer, or much older, than the API server", kubelet_skew),
-    Condition("kube-proxy-version-skew", ERROR, "a kube-proxy is newer, or much older, than the API server", proxy_skew),
+    Condition(
+        "kube-proxy-version-skew", ERROR, "a kube-proxy is newer, or much older, than the API server", proxy_skew
+    ),
     Condition("apiservice-unavailable", ERROR, "an aggregated API cannot be reached", apiservice_unavailable),
     Condition("webhook-unavailable", ERROR, "requests are refused since a webhook does not answer", webhook_down),
     Condition("csr-pending", WARNING, "a certificate signing request waits for approval", csr_pending),

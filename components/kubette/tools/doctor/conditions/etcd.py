@@ -35,23 +35,35 @@ def down(facts: Facts) -> Iterator[Seen]:
     running = [
         m
         for m in facts.powered
-        if ((c := m.container("etcd")) and c.state == "CONTAINER_RUNNING") or get_in(m.units, "etcd", "ActiveState") == "active"
+        if ((c := m.container("etcd")) and c.state == "CONTAINER_RUNNING")
+        or get_in(m.units, "etcd", "ActiveState") == "active"
     ]
     if running and len(running) <= size // 2:
-        why = f"{len(running)} of {size} members run, and a majority is {size // 2 + 1}: without it etcd neither elects a leader nor takes a write"
-        remedy = "start the other members; if their machines are lost for good, restore a snapshot: etcdctl snapshot restore"
+        why = (
+            f"{len(running)} of {size} members run, and a majority is {size // 2 + 1}: without it etcd neither elects "
+            "a leader nor takes a write"
+        )
+        remedy = (
+            "start the other members; if their machines are lost for good, restore a snapshot: etcdctl snapshot restore"
+        )
         yield Seen("etcd", f"etcdserver: no leader ({answers[0][1].error})", why, remedy)
         return
     for machine, etcd in answers:
         if not machine.flags("etcd"):
             why = (
-                f"etcd is elsewhere and does not answer at {machine.flags('kube-apiserver').get('etcd-servers')}: kube-apiserver cannot read or write"
+                f"etcd is elsewhere and does not answer at {machine.flags('kube-apiserver').get('etcd-servers')}: "
+                "kube-apiserver cannot read or write"
             )
-            yield Seen(machine.name, etcd.error, why, "on the machine of etcd: systemctl status etcd; journalctl -u etcd -n 20")
+            yield Seen(
+                machine.name, etcd.error, why, "on the machine of etcd: systemctl status etcd; journalctl -u etcd -n 20"
+            )
             continue
         why = "etcd does not answer on this machine: kube-apiserver cannot read or write anything"
         yield Seen(
-            machine.name, etcd.error, why, "crictl ps -a --name etcd; crictl logs ID" if facts.style == "kubeadm" else "journalctl -u etcd -n 20"
+            machine.name,
+            etcd.error,
+            why,
+            "crictl ps -a --name etcd; crictl logs ID" if facts.style == "kubeadm" else "journalctl -u etcd -n 20",
         )
 
 
@@ -59,9 +71,15 @@ def emptied(facts: Facts) -> Iterator[Seen]:
     """It works, and knows nothing of the cluster whose machines and certificates are there."""
     for machine, etcd in _answers(facts):
         if etcd.lacks:
-            why = "etcd began anew with an empty data directory: what the cluster had is gone, all rights too, so that its administrator is told Forbidden"
+            why = (
+                "etcd began anew with an empty data directory: what the cluster had is gone, all rights too, so that "
+                "its administrator is told Forbidden"
+            )
             new = "/var/lib/etcd-from-backup"
-            remedy = f"kubette restore SNAPSHOT, or: etcdctl snapshot restore SNAPSHOT --data-dir {new}, and let etcd use {new}"
+            remedy = (
+                f"kubette restore SNAPSHOT, or: etcdctl snapshot restore SNAPSHOT --data-dir {new}, and "
+                f"let etcd use {new}"
+            )
             yield Seen(machine.name, f"etcdctl get {etcd.lacks}: no such key", why, remedy)
 
 
@@ -74,8 +92,14 @@ def split(facts: Facts) -> Iterator[Seen]:
             clusters.setdefault(f"{int(header.get('cluster_id') or 0):x}", []).append(machine.name)
     if len(clusters) > 1:
         seen = "; ".join(f"{', '.join(names)}: cluster {identity}" for identity, names in clusters.items())
-        why = "a member that was restored alone is a cluster of its own: each API server reads what its own etcd has, and they drift apart"
-        others = "decide whose data are right; on the others: stop etcd, move its data directory away, etcdctl member add there, start it as existing"
+        why = (
+            "a member that was restored alone is a cluster of its own: each API server reads what its own etcd has, "
+            "and they drift apart"
+        )
+        others = (
+            "decide whose data are right; on the others: stop etcd, move its data directory away, etcdctl member add "
+            "there, start it as existing"
+        )
         yield Seen("etcd", seen, why, f"kubette restore takes all of them back to one snapshot. By hand: {others}")
 
 
@@ -88,7 +112,10 @@ def member_unreachable(facts: Facts) -> Iterator[Seen]:
         if member.get("ID") not in alive and member.get("name"):
             voters = len(_voters(etcd))
             left = sum(1 for m in _voters(etcd) if m.get("ID") in alive)
-            why = f"{left} of {voters} voting members answer, {voters // 2 + 1} must: {left - voters // 2 - 1} more may be lost"
+            why = (
+                f"{left} of {voters} voting members answer, {voters // 2 + 1} must: {left - voters // 2 - 1} "
+                "more may be lost"
+            )
             yield Seen(
                 str(member.get("name")),
                 f"failed to get the status of endpoint {_url(member)} (context deadline exceeded)",
@@ -104,7 +131,10 @@ def unstarted(facts: Facts) -> Iterator[Seen]:
             peers = ", ".join(str(u) for u in member.get("peerURLs") or [])
             why = f"a member was added for {peers} and never started; it counts for the quorum already"
             yield Seen(
-                "etcd", f"{_id(member)}, unstarted", why, f"start it with --initial-cluster-state=existing, or: etcdctl member remove {_id(member)}"
+                "etcd",
+                f"{_id(member)}, unstarted",
+                why,
+                f"start it with --initial-cluster-state=existing, or: etcdctl member remove {_id(member)}",
             )
 
 
@@ -113,14 +143,22 @@ def learner(facts: Facts) -> Iterator[Seen]:
     for member in etcd.members if etcd else ():
         if member.get("isLearner"):
             why = "it gets the log but has no vote, and serves no reads; when it has caught up it must be promoted"
-            yield Seen(str(member.get("name") or "etcd"), f"{_id(member)}: learner, not promoted", why, f"etcdctl member promote {_id(member)}")
+            yield Seen(
+                str(member.get("name") or "etcd"),
+                f"{_id(member)}: learner, not promoted",
+                why,
+                f"etcdctl member promote {_id(member)}",
+            )
 
 
 def alarm(facts: Facts) -> Iterator[Seen]:
     etcd = _told(facts)
     for line in etcd.alarms if etcd else ():
         if "NOSPACE" in line:
-            why = "the database has reached --quota-backend-bytes: reads go on, writes are refused with mvcc: database space exceeded"
+            why = (
+                "the database has reached --quota-backend-bytes: reads go on, writes are refused with mvcc: "
+                "database space exceeded"
+            )
             remedy = "etcdctl compact REVISION; etcdctl defrag --cluster; etcdctl alarm disarm"
             yield Seen("etcd", line, why, remedy)
         elif "CORRUPT" in line:
@@ -129,26 +167,41 @@ def alarm(facts: Facts) -> Iterator[Seen]:
                 "etcd",
                 line,
                 why,
-                "find the member that differs (etcdctl endpoint hashkv --cluster), remove it, and add it anew with an empty data directory",
+                (
+                    "find the member that differs (etcdctl endpoint hashkv --cluster), remove it, and add it anew with "
+                    "an empty data directory"
+                ),
             )
 
 
 def near_quota(facts: Facts) -> Iterator[Seen]:
     etcd = _told(facts)
-    quotas = [int(value) for m in facts.control_planes if (value := m.flags("etcd").get("quota-backend-bytes", "")).isdigit() and int(value)]
+    quotas = [
+        int(value)
+        for m in facts.control_planes
+        if (value := m.flags("etcd").get("quota-backend-bytes", "")).isdigit() and int(value)
+    ]
     quota = min(quotas, default=QUOTA_BYTES)
     for status in etcd.statuses if etcd and not etcd.alarms else ():
         size = int(status.get("Status", {}).get("dbSize") or 0)
         if size > NEAR_QUOTA * quota:
             why = f"at {quota} bytes (--quota-backend-bytes) every write will be refused"
-            yield Seen("etcd", f"{status.get('Endpoint')}: DB SIZE {size} bytes", why, "etcdctl compact REVISION; etcdctl defrag")
+            yield Seen(
+                "etcd",
+                f"{status.get('Endpoint')}: DB SIZE {size} bytes",
+                why,
+                "etcdctl compact REVISION; etcdctl defrag",
+            )
 
 
 def even(facts: Facts) -> Iterator[Seen]:
     etcd = _told(facts)
     count = len(_voters(etcd)) if etcd else 0
     if count and count % 2 == 0:
-        why = f"{count} members need {count // 2 + 1} and survive the loss of {count // 2 - 1}, no more than {count - 1} members do"
+        why = (
+            f"{count} members need {count // 2 + 1} and survive the loss of {count // 2 - 1}, no more than "
+            f"{count - 1} members do"
+        )
         yield Seen("etcd", f"{count} voting members", why, "add one more control plane, or remove one member")
 
 
@@ -163,7 +216,10 @@ def data_dir(facts: Facts) -> Iterator[Seen]:
         answered = machine.etcd is not None and not machine.etcd.error
         if folder is None or (not answered and "member" not in folder.text.split()):
             snapshot = f"etcdctl snapshot restore FILE --data-dir {path}"
-            why = "etcd is to begin with this folder: an empty one makes a new, empty cluster, and what was restored lies elsewhere"
+            why = (
+                "etcd is to begin with this folder: an empty one makes a new, empty cluster, and what was "
+                "restored lies elsewhere"
+            )
             yield Seen(
                 machine.name,
                 f"--data-dir {path}: {'no such directory' if folder is None else 'it is empty'}",
@@ -173,7 +229,10 @@ def data_dir(facts: Facts) -> Iterator[Seen]:
         elif (user := get_in(machine.units, "etcd", "User")) and user != "root" and folder.owner == 0:
             what = f"cannot access data directory: open {path}: permission denied"
             yield Seen(
-                machine.name, what, f"the unit runs as {user}, the folder belongs to root", f"chown -R {user}:{user} {path} && systemctl restart etcd"
+                machine.name,
+                what,
+                f"the unit runs as {user}, the folder belongs to root",
+                f"chown -R {user}:{user} {path} && systemctl restart etcd",
             )
 
 
@@ -183,7 +242,12 @@ def data_dir_open(facts: Facts) -> Iterator[Seen]:
         folder = machine.folders.get(path)
         if folder is not None and folder.mode & 0o077:
             why = "whoever can read it has every Secret of the cluster"
-            yield Seen(machine.name, f'directory "{path}" exist without desired file permission. Mode is 0{folder.mode:o}', why, f"chmod 700 {path}")
+            yield Seen(
+                machine.name,
+                f'directory "{path}" exist without desired file permission. Mode is 0{folder.mode:o}',
+                why,
+                f"chmod 700 {path}",
+            )
 
 
 def _host_path(machine: Machine, inside: str) -> str:
@@ -192,10 +256,17 @@ def _host_path(machine: Machine, inside: str) -> str:
     if manifest is None or not manifest.document:
         return inside
     name = next(
-        (m.get("name") for m in manifest.container.get("volumeMounts") or [] if m.get("mountPath", "").rstrip("/") == inside.rstrip("/")), None
+        (
+            m.get("name")
+            for m in manifest.container.get("volumeMounts") or []
+            if m.get("mountPath", "").rstrip("/") == inside.rstrip("/")
+        ),
+        None,
     )
     volumes = get_in(manifest.document, "spec", "volumes") or []
-    return next((str(get_in(v, "hostPath", "path", default="")).rstrip("/") for v in volumes if v.get("name") == name), inside)
+    return next(
+        (str(get_in(v, "hostPath", "path", default="")).rstrip("/") for v in volumes if v.get("name") == name), inside
+    )
 
 
 def _id(member: dict[str, object]) -> str:

@@ -1,4 +1,6 @@
-"""Pure: machines and their units: what has no power, what does not run, what runs with other settings than its files say."""
+"""Pure: machines and their units: what has no power, what does not run, what runs with other settings than its files
+say.
+"""
 
 import re
 from collections.abc import Iterator
@@ -8,13 +10,20 @@ from kubette.tools.doctor import reading
 from kubette.tools.doctor.facts import CONTROL_PLANE, MANIFESTS, Facts, Machine
 from kubette.tools.doctor.finding import ERROR, WARNING, Condition, Seen
 
-_CONFIG_ERROR = re.compile(r"(failed to load kubelet config file.*|failed to load Kubelet config file.*|.*KubeletConfiguration.*)")
+_CONFIG_ERROR = re.compile(
+    r"(failed to load kubelet config file.*|failed to load Kubelet config file.*|.*KubeletConfiguration.*)"
+)
 _FLAG_ERROR = re.compile(r"(?:Error: )?((?:unknown flag: |invalid argument ).*|failed to parse kubelet flag.*)")
 
 
 def cluster_stopped(facts: Facts) -> Iterator[Seen]:
     if not facts.is_running:
-        yield Seen("cluster", "the cluster is stopped", "its supervisor does not run, so that no machine has power", "kubette up")
+        yield Seen(
+            "cluster",
+            "the cluster is stopped",
+            "its supervisor does not run, so that no machine has power",
+            "kubette up",
+        )
 
 
 def machine_off(facts: Facts) -> Iterator[Seen]:
@@ -24,8 +33,13 @@ def machine_off(facts: Facts) -> Iterator[Seen]:
         if machine.state != "running":
             verb = "resume" if machine.state == "paused" else "start"
             reason = f" ({machine.reason})" if machine.reason else ""
-            why = "nothing on it runs: its node becomes NotReady after 40 to 50 s, and its pods are replaced 5 minutes later"
-            yield Seen(machine.name, f"the machine is {machine.state}{reason}", why, f"kubette machine {verb} {machine.name}")
+            why = (
+                "nothing on it runs: its node becomes NotReady after 40 to 50 s, and its pods are "
+                "replaced 5 minutes later"
+            )
+            yield Seen(
+                machine.name, f"the machine is {machine.state}{reason}", why, f"kubette machine {verb} {machine.name}"
+            )
 
 
 def _units(facts: Facts, *names: str) -> Iterator[tuple[Machine, str, dict[str, str]]]:
@@ -33,7 +47,9 @@ def _units(facts: Facts, *names: str) -> Iterator[tuple[Machine, str, dict[str, 
     for machine in facts.powered:
         for name in names:
             unit = dict(machine.units.get(name) or {})
-            if unit.get("LoadState") == "loaded" and (unit["ActiveState"] not in ("active", "reloading") or unit.get("SubState") == "auto-restart"):
+            if unit.get("LoadState") == "loaded" and (
+                unit["ActiveState"] not in ("active", "reloading") or unit.get("SubState") == "auto-restart"
+            ):
                 yield machine, name, unit
 
 
@@ -47,10 +63,15 @@ def _state(name: str, unit: dict[str, str]) -> str:
 def _stopped(machine: Machine, name: str, unit: dict[str, str], effect: str) -> Seen:
     told = reading.last_error(machine.journals.get(name, ()))
     if unit["ActiveState"] == "inactive":
-        return Seen(machine.name, _state(name, unit), f"it was stopped, or never started: {effect}", f"systemctl start {name}")
+        return Seen(
+            machine.name, _state(name, unit), f"it was stopped, or never started: {effect}", f"systemctl start {name}"
+        )
     why = f"it ends as soon as it is started: {told or 'its journal says why'}"
     return Seen(
-        machine.name, _state(name, unit), f"{why}; {effect}", f"journalctl -u {name} -n 20, repair what it names, then: systemctl restart {name}"
+        machine.name,
+        _state(name, unit),
+        f"{why}; {effect}",
+        f"journalctl -u {name} -n 20, repair what it names, then: systemctl restart {name}",
     )
 
 
@@ -60,20 +81,33 @@ def kubelet_config(facts: Facts) -> Iterator[Seen]:
         found = _CONFIG_ERROR.search(told)
         # A machine that has no configuration yet has not joined: that is said elsewhere.
         if found and "no such file or directory" not in told:
-            path = next((p for p in machine.flags("kubelet").values() if p.endswith(".yaml")), "/var/lib/kubelet/config.yaml")
-            yield Seen(machine.name, found[1], f"the kubelet refuses {path} and ends, again and again", f"vi {path}, then: systemctl restart kubelet")
+            path = next(
+                (p for p in machine.flags("kubelet").values() if p.endswith(".yaml")), "/var/lib/kubelet/config.yaml"
+            )
+            yield Seen(
+                machine.name,
+                found[1],
+                f"the kubelet refuses {path} and ends, again and again",
+                f"vi {path}, then: systemctl restart kubelet",
+            )
 
 
 def kubelet_flags(facts: Facts) -> Iterator[Seen]:
     for machine, name, _ in _units(facts, "kubelet"):
         for line in reversed(machine.journals.get(name, ())):
             if found := _FLAG_ERROR.search(line):
-                why = "the kubelet's command line has a flag it does not know: look into its unit, its drop-ins and kubeadm-flags.env"
+                why = (
+                    "the kubelet's command line has a flag it does not know: look into its unit, its drop-ins and "
+                    "kubeadm-flags.env"
+                )
                 yield Seen(
                     machine.name,
                     found[1],
                     why,
-                    "systemctl cat kubelet; cat /var/lib/kubelet/kubeadm-flags.env; systemctl daemon-reload; systemctl restart kubelet",
+                    (
+                        "systemctl cat kubelet; cat /var/lib/kubelet/kubeadm-flags.env; systemctl daemon-reload; "
+                        "systemctl restart kubelet"
+                    ),
                 )
                 break
 
@@ -100,7 +134,9 @@ def unit_not_reloaded(facts: Facts) -> Iterator[Seen]:
     for machine in facts.powered:
         for name, unit in machine.units.items():
             if unit.get("NeedDaemonReload") == "yes":
-                what = f"Warning: The unit file, source configuration file or drop-ins of {name}.service changed on disk."
+                what = (
+                    f"Warning: The unit file, source configuration file or drop-ins of {name}.service changed on disk."
+                )
                 why = "systemd still has the old text: a restart alone starts the old command line"
                 yield Seen(machine.name, what, why, f"systemctl daemon-reload && systemctl restart {name}")
 
@@ -111,8 +147,17 @@ def unit_disabled(facts: Facts) -> Iterator[Seen]:
             unit = machine.units.get(name) or {}
             if unit.get("LoadState") == "masked" or unit.get("UnitFileState") in ("disabled", "masked"):
                 state = unit.get("UnitFileState") or "masked"
-                remedy = f"systemctl unmask {name}; systemctl enable --now {name}" if state == "masked" else f"systemctl enable {name}"
-                yield Seen(machine.name, f"{name}.service: {state}", "it will not be there after the next reboot of this machine", remedy)
+                remedy = (
+                    f"systemctl unmask {name}; systemctl enable --now {name}"
+                    if state == "masked"
+                    else f"systemctl enable {name}"
+                )
+                yield Seen(
+                    machine.name,
+                    f"{name}.service: {state}",
+                    "it will not be there after the next reboot of this machine",
+                    remedy,
+                )
 
 
 def not_joined(facts: Facts) -> Iterator[Seen]:
@@ -122,21 +167,39 @@ def not_joined(facts: Facts) -> Iterator[Seen]:
             continue
         what = "open /etc/kubernetes/kubelet.conf: no such file or directory"
         if machine.is_control_plane:
-            yield Seen(machine.name, what, "kubeadm init has not succeeded on this machine, or kubeadm reset was typed there", "kubeadm init")
+            yield Seen(
+                machine.name,
+                what,
+                "kubeadm init has not succeeded on this machine, or kubeadm reset was typed there",
+                "kubeadm init",
+            )
             continue
-        why = f"kubeadm join has not succeeded on this machine, or kubeadm reset was typed there{_what_a_join_needs(facts)}"
+        why = (
+            "kubeadm join has not succeeded on this machine, or kubeadm reset was typed "
+            f"there{_what_a_join_needs(facts)}"
+        )
         yield Seen(
-            machine.name, what, why, f"on a control plane: kubeadm token create --print-join-command; what it prints is typed on {machine.name}"
+            machine.name,
+            what,
+            why,
+            f"on a control plane: kubeadm token create --print-join-command; what it prints is typed on {machine.name}",
         )
 
 
 def _what_a_join_needs(facts: Facts) -> str:
     """The two things of a join line that are wrong most often, as they are right here."""
-    pins = {f"sha256:{c.key}" for machine in facts.control_planes for c in machine.certificates if c.path == "/etc/kubernetes/pki/ca.crt"}
+    pins = {
+        f"sha256:{c.key}"
+        for machine in facts.control_planes
+        for c in machine.certificates
+        if c.path == "/etc/kubernetes/pki/ca.crt"
+    }
     if not pins or not facts.knows("secrets"):
         return ""
     tokens = [token.id for token in reading.bootstrap_tokens(facts.listed("secrets")) if token.expires > facts.now]
-    valid = f"valid tokens begin with {' or '.join(tokens)}" if tokens else "no token is valid now, each lives for 24 hours"
+    valid = (
+        f"valid tokens begin with {' or '.join(tokens)}" if tokens else "no token is valid now, each lives for 24 hours"
+    )
     return f"; the --discovery-token-ca-cert-hash of this cluster is {' or '.join(sorted(pins))}, and {valid}"
 
 
@@ -149,8 +212,16 @@ def static_pod_path(facts: Facts) -> Iterator[Seen]:
         path = found[1].rstrip("/") if found else ""
         if path != MANIFESTS:
             what = f'staticPodPath: "{path}"' if path else "staticPodPath is not set"
-            why = f"the control plane's manifests are in {MANIFESTS}: this kubelet does not look there, so that its pods are stopped"
-            yield Seen(machine.name, what, why, f"staticPodPath: {MANIFESTS} in /var/lib/kubelet/config.yaml, then: systemctl restart kubelet")
+            why = (
+                f"the control plane's manifests are in {MANIFESTS}: this kubelet does not look there, so that its "
+                "pods are stopped"
+            )
+            yield Seen(
+                machine.name,
+                what,
+                why,
+                f"staticPodPath: {MANIFESTS} in /var/lib/kubelet/config.yaml, then: systemctl restart kubelet",
+            )
 
 
 def cluster_dns(facts: Facts) -> Iterator[Seen]:
@@ -162,9 +233,13 @@ def cluster_dns(facts: Facts) -> Iterator[Seen]:
             configured = re.findall(r"^clusterDNS:\s*\[?\s*(?:\n\s*- )?[\"']?([0-9a-fA-F.:]+)", text, re.MULTILINE)
             if text and address and configured != [address]:
                 what = f"clusterDNS: {configured[0] if configured else '(not set)'}"
-                why = f"the cluster's DNS is at {address} (Service kube-system/kube-dns): pods started here resolve no Service"
+                why = (
+                    f"the cluster's DNS is at {address} (Service kube-system/kube-dns): pods started here "
+                    "resolve no Service"
+                )
                 remedy = (
-                    f"clusterDNS: [{address}] in {path}, then: systemctl restart kubelet; pods that run keep the old address until they are made anew"
+                    f"clusterDNS: [{address}] in {path}, then: systemctl restart kubelet; pods that run keep the old "
+                    "address until they are made anew"
                 )
                 yield Seen(machine.name, what, why, remedy)
 
@@ -179,7 +254,14 @@ CONDITIONS = (
     Condition("container-runtime-not-running", ERROR, "the container runtime does not run", runtime_down),
     Condition("unit-not-running", ERROR, "a component that is a unit does not run", unit_down),
     Condition("unit-file-changed", WARNING, "a unit file was changed and systemd was not told", unit_not_reloaded),
-    Condition("unit-disabled", WARNING, "a unit that must be there after a reboot is disabled or masked", unit_disabled),
-    Condition("static-pod-path-wrong", ERROR, "the kubelet of a control plane looks for static pods elsewhere", static_pod_path),
+    Condition(
+        "unit-disabled", WARNING, "a unit that must be there after a reboot is disabled or masked", unit_disabled
+    ),
+    Condition(
+        "static-pod-path-wrong",
+        ERROR,
+        "the kubelet of a control plane looks for static pods elsewhere",
+        static_pod_path,
+    ),
     Condition("kubelet-cluster-dns-wrong", ERROR, "pods are given a DNS server that is not the cluster's", cluster_dns),
 )

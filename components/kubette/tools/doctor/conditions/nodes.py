@@ -28,10 +28,17 @@ def not_ready(facts: Facts) -> Iterator[Seen]:
         ready = reading.condition(node, "Ready")
         if ready.get("status") == "True":
             continue
-        what = f"NotReady: {ready.get('reason', 'no condition')}: {ready.get('message', 'the kubelet has not reported yet')}"
+        what = (
+            f"NotReady: {ready.get('reason', 'no condition')}: "
+            f"{ready.get('message', 'the kubelet has not reported yet')}"
+        )
         if ready.get("status") == "Unknown":
             why = "its kubelet has stopped renewing its lease: after 5 minutes its pods are replaced elsewhere"
-            remedy = f"kubette ssh {name} -- systemctl status kubelet" if _machine(facts, name) else f"kubette machine start {name}"
+            remedy = (
+                f"kubette ssh {name} -- systemctl status kubelet"
+                if _machine(facts, name)
+                else f"kubette machine start {name}"
+            )
         else:
             why = "its kubelet is alive and says why it cannot take pods"
             remedy = f"kubectl describe node {name}; kubette logs {name} kubelet"
@@ -44,8 +51,16 @@ def missing(facts: Facts) -> Iterator[Seen]:
     for machine in facts.powered if facts.knows("nodes") else ():
         joined = "/etc/kubernetes/kubelet.conf" in machine.files or "/var/lib/kubelet/kubeconfig" in machine.files
         if joined and machine.name not in known:
-            why = "the Node was deleted, or its kubelet cannot reach the API server; a kubelet registers its node when it starts"
-            yield Seen(machine.name, f'nodes "{machine.name}" not found', why, "systemctl restart kubelet; journalctl -u kubelet -n 20")
+            why = (
+                "the Node was deleted, or its kubelet cannot reach the API server; a kubelet registers its "
+                "node when it starts"
+            )
+            yield Seen(
+                machine.name,
+                f'nodes "{machine.name}" not found',
+                why,
+                "systemctl restart kubelet; journalctl -u kubelet -n 20",
+            )
 
 
 def cordoned(facts: Facts) -> Iterator[Seen]:
@@ -55,7 +70,9 @@ def cordoned(facts: Facts) -> Iterator[Seen]:
             why = "it was cordoned or drained: what runs on it goes on, nothing new is put there"
             yield Seen(
                 f"node/{name}",
-                "Ready,SchedulingDisabled" if reading.condition(node, "Ready").get("status") == "True" else "SchedulingDisabled",
+                "Ready,SchedulingDisabled"
+                if reading.condition(node, "Ready").get("status") == "True"
+                else "SchedulingDisabled",
                 why,
                 f"kubectl uncordon {name}",
             )
@@ -67,14 +84,22 @@ def pressure(facts: Facts) -> Iterator[Seen]:
             condition = reading.condition(node, kind)
             if condition.get("status") == "True":
                 name = reading.name(node)
-                yield Seen(f"node/{name}", f"{kind}: {condition.get('reason')}: {condition.get('message')}", why, f"kubectl describe node {name}")
+                yield Seen(
+                    f"node/{name}",
+                    f"{kind}: {condition.get('reason')}: {condition.get('message')}",
+                    why,
+                    f"kubectl describe node {name}",
+                )
 
 
 def pod_cidr(facts: Facts) -> Iterator[Seen]:
     for node in facts.listed("nodes"):
         if not get_in(node, "spec", "podCIDR") and reading.age_s(node, facts.now) > STARTING_S:
             name = reading.name(node)
-            why = "kube-controller-manager gives each node its range of pod addresses: it is down, or --allocate-node-cidrs and --cluster-cidr are not set"
+            why = (
+                "kube-controller-manager gives each node its range of pod addresses: it is down, or "
+                "--allocate-node-cidrs and --cluster-cidr are not set"
+            )
             yield Seen(f"node/{name}", "spec.podCIDR is not set", why, "ps -aux | grep kube-controller-manager")
 
 
@@ -110,14 +135,31 @@ def proxy_missing(facts: Facts) -> Iterator[Seen]:
         return
     if not any(reading.name(d) == "kube-system/kube-proxy" for d in facts.listed("daemonsets")):
         why = "Services have no rules: their addresses lead nowhere (unless something else does kube-proxy's work)"
-        yield Seen("kube-system/kube-proxy", 'daemonsets.apps "kube-proxy" not found', why, "kubeadm init phase addon kube-proxy")
+        yield Seen(
+            "kube-system/kube-proxy",
+            'daemonsets.apps "kube-proxy" not found',
+            why,
+            "kubeadm init phase addon kube-proxy",
+        )
         return
-    running = {get_in(p, "spec", "nodeName") for p in facts.listed("pods") if _is_proxy(p) and get_in(p, "status", "phase") == "Running"}
+    running = {
+        get_in(p, "spec", "nodeName")
+        for p in facts.listed("pods")
+        if _is_proxy(p) and get_in(p, "status", "phase") == "Running"
+    }
     for node in facts.listed("nodes"):
         name = reading.name(node)
         is_old = reading.age_s(node, facts.now) > STARTING_S
-        if name not in running and is_old and reading.condition(node, "Ready").get("status") == "True" and _machine(facts, name):
-            why = "no kube-proxy runs there: from this node no Service can be reached; the DaemonSet's node selector or its pod's state says why"
+        if (
+            name not in running
+            and is_old
+            and reading.condition(node, "Ready").get("status") == "True"
+            and _machine(facts, name)
+        ):
+            why = (
+                "no kube-proxy runs there: from this node no Service can be reached; the DaemonSet's node selector or "
+                "its pod's state says why"
+            )
             yield Seen(
                 f"node/{name}",
                 "kube-proxy: no running pod",
@@ -127,7 +169,10 @@ def proxy_missing(facts: Facts) -> Iterator[Seen]:
 
 
 def _is_proxy(pod: Object) -> bool:
-    return bool(get_in(pod["metadata"], "labels", "k8s-app") == "kube-proxy" and pod["metadata"].get("namespace") == "kube-system")
+    return bool(
+        get_in(pod["metadata"], "labels", "k8s-app") == "kube-proxy"
+        and pod["metadata"].get("namespace") == "kube-system"
+    )
 
 
 CONDITIONS = (

@@ -59,7 +59,11 @@ _PHRASES = (
         "kubectl get nodes --show-labels",
     ),
     (r"didn't have free ports", "the hostPort is taken on every node", "kubectl get pods -A -o wide"),
-    (r"didn't match pod (?:anti-)?affinity rules", "pod affinity or anti-affinity leaves no node", "look at spec.affinity"),
+    (
+        r"didn't match pod (?:anti-)?affinity rules",
+        "pod affinity or anti-affinity leaves no node",
+        "look at spec.affinity",
+    ),
     (r'persistentvolumeclaim "(\S+?)" not found', "the claim {0} does not exist", "kubectl get pvc; create it"),
     (r"unbound immediate PersistentVolumeClaims", "a claim has no volume yet", "kubectl get pvc; kubectl describe pvc"),
     (r"no nodes available", "the cluster has no node that takes pods", "kubectl get nodes"),
@@ -93,7 +97,9 @@ def _describe(pod: Object) -> str:
 def _untolerated(pod: Object, facts: Facts) -> list[str]:
     """The keys of the taints that keep it off nodes: the scheduler of newer releases does not name them."""
     found = (taint for node in facts.listed("nodes") for taint in get_in(node, "spec", "taints") or ())
-    return sorted({taint["key"] for taint in found if taint["effect"] != "PreferNoSchedule" and not taints.tolerates(pod, taint)})
+    return sorted(
+        {taint["key"] for taint in found if taint["effect"] != "PreferNoSchedule" and not taints.tolerates(pod, taint)}
+    )
 
 
 def unschedulable(facts: Facts) -> Iterator[Seen]:
@@ -101,8 +107,14 @@ def unschedulable(facts: Facts) -> Iterator[Seen]:
         scheduled = reading.condition(pod, "PodScheduled")
         if get_in(pod, "status", "phase") == "Pending" and scheduled.get("reason") == "Unschedulable":
             message = str(scheduled.get("message") or "")
-            named = message.replace("untolerated taint(s)", f"untolerated taint {{{' or '.join(_untolerated(pod, facts))}}}")
-            decoded = [(why.format(*found.groups()), remedy) for pattern, why, remedy in _PHRASES if (found := re.search(pattern, named))]
+            named = message.replace(
+                "untolerated taint(s)", f"untolerated taint {{{' or '.join(_untolerated(pod, facts))}}}"
+            )
+            decoded = [
+                (why.format(*found.groups()), remedy)
+                for pattern, why, remedy in _PHRASES
+                if (found := re.search(pattern, named))
+            ]
             why = "; ".join(why for why, _ in decoded) or "no node passes the scheduler's filters"
             yield Seen(_where(pod), f"Pending: {message}", why, decoded[0][1] if decoded else _describe(pod))
 
@@ -113,7 +125,12 @@ def unnoticed(facts: Facts) -> Iterator[Seen]:
         spec = pod.get("spec") or {}
         status = pod.get("status") or {}
         is_tried = bool(reading.condition(pod, "PodScheduled"))
-        if status.get("phase") == "Pending" and not spec.get("nodeName") and not is_tried and reading.age_s(pod, facts.now) > UNSCHEDULED_S:
+        if (
+            status.get("phase") == "Pending"
+            and not spec.get("nodeName")
+            and not is_tried
+            and reading.age_s(pod, facts.now) > UNSCHEDULED_S
+        ):
             scheduler = spec.get("schedulerName", "default-scheduler")
             if spec.get("schedulingGates"):
                 why = "it has scheduling gates: somebody must take them away"
@@ -128,21 +145,33 @@ def unnoticed(facts: Facts) -> Iterator[Seen]:
 
 
 def image(facts: Facts) -> Iterator[Seen]:
-    used = {str(s.get("image", "")).partition(":")[0] for p in facts.listed("pods") for s in _statuses(p) if (s.get("imageID") or "")}
+    used = {
+        str(s.get("image", "")).partition(":")[0]
+        for p in facts.listed("pods")
+        for s in _statuses(p)
+        if (s.get("imageID") or "")
+    }
     for pod, status, waiting in _waiting(facts):
         if waiting.get("reason") in ("ErrImagePull", "ImagePullBackOff", "InvalidImageName", "ErrImageNeverPull"):
             wanted = str(status.get("image") or "")
             near = reading.near(wanted.partition(":")[0], {*_IMAGES, *used} - {wanted.partition(":")[0]})
             told = re.sub(r"^Back-off pulling image \S+: ", "", str(waiting.get("message") or ""))
             tag = ", or it has no such tag" if ":" in wanted else ""
-            remedy = f"kubectl set image {_where(pod).partition(' ')[0]} {status['name']}=IMAGE{reading.in_namespace(pod)}, or in the object that made the pod"
-            yield Seen(_where(pod), f"{waiting['reason']}: {told}", f'no image "{wanted}" can be pulled{tag}{near}', remedy)
+            remedy = (
+                f"kubectl set image {_where(pod).partition(' ')[0]} {status['name']}=IMAGE{reading.in_namespace(pod)}, "
+                "or in the object that made the pod"
+            )
+            yield Seen(
+                _where(pod), f"{waiting['reason']}: {told}", f'no image "{wanted}" can be pulled{tag}{near}', remedy
+            )
 
 
 def crash_loop(facts: Facts) -> Iterator[Seen]:
     for pod, status, waiting in _waiting(facts):
         name = pod["metadata"]["name"]
-        if waiting.get("reason") not in ("CrashLoopBackOff", "RunContainerError", "StartError") or _is_control_plane(facts, pod):
+        if waiting.get("reason") not in ("CrashLoopBackOff", "RunContainerError", "StartError") or _is_control_plane(
+            facts, pod
+        ):
             continue
         ended = get_in(status, "lastState", "terminated") or {}
         code = int(ended.get("exitCode") or 0)
@@ -154,8 +183,9 @@ def crash_loop(facts: Facts) -> Iterator[Seen]:
         )
         if ended.get("reason") == "OOMKilled":
             why = "it used more memory than its limit"
-        what = f"{waiting['reason']}: {status['name']} ended with exit code {code} ({ended.get('reason', 'unknown')})" + (
-            f": {message}" if message else ""
+        what = (
+            f"{waiting['reason']}: {status['name']} ended with exit code {code} ({ended.get('reason', 'unknown')})"
+            + (f": {message}" if message else "")
         )
         remedy = f"kubectl logs {name} -c {status['name']} --previous{reading.in_namespace(pod)}"
         yield Seen(_where(pod), what, f"{why}; it was started {status.get('restartCount', 0) + 1} times", remedy)
@@ -174,7 +204,10 @@ def config_error(facts: Facts) -> Iterator[Seen]:
             names = [reading.name(o) for o in facts.listed(f"{found[1]}s")] if found else []
             inside = [n.partition("/")[2] for n in names if n.startswith(f"{pod['metadata'].get('namespace')}/")]
             why = (
-                f"container {status['name']} needs {found[1]} {found[2]}, which does not exist in its namespace{reading.near(found[2], inside)}"
+                (
+                    f"container {status['name']} needs {found[1]} {found[2]}, which does not exist in its "
+                    f"namespace{reading.near(found[2], inside)}"
+                )
                 if found
                 else message
             )
@@ -182,7 +215,11 @@ def config_error(facts: Facts) -> Iterator[Seen]:
 
 
 def mount(facts: Facts) -> Iterator[Seen]:
-    pending = {reading.name(pod): pod for pod, _, waiting in _waiting(facts) if waiting.get("reason") in ("ContainerCreating", "PodInitializing")}
+    pending = {
+        reading.name(pod): pod
+        for pod, _, waiting in _waiting(facts)
+        if waiting.get("reason") in ("ContainerCreating", "PodInitializing")
+    }
     for event in facts.listed("events"):
         about = event.get("involvedObject") or {}
         pod = pending.get(f"{about.get('namespace')}/{about.get('name')}")
@@ -210,7 +247,12 @@ def not_ready(facts: Facts) -> Iterator[Seen]:
         is_running = get_in(pod, "status", "phase") == "Running" and not pod["metadata"].get("deletionTimestamp")
         waits = any(get_in(status, "state", "waiting") for status in _statuses(pod))
         if is_running and ready.get("status") == "False" and told.startswith("Readiness probe") and not waits:
-            yield Seen(_where(pod), f"Running, not Ready: {told}", "its readiness probe fails: no Service sends it requests", _describe(pod))
+            yield Seen(
+                _where(pod),
+                f"Running, not Ready: {told}",
+                "its readiness probe fails: no Service sends it requests",
+                _describe(pod),
+            )
 
 
 def restarting(facts: Facts) -> Iterator[Seen]:
@@ -246,7 +288,9 @@ def stuck_terminating(facts: Facts) -> Iterator[Seen]:
                 remedy = "whoever set them must take them away"
             elif ready.get("status") != "True":
                 why = f"its node {node} is not Ready: only its kubelet can say that the containers have ended"
-                remedy = f"start {node} again, or: kubectl delete pod {metadata['name']} --force{reading.in_namespace(pod)}"
+                remedy = (
+                    f"start {node} again, or: kubectl delete pod {metadata['name']} --force{reading.in_namespace(pod)}"
+                )
             else:
                 why = "its kubelet has not reported the end of its containers"
                 remedy = f"kubette logs {node} kubelet"
@@ -266,7 +310,12 @@ def claim_pending(facts: Facts) -> Iterator[Seen]:
                 else "it names no storage class, none is the default, and no volume fits"
             )
             name = f"{claim['metadata']['name']}{reading.in_namespace(claim)}"
-            yield Seen(f"persistentvolumeclaim/{name}", "Pending", why, f"kubectl describe pvc {name}; kubectl get pv,storageclass")
+            yield Seen(
+                f"persistentvolumeclaim/{name}",
+                "Pending",
+                why,
+                f"kubectl describe pvc {name}; kubectl get pv,storageclass",
+            )
 
 
 CONDITIONS = (

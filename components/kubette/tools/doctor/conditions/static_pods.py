@@ -1,4 +1,6 @@
-"""Pure: the control plane's manifests and what became of them: texts nobody can read, misspelt fields, images and flags; files that are not there."""
+"""Pure: the control plane's manifests and what became of them: texts nobody can read, misspelt fields, images and
+flags; files that are not there.
+"""
 
 import re
 from collections.abc import Iterator
@@ -12,7 +14,8 @@ _UNKNOWN_FLAG = re.compile(r"(?:unknown flag: --?|flag provided but not defined:
 _BAD_VALUE = re.compile(r"invalid argument .*? for \"?--([\w-]+)")
 # Flags whose value is a file that must exist when the component starts.
 _FILE_FLAG = re.compile(
-    r"-(file|cafile|certfile|keyfile|certificate|authority|key)$|^(kubeconfig|config|authentication-kubeconfig|authorization-kubeconfig)$"
+    r"-(file|cafile|certfile|keyfile|certificate|authority|key)$|^(kubeconfig|config|authentication-kubeconfig|"
+    r"authorization-kubeconfig)$"
 )
 _DANGEROUS_PLUGINS = {
     "NamespaceLifecycle": "objects can be made in namespaces that do not exist or are being deleted",
@@ -25,7 +28,11 @@ _DANGEROUS_PLUGINS = {
 
 
 def _kubeadm_control_planes(facts: Facts) -> Iterator[Machine]:
-    return (machine for machine in facts.control_planes if facts.style == "kubeadm" and "/etc/kubernetes/kubelet.conf" in machine.files)
+    return (
+        machine
+        for machine in facts.control_planes
+        if facts.style == "kubeadm" and "/etc/kubernetes/kubelet.conf" in machine.files
+    )
 
 
 def unparsable(facts: Facts) -> Iterator[Seen]:
@@ -33,21 +40,33 @@ def unparsable(facts: Facts) -> Iterator[Seen]:
         for manifest in machine.manifests:
             if manifest.error:
                 what = f'"Could not process manifest file" err="{manifest.error}" path="{manifest.path}"'
-                why = "the kubelet cannot read this file: a pod it described before runs on as it was, a new one is not started"
-                yield Seen(machine.name, what, why, f"vi {manifest.path}; the kubelet reads it again by itself within 20 s")
+                why = (
+                    "the kubelet cannot read this file: a pod it described before runs on as it was, a new "
+                    "one is not started"
+                )
+                yield Seen(
+                    machine.name, what, why, f"vi {manifest.path}; the kubelet reads it again by itself within 20 s"
+                )
 
 
 def unknown_field(facts: Facts) -> Iterator[Seen]:
     for machine in facts.machines:
         for manifest in machine.manifests:
             for path in manifest.unknown:
-                why = f"{manifest.path} has a field that a Pod does not have: it is misspelt or indented wrongly, and is dropped without a word"
-                yield Seen(machine.name, f'unknown field "{path}"', why, f"kubectl explain pod.spec, then: vi {manifest.path}")
+                why = (
+                    f"{manifest.path} has a field that a Pod does not have: it is misspelt or indented wrongly, and is "
+                    "dropped without a word"
+                )
+                yield Seen(
+                    machine.name, f'unknown field "{path}"', why, f"kubectl explain pod.spec, then: vi {manifest.path}"
+                )
 
 
 def missing(facts: Facts) -> Iterator[Seen]:
     for machine in _kubeadm_control_planes(facts):
-        external = "etcd" not in machine.commands and "127.0.0.1" not in machine.flags("kube-apiserver").get("etcd-servers", "127.0.0.1")
+        external = "etcd" not in machine.commands and "127.0.0.1" not in machine.flags("kube-apiserver").get(
+            "etcd-servers", "127.0.0.1"
+        )
         present = {m.name.removesuffix(f"-{machine.name}") for m in machine.manifests} | {
             m.path.rpartition("/")[2].removesuffix(".yaml") for m in machine.manifests
         }
@@ -63,19 +82,33 @@ def _broken(machine: Machine) -> Iterator[Container]:
     """Containers of the control plane that ended and were not asked to."""
     for component in CONTROL_PLANE:
         container = machine.container(component)
-        if container and machine.state == "running" and (container.state == "CONTAINER_EXITED" or container.attempt >= 3):
+        if (
+            container
+            and machine.state == "running"
+            and (container.state == "CONTAINER_EXITED" or container.attempt >= 3)
+        ):
             yield container
 
 
 def wrong_flag(facts: Facts) -> Iterator[Seen]:
     for machine in facts.machines:
         ended = [(c.name, c.log) for c in _broken(machine)]
-        ended += [(n, machine.journals.get(n, ())) for n in CONTROL_PLANE if get_in(machine.units, n, "SubState") in ("auto-restart", "failed")]
+        ended += [
+            (n, machine.journals.get(n, ()))
+            for n in CONTROL_PLANE
+            if get_in(machine.units, n, "SubState") in ("auto-restart", "failed")
+        ]
         for component, log in ended:
-            found = next((m for line in reversed(log) for m in (_UNKNOWN_FLAG.search(line) or _BAD_VALUE.search(line),) if m), None)
+            found = next(
+                (m for line in reversed(log) for m in (_UNKNOWN_FLAG.search(line) or _BAD_VALUE.search(line),) if m),
+                None,
+            )
             # An old attempt's words: the flag has been repaired since.
             if found and found[1] in machine.flags(component):
-                why = f"{component} does not start with --{found[1]}{reading.near(found[1], machine.programs.get(component, ()))}"
+                why = (
+                    f"{component} does not start with "
+                    f"--{found[1]}{reading.near(found[1], machine.programs.get(component, ()))}"
+                )
                 what = found.string.strip().removeprefix("Error: ")
                 yield Seen(machine.name, what, why, f"vi {machine.file_to_edit(component, f'--{found[1]}')}")
 
@@ -87,8 +120,16 @@ def crash_loop(facts: Facts) -> Iterator[Seen]:
             if (machine.name, container.name) not in flags and container.state == "CONTAINER_EXITED":
                 told = reading.last_error(container.log) or (container.log[-1] if container.log else "it wrote nothing")
                 what = f"{container.name}: {told}"
-                why = f"the container of {container.name} ends after each start (attempt {container.attempt}) and is started again later and later"
-                yield Seen(machine.name, what, why, f"crictl ps -a --name {container.name}; crictl logs ID; vi {MANIFESTS}/{container.name}.yaml")
+                why = (
+                    f"the container of {container.name} ends after each start (attempt {container.attempt}) and is "
+                    "started again later and later"
+                )
+                yield Seen(
+                    machine.name,
+                    what,
+                    why,
+                    f"crictl ps -a --name {container.name}; crictl logs ID; vi {MANIFESTS}/{container.name}.yaml",
+                )
 
 
 def image(facts: Facts) -> Iterator[Seen]:
@@ -107,9 +148,13 @@ def image(facts: Facts) -> Iterator[Seen]:
             if manifest.error or not told or (container and container.state == "CONTAINER_RUNNING"):
                 continue
             component = wanted.rpartition("/")[2].partition(":")[0]
-            near = reading.near(component, [*CONTROL_PLANE, *(str(i).rpartition("/")[2].partition(":")[0] for i in used if i != wanted)])
+            near = reading.near(
+                component, [*CONTROL_PLANE, *(str(i).rpartition("/")[2].partition(":")[0] for i in used if i != wanted)]
+            )
             why = f"{manifest.path} names an image that cannot be pulled{near}"
-            yield Seen(machine.name, f'Failed to pull image "{wanted}"', why, f"kubeadm config images list; vi {manifest.path}")
+            yield Seen(
+                machine.name, f'Failed to pull image "{wanted}"', why, f"kubeadm config images list; vi {manifest.path}"
+            )
 
 
 def file_missing(facts: Facts) -> Iterator[Seen]:
@@ -137,13 +182,30 @@ def host_path_missing(facts: Facts) -> Iterator[Seen]:
             for mount in manifest.container.get("volumeMounts") or []:
                 if mount.get("name") not in volumes:
                     what = f'spec.containers[0].volumeMounts: Not found: "{mount.get("name")}"'
-                    yield Seen(machine.name, what, f"{manifest.path} mounts a volume that it does not define", f"vi {manifest.path}")
-            mounted = [str(mount.get("mountPath", "")).rstrip("/") for mount in manifest.container.get("volumeMounts") or []]
+                    yield Seen(
+                        machine.name,
+                        what,
+                        f"{manifest.path} mounts a volume that it does not define",
+                        f"vi {manifest.path}",
+                    )
+            mounted = [
+                str(mount.get("mountPath", "")).rstrip("/") for mount in manifest.container.get("volumeMounts") or []
+            ]
             for flag, value in machine.flags(component).items():
-                if value in machine.files and not any(value == path or value.startswith(f"{path}/") for path in mounted):
+                if value in machine.files and not any(
+                    value == path or value.startswith(f"{path}/") for path in mounted
+                ):
                     what = f"open {value}: no such file or directory"
-                    why = f"--{flag} names a file of the machine, but no hostPath volume of {manifest.path} mounts its folder into the container"
-                    yield Seen(machine.name, what, why, f"add a hostPath volume and a volumeMount for {value.rpartition('/')[0]} to {manifest.path}")
+                    why = (
+                        f"--{flag} names a file of the machine, but no hostPath volume of {manifest.path} mounts its "
+                        "folder into the container"
+                    )
+                    yield Seen(
+                        machine.name,
+                        what,
+                        why,
+                        f"add a hostPath volume and a volumeMount for {value.rpartition('/')[0]} to {manifest.path}",
+                    )
 
 
 def etcd_endpoint(facts: Facts) -> Iterator[Seen]:
@@ -161,7 +223,9 @@ def etcd_endpoint(facts: Facts) -> Iterator[Seen]:
                 continue
             scheme = url.replace("http://", "https://") in listening
             why = (
-                "etcd speaks TLS there: the address must begin with https://" if scheme else f"etcd listens at {', '.join(sorted(own or listening))}"
+                "etcd speaks TLS there: the address must begin with https://"
+                if scheme
+                else f"etcd listens at {', '.join(sorted(own or listening))}"
             )
             remedy = f"vi {machine.file_to_edit('kube-apiserver', url)}"
             yield Seen(machine.name, f"kube-apiserver: --etcd-servers={url}", f"nothing listens there; {why}", remedy)
@@ -172,7 +236,10 @@ def plugin_disabled(facts: Facts) -> Iterator[Seen]:
         for plugin in machine.flags("kube-apiserver").get("disable-admission-plugins", "").split(","):
             if plugin in _DANGEROUS_PLUGINS:
                 yield Seen(
-                    machine.name, f"kube-apiserver: --disable-admission-plugins={plugin}", _DANGEROUS_PLUGINS[plugin], "take it out of the flag"
+                    machine.name,
+                    f"kube-apiserver: --disable-admission-plugins={plugin}",
+                    _DANGEROUS_PLUGINS[plugin],
+                    "take it out of the flag",
                 )
 
 
@@ -183,7 +250,9 @@ def authorization(facts: Facts) -> Iterator[Seen]:
             continue
         what = f"kube-apiserver: --authorization-mode={modes}"
         if "AlwaysAllow" in modes.split(","):
-            yield Seen(machine.name, what, "everybody who can log in may do everything", "--authorization-mode=Node,RBAC")
+            yield Seen(
+                machine.name, what, "everybody who can log in may do everything", "--authorization-mode=Node,RBAC"
+            )
         elif "RBAC" not in modes.split(","):
             yield Seen(
                 machine.name,
@@ -192,7 +261,12 @@ def authorization(facts: Facts) -> Iterator[Seen]:
                 "--authorization-mode=Node,RBAC",
             )
         elif "Node" not in modes.split(","):
-            yield Seen(machine.name, what, "without the Node authorizer kubelets may not read what their pods need", "--authorization-mode=Node,RBAC")
+            yield Seen(
+                machine.name,
+                what,
+                "without the Node authorizer kubelets may not read what their pods need",
+                "--authorization-mode=Node,RBAC",
+            )
 
 
 def controllers_disabled(facts: Facts) -> Iterator[Seen]:
@@ -200,8 +274,17 @@ def controllers_disabled(facts: Facts) -> Iterator[Seen]:
         value = machine.flags("kube-controller-manager").get("controllers")
         off = [name for name in (value or "").split(",") if name.startswith("-")]
         if off or (value and "*" not in value.split(",")):
-            why = f"switched off: {', '.join(name[1:] for name in off)}" if off else "without * only those that are named run"
-            yield Seen(machine.name, f"kube-controller-manager: --controllers={value}", why, "--controllers=*,bootstrapsigner,tokencleaner")
+            why = (
+                f"switched off: {', '.join(name[1:] for name in off)}"
+                if off
+                else "without * only those that are named run"
+            )
+            yield Seen(
+                machine.name,
+                f"kube-controller-manager: --controllers={value}",
+                why,
+                "--controllers=*,bootstrapsigner,tokencleaner",
+            )
 
 
 CONDITIONS = (
@@ -211,10 +294,24 @@ CONDITIONS = (
     Condition("static-pod-image-not-found", ERROR, "a static pod's image cannot be pulled", image),
     Condition("component-flag-invalid", ERROR, "a component refuses a flag", wrong_flag),
     Condition("component-file-missing", ERROR, "a flag names a file that is not there", file_missing),
-    Condition("component-volume-missing", ERROR, "a file a component needs is not mounted into its container", host_path_missing),
+    Condition(
+        "component-volume-missing",
+        ERROR,
+        "a file a component needs is not mounted into its container",
+        host_path_missing,
+    ),
     Condition("static-pod-crash-loop", ERROR, "a control plane container ends after each start", crash_loop),
-    Condition("apiserver-etcd-endpoint-wrong", ERROR, "kube-apiserver looks for etcd where none listens", etcd_endpoint),
+    Condition(
+        "apiserver-etcd-endpoint-wrong", ERROR, "kube-apiserver looks for etcd where none listens", etcd_endpoint
+    ),
     Condition("admission-plugin-disabled", WARNING, "an admission plugin everybody relies on is off", plugin_disabled),
-    Condition("authorization-mode-wrong", ERROR, "kube-apiserver's authorization modes open or lock the cluster", authorization),
-    Condition("controllers-disabled", WARNING, "kube-controller-manager runs without some controllers", controllers_disabled),
+    Condition(
+        "authorization-mode-wrong",
+        ERROR,
+        "kube-apiserver's authorization modes open or lock the cluster",
+        authorization,
+    ),
+    Condition(
+        "controllers-disabled", WARNING, "kube-controller-manager runs without some controllers", controllers_disabled
+    ),
 )

@@ -1,4 +1,6 @@
-"""Pure: what the host does not give to the cluster: node ports that somebody else has, a kernel that enforces no network policies."""
+"""Pure: what the host does not give to the cluster: node ports that somebody else has, a kernel that enforces no
+network policies.
+"""
 
 from collections.abc import Iterator
 
@@ -22,5 +24,10 @@ def policies_without_effect(facts: Facts) -> Iterator[Seen]:
 
 CONDITIONS = (
     Condition("node-port-taken", WARNING, "a node port is in use on the host", port_taken),
-    Condition("network-policies-without-effect", WARNING, "the kernel cannot enforce network policies", policies_without_effect),
+    Condition(
+        "network-policies-without-effect",
+        WARNING,
+        "the kernel cannot enforce network policies",
+        policies_without_effect,
+    ),
 )

@@ -1,4 +1,6 @@
-"""Pure: Services that lead nowhere, controllers that are refused, budgets and quotas that block, namespaces in a half-state."""
+"""Pure: Services that lead nowhere, controllers that are refused, budgets and quotas that block, namespaces in a
+half-state.
+"""
 
 from collections.abc import Iterator
 
@@ -61,12 +63,16 @@ def no_ready_endpoints(facts: Facts) -> Iterator[Seen]:
         ):
             if all(reading.age_s(p, facts.now) > 20 for p in alive):
                 why = f"{len(alive)} pods have its labels, none of them is Ready"
-                yield Seen(_where(service), "no endpoint is ready", why, f"kubectl get pods{reading.in_namespace(service)}")
+                yield Seen(
+                    _where(service), "no endpoint is ready", why, f"kubectl get pods{reading.in_namespace(service)}"
+                )
 
 
 def target_port(facts: Facts) -> Iterator[Seen]:
     for service, pods in _selecting(facts):
-        declared = [(port, c) for p in pods[:1] for c in get_in(p, "spec", "containers") or [] for port in c.get("ports") or []]
+        declared = [
+            (port, c) for p in pods[:1] for c in get_in(p, "spec", "containers") or [] for port in c.get("ports") or []
+        ]
         numbers = {port.get("containerPort") for port, _ in declared}
         names = {port.get("name") for port, _ in declared} - {None}
         for port in service["spec"].get("ports") or []:
@@ -97,7 +103,12 @@ def create_refused(facts: Facts) -> Iterator[Seen]:
             elif "serviceaccount" in message.lower():
                 why = "the service account that its pods name does not exist"
                 remedy = f"kubectl get serviceaccounts{reading.in_namespace(owner)}"
-            yield Seen(f"replicaset/{owner['metadata']['name']}{reading.in_namespace(owner)}", f"{failure.get('reason')}: {message}", why, remedy)
+            yield Seen(
+                f"replicaset/{owner['metadata']['name']}{reading.in_namespace(owner)}",
+                f"{failure.get('reason')}: {message}",
+                why,
+                remedy,
+            )
 
 
 def progress(facts: Facts) -> Iterator[Seen]:
@@ -118,11 +129,16 @@ def budget_blocks(facts: Facts) -> Iterator[Seen]:
         healthy = int(status.get("currentHealthy") or 0)
         desired = int(status.get("desiredHealthy") or 0)
         if expected and not status.get("disruptionsAllowed") and desired >= expected:
-            rule = f"minAvailable {spec['minAvailable']}" if "minAvailable" in spec else f"maxUnavailable {spec.get('maxUnavailable')}"
+            rule = (
+                f"minAvailable {spec['minAvailable']}"
+                if "minAvailable" in spec
+                else f"maxUnavailable {spec.get('maxUnavailable')}"
+            )
             name = f"poddisruptionbudget/{budget['metadata']['name']}{reading.in_namespace(budget)}"
             what = "Cannot evict pod as it would violate the pod's disruption budget."
             why = (
-                f"{rule} of {expected} pods ({healthy} healthy) allows no disruption at all: kubectl drain tries for ever on the nodes of these pods"
+                f"{rule} of {expected} pods ({healthy} healthy) allows no disruption at all: kubectl drain tries for "
+                "ever on the nodes of these pods"
             )
             yield Seen(name, what, why, "more replicas, or a smaller minAvailable")
 
@@ -132,11 +148,15 @@ def quota_full(facts: Facts) -> Iterator[Seen]:
         status = quota.get("status") or {}
         hard = status.get("hard") or {}
         used = status.get("used") or {}
-        full = [key for key, limit in hard.items() if str(limit) not in ("0", "0m") and str(used.get(key)) == str(limit)]
+        full = [
+            key for key, limit in hard.items() if str(limit) not in ("0", "0m") and str(used.get(key)) == str(limit)
+        ]
         if full:
             name = f"resourcequota/{quota['metadata']['name']}{reading.in_namespace(quota)}"
             what = ", ".join(f"{key}: used {used[key]} of {hard[key]}" for key in full)
-            yield Seen(name, what, "the next object of this kind is refused: exceeded quota", f"kubectl describe {name}")
+            yield Seen(
+                name, what, "the next object of this kind is refused: exceeded quota", f"kubectl describe {name}"
+            )
 
 
 def default_account(facts: Facts) -> Iterator[Seen]:
@@ -146,8 +166,16 @@ def default_account(facts: Facts) -> Iterator[Seen]:
         active = get_in(namespace, "status", "phase") == "Active"
         if active and f"{name}/default" not in accounts and reading.age_s(namespace, facts.now) > _YOUNG_S:
             what = f'error looking up service account {name}/default: serviceaccount "default" not found'
-            why = "every pod needs one; kube-controller-manager makes it: it is down, or its serviceaccount controller is switched off"
-            yield Seen(f"namespace/{name}", what, why, "kubectl get pods -n kube-system; ps -aux | grep kube-controller-manager")
+            why = (
+                "every pod needs one; kube-controller-manager makes it: it is down, or its serviceaccount "
+                "controller is switched off"
+            )
+            yield Seen(
+                f"namespace/{name}",
+                what,
+                why,
+                "kubectl get pods -n kube-system; ps -aux | grep kube-controller-manager",
+            )
 
 
 def namespace_stuck(facts: Facts) -> Iterator[Seen]:
@@ -159,7 +187,12 @@ def namespace_stuck(facts: Facts) -> Iterator[Seen]:
             for c in status.get("conditions") or []
             if c.get("status") == "True"
             and c.get("type")
-            in ("NamespaceContentRemaining", "NamespaceFinalizersRemaining", "NamespaceDeletionDiscoveryFailure", "NamespaceDeletionContentFailure")
+            in (
+                "NamespaceContentRemaining",
+                "NamespaceFinalizersRemaining",
+                "NamespaceDeletionDiscoveryFailure",
+                "NamespaceDeletionContentFailure",
+            )
         ]
         if status.get("phase") == "Terminating" and told and since > 60:
             name = reading.name(namespace)
@@ -175,7 +208,9 @@ CONDITIONS = (
     Condition("service-selects-nothing", ERROR, "a Service's selector matches no pod", selects_nothing),
     Condition("service-target-port-wrong", ERROR, "a Service's targetPort is not a port of its pods", target_port),
     Condition("service-without-endpoints", WARNING, "none of a Service's pods is Ready", no_ready_endpoints),
-    Condition("pods-refused", ERROR, "a ReplicaSet may not make its pods (quota, service account, admission)", create_refused),
+    Condition(
+        "pods-refused", ERROR, "a ReplicaSet may not make its pods (quota, service account, admission)", create_refused
+    ),
     Condition("rollout-stuck", ERROR, "a rollout exceeded its deadline", progress),
     Condition("service-account-missing", ERROR, "a namespace has no default service account", default_account),
     Condition("namespace-stuck", WARNING, "a namespace does not go away", namespace_stuck),
