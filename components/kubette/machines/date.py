@@ -10,7 +10,6 @@ import re
 import shlex
 import subprocess
 import sys
-import time
 from collections.abc import Sequence
 
 from kubette.stdx.clock import FOLDER, SETTING, SYSTEM_CLOCK
@@ -74,7 +73,7 @@ def _relative_to(real: str, asked: str, now: float) -> str | None:
     by_host_clock = _ask(real, asked, "+%s") if _RELATIVE.fullmatch(asked.lower()) else ""
     if not by_host_clock:
         return None
-    return _timestamp(real, int(by_host_clock) + now - time.time())
+    return _timestamp(real, int(by_host_clock) + now - SYSTEM_CLOCK.host_wall())
 
 
 def _ask(real: str, date: str, form: str = "-Ins") -> str:
