@@ -61,7 +61,9 @@ async def serve(options: ElectedOptions, name: str, work: Work) -> None:
         review_path = options.authentication_kubeconfig or options.authorization_kubeconfig
         if review_path:
             reviewer = await stack.enter_async_context(Client(_load(review_path, ""), name))
-        elector = _elector(client, options)
+        # The lease has a connection of its own, so that a renewal never waits for a handshake behind the informers'.
+        lease_client = Client(client_config, name, field_manager=name).measured(requests)
+        elector = _elector(await stack.enter_async_context(lease_client), options)
         await stack.enter_async_context(secure_port.serving(options, registry, _checks(elector), reviewer))
         scope = await stack.enter_async_context(tasks.Scope())
         scope.start(note_skew(client, name), "version skew")  # whether it leads or stands by

@@ -90,7 +90,16 @@ def run_loop(work: Any) -> Any:
     import uvloop
 
     with asyncio.Runner(loop_factory=uvloop.new_event_loop) as runner, cluster_time.followed(runner.get_loop()):
+        runner.get_loop().set_exception_handler(_report_loop_error)
         return runner.run(work)
+
+
+def _report_loop_error(loop: asyncio.AbstractEventLoop, context: dict[str, Any]) -> None:
+    """uvloop prints a traceback for each TLS connection that closes while it has something to write."""
+    if context.get("message") == "Fatal error on SSL protocol" and "closed" in str(context.get("exception")):
+        log.v(2, "A TLS connection closed before its data was written")
+    else:
+        loop.default_exception_handler(context)
 
 
 async def _serve_until_signal(
