@@ -43,7 +43,7 @@ def build_wheel(checkout: Path, directory: Path) -> Path:
     return wheel
 
 
-def install_wheel(root: Path, system: systems.System, wheel: Path) -> None:
+def install_wheel(root: Path, system: systems.System, wheel: Path, cache: Path) -> None:
     """Install with the system's own Python and pip. The virtual machine has no network to do it."""
     downloads = root / "tmp/wheels"
     platforms = [f"--platform=manylinux_2_{minor}_{system.architecture.machine}" for minor in GLIBC_MINOR_VERSIONS]
@@ -53,8 +53,9 @@ def install_wheel(root: Path, system: systems.System, wheel: Path) -> None:
     systems.run_inside(root, system, ["/usr/bin/python3", "-m", "venv", "--without-pip", ENVIRONMENT])
     (pip,) = (root / "usr/share/python-wheels").glob("pip-*.whl")
     pip_inside = [f"{ENVIRONMENT}/bin/python", f"/{pip.relative_to(root)}/pip", "--isolated"]
-    offline = ["--no-index", "--find-links=/tmp/wheels"]
+    offline = ["--no-index", "--find-links=/tmp/wheels", "--no-compile"]
     systems.run_inside(root, system, [*pip_inside, "install", *offline, "kubette"])
+    systems.compile_python(root, ENVIRONMENT, system, cache)
     shutil.rmtree(downloads)
 
 

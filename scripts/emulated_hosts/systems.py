@@ -66,24 +66,35 @@ def build(system: System, cache: Path) -> Path:
         run(["unshare", "--mount", "debootstrap", *flags, system.suite, partial], {"INITRD": "No"})
     else:
         run(["debootstrap", "--foreign", *flags, system.suite, partial])
-        _unpack_packages(partial, system)
+        _unpack_packages(partial)
+        compile_python(partial, f"/usr/lib/python{system.python}", system, cache)
     shutil.rmtree(partial / "var/cache/apt/archives")
     partial.rename(root)
     return root
 
 
-def _unpack_packages(root: Path, system: System) -> None:
+def _unpack_packages(root: Path) -> None:
     """Unpack the packages without their install scripts, which cannot run on another architecture."""
     for package in sorted((root / "var/cache/apt/archives").glob("*.deb")):
         with subprocess.Popen(["dpkg-deb", "--fsys-tarfile", package], stdout=subprocess.PIPE) as archive:
             subprocess.run(["tar", "-x", "--keep-directory-symlink", "-C", root], stdin=archive.stdout, check=True)
+    # In a container, debootstrap leaves a link to the real /proc for its second stage.
+    if (root / "proc").is_symlink():
+        (root / "proc").unlink()
+        (root / "proc").mkdir()
     for name in ("passwd", "group"):
         shutil.copy(root / f"usr/share/base-passwd/{name}.master", root / "etc" / name)
     certificates = [path.read_text() for path in sorted(root.glob("usr/share/ca-certificates/mozilla/*.crt"))]
     (root / "etc/ssl/certs/ca-certificates.crt").write_text("".join(certificates))
     run(["depmod", "--basedir", root, kernel_release(root)])
-    library = f"/usr/lib/python{system.python}"
-    run_inside(root, system, ["/usr/bin/python3", "-m", "compileall", "-q", library])
+
+
+def compile_python(root: Path, directory: str, system: System, cache: Path) -> None:
+    """Compile the modules in a directory of `root` with the same Python for this processor, which is much faster."""
+    native = build(next(each for each in (DEBIAN_12, DEBIAN_13) if each.suite == system.suite), cache)
+    compile_all = f"python3 -m compileall -q -j0 -s /mnt -p {directory} /mnt"
+    script = f'mount --bind "$1" "$2/mnt" && mount -t tmpfs shm "$2/dev/shm" && chroot "$2" {compile_all}'
+    run(["unshare", "--mount", "sh", "-c", script, "sh", root / directory.lstrip("/"), native])
 
 
 def kernel_release(root: Path) -> str:

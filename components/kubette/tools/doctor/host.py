@@ -108,7 +108,10 @@ def examine() -> list[Verdict]:
 
 
 def _judge(feature: Feature) -> Verdict:
-    cause = feature.trial()
+    try:
+        cause = feature.trial()
+    except OSError as error:
+        cause = str(error)
     if not cause:
         return Verdict(feature.name, True)
     return Verdict(feature.name, False, cause, feature.without, feature.remedy)
