@@ -91,7 +91,7 @@ async def retried(work: Callable[[], Awaitable[T]], timeout_s: float = _RETRY_TI
         except (*FAILURES, OSError, TimeoutError):
             if deadline.has_passed():
                 raise
-        await asyncio.sleep(_RETRY_PAUSE_S)
+        await deadline.pause(_RETRY_PAUSE_S)
 
 
 async def reachable(client: Client, timeout_s: float = _RETRY_TIMEOUT_S) -> dict[str, Any]:
@@ -111,7 +111,7 @@ async def _answered(work: Callable[[], Awaitable[T]], timeout_s: float) -> T:
         except TransportError:
             if deadline.has_passed():
                 raise
-        await asyncio.sleep(_RETRY_PAUSE_S)
+        await deadline.pause(_RETRY_PAUSE_S)
 
 
 def config_map(name: str, namespace: str, data: dict[str, str]) -> dict[str, Any]:

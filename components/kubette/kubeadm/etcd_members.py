@@ -57,7 +57,7 @@ async def check_health(
             return
         if deadline.has_passed():
             raise TimeoutError(f"etcd cluster is not healthy: {', '.join(sick)}")
-        await asyncio.sleep(_PAUSE_S)
+        await deadline.pause(_PAUSE_S)
 
 
 async def _sick(pki: Path, urls: list[str], joining: bool) -> list[str]:
@@ -119,7 +119,7 @@ async def _add_learner(
                 # may have joined just now.
                 if deadline.has_passed():
                     raise PhaseError("etcd-join", f"error adding a learner member: {error}") from error
-                await asyncio.sleep(_PAUSE_S)
+                await deadline.pause(_PAUSE_S)
                 continue
             own = added.member
             members = list(added.members)
@@ -142,7 +142,7 @@ async def _promote(etcd: EtcdClient, member_id: int, deadline: patience.Deadline
         except EtcdError as error:
             if deadline.has_passed():
                 raise PhaseError("etcd-join", f"error promoting the learner {member_id:x}: {error}") from error
-        await asyncio.sleep(_PAUSE_S)
+        await deadline.pause(_PAUSE_S)
 
 
 async def leave(pki: Path, peer_address: str, others: list[str]) -> None:
@@ -163,4 +163,4 @@ async def _remove(etcd: EtcdClient, member_id: int, deadline: patience.Deadline)
             # Members that have only just found each other again do not let one go yet.
             if error.message != UNHEALTHY[1] or deadline.has_passed():
                 raise
-        await asyncio.sleep(_PAUSE_S)
+        await deadline.pause(_PAUSE_S)

@@ -13,6 +13,9 @@ from collections.abc import AsyncIterator, Callable, Iterable
 SAMPLE_PERIOD_S = 1.0
 # A wait ends at the latest after this many times its limit, because a process may be busy in vain.
 STRETCH_MAX = 20
+# The pause between two questions is at least this share of the time that has been waited, up to a maximum.
+PAUSE_SHARE = 1 / 20
+PAUSE_S_MAX = 5.0
 _WORKING_STATES = (b"R", b"D")
 
 Processes = Callable[[], Iterable[int]]
@@ -31,6 +34,11 @@ def _is_working(pid: int) -> bool:
         return False
 
 
+def pause_s(waited_s: float, shortest_s: float) -> float:
+    """Return the pause before the next question. Frequent ones would starve a slow computer's other processes."""
+    return max(shortest_s, min(waited_s * PAUSE_SHARE, PAUSE_S_MAX))
+
+
 class Deadline:
     """A limit for a loop that asks again and again. It uses the clock of the running event loop."""
 
@@ -38,7 +46,12 @@ class Deadline:
         self._left_s = limit_s
         self._processes = processes
         self._now = asyncio.get_running_loop().time
-        self._sampled_at = self._now()
+        self._started_at = self._now()
+        self._sampled_at = self._started_at
+
+    async def pause(self, shortest_s: float) -> None:
+        """Sleep before the next question."""
+        await asyncio.sleep(pause_s(self._now() - self._started_at, shortest_s))
 
     def has_passed(self) -> bool:
         elapsed_s = self._now() - self._sampled_at

@@ -140,6 +140,7 @@ def test_a03_a04_a05_a06_a_pod_is_created_first_and_scheduled_and_run_afterwards
         reason: event.get("reportingComponent") or event["source"]["component"] for reason, event in events.items()
     }
     assert by_whom.pop("FailedScheduling", "default-scheduler") == "default-scheduler"
+    assert by_whom.pop("StandInImage", "kubelet") == "kubelet"
     assert by_whom == {
         "Scheduled": "default-scheduler",
         "Pulling": "kubelet",

@@ -36,3 +36,13 @@ async def test_the_limit_stretches_only_while_the_process_works(process, stretch
         async with patience.timeout(LIMIT_S, lambda: [process.pid]):
             await asyncio.Event().wait()
     assert loop.time() - started == pytest.approx(LIMIT_S * stretch, rel=0.05)
+
+
+@pytest.mark.looptime
+async def test_a_long_wait_asks_less_and_less_often():
+    deadline = patience.Deadline(240, processes=tuple)
+    questions = 0
+    while not deadline.has_passed():
+        questions += 1
+        await deadline.pause(0.1)
+    assert 100 < questions < 150

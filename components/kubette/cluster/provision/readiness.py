@@ -79,6 +79,8 @@ def wait_nodes(
 
 async def _wait_api(kubeconfig: Path, timeout_s: float, processes: patience.Processes) -> str:
     last = "no answer"
+    now = asyncio.get_running_loop().time
+    started = now()
     try:
         async with (
             patience.timeout(timeout_s, processes),
@@ -90,7 +92,7 @@ async def _wait_api(kubeconfig: Path, timeout_s: float, processes: patience.Proc
                     return ""
                 except rest.FAILURES as error:
                     last = str(error) or type(error).__name__
-                await asyncio.sleep(API_PAUSE_S)
+                await asyncio.sleep(patience.pause_s(now() - started, API_PAUSE_S))
     except TimeoutError:
         return last
 

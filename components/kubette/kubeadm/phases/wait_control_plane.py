@@ -70,7 +70,7 @@ async def _until_healthy(
                     reason = unhealthy("", response.status)
             except TransportError as error:
                 reason = unhealthy(str(error), 0)
-            await asyncio.sleep(_PAUSE_S)
+            await deadline.pause(_PAUSE_S)
     finally:
         await transport.close()
     context.say(f"[{prefix}] {name} is not healthy after {timeouts.text(limit_s)}")

@@ -26,7 +26,7 @@ from kubette.client.transport import TransportError
 from kubette.component_base import logs, private_keys
 from kubette.component_base.run import StartupError
 from kubette.kubelet.configuration.config import Config
-from kubette.stdx import cluster_time, files
+from kubette.stdx import cluster_time, files, patience
 from kubette.stdx.clock import Clock
 
 if TYPE_CHECKING:
@@ -113,8 +113,8 @@ class _Certificates:
         created = await client.create(resources.CERTIFICATESIGNINGREQUESTS, "", body)
         name = created["metadata"]["name"]
         log.info("Certificate signing request was sent", csr=name)
-        deadline = self._clock.monotonic() + CERTIFICATE_WAIT_S
-        while self._clock.monotonic() < deadline:
+        started = self._clock.monotonic()
+        while (waited_s := self._clock.monotonic() - started) < CERTIFICATE_WAIT_S:
             status = created.get("status") or {}
             if status.get("certificate"):
                 return base64.b64decode(status["certificate"])
@@ -125,7 +125,7 @@ class _Certificates:
                     raise StartupError(
                         f"certificate signing request is not approved, reason: {reason}, message: {message}"
                     )
-            await asyncio.sleep(self.poll_s)
+            await asyncio.sleep(patience.pause_s(waited_s, self.poll_s))
             created = await client.get(resources.CERTIFICATESIGNINGREQUESTS, "", name)
         raise TransportError(
             f"timed out waiting for the certificate signing request {name} to be approved and signed", definite=True
