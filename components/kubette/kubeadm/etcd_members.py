@@ -4,6 +4,7 @@ removed.
 
 import asyncio
 from pathlib import Path
+from typing import Any
 
 from kubette.client import resources
 from kubette.client.rest import FAILURES, Client
@@ -103,13 +104,23 @@ async def join(context: Context, client: Client) -> None:
         await _promote(etcd, member_id, deadline)
 
 
+async def _members(etcd: EtcdClient, deadline: patience.Deadline) -> list[Any]:
+    """Return etcd's members. A busy member may not answer at the first try."""
+    while True:
+        try:
+            return list((await etcd.member_list()).members)
+        except EtcdError:
+            if deadline.has_passed():
+                raise
+        await deadline.pause(_PAUSE_S)
+
+
 async def _add_learner(
     etcd: EtcdClient, peer_url: str, name: str, deadline: patience.Deadline
 ) -> tuple[int, dict[str, str]]:
     """(member id, initial cluster). A member that an interrupted join left behind is used again."""
     while True:
-        listed = await etcd.member_list()
-        members = list(listed.members)
+        members = await _members(etcd, deadline)
         own = next((m for m in members if peer_url in m.peerURLs), None)
         if own is None:
             try:
@@ -130,8 +141,7 @@ async def _add_learner(
 
 async def _promote(etcd: EtcdClient, member_id: int, deadline: patience.Deadline) -> None:
     while True:
-        listed = await etcd.member_list()
-        own = next((m for m in listed.members if member_id == m.ID), None)
+        own = next((m for m in await _members(etcd, deadline) if member_id == m.ID), None)
         if own is None:
             raise PhaseError("etcd-join", f"etcd member {member_id:x} was removed while it was joining")
         if not own.isLearner:
