@@ -63,12 +63,20 @@ def make(cluster: str) -> Path | None:
     base = hierarchy()
     if base is None:
         return None
-    giving = [
-        group
-        for group in _ancestry(base)
-        if "memory" in cgroup_controllers.handed_down(group) and os.access(group / "cgroup.procs", os.W_OK)
-    ]
+    giving = [group for group in _ancestry(base) if can_give_memory(group)]
     return _make_in(choose_parent(giving) if giving else _own(base), cluster)
+
+
+def can_give_memory(group: Path) -> bool:
+    """Return whether this user can make a child of `group` that has the memory controller."""
+    if not os.access(group / "cgroup.procs", os.W_OK):
+        return False
+    if "memory" in cgroup_controllers.handed_down(group):
+        return True
+    # Without systemd, nobody may have turned any controller on. Only the kernel's root cgroup, which has no type,
+    # can do that while it has processes.
+    is_root = not (group / "cgroup.type").exists()
+    return is_root and "memory" in (group / "cgroup.controllers").read_text().split()
 
 
 def choose_parent(candidates: list[Path]) -> Path:
