@@ -10,6 +10,7 @@ from kubette.etcd_client.client import Client
 from kubette.etcd_client.errors import Code, EtcdError
 from kubette.kubeadm import etcd_members
 from kubette.kubeadm.phases.context import PhaseError
+from kubette.stdx import patience
 
 
 def member(number: int, name: str = "", learner: bool = False) -> Any:
@@ -35,9 +36,27 @@ class Etcd:
         return SimpleNamespace(member=added, members=self.members)
 
 
+def within(limit_s, function, *arguments):
+    async def call():
+        return await function(*arguments, patience.Deadline(limit_s))
+
+    return asyncio.run(call())
+
+
 def joined(etcd: Etcd, number: int, deadline: float = float("inf")) -> tuple[int, dict[str, str]]:
-    client = cast(Client, etcd)
-    return asyncio.run(etcd_members._add_learner(client, f"https://10.0.0.{number}:2380", f"cp{number}", deadline))
+    return within(deadline, etcd_members._add_learner, etcd, f"https://10.0.0.{number}:2380", f"cp{number}")
+
+
+def test_a_member_that_does_not_answer_at_first_is_asked_again(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(etcd_members, "_PAUSE_S", 0.0)
+    etcd = Etcd([member(1, "cp1")])
+
+    async def time_out_once():
+        del etcd.member_list
+        raise EtcdError(Code.UNAVAILABLE, "connection error: i/o timeout", True)
+
+    etcd.member_list = time_out_once
+    assert joined(etcd, 2)[0] == 2
 
 
 def test_a_member_that_has_not_said_its_name_is_in_the_initial_cluster() -> None:
@@ -73,11 +92,11 @@ def test_a_member_leaves_when_the_others_have_been_together_long_enough(monkeypa
             raise answers.pop()
 
     etcd = cast(Client, SimpleNamespace(member_remove=member_remove))
-    asyncio.run(etcd_members._remove(etcd, 3, float("inf")))
+    within(float("inf"), etcd_members._remove, etcd, 3)
     assert not answers
     answers.append(EtcdError(Code.UNAVAILABLE, "etcdserver: unhealthy cluster", False))
     with pytest.raises(EtcdError, match="unhealthy cluster"):
-        asyncio.run(etcd_members._remove(etcd, 3, 0.0))
+        within(0.0, etcd_members._remove, etcd, 3)
     answers.append(EtcdError(Code.NOT_FOUND, "etcdserver: member not found", True))
     with pytest.raises(EtcdError, match="not found"):
-        asyncio.run(etcd_members._remove(etcd, 3, float("inf")))
+        within(float("inf"), etcd_members._remove, etcd, 3)
