@@ -91,10 +91,6 @@
     - "[sig-node] [DRA] control plane with different ResourceSlices keeps pod pending because of CEL runtime errors"
     - "[sig-node] [DRA] control plane with node-local resources uses all resources"
 
-- reason: The embedded runtime applies no seccomp profile.
-  tests:
-    - "[sig-node] Security Context should support seccomp runtime/default [LinuxOnly]"
-
 - reason: These tests expect an oom_score_adj of -997 after a restart, and a host without CAP_SYS_RESOURCE lets no process lower it.
   tests:
     - "[sig-node] PLR Pod InPlace Resize [FeatureGate:InPlacePodLevelResourcesVerticalScaling] [Beta] PLR guaranteed qos - 1 container with resize policy cpu & mem restart + resize initContainers resizing cpu"
