@@ -1,6 +1,5 @@
 """kubeadm's writes to the cluster: create an object, or make the one that is there equal to it."""
 
-import asyncio
 from collections.abc import Awaitable, Callable
 from functools import partial
 from pathlib import Path
