@@ -3,7 +3,7 @@
 
 Searched are /etc, /run and /usr/local/lib, in systemd's order of precedence. /usr is a view of the host's, and the
 host's services are its own business; but on a machine a copy of our `systemd/` directory is bound over
-/usr/lib/systemd/system (machines/root_tree.py). So that directory counts exactly when it is a mount of its own, which a
+/usr/lib/systemd/system (machines/system_directories.py). So it counts exactly when it is a mount of its own, which a
 host's never is.
 """
 

@@ -3,7 +3,7 @@ that turn the machine off.
 
 What a node has and this host may lack (nslookup) is there too. They are a small tree (`usr/bin`, `usr/sbin`) laid over
 the host's. A name that the host has in /usr/sbin (Debian's `service`) is laid over there as well, since a root's PATH
-finds that one first.
+finds that one first. Where /usr/sbin is a link or missing, they all go into /usr/bin, and `date` into /usr/local/bin.
 
 `python -m kubette.machines.programs FOLDER` writes those of ours that are of use on a host; `scripts/install` does so
 in a checkout's own environment.

@@ -19,7 +19,7 @@ from kubette.machines.namespaces import MS_NODEV, MS_NOEXEC, MS_NOSUID, MS_RDONL
 from kubette.machines.packages import new_machine
 from kubette.stdx import boot_id, clock, files, host_paths
 
-SYSTEM_DIRECTORIES = host_paths.SYSTEM_DIRECTORIES
+SYSTEM_DIRECTORIES = host_paths.SYSTEM_DIRECTORIES  # A released name, which nothing here uses any more.
 IMAGE_STORE = "var/lib/kubette/images"
 OWN_DIRECTORIES = {
     "etc": 0o755,

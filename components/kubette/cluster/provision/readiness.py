@@ -2,6 +2,7 @@
 Ready for a while).
 
 The limits stretch while one of the given processes is working: see `stdx.patience`.
+Without processes, a limit is exact.
 """
 
 import asyncio
