@@ -62,10 +62,15 @@ alias ll='ls -l'
 def hosts(machine: spec.Machine, cluster: spec.Cluster) -> str:
     """/etc/hosts: every machine knows every other by name."""
     lines = ["127.0.0.1 localhost", "::1 localhost ip6-localhost ip6-loopback"]
-    if len(cluster.control_planes) > 1:
+    if cluster.uses_load_balancer:
         lines.append(f"{spec.LOAD_BALANCER_ADDRESS} loadbalancer")
     lines += [f"{other.address} {other.name}" for other in cluster.machines]
     return "\n".join(lines) + "\n"
+
+
+def _resolv_conf(cluster: spec.Cluster) -> str:
+    search = f"search {' '.join(cluster.dns_search)}\n" if cluster.dns_search else ""
+    return f"nameserver {spec.SWITCH_ADDRESS}\n{search}"
 
 
 def files(machine: spec.Machine, cluster: spec.Cluster, machine_id: str) -> dict[str, tuple[str, int]]:
@@ -91,7 +96,7 @@ def files(machine: spec.Machine, cluster: spec.Cluster, machine_id: str) -> dict
         "etc/group": (group, 0o644),
         "etc/hostname": (machine.name + "\n", 0o644),
         "etc/hosts": (hosts(machine, cluster), 0o644),
-        "etc/resolv.conf": (f"nameserver {spec.SWITCH_ADDRESS}\n", 0o644),
+        "etc/resolv.conf": (_resolv_conf(cluster), 0o644),
         "etc/nsswitch.conf": (
             (
                 "passwd: files\ngroup: files\nshadow: files\nhosts: files dns\nnetworks: files\nprotocols: files\n"

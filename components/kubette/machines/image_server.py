@@ -97,7 +97,7 @@ def _inner(cluster: spec.Cluster, pid: int, names: dict[str, str], name: str) ->
         return None
     if not any(
         address in ipaddress.ip_network(network, strict=False)
-        for network in (cluster.network, cluster.pod_network, spec.SERVICE_NETWORK)
+        for network in (cluster.network, cluster.pod_network, cluster.service_network)
     ):
         return None
 

@@ -66,7 +66,7 @@ def build_switch(cluster: spec.Cluster) -> None:
         # after the rules are made, until its own timeout.
         netlink.route(
             "add",
-            dst=spec.SERVICE_NETWORK,
+            dst=cluster.service_network,
             oif=netlink.link_lookup(ifname="lo")[0],
             type="local",
             table=TABLE_LOCAL,

@@ -1,15 +1,18 @@
 """Pure: what a cluster consists of: its machines, their names and addresses. Written to `cluster.json`.
 
-Addresses follow from the order of creation alone (ARCHITECTURE, Addresses): control planes first, from 192.168.56.11
-on.
+A machine's address follows from its index (ARCHITECTURE, Addresses), from 192.168.56.11 on.
 """
 
 import ipaddress
 import re
+from collections.abc import Mapping
 from dataclasses import asdict, dataclass, field, replace
 from typing import Any
 
 from kubette.api import hollow_nodes, releases
+from kubette.machines.attachments import LOOPBACK, parse_mount, parse_port
+from kubette.machines.attachments import Mount as Mount
+from kubette.machines.attachments import PortMapping as PortMapping
 from kubette.machines.errors import ClusterError
 
 DEFAULT_NAME = "kubette"  # of a cluster
@@ -56,11 +59,18 @@ class SpecError(ClusterError, ValueError):
 
 @dataclass(frozen=True, slots=True)
 class Machine:
-    """One machine. `index` counts from 0 in order of creation."""
+    """One machine. `index` counts from 0, and a machine that is added takes the lowest free one."""
 
     name: str
     role: str  # "control-plane", "worker", or "etcd" (where it is not on the control planes)
     index: int
+    labels: Mapping[str, str] = field(default_factory=dict, hash=False)
+    taints: tuple[str, ...] | None = None  # As kubectl writes them. None stands for those of the role.
+    mounts: tuple[Mount, ...] = ()
+    ports: tuple[PortMapping, ...] = ()
+    cpus: int = 0  # What the node reports. Zero stands for the host's, here and in the next field.
+    memory_bytes: int = 0
+    kubeadm_patches: tuple[Mapping[str, Any], ...] = field(default=(), hash=False)
 
     @property
     def address(self) -> str:
@@ -70,6 +80,32 @@ class Machine:
     def mac_address(self) -> str:
         # Stable over reboots (a locally administered address), so that nobody's neighbour table goes stale.
         return "02:6b:00:" + ipaddress.IPv4Address(self.address).packed[1:].hex(":")
+
+    def to_json(self) -> dict[str, Any]:
+        optional = {
+            "labels": dict(self.labels),
+            "mounts": [str(mount) for mount in self.mounts],
+            "ports": [str(port) for port in self.ports],
+            "cpus": self.cpus,
+            "memoryBytes": self.memory_bytes,
+            "kubeadmPatches": list(self.kubeadm_patches),
+        }
+        data = {"name": self.name, "role": self.role, "index": self.index, "address": self.address}
+        data |= {key: value for key, value in optional.items() if value}
+        if self.taints is not None:
+            data["taints"] = list(self.taints)
+        return data
+
+
+@dataclass(frozen=True, slots=True)
+class Components:
+    """How the programs of Kubernetes are configured. Each field is the setting of `ClusterConfig` of that name."""
+
+    feature_gates: Mapping[str, bool] = field(default_factory=dict)
+    runtime_config: Mapping[str, str] = field(default_factory=dict)
+    extra_args: Mapping[str, Mapping[str, str]] = field(default_factory=dict)
+    kubeadm_patches: list[Mapping[str, Any]] = field(default_factory=list)
+    proxy_mode: str = "auto"
 
 
 @dataclass(frozen=True, slots=True)
@@ -95,6 +131,32 @@ class Cluster:
     runtime: str = "embedded"
     hollow_nodes: int = 0
     pod_network: str = POD_NETWORK
+    service_network: str = SERVICE_NETWORK
+    dns_domain: str = DNS_DOMAIN
+    dns_search: tuple[str, ...] = ()
+    mounts: tuple[Mount, ...] = ()  # of every machine
+    ports: tuple[PortMapping, ...] = ()  # They lead to any node that accepts the connection.
+    listen_address: str = LOOPBACK  # of node ports and load balancers on the host
+    api_address: str = LOOPBACK
+    context_name: str = ""
+    components: Components = field(default_factory=Components, hash=False)
+    # Machines keep using the load balancer when control planes are removed.
+    keeps_load_balancer: bool = False
+    leaving: tuple[str, ...] = ()  # machines whose removal has begun
+
+    @property
+    def service_address(self) -> str:
+        """The address of the Service `kubernetes`."""
+        return str(ipaddress.ip_network(self.service_network)[1])
+
+    @property
+    def dns_address(self) -> str:
+        return str(ipaddress.ip_network(self.service_network)[10])
+
+    @property
+    def uses_load_balancer(self) -> bool:
+        """Whether the machines reach the API through the load balancer."""
+        return self.keeps_load_balancer or len(self.control_planes) > 1
 
     @property
     def egress(self) -> str:
@@ -142,7 +204,7 @@ class Cluster:
     @property
     def endpoint(self) -> str:
         """Where the machines reach the API: the load balancer when several machines serve it."""
-        address = LOAD_BALANCER_ADDRESS if len(self.control_planes) > 1 else self.control_planes[0].address
+        address = LOAD_BALANCER_ADDRESS if self.uses_load_balancer else self.control_planes[0].address
         return f"{address}:{API_PORT}"
 
     @property
@@ -153,6 +215,8 @@ class Cluster:
     @property
     def context(self) -> str:
         """The cluster's name in a kubeconfig."""
+        if self.context_name:
+            return self.context_name
         return self.name if self.name == "kubette" else f"kubette-{self.name}"
 
     def machine(self, name: str) -> Machine:
@@ -180,7 +244,18 @@ class Cluster:
             "runtime": self.runtime,
             "hollowNodes": self.hollow_nodes,
             "podNetwork": self.pod_network,
-            "machines": [{**asdict(m), "address": m.address} for m in self.machines],
+            "serviceNetwork": self.service_network,
+            "dnsDomain": self.dns_domain,
+            "dnsSearch": list(self.dns_search),
+            "mounts": [str(mount) for mount in self.mounts],
+            "ports": [str(port) for port in self.ports],
+            "listenAddress": self.listen_address,
+            "apiAddress": self.api_address,
+            "context": self.context_name,
+            "components": asdict(self.components),
+            "keepsLoadBalancer": self.keeps_load_balancer,
+            "leaving": list(self.leaving),
+            "machines": [machine.to_json() for machine in self.machines],
         }
 
 
@@ -190,7 +265,7 @@ def from_json(data: dict[str, Any]) -> Cluster:
         return Cluster(
             name=data["name"],
             kubernetes_version=data["kubernetesVersion"],
-            machines=tuple(Machine(m["name"], m["role"], m["index"]) for m in data["machines"]),
+            machines=tuple(_machine_from_json(machine) for machine in data["machines"]),
             api_port=data["apiPort"],
             style=data["style"],
             initialized=data["initialized"],
@@ -203,9 +278,35 @@ def from_json(data: dict[str, Any]) -> Cluster:
             hollow_nodes=data.get("hollowNodes", 0),
             pod_network=data.get("podNetwork", POD_NETWORK),
             runtime=data.get("runtime", "embedded"),
+            service_network=data.get("serviceNetwork", SERVICE_NETWORK),
+            dns_domain=data.get("dnsDomain", DNS_DOMAIN),
+            dns_search=tuple(data.get("dnsSearch", ())),
+            mounts=tuple(map(parse_mount, data.get("mounts", ()))),
+            ports=tuple(map(parse_port, data.get("ports", ()))),
+            listen_address=data.get("listenAddress", LOOPBACK),
+            api_address=data.get("apiAddress", LOOPBACK),
+            context_name=data.get("context", ""),
+            components=Components(**data.get("components", {})),
+            keeps_load_balancer=data.get("keepsLoadBalancer", False),
+            leaving=tuple(data.get("leaving", ())),
         )
-    except (KeyError, TypeError) as error:
+    except (KeyError, TypeError, ValueError) as error:
         raise SpecError(f"cluster.json is not readable: missing or wrong {error}") from error
+
+
+def _machine_from_json(data: dict[str, Any]) -> Machine:
+    return Machine(
+        name=data["name"],
+        role=data["role"],
+        index=data["index"],
+        labels=data.get("labels", {}),
+        taints=tuple(data["taints"]) if "taints" in data else None,
+        mounts=tuple(map(parse_mount, data.get("mounts", ()))),
+        ports=tuple(map(parse_port, data.get("ports", ()))),
+        cpus=data.get("cpus", 0),
+        memory_bytes=data.get("memoryBytes", 0),
+        kubeadm_patches=tuple(data.get("kubeadmPatches", ())),
+    )
 
 
 def with_hollow_nodes(cluster: Cluster, count: int) -> Cluster:

@@ -6,8 +6,8 @@ speaks init's protocol (ARCHITECTURE): one JSON object a line, `{"id", "method",
 `{"id", "result"}` or `{"id", "error": {"name", "message"}}`.
 
 Methods: `Status`, `StartMachine`, `StopMachine`, `RebootMachine`, `KillMachine`, `PauseMachine`, `ResumeMachine` (each
-`{"name", …}`), `ReloadGateway`, `Shutdown {"timeout"}`. A method that changes a machine's power answers when the change
-is complete.
+`{"name", …}`), `ReloadGateway`, `ReloadMachines`, `Shutdown {"timeout"}`. A method that changes a machine's power
+answers when the change is complete.
 """
 
 import contextlib
@@ -146,6 +146,7 @@ class Supervisor:
             "PauseMachine": self._pause_machine,
             "ResumeMachine": self._resume_machine,
             "ReloadGateway": self._reload_gateway,
+            "ReloadMachines": self._reload_machines,
             "Shutdown": self._shutdown,
         }
 
@@ -328,6 +329,18 @@ class Supervisor:
 
     def _reload_gateway(self, call: Call, params: dict[str, Any]) -> None:
         self._send_gateway({"reload": True})
+        call.answer({})
+
+    def _reload_machines(self, call: Call, params: dict[str, Any]) -> None:
+        """Take over the machines that `cluster.json` lists now. One that is no longer listed must be off."""
+        cluster = self._layout.load()
+        names = {m.name for m in cluster.machines}
+        for name, slot in self._slots.items():
+            if name not in names and slot.state is not State.OFF:
+                raise ControlError(f'machine "{name}" is {slot.state}')
+        self._cluster = cluster
+        self._slots = {m.name: self._slots.get(m.name) or Slot(m) for m in cluster.machines}
+        self._send_gateway({"cluster": cluster.to_json()})
         call.answer({})
 
     def _shutdown(self, call: Call, params: dict[str, Any]) -> None:
