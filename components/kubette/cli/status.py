@@ -41,6 +41,8 @@ def run(options: Options) -> int:
         )
     print(table(rows))
     print(surroundings.network(cluster, status))
+    for port in surroundings.ports(status):
+        print(port)
     for complaint in surroundings.complaints(status):
         print(complaint)
     for fault in fault_journal.in_force(cluster_dir):

@@ -6,6 +6,7 @@ from collections.abc import Iterator, Mapping
 from typing import Any
 
 from kubette.machines import spec
+from kubette.machines.gateway import host_bindings
 
 
 def network(cluster: spec.Cluster, status: Mapping[str, Any]) -> str:
@@ -26,11 +27,27 @@ def network(cluster: spec.Cluster, status: Mapping[str, Any]) -> str:
     )
 
 
+def ports(status: Mapping[str, Any]) -> Iterator[str]:
+    """Describe the open ports of the host that lead into the cluster, other than node ports."""
+    for port in (status.get("gateway") or {}).get("ports") or ():
+        if not port["openPort"]:
+            continue
+        if port["service"]:
+            target = f"port {port['port']} of Service {port['service']}"
+        else:
+            target = f"port {port['targetPort']} of {', '.join(port['machines'] or ['any node'])}"
+        yield f"{port['address']}:{port['openPort']}/{port['protocol']} leads to {target}"
+
+
 def complaints(status: Mapping[str, Any]) -> Iterator[str]:
     """From the answer of a cluster's supervisor."""
     gateway = status.get("gateway") or {}
     for port in gateway.get("failedNodePorts") or ():
         yield f"node port {port['port']}/{port['protocol']} cannot be opened on the host: {port['error']}"
+    for port in gateway.get("ports") or ():
+        # A Service has its own address, so it does not depend on the shared port.
+        if port["error"] and port["purpose"] != host_bindings.SHARED_PORT:
+            yield host_bindings.complaint(port)
     if error := gateway.get("wayOut", {}).get("error"):
         yield f"pods and machines cannot reach the network: {error}"
     if gateway.get("policyRefusal"):

@@ -1,8 +1,8 @@
 """The gateway of a cluster: what stands around the machines of a real one (`ps` shows `kubette: gateway NAME`).
 
-A load balancer for the API (on the switch, and on the host's loopback), the cloud's route controller (Nodes to routes
-on the switch), the host's node ports (Services to listeners on 127.0.0.1), egress (`egress/`), the cluster's storage
-(`local_path/`) and its `resource_metrics/`. All of it follows watches and the supervisor's word on who has power;
+A load balancer for the API (on the switch, and on the host's loopback), the cloud's route controller (`pod_routes`),
+the ports of the host that lead into the cluster (`host_bindings`), egress (`egress/`), the cluster's storage
+(`local_path/`) and its `resource_metrics/`. All of it follows watches and the supervisor's messages about machines;
 nothing is polled but the health of several control planes and the age of the administrator's kubeconfig.
 
 One process in two networks: its threads are in the switch's network namespace, all but one that stayed in the host's
@@ -13,7 +13,6 @@ import asyncio
 import concurrent.futures
 import contextlib
 import dataclasses
-import errno
 import json
 import os
 import resource
@@ -25,19 +24,18 @@ from typing import Any
 
 from kubette.api import hollow_nodes
 from kubette.component_base import logs, run
-from kubette.machines import clocks, layout, namespaces, network, port_holder, spec
-from kubette.machines.gateway import forwarding, node_ports
+from kubette.machines import clocks, layout, namespaces, spec
+from kubette.machines.gateway import forwarding, host_bindings, node_ports, pod_routes
 from kubette.machines.gateway.egress import backends, host_ports, names, sockets
+from kubette.machines.gateway.host_listeners import LISTEN_BACKLOG, HostListeners
 from kubette.machines.gateway.load_balancer import LoadBalancer
-from kubette.machines.gateway.node_ports import NodePort
 from kubette.stdx import nftables, tasks
 
 log = logs.logger(__name__)
 
-HOST_ADDRESS = "127.0.0.1"
-RETRY_PORT_S = 10.0  # a node port somebody else has on the host is tried again after this
+HOST_ADDRESS = "127.0.0.1"  # the default of `spec.Cluster.listen_address`
+RETRY_PORT_S = 10.0  # a port of the host that could not be opened is tried again after this
 ADMIN_POLL_S = 1.0
-LISTEN_BACKLOG = 1024
 CONTROL_BYTES_MAX = 1 << 20
 
 
@@ -112,17 +110,22 @@ class Gateway:
         self._api_socket = api_socket
         self._channel = channel
         self._host_side = host_side
-        self._admin = cluster_dir.machine_root(cluster.control_planes[0].name) / cluster.admin_kubeconfig
         self._balancer = LoadBalancer(cluster.control_planes, self._cut)
         self._on: set[str] = set()
         self._forwarders: list[forwarding.TcpForwarder] = []
-        self._ports: dict[NodePort, forwarding.TcpForwarder | forwarding.UdpForwarder] = {}
-        self._failed_ports: dict[NodePort, str] = {}
+        self._tell_provisioner: Callable[[spec.Cluster], None] = lambda _cluster: None
         self._routes: dict[str, str] = {}
         self._nodes = _Mirror(lambda: self._wake.set())
         self._services = _Mirror(lambda: self._wake.set())
         self._turn = 0
         self._egress: dict[str, str] = {}
+
+    @property
+    def _admin(self) -> Path:
+        """The administrator's kubeconfig, on the first control plane that has joined and is not being removed."""
+        staying = [each for each in self._cluster.servers if each.name not in self._cluster.leaving]
+        machine = (staying or self._cluster.control_planes)[0]
+        return self._layout.machine_root(machine.name) / self._cluster.admin_kubeconfig
 
     async def serve(self) -> None:
         self._loop = asyncio.get_running_loop()
@@ -133,6 +136,8 @@ class Gateway:
         self._switch_side = concurrent.futures.ThreadPoolExecutor(1, thread_name_prefix="switch")
         async with tasks.Scope() as scope:
             self._scope = scope
+            self._listeners = HostListeners(scope, self._host_side, self._candidates)
+            self._wake.set()  # The configured ports do not wait for the API.
             await self._open_api()
             # The machines have the same kernel, and rights as this network's owner: what cannot be enforced here cannot
             # be there.
@@ -145,8 +150,9 @@ class Gateway:
             scope.start(self._watch_admin_file(), "admin")
             scope.start(self._synchronize(), "synchronize")
             await stop.wait()
-            for forwarder in [*self._forwarders, *self._ports.values()]:
+            for forwarder in self._forwarders:
                 await forwarder.close()
+            await self._listeners.close()
 
     def _open_egress(self) -> None:
         def changed(state: dict[str, str]) -> None:
@@ -172,12 +178,15 @@ class Gateway:
             self._forwarders.append(forwarder)
 
     def _cut(self, machine: str) -> None:
-        for forwarder in [*self._forwarders, *self._ports.values()]:
+        for forwarder in self._forwarders:
             forwarder.cut(machine)
+        self._listeners.cut(machine)
 
     async def _listen_to_supervisor(self, reader: asyncio.StreamReader, stop: asyncio.Event) -> None:
         while line := await reader.readline():
             message = json.loads(line)
+            if "cluster" in message:
+                self._set_cluster(spec.from_json(message["cluster"]))
             if "machinesOn" in message:
                 on = set(message["machinesOn"])
                 for name in self._on - on:
@@ -187,6 +196,18 @@ class Gateway:
             if message.get("reload"):
                 self._reload.set()
         stop.set()
+
+    def _set_cluster(self, cluster: spec.Cluster) -> None:
+        """Machines were added or removed."""
+        former_admin = self._admin
+        former_endpoint = self._cluster.endpoint
+        self._cluster = cluster
+        self._balancer.set_machines(cluster.control_planes)
+        self._balancer.set_power(self._on)
+        self._tell_provisioner(cluster)
+        if self._admin != former_admin or cluster.endpoint != former_endpoint:
+            self._reload.set()
+        self._wake.set()
 
     # Objects
 
@@ -216,7 +237,9 @@ class Gateway:
                     watches.start(
                         reflector.Reflector(client, watched, sink, label_selector=selector).run(), watched.resource
                     )
-                watches.start(Provisioner(client, self._layout, self._cluster).run(), "storage")
+                provisioner = Provisioner(client, self._layout, self._cluster)
+                self._tell_provisioner = provisioner.set_cluster
+                watches.start(provisioner.run(), "storage")
                 metrics = MetricsServer(client, spec.LOAD_BALANCER_ADDRESS, spec.METRICS_PORT)
                 watches.start(
                     tasks.guard(metrics.run, lambda error: log.error("Failed to serve resource metrics", err=error)),
@@ -237,106 +260,38 @@ class Gateway:
     async def _synchronize(self) -> None:
         """Make routes and ports what the objects say, after every change."""
         while True:
-            retry = RETRY_PORT_S if self._failed_ports else None
+            has_failures = any(listener.error for listener in self._listeners.all())
             with contextlib.suppress(TimeoutError):
-                async with asyncio.timeout(retry):
+                async with asyncio.timeout(RETRY_PORT_S if has_failures else None):
                     await self._wake.wait()
             self._wake.clear()
-            await self._loop.run_in_executor(
-                self._switch_side, self._set_routes, node_ports.wanted_routes(self._nodes.values())
+            routes = node_ports.wanted_routes(self._nodes.values())
+            self._routes = await self._loop.run_in_executor(
+                self._switch_side, pod_routes.apply_routes, self._routes, routes
             )
-            await self._set_ports(node_ports.wanted_ports(self._services.values()))
+            of_services = host_bindings.of_node_ports(self._cluster, self._services.values())
+            await self._listeners.synchronize(host_bindings.with_configured(self._cluster, of_services))
             self._report()
 
-    def _set_routes(self, wanted: dict[str, str]) -> None:
-        """In the switch's thread."""
-        if wanted == self._routes:
-            return
-        with network.open_netlink() as netlink:
-            for destination in self._routes.keys() - wanted.keys():
-                network.delete_route(netlink, destination)
-                del self._routes[destination]
-            for destination, gateway in sorted(wanted.items()):
-                if self._routes.get(destination) == gateway:
-                    continue
-                try:
-                    network.replace_route(netlink, destination, gateway)
-                except Exception as error:  # netlink's own errors: an address outside the switch, or an absurd network
-                    log.error("Failed to set route", err=error, destination=destination, gateway=gateway)
-                    continue
-                self._routes[destination] = gateway
-                log.info("Set route", destination=destination, gateway=gateway)
-
-    async def _set_ports(self, wanted: dict[NodePort, str]) -> None:
-        for port in sorted(self._ports.keys() - wanted.keys()):
-            await self._ports.pop(port).close()
-            log.info("Closed node port", port=port.port, protocol=port.protocol)
-        self._failed_ports = {port: text for port, text in self._failed_ports.items() if port in wanted}
-        for port in sorted(wanted.keys() - self._ports.keys()):
-            try:
-                listener = await self._loop.run_in_executor(self._host_side, _open_port, port)
-            except OSError as error:
-                reason = (error.strerror or str(error)).lower()
-                if error.errno == errno.EADDRINUSE:
-                    holder = await self._loop.run_in_executor(
-                        self._host_side, port_holder.holder, port.port, port.protocol
-                    )
-                    reason = f"it is in use by {holder}"
-                if self._failed_ports.get(port) != reason:
-                    log.error(
-                        "Failed to open node port, trying again until it is free",
-                        err=reason,
-                        port=port.port,
-                        protocol=port.protocol,
-                        service=wanted[port],
-                    )
-                self._failed_ports[port] = reason
-                continue
-            self._failed_ports.pop(port, None)
-            candidates = self._port_candidates(port.port)
-            kind = forwarding.TcpForwarder if port.protocol == "TCP" else forwarding.UdpForwarder
-            self._ports[port] = forwarder = kind(self._scope, candidates)
-            await forwarder.start(listener)
-            log.info("Opened node port", port=port.port, protocol=port.protocol, service=wanted[port])
-
-    def _port_candidates(self, port: int) -> forwarding.Candidates:
-        def candidates() -> Sequence[forwarding.Candidate]:
-            """The machines that have power, workers first, in turns."""
-            machines = [m for m in (*self._cluster.workers, *self._cluster.control_planes) if m.name in self._on]
-            self._turn += 1
-            workers = [m for m in machines if m.role == "worker"]
-            turn = self._turn % len(workers) if workers else 0
-            ordered = workers[turn:] + workers[:turn] + [m for m in machines if m.role != "worker"]
-            return [(m.name, m.address, port) for m in ordered]
-
-        return candidates
+    def _candidates(self, destination: host_bindings.Destination) -> Sequence[forwarding.Candidate]:
+        self._turn += 1
+        return host_bindings.candidates(destination, self._cluster, self._on, self._turn)
 
     def _report(self) -> None:
-        status = {
+        status: dict[str, Any] = {
             "routes": dict(sorted(self._routes.items())),
-            "nodePorts": [{"port": p.port, "protocol": p.protocol} for p in sorted(self._ports)],
             "wayOut": self._egress,
             "policyRefusal": self._policy_refusal,
-            "failedNodePorts": [
-                {"port": p.port, "protocol": p.protocol, "error": text}
-                for p, text in sorted(self._failed_ports.items())
-            ],
+            "nodePorts": [],
+            "failedNodePorts": [],
+            "ports": [],
         }
+        for listener in self._listeners.all():
+            port = {"port": listener.binding.port, "protocol": listener.binding.protocol}
+            if listener.destination.purpose != host_bindings.NODE_PORT:
+                status["ports"].append(listener.to_json())
+            elif listener.error:
+                status["failedNodePorts"].append({**port, "error": listener.error})
+            else:
+                status["nodePorts"].append(port)
         self._writer.write(json.dumps(status).encode() + b"\n")
-
-
-def _open_port(port: NodePort) -> socket.socket:
-    """In the host's thread: listen on the host's loopback."""
-    kind = socket.SOCK_STREAM if port.protocol == "TCP" else socket.SOCK_DGRAM
-    sock = socket.socket(socket.AF_INET, kind)
-    try:
-        if kind is socket.SOCK_STREAM:
-            sock.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-        sock.bind((HOST_ADDRESS, port.port))
-        if kind is socket.SOCK_STREAM:
-            sock.listen(LISTEN_BACKLOG)
-        sock.setblocking(False)
-    except OSError:
-        sock.close()
-        raise
-    return sock

@@ -18,6 +18,11 @@ UDP_IDLE_S = 60.0
 
 Candidate = tuple[str, str, int]  # machine, address, port
 Candidates = Callable[[], Sequence[Candidate]]
+Admits = Callable[[str], bool]  # whether a client's address may use the port
+
+
+def _everyone(_client: str) -> bool:
+    return True
 
 
 class _End(asyncio.Protocol):
@@ -111,7 +116,10 @@ class _Inbound(_End):
 class TcpForwarder:
     """Accepts on one listening socket and forwards each connection to the first candidate that takes it."""
 
-    def __init__(self, scope: tasks.Scope, candidates: Candidates, half_close: bool = True) -> None:
+    def __init__(
+        self, scope: tasks.Scope, candidates: Candidates, half_close: bool = True, admits: Admits = _everyone
+    ) -> None:
+        self._admits = admits
         self._scope = scope
         self._candidates = candidates
         self.half_close = half_close
@@ -123,7 +131,8 @@ class TcpForwarder:
 
     def admit(self, inbound: _Inbound) -> None:
         assert inbound.transport is not None
-        if len(self.connections) >= CONNECTIONS_MAX:
+        client = inbound.transport.get_extra_info("peername")
+        if len(self.connections) >= CONNECTIONS_MAX or not client or not self._admits(client[0]):
             inbound.transport.abort()
             return
         self.connections.add(inbound)
@@ -176,21 +185,26 @@ class _Session(asyncio.DatagramProtocol):
         self.machine = machine
         self.transport: asyncio.DatagramTransport | None = None
         self.used = 0.0
+        # Until the machine responds: the client's first datagram, and the candidates that may get it next.
+        self.first_datagram = b""
+        self.others: Sequence[Candidate] = ()
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         self.transport = cast(asyncio.DatagramTransport, transport)
 
     def datagram_received(self, data: bytes, addr: tuple[str, int]) -> None:
+        self.others = ()
         self._forwarder.answer(self, data)
 
     def error_received(self, exc: Exception) -> None:
-        self._forwarder.drop(self)  # port unreachable: the next datagram chooses again
+        self._forwarder.fail_over(self)  # port unreachable
 
 
 class UdpForwarder(asyncio.DatagramProtocol):
     """Forwards datagrams; a client keeps its machine while it keeps talking."""
 
-    def __init__(self, scope: tasks.Scope, candidates: Candidates) -> None:
+    def __init__(self, scope: tasks.Scope, candidates: Candidates, admits: Admits = _everyone) -> None:
+        self._admits = admits
         self._scope = scope
         self._candidates = candidates
         self._transport: asyncio.DatagramTransport | None = None
@@ -209,11 +223,15 @@ class UdpForwarder(asyncio.DatagramProtocol):
             session.used = self._loop.time()
             session.transport.sendto(data)
             return
-        if session is None:
-            self._scope.start(self._open(addr, data))
+        if session is None and self._admits(addr[0]):
+            self._scope.start(self._open(addr, data, self._candidates()))
 
-    async def _open(self, client: tuple[str, int], data: bytes) -> None:
-        candidates = self._candidates()
+    def fail_over(self, session: _Session) -> None:
+        """Give the first datagram to the next candidate. Without one, the client's next datagram chooses again."""
+        self.drop(session)
+        self._scope.start(self._open(session.client, session.first_datagram, session.others))
+
+    async def _open(self, client: tuple[str, int], data: bytes, candidates: Sequence[Candidate]) -> None:
         if not candidates or self._transport is None:
             return
         now = self._loop.time()
@@ -224,6 +242,8 @@ class UdpForwarder(asyncio.DatagramProtocol):
         machine, address, port = candidates[0]
         session = _Session(self, client, machine)
         session.used = now
+        session.first_datagram = data
+        session.others = candidates[1:]
         self._sessions[client] = session
         try:
             await self._loop.create_datagram_endpoint(lambda: session, remote_addr=(address, port))

@@ -44,6 +44,14 @@ class LoadBalancer:
         self._on_down = on_down
         self._turn = 0
 
+    def set_machines(self, machines: Sequence[spec.Machine]) -> None:
+        """Follow a change of the control planes. Call `set_power` afterwards."""
+        before = {(backend.machine.name, backend.machine.address): backend for backend in self.backends}
+        self.backends = [before.pop((each.name, each.address), None) or Backend(each) for each in machines]
+        for removed in before.values():
+            removed.line.close()
+            self._on_down(removed.machine.name)
+
     def set_power(self, on: set[str]) -> None:
         for backend in self.backends:
             had = backend.has_power
@@ -62,13 +70,14 @@ class LoadBalancer:
         return [(b.machine.name, b.machine.address, spec.API_PORT) for b in [*up, *(b for b in powered if b not in up)]]
 
     async def check_for_ever(self) -> None:
-        if len(self.backends) < 2:
-            return
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
         # A health check asks whether the server answers, not who it is: the clients behind it verify that.
         context.check_hostname = False
         context.verify_mode = ssl.CERT_NONE
         while True:
+            if len(self.backends) < 2:
+                await asyncio.sleep(CHECK_INTERVAL_S)  # A control plane may be added.
+                continue
             await asyncio.gather(*(self._check(b, context) for b in self.backends if b.has_power))
             in_doubt = any(b.has_power and 0 < b.failures < FALL for b in self.backends)
             await asyncio.sleep(RECHECK_INTERVAL_S if in_doubt else CHECK_INTERVAL_S)

@@ -40,6 +40,10 @@ class Provisioner:
         self._claims.on_change(lambda one: self._controller.enqueue_key(_CLAIM + meta.key(one)))
         self._volumes.on_change(self._volume_changed)
 
+    def set_cluster(self, cluster: spec.Cluster) -> None:
+        """Follow a change of the cluster's machines."""
+        self._cluster = cluster
+
     async def run(self) -> None:
         async with Scope() as scope:
             self._factory.start(scope)

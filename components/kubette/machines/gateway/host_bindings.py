@@ -1,0 +1,145 @@
+"""Pure: which ports of the host lead into a cluster, and to which machines or pods."""
+
+import ipaddress
+from collections.abc import Collection, Iterable, Iterator, Mapping
+from dataclasses import dataclass
+from typing import Any
+
+from kubette.apimachinery.objects import Object
+from kubette.machines import spec
+from kubette.machines.gateway import node_ports
+
+NODE_PORT = "node port"
+MAPPED_PORT = "port"  # from the cluster's configuration
+LOAD_BALANCER_PORT = "load balancer port"  # on the Service's own address
+SHARED_PORT = "shared port"  # of a LoadBalancer Service, on the cluster's listen address
+
+ANY_ADDRESS = "0.0.0.0"
+FIRST_UNPRIVILEGED_PORT = 1024
+LOW_PORT_OFFSET = 8000  # 80 becomes 8080, and 443 becomes 8443
+SUBSTITUTE_STEP = 10000
+
+
+@dataclass(frozen=True, slots=True, order=True)
+class Binding:
+    """A port on one address of the host."""
+
+    address: str
+    port: int
+    protocol: str
+
+
+@dataclass(frozen=True, slots=True)
+class PodPort:
+    """A pod that gets connections directly, without a node port."""
+
+    machine: str
+    address: str
+    port: int
+
+
+@dataclass(frozen=True, slots=True)
+class Destination:
+    """Where the traffic of a binding goes: to `port` on a node, or else to `pods`."""
+
+    purpose: str
+    port: int = 0
+    machines: tuple[str, ...] | None = None  # None stands for every node
+    pods: tuple[PodPort, ...] = ()
+    service: str = ""  # namespace/name
+    source_ranges: tuple[str, ...] = ()  # empty admits every client
+
+    def admits(self, client: str) -> bool:
+        if not self.source_ranges:
+            return True
+        address = ipaddress.ip_address(client)
+        return any(address in ipaddress.ip_network(each, strict=False) for each in self.source_ranges)
+
+
+def of_node_ports(cluster: spec.Cluster, services: Iterable[Object]) -> dict[Binding, Destination]:
+    wanted = {}
+    for port, service in node_ports.wanted_ports(services).items():
+        binding = Binding(cluster.listen_address, port.port, port.protocol)
+        wanted[binding] = Destination(NODE_PORT, port.port, service=service)
+    return wanted
+
+
+def of_configuration(cluster: spec.Cluster) -> dict[Binding, Destination]:
+    """Return the ports of `kubette up --port`, and those of single machines."""
+    wanted = {}
+    for mapping in cluster.ports:
+        wanted[_binding(mapping)] = Destination(MAPPED_PORT, mapping.machine_port)
+    for machine in cluster.machines:
+        for mapping in machine.ports:
+            wanted[_binding(mapping)] = Destination(MAPPED_PORT, mapping.machine_port, (machine.name,))
+    return wanted
+
+
+def with_configured(cluster: spec.Cluster, of_services: dict[Binding, Destination]) -> dict[Binding, Destination]:
+    """Add the configured ports. They win over a Service's port: kind's users often map a node port to itself."""
+    configured = of_configuration(cluster)
+    wanted = {}
+    for binding, destination in of_services.items():
+        is_covered = any(_overlap(binding, other) for other in configured)
+        if not is_covered or destination.purpose == LOAD_BALANCER_PORT:
+            wanted[binding] = destination
+    return wanted | configured
+
+
+def _overlap(one: Binding, other: Binding) -> bool:
+    if one.port != other.port or one.protocol != other.protocol:
+        return False
+    return one.address == other.address or ANY_ADDRESS in (one.address, other.address)
+
+
+def _binding(mapping: spec.PortMapping) -> Binding:
+    return Binding(mapping.address, mapping.host_port, mapping.protocol)
+
+
+def substitutes(binding: Binding, reserved: Collection[int]) -> Iterator[int]:
+    """Yield the ports to try when a binding's own port cannot be opened.
+
+    They follow from the port alone, so that a restart gives the same one.
+    """
+    is_low = binding.port < FIRST_UNPRIVILEGED_PORT
+    first = binding.port + (LOW_PORT_OFFSET if is_low else SUBSTITUTE_STEP)
+    for port in range(first, 1 << 16, SUBSTITUTE_STEP):
+        if port not in reserved:
+            yield port
+    yield 0  # The kernel chooses.
+
+
+def complaint(port: Mapping[str, Any]) -> str:
+    """Say why a port in the gateway's status is not open, and which port serves instead."""
+    text = f"port {port['port']}/{port['protocol']}"
+    if port["service"]:
+        text += f" of Service {port['service']}"
+    text += f" cannot be opened on the host: {port['error']}"
+    if port["openPort"]:
+        text += f"; use {port['address']}:{port['openPort']} instead"
+    return text
+
+
+def candidates(
+    destination: Destination, cluster: spec.Cluster, powered: Collection[str], turn: int
+) -> list[tuple[str, str, int]]:
+    """Return the machine, address and port to try for a new connection, best first.
+
+    Workers take turns, and control planes come last.
+    """
+    if not destination.port:
+        pods = [(pod.machine, pod.address, pod.port) for pod in destination.pods]
+        return _rotated(pods, turn)
+    workers: list[tuple[str, str, int]] = []
+    others: list[tuple[str, str, int]] = []
+    for machine in cluster.machines:
+        is_chosen = machine.role != "etcd" if destination.machines is None else machine.name in destination.machines
+        if is_chosen and machine.name in powered:
+            group = workers if machine.role == "worker" else others
+            group.append((machine.name, machine.address, destination.port))
+    return _rotated(workers, turn) + others
+
+
+def _rotated(items: list[tuple[str, str, int]], turn: int) -> list[tuple[str, str, int]]:
+    start = turn % len(items) if items else 0
+    return items[start:] + items[:start]

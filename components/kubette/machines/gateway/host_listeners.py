@@ -1,0 +1,176 @@
+"""The listening sockets on the host that `host_bindings` asks for, each with its forwarder."""
+
+import asyncio
+import concurrent.futures
+import errno
+import socket
+from collections.abc import Callable, Collection, Sequence
+from dataclasses import dataclass
+from typing import Any
+
+from kubette.component_base import logs
+from kubette.machines import port_holder
+from kubette.machines.gateway import forwarding, host_bindings
+from kubette.machines.gateway.host_bindings import ANY_ADDRESS, Binding, Destination
+from kubette.stdx import tasks
+
+log = logs.logger(__name__)
+
+LISTEN_BACKLOG = 1024
+
+Candidates = Callable[[Destination], Sequence[forwarding.Candidate]]
+
+
+@dataclass(slots=True)
+class Listener:
+    """The state of one binding. With an `error` and a forwarder, a substitute port serves it."""
+
+    binding: Binding
+    destination: Destination
+    forwarder: forwarding.TcpForwarder | forwarding.UdpForwarder | None = None
+    open_port: int = 0
+    error: str = ""
+
+    def to_json(self) -> dict[str, Any]:
+        return {
+            "purpose": self.destination.purpose,
+            "service": self.destination.service,
+            "machines": self.destination.machines,
+            "targetPort": self.destination.port,
+            "address": self.binding.address,
+            "port": self.binding.port,
+            "protocol": self.binding.protocol,
+            "openPort": self.open_port,
+            "error": self.error,
+        }
+
+
+class HostListeners:
+    """Opens and closes sockets through `host_side`, the thread that stayed in the host's network."""
+
+    def __init__(self, scope: tasks.Scope, host_side: concurrent.futures.Executor, candidates: Candidates) -> None:
+        self._scope = scope
+        self._host_side = host_side
+        self._candidates = candidates
+        self._listeners: dict[Binding, Listener] = {}
+
+    def all(self) -> list[Listener]:
+        return [self._listeners[binding] for binding in sorted(self._listeners)]
+
+    def cut(self, machine: str) -> None:
+        """End the connections that go to a machine."""
+        for listener in self._listeners.values():
+            if listener.forwarder is not None:
+                listener.forwarder.cut(machine)
+
+    async def close(self) -> None:
+        for listener in self.all():
+            await _close(listener)
+
+    async def synchronize(self, wanted: dict[Binding, Destination]) -> None:
+        """Open what is wanted and close the rest. A port that could not be opened is tried again."""
+        for binding in sorted(self._listeners.keys() - wanted.keys()):
+            await _close(self._listeners.pop(binding))
+            log.info("Closed host port", address=binding.address, port=binding.port, protocol=binding.protocol)
+        reserved = {binding.port for binding in wanted}
+        # In this order ANY_ADDRESS comes first, as `_bind` needs it.
+        for binding in sorted(wanted):
+            listener = self._listeners.get(binding) or Listener(binding, wanted[binding])
+            listener.destination = wanted[binding]
+            if listener.forwarder is None or listener.error:
+                await self._open(listener, reserved)
+            self._listeners[binding] = listener
+
+    async def _open(self, listener: Listener, reserved: Collection[int]) -> None:
+        binding = listener.binding
+        try:
+            await self._listen(listener, binding.port)
+        except OSError as error:
+            await self._note_failure(listener, error)
+        else:
+            listener.error = ""
+            log.info("Opened host port", address=binding.address, port=binding.port, protocol=binding.protocol)
+            return
+        # A node port has no substitute: its number is all that a client knows of it.
+        if listener.forwarder is not None or listener.destination.purpose == host_bindings.NODE_PORT:
+            return
+        for port in host_bindings.substitutes(binding, reserved):
+            try:
+                await self._listen(listener, port)
+            except OSError:
+                continue
+            return
+
+    async def _listen(self, listener: Listener, port: int) -> None:
+        binding = Binding(listener.binding.address, port, listener.binding.protocol)
+        is_shared = self._shares_port(listener, port)
+        loop = asyncio.get_running_loop()
+        sock = await loop.run_in_executor(self._host_side, _bind, binding, is_shared)
+        await _close(listener)  # its substitute
+        listener.open_port = sock.getsockname()[1]
+        kind = forwarding.TcpForwarder if binding.protocol == "TCP" else forwarding.UdpForwarder
+        listener.forwarder = kind(
+            self._scope,
+            lambda: self._candidates(listener.destination),
+            admits=lambda client: listener.destination.admits(client),
+        )
+        await listener.forwarder.start(sock)
+
+    def _shares_port(self, listener: Listener, port: int) -> bool:
+        """Whether this is a Service's own address, and this cluster has the same port open on every address."""
+        if listener.destination.purpose != host_bindings.LOAD_BALANCER_PORT:
+            return False
+        for other in self._listeners.values():
+            is_same_port = other.open_port == port and other.binding.protocol == listener.binding.protocol
+            if is_same_port and other.binding.address == ANY_ADDRESS:
+                return True
+        return False
+
+    async def _note_failure(self, listener: Listener, error: OSError) -> None:
+        binding = listener.binding
+        if error.errno == errno.EADDRINUSE:
+            loop = asyncio.get_running_loop()
+            holder = await loop.run_in_executor(self._host_side, port_holder.holder, binding.port, binding.protocol)
+            reason = f"it is in use by {holder}"
+        elif error.errno == errno.EACCES:
+            reason = "only root may open so low a port (sysctl net.ipv4.ip_unprivileged_port_start)"
+        elif error.errno == errno.EADDRNOTAVAIL:
+            reason = f"{binding.address} is not an address of this computer"
+        else:
+            reason = (error.strerror or str(error)).lower()
+        if reason != listener.error:
+            log.error(
+                "Failed to open host port, trying again until it is free",
+                err=reason,
+                address=binding.address,
+                port=binding.port,
+                protocol=binding.protocol,
+            )
+        listener.error = reason
+
+
+async def _close(listener: Listener) -> None:
+    if listener.forwarder is not None:
+        await listener.forwarder.close()
+
+
+def _bind(binding: Binding, is_shared: bool) -> socket.socket:
+    """Runs in the host's thread."""
+    family = socket.AF_INET6 if ":" in binding.address else socket.AF_INET
+    is_tcp = binding.protocol == "TCP"
+    sock = socket.socket(family, socket.SOCK_STREAM if is_tcp else socket.SOCK_DGRAM)
+    try:
+        sock.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, is_tcp)
+        sock.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEPORT, is_shared)
+        sock.bind((binding.address, binding.port))
+        if is_tcp:
+            sock.listen(LISTEN_BACKLOG)
+        if binding.address == ANY_ADDRESS:
+            # This lets the addresses of LoadBalancer Services use the same port. It is set after the bind, which must
+            # still fail when another cluster has the port.
+            sock.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEPORT, True)
+        sock.setblocking(False)
+    except OSError:
+        sock.close()
+        raise
+    return sock
