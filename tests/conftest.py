@@ -13,7 +13,7 @@ from typing import Any
 import hypothesis
 import pytest
 
-from harness import isolation, judges
+from harness import isolation, judges, scheduling
 from harness.course_table import Table
 
 # The same examples in every run (scripts/simulate and --hypothesis-seed explore), and no judgement of speed: the
@@ -48,8 +48,8 @@ def pytest_collection_finish() -> None:
 
 
 @pytest.hookimpl(optionalhook=True)
-def pytest_xdist_make_scheduler(config: pytest.Config, log: Any) -> isolation.Scheduler:
-    return isolation.Scheduler(config, log)
+def pytest_xdist_make_scheduler(config: pytest.Config, log: Any) -> scheduling.Scheduler:
+    return scheduling.Scheduler(config, log)
 
 
 @pytest.fixture(scope="session")

@@ -19,7 +19,7 @@ from typing import Any
 
 import pytest
 
-from harness import isolation, judges
+from harness import judges, scheduling
 from harness.cluster import Cluster
 from harness.course_rows import STYLES
 from harness.course_table import STYLE
@@ -72,7 +72,7 @@ def pytest_runtest_teardown(item: pytest.Item, nextitem: pytest.Item | None) -> 
         is_last = (
             nextitem is not None
             and nextitem.path != item.path
-            and isolation.group(nextitem.nodeid) != isolation.group(item.nodeid)
+            and scheduling.group(nextitem.nodeid) != scheduling.group(item.nodeid)
         )
         if is_last and hasattr(item.config, "workerinput"):
             for cluster in filter(lambda one: one.home.exists(), item.config.stash[RUNNING]):

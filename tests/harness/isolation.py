@@ -1,50 +1,15 @@
-"""Tests side by side: which belong together on one worker, and a network of its own for each worker, so that the fixed
-ports of clusters do not meet.
-"""
+"""A network of its own for each worker of a parallel run, so that the fixed ports of clusters do not meet."""
 
 import contextlib
 import ctypes
-import functools
 import os
 from collections.abc import Iterator
-from pathlib import Path
 
 import pytest
-from xdist.scheduler import LoadScopeScheduling
 
-from harness.course_table import STYLE
-
-ROOT = Path(__file__).parents[2]
 CLONE_NEWNET = 0x40000000
 NETWORK = "/proc/thread-self/ns/net"
 _sealed: set[str] = set()
-
-
-@functools.cache
-def _brings_its_own(path: str) -> bool:
-    text = (ROOT / path).read_text()
-    return 'scope="module"' in text and ("new_cluster" in text or "cluster: Cluster" not in text)
-
-
-def group(nodeid: str) -> str:
-    """The tests of a group run on one worker, one after the other: those of a file, or all that use the same
-    session-wide cluster.
-
-    Simulations go apart: they share nothing, and take long.
-    """
-    path, style = nodeid.partition("::")[0], STYLE.search(nodeid)
-    if path.startswith("tests/simulation/"):
-        return nodeid
-    if style is None or not path.startswith("tests/e2e/"):
-        return path
-    return f"{path if _brings_its_own(path) else 'cluster'}-{style[1]}"
-
-
-class Scheduler(LoadScopeScheduling):
-    """Hands out whole groups."""
-
-    def _split_scope(self, nodeid: str) -> str:
-        return group(nodeid)
 
 
 def own_network() -> None:

@@ -1,0 +1,89 @@
+"""Decides which tests of a parallel run share a worker, and in which order the workers take them.
+
+A cluster needs much CPU time at once, and too many clusters make each other's tests time out. But a test with a cluster
+also waits a lot. So one worker starts no clusters, and fills the idle time with the other tests.
+"""
+
+import functools
+from pathlib import Path
+
+from xdist.scheduler import LoadScopeScheduling
+from xdist.workermanage import WorkerController
+
+from harness.course_table import STYLE
+
+ROOT = Path(__file__).parents[2]
+E2E = "tests/e2e/"
+SHARED_CLUSTER = f"{E2E}shared-cluster"
+DOCUMENTS = f"{E2E}test_documentation.py"
+# A new user types these documents one after the other, in a shell that has seen no others.
+FIRST_STEPS = f"{E2E}first-steps"
+_FIRST_STEPS_IDS = ("[README.md]", "[docs/tour.md]")
+# These files install programs and units on the machines of the shared cluster, so they get a new one.
+_ALONE = (f"{E2E}course/test_etcd_members.py",)
+# These groups take minutes. They begin first, so that no worker is still busy with one when the others have finished.
+LONGEST = (
+    DOCUMENTS,
+    FIRST_STEPS,
+    f"{SHARED_CLUSTER}-kubeadm",
+    f"{E2E}test_labs.py-kubeadm",
+    f"{SHARED_CLUSTER}-systemd",
+    f"{E2E}test_pytest_plugin.py",
+    f"{E2E}test_rootless.py",
+    f"{E2E}test_installation.py",
+    f"{E2E}test_ui.py",
+)
+
+
+@functools.cache
+def _has_its_own_cluster(path: str) -> bool:
+    text = (ROOT / path).read_text()
+    return 'scope="module"' in text and ("new_cluster" in text or "cluster: Cluster" not in text)
+
+
+def group(nodeid: str) -> str:
+    """Return the name of a test's group. The tests of a group run on one worker, one after the other.
+
+    A group is a file, or all tests that use the same shared cluster. Each simulation is a group of its own, because
+    simulations share nothing and take long.
+    """
+    path = nodeid.partition("::")[0]
+    if path.startswith("tests/simulation/"):
+        return nodeid
+    if path == DOCUMENTS and nodeid.endswith(_FIRST_STEPS_IDS):
+        return FIRST_STEPS
+    style = STYLE.search(nodeid)
+    if style is None or not path.startswith(E2E):
+        return path
+    if path in _ALONE or _has_its_own_cluster(path):
+        return f"{path}-{style[1]}"
+    return f"{SHARED_CLUSTER}-{style[1]}"
+
+
+def next_group(waiting: list[str], may_start_clusters: bool) -> str | None:
+    """Return the group that a worker takes next, or None if no waiting group is for it."""
+    if may_start_clusters:
+        candidates = [name for name in LONGEST if name in waiting] + waiting
+    else:
+        candidates = [name for name in waiting if not name.startswith(E2E)]
+    return candidates[0] if candidates else None
+
+
+class Scheduler(LoadScopeScheduling):
+    """Hands out whole groups, as `next_group` chooses them."""
+
+    def _split_scope(self, nodeid: str) -> str:
+        return group(nodeid)
+
+    def _assign_work_unit(self, node: WorkerController) -> None:
+        may_start_clusters = node is not self.nodes[-1] or not self._can_spare_a_worker()
+        chosen = next_group(list(self.workqueue), may_start_clusters)
+        if chosen is None:
+            node.shutdown()
+            return
+        self.workqueue.move_to_end(chosen, last=False)  # The base class takes the first group.
+        super()._assign_work_unit(node)
+
+    def _can_spare_a_worker(self) -> bool:
+        """Whether all workers are still there, so that the others will run the tests with clusters."""
+        return len(self.nodes) == self.numnodes > 1
