@@ -6,10 +6,11 @@ They are written once, and are the user's then.
 import json
 
 from kubette.api import releases
+from kubette.component_base import load_balancer_network
 from kubette.machines import spec
 
 CATALOGUE_PORT = 10270
-CNI_PLUGINS = ("ptp", "host-local", "portmap", "loopback")
+CNI_PLUGINS = ("ptp", "host-local", "tuning", "portmap", "loopback")
 # The registries whose images the catalogue knows, and where they are.
 REGISTRIES = {"docker.io": "registry-1.docker.io", "registry.k8s.io": "registry.k8s.io", "k8s.gcr.io": "k8s.gcr.io"}
 
@@ -74,9 +75,11 @@ _NETWORK = {
                 "type": "host-local",
                 "dataDir": "/run/cni",
                 "subnet": "{{.PodCIDR}}",
-                "routes": [{"dst": "0.0.0.0/0"}],
+                "routes": [{"dst": "0.0.0.0/0"}, {"dst": str(load_balancer_network.NETWORK)}],
             },
         },
+        # Responses from a LoadBalancer Service come from a loopback address.
+        {"type": "tuning", "sysctl": {"net.ipv4.conf.eth0.route_localnet": "1"}},
         {"type": "portmap", "capabilities": {"portMappings": True}},
     ],
 }

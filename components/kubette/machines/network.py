@@ -10,6 +10,7 @@ import errno
 from pathlib import Path
 from typing import Any
 
+from kubette.component_base import load_balancer_network
 from kubette.machines import spec
 
 BRIDGE = "switch0"
@@ -117,6 +118,8 @@ def configure(cluster: spec.Cluster, machine: spec.Machine) -> None:
         netlink.link("set", index=eth0, state="up")
         # A machine needs a default route: the kernel routes before it rewrites a service address.
         netlink.route("add", dst="default", gateway=spec.SWITCH_ADDRESS)
+        # The same holds for the addresses of load balancers, which would otherwise be the machine's own loopback.
+        netlink.route("add", dst=str(load_balancer_network.NETWORK), gateway=spec.SWITCH_ADDRESS, table=TABLE_LOCAL)
 
 
 def replace_route(netlink: Any, destination: str, gateway: str) -> None:

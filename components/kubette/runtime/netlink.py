@@ -1,7 +1,7 @@
 """A small rtnetlink client: bridges, veth pairs, addresses, routes. Enough for a pod's network, and nothing more.
 
 Counterpart of vishvananda/netlink in upstream's CNI plugins. pyroute2 does all of this and more, for 15 MB resident in
-a process that lives as long as its machine; these are five messages. A `Netlink` speaks to the network namespace it was
+a process that lives as long as its machine; we need few messages. A `Netlink` speaks to the network namespace it was
 opened in, wherever the thread goes after.
 """
 
@@ -17,6 +17,8 @@ _RTM_GETLINK = 18
 _RTM_NEWADDR = 20
 _RTM_NEWROUTE = 24
 _RTM_SETLINK = 19
+_RTM_NEWRULE = 32
+_RTM_DELRULE = 33
 _REQUEST = 1
 _ACK = 4
 _CREATE = 0x400
@@ -43,6 +45,12 @@ _RTA_GATEWAY = 5
 _NLMSG_ERROR = 2
 _AF_BRIDGE = 7
 _TABLE_MAIN = 254
+TABLE_LOCAL = 255
+_FRA_DST = 1
+_FRA_IIFNAME = 3
+_FRA_PRIORITY = 6
+_RULE_LOOKUP = 1
+_RULE_BLACKHOLE = 6
 _PROTOCOL_STATIC = 4
 _UNICAST = 1
 _SCOPE_UNIVERSE = 0
@@ -177,11 +185,13 @@ class Netlink:
             if error.errno != errno.EEXIST:
                 raise
 
-    def add_route(self, destination: str, prefix_length: int, index: int, gateway: str = "") -> None:
+    def add_route(
+        self, destination: str, prefix_length: int, index: int, gateway: str = "", table: int = _TABLE_MAIN
+    ) -> None:
         """An IPv4 route, on the link itself or by a gateway; `0.0.0.0`/0 is the default route."""
         scope = _SCOPE_UNIVERSE if gateway else _SCOPE_LINK
         body = struct.pack(
-            "=BBBBBBBBI", socket.AF_INET, prefix_length, 0, 0, _TABLE_MAIN, _PROTOCOL_STATIC, scope, _UNICAST, 0
+            "=BBBBBBBBI", socket.AF_INET, prefix_length, 0, 0, table, _PROTOCOL_STATIC, scope, _UNICAST, 0
         )
         if prefix_length:
             body += _attribute(_RTA_DST, socket.inet_aton(destination))
@@ -189,3 +199,15 @@ class Netlink:
             body += _attribute(_RTA_GATEWAY, socket.inet_aton(gateway))
         body += _attribute(_RTA_OIF, struct.pack("=I", index))
         self._call(_RTM_NEWROUTE, _CREATE | _REPLACE, body, f"add route {destination}/{prefix_length}")
+
+    def block_loopback_from(self, interface: str) -> None:
+        """Drop the packets for 127.0.0.0/8 that arrive on an interface, even if it has `route_localnet`."""
+        first = _attribute(_FRA_PRIORITY, struct.pack("=I", 0))
+        block = struct.pack("=BBBBBBBBI", socket.AF_INET, 8, 0, 0, 0, 0, 0, _RULE_BLACKHOLE, 0) + first
+        block += _attribute(_FRA_DST, socket.inet_aton("127.0.0.0"))
+        block += _attribute(_FRA_IIFNAME, interface.encode() + b"\0")
+        self._call(_RTM_NEWRULE, _CREATE, block, "add routing rule")
+        # Rules of one priority apply in the order of their creation, so the kernel's own rule is moved behind ours.
+        local = struct.pack("=BBBBBBBBI", socket.AF_INET, 0, 0, 0, TABLE_LOCAL, 0, 0, _RULE_LOOKUP, 0) + first
+        self._call(_RTM_NEWRULE, _CREATE, local, "add routing rule")
+        self._call(_RTM_DELRULE, 0, local, "delete routing rule")

@@ -13,7 +13,7 @@ import socket
 from pathlib import Path
 from typing import Any
 
-from kubette.component_base import logs
+from kubette.component_base import load_balancer_network, logs
 from kubette.runtime import host_ports, ipam, netlink, syscalls
 from kubette.runtime.errors import CriError
 from kubette.stdx import files
@@ -43,6 +43,15 @@ def conflist(pod_cidr: str) -> dict[str, Any]:
             {"type": "portmap", "capabilities": {"portMappings": True}},
         ],
     }
+
+
+def _route_load_balancers(link: netlink.Netlink, index: int, gateway: str) -> None:
+    """Send a pod's traffic for LoadBalancer Services to the machine, although their addresses are in 127.0.0.0/8."""
+    # The responses need route_localnet, which alone would open the pod's loopback to its neighbours.
+    link.block_loopback_from(INTERFACE)
+    Path(f"/proc/sys/net/ipv4/conf/{INTERFACE}/route_localnet").write_text("1")
+    network = load_balancer_network.NETWORK
+    link.add_route(str(network.network_address), network.prefixlen, index, gateway, netlink.TABLE_LOCAL)
 
 
 class PodNetwork:
@@ -154,6 +163,10 @@ class PodNetwork:
             link.add_address(index, address, 32)
             link.add_route(addresses.gateway, 32, index)
             link.add_route("0.0.0.0", 0, index, addresses.gateway)
+            try:
+                _route_load_balancers(link, index, addresses.gateway)
+            except OSError as error:
+                log.warning("Could not route the addresses of load balancers", sandbox=sandbox_id, err=error)
 
     def _bridge(self, link: netlink.Netlink, addresses: ipam.HostLocal) -> int:
         index = link.index(BRIDGE)

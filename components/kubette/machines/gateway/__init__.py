@@ -1,6 +1,7 @@
 """The gateway: one process that gives a cluster what a cloud would.
 
-`app` runs the API load balancer, node ports, `egress/`, `local_path/` volumes and `resource_metrics/`.
+`app` runs the API load balancer, the host's ports, `service_balancers/`, `egress/`, `local_path/` volumes and
+`resource_metrics/`.
 """
 
 from kubette.stdx import moved

@@ -1,8 +1,8 @@
 """The gateway of a cluster: what stands around the machines of a real one (`ps` shows `kubette: gateway NAME`).
 
 A load balancer for the API (on the switch, and on the host's loopback), the cloud's route controller (`pod_routes`),
-the ports of the host that lead into the cluster (`host_bindings`), egress (`egress/`), the cluster's storage
-(`local_path/`) and its `resource_metrics/`. All of it follows watches and the supervisor's messages about machines;
+the ports of the host that lead into the cluster (`host_bindings`), `service_balancers/`, `egress/`, the cluster's
+storage (`local_path/`) and its `resource_metrics/`. All of it follows watches and the supervisor's messages;
 nothing is polled but the health of several control planes and the age of the administrator's kubeconfig.
 
 One process in two networks: its threads are in the switch's network namespace, all but one that stayed in the host's
@@ -18,18 +18,21 @@ import os
 import resource
 import signal
 import socket
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
-from kubette.api import hollow_nodes
 from kubette.component_base import logs, run
 from kubette.machines import clocks, layout, namespaces, spec
 from kubette.machines.gateway import forwarding, host_bindings, node_ports, pod_routes
 from kubette.machines.gateway.egress import backends, host_ports, names, sockets
 from kubette.machines.gateway.host_listeners import LISTEN_BACKLOG, HostListeners
 from kubette.machines.gateway.load_balancer import LoadBalancer
+from kubette.machines.gateway.service_balancers import bindings
 from kubette.stdx import nftables, tasks
+
+if TYPE_CHECKING:
+    from kubette.machines.gateway.api_session import ApiSession
 
 log = logs.logger(__name__)
 
@@ -60,33 +63,6 @@ def main(
     return 0
 
 
-class _Mirror:
-    """A reflector's sink: the objects by key, and a call after each change."""
-
-    def __init__(self, changed: Callable[[], None]) -> None:
-        self._objects: dict[str, dict[str, Any]] = {}
-        self._changed = changed
-
-    def replace(self, objects: list[dict[str, Any]]) -> None:
-        self._objects = {_key(obj): obj for obj in objects}
-        self._changed()
-
-    def apply(self, kind: str, obj: dict[str, Any]) -> None:
-        if kind == "DELETED":
-            self._objects.pop(_key(obj), None)
-        else:
-            self._objects[_key(obj)] = obj
-        self._changed()
-
-    def values(self) -> list[dict[str, Any]]:
-        return list(self._objects.values())
-
-
-def _key(obj: dict[str, Any]) -> str:
-    metadata = obj["metadata"]
-    return f"{metadata.get('namespace', '')}/{metadata['name']}"
-
-
 def _changed_at(path: Path) -> int:
     try:
         return path.stat().st_mtime_ns
@@ -113,10 +89,8 @@ class Gateway:
         self._balancer = LoadBalancer(cluster.control_planes, self._cut)
         self._on: set[str] = set()
         self._forwarders: list[forwarding.TcpForwarder] = []
-        self._tell_provisioner: Callable[[spec.Cluster], None] = lambda _cluster: None
         self._routes: dict[str, str] = {}
-        self._nodes = _Mirror(lambda: self._wake.set())
-        self._services = _Mirror(lambda: self._wake.set())
+        self._session: ApiSession | None = None
         self._turn = 0
         self._egress: dict[str, str] = {}
 
@@ -204,7 +178,8 @@ class Gateway:
         self._cluster = cluster
         self._balancer.set_machines(cluster.control_planes)
         self._balancer.set_power(self._on)
-        self._tell_provisioner(cluster)
+        if self._session is not None:
+            self._session.provisioner.set_cluster(cluster)
         if self._admin != former_admin or cluster.endpoint != former_endpoint:
             self._reload.set()
         self._wake.set()
@@ -215,10 +190,9 @@ class Gateway:
         """Watch Nodes and Services with the admin's certificate, as soon as it is there; again when told to reload, and
         when it is another.
         """
-        from kubette.client import reflector, resources, rest
+        from kubette.client import rest
         from kubette.client.kubeconfig import KubeconfigError, from_file
-        from kubette.machines.gateway.local_path.provisioner import Provisioner
-        from kubette.machines.gateway.resource_metrics.server import MetricsServer
+        from kubette.machines.gateway.api_session import ApiSession
 
         while True:
             self._reload.clear()
@@ -230,22 +204,17 @@ class Gateway:
                 await self._reload.wait()
                 continue
             async with rest.Client(config, user_agent="kubette-gateway") as client, tasks.Scope() as watches:
-                for watched, sink, selector in (
-                    (resources.NODES, self._nodes, f"!{hollow_nodes.LABEL}"),
-                    (resources.SERVICES, self._services, ""),
-                ):
-                    watches.start(
-                        reflector.Reflector(client, watched, sink, label_selector=selector).run(), watched.resource
-                    )
-                provisioner = Provisioner(client, self._layout, self._cluster)
-                self._tell_provisioner = provisioner.set_cluster
-                watches.start(provisioner.run(), "storage")
-                metrics = MetricsServer(client, spec.LOAD_BALANCER_ADDRESS, spec.METRICS_PORT)
-                watches.start(
-                    tasks.guard(metrics.run, lambda error: log.error("Failed to serve resource metrics", err=error)),
-                    "metrics",
-                )
+                session = ApiSession(watches, client, self._layout, self._cluster, self._wake.set)
+                session.start()
+                watches.start(self._adopt(session), "first lists")
                 await self._reload.wait()
+
+    async def _adopt(self, session: "ApiSession") -> None:
+        """Routes and ports follow the former session's caches until those of the new one are filled."""
+        await session.wait_synced()
+        self._session = session
+        session.provisioner.set_cluster(self._cluster)
+        self._wake.set()
 
     async def _watch_admin_file(self) -> None:
         """Whoever types kubeadm on the machines does not tell us when there is a cluster, or another one."""
@@ -265,13 +234,21 @@ class Gateway:
                 async with asyncio.timeout(RETRY_PORT_S if has_failures else None):
                     await self._wake.wait()
             self._wake.clear()
-            routes = node_ports.wanted_routes(self._nodes.values())
-            self._routes = await self._loop.run_in_executor(
-                self._switch_side, pod_routes.apply_routes, self._routes, routes
-            )
-            of_services = host_bindings.of_node_ports(self._cluster, self._services.values())
-            await self._listeners.synchronize(host_bindings.with_configured(self._cluster, of_services))
+            if self._session is not None:
+                routes = node_ports.wanted_routes(self._session.nodes.list())
+                self._routes = await self._loop.run_in_executor(
+                    self._switch_side, pod_routes.apply_routes, self._routes, routes
+                )
+            await self._listeners.synchronize(self._wanted_bindings())
             self._report()
+
+    def _wanted_bindings(self) -> dict[host_bindings.Binding, host_bindings.Destination]:
+        if self._session is None:
+            return host_bindings.of_configuration(self._cluster)
+        services = self._session.services.list()
+        wanted = bindings.wanted(self._cluster, services, self._session.slices.list())
+        wanted |= host_bindings.of_node_ports(self._cluster, services)
+        return host_bindings.with_configured(self._cluster, wanted)
 
     def _candidates(self, destination: host_bindings.Destination) -> Sequence[forwarding.Candidate]:
         self._turn += 1
@@ -294,4 +271,6 @@ class Gateway:
                 status["failedNodePorts"].append({**port, "error": listener.error})
             else:
                 status["nodePorts"].append(port)
+        if self._session is not None:
+            self._session.service_controller.tell_ports(status["ports"])
         self._writer.write(json.dumps(status).encode() + b"\n")

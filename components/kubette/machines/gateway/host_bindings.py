@@ -2,7 +2,7 @@
 
 import ipaddress
 from collections.abc import Collection, Iterable, Iterator, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Any
 
 from kubette.apimachinery.objects import Object
@@ -48,6 +48,7 @@ class Destination:
     pods: tuple[PodPort, ...] = ()
     service: str = ""  # namespace/name
     source_ranges: tuple[str, ...] = ()  # empty admits every client
+    fallback: "Destination | None" = None  # It gets the connections that no machine accepts.
 
     def admits(self, client: str) -> bool:
         if not self.source_ranges:
@@ -83,7 +84,12 @@ def with_configured(cluster: spec.Cluster, of_services: dict[Binding, Destinatio
         is_covered = any(_overlap(binding, other) for other in configured)
         if not is_covered or destination.purpose == LOAD_BALANCER_PORT:
             wanted[binding] = destination
-    return wanted | configured
+    for binding, destination in configured.items():
+        # As in k3d, `--port 8080:80` also reaches a LoadBalancer Service with port 80, such as an ingress controller's.
+        service = of_services.get(Binding(cluster.listen_address, destination.port, binding.protocol))
+        is_usable = service is not None and service.purpose == SHARED_PORT and not service.source_ranges
+        wanted[binding] = replace(destination, fallback=service) if is_usable else destination
+    return wanted
 
 
 def _overlap(one: Binding, other: Binding) -> bool:
@@ -137,6 +143,8 @@ def candidates(
         if is_chosen and machine.name in powered:
             group = workers if machine.role == "worker" else others
             group.append((machine.name, machine.address, destination.port))
+    if destination.fallback is not None:
+        others += candidates(destination.fallback, cluster, powered, turn)
     return _rotated(workers, turn) + others
 
 

@@ -1,0 +1,64 @@
+"""Everything in the gateway that works through one connection to the API: caches, controllers and the metrics."""
+
+from collections.abc import Callable
+
+from kubette.api import hollow_nodes
+from kubette.apimachinery.objects import Object
+from kubette.client import resources
+from kubette.client.informer import Informer
+from kubette.client.rest import Client
+from kubette.component_base import load_balancer_network, logs
+from kubette.machines import layout, spec
+from kubette.machines.gateway.local_path.provisioner import Provisioner
+from kubette.machines.gateway.resource_metrics.server import MetricsServer
+from kubette.machines.gateway.service_balancers import bindings
+from kubette.machines.gateway.service_balancers.controller import ServiceController
+from kubette.stdx import tasks
+
+log = logs.logger(__name__)
+
+
+class ApiSession:
+    """Starts its tasks in `scope`, and calls `changed` whenever a cache has changed."""
+
+    def __init__(
+        self,
+        scope: tasks.Scope,
+        client: Client,
+        cluster_dir: layout.Layout,
+        cluster: spec.Cluster,
+        changed: Callable[[], None],
+    ) -> None:
+        self._scope = scope
+        self._client = client
+        self.nodes = Informer(client, resources.NODES, label_selector=f"!{hollow_nodes.LABEL}")
+        self.services = Informer(client, resources.SERVICES)
+        self.slices = Informer(client, resources.ENDPOINTSLICES)
+        self.provisioner = Provisioner(client, cluster_dir, cluster)
+        block = load_balancer_network.block_of(cluster.api_port)
+        self.service_controller = ServiceController(client, self.services, block)
+        self._watches_slices = False
+        for informer in (self.nodes, self.services, self.slices):
+            informer.on_change(lambda _object: changed())
+        self.services.on_change(self._maybe_watch_slices)
+
+    def start(self) -> None:
+        self._scope.start(self.nodes.run(), "nodes")
+        self._scope.start(self.services.run(), "services")
+        self._scope.start(self.provisioner.run(), "storage")
+        self._scope.start(self.service_controller.run(), "load balancers")
+        metrics = MetricsServer(self._client, spec.LOAD_BALANCER_ADDRESS, spec.METRICS_PORT)
+        serving = tasks.guard(metrics.run, lambda error: log.error("Failed to serve resource metrics", err=error))
+        self._scope.start(serving, "metrics")
+
+    async def wait_synced(self) -> None:
+        await self.nodes.wait_synced()
+        await self.services.wait_synced()
+        if self._watches_slices:
+            await self.slices.wait_synced()
+
+    def _maybe_watch_slices(self, service: Object) -> None:
+        """Most clusters never need this watch, which is costly in a large one."""
+        if not self._watches_slices and bindings.needs_endpoints(service):
+            self._watches_slices = True
+            self._scope.start(self.slices.run(), "endpoint slices")

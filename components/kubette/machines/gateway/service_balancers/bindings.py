@@ -1,0 +1,104 @@
+"""Pure: the ports on the host of the Services that have a load balancer, and where their traffic goes."""
+
+import dataclasses
+import ipaddress
+from collections.abc import Iterable, Sequence
+
+from kubette.apimachinery import meta
+from kubette.apimachinery.objects import Object
+from kubette.component_base import load_balancer_network
+from kubette.machines import spec
+from kubette.machines.gateway import host_bindings
+from kubette.machines.gateway.host_bindings import Binding, Destination, PodPort
+from kubette.machines.gateway.service_balancers import plan
+
+_SERVICE_NAME = "kubernetes.io/service-name"
+_SOURCE_RANGES = "service.beta.kubernetes.io/load-balancer-source-ranges"
+
+
+def needs_endpoints(service: Object) -> bool:
+    """Return whether traffic cannot simply go to a node port on any node."""
+    if not plan.wants_load_balancer(service):
+        return False
+    has_node_ports = all(port.get("nodePort") for port in service["spec"].get("ports") or ())
+    return _is_local(service) or not has_node_ports
+
+
+def wanted(cluster: spec.Cluster, services: Iterable[Object], slices: Sequence[Object]) -> dict[Binding, Destination]:
+    """Return every port on its Service's own address, and on the listen address for the oldest Service with it."""
+    block = load_balancer_network.block_of(cluster.api_port)
+    balanced = [service for service in services if plan.address_of(service, block)]
+    found: dict[Binding, Destination] = {}
+    for service in sorted(balanced, key=_age):
+        for port in service["spec"].get("ports") or ():
+            protocol = port.get("protocol") or "TCP"
+            if protocol not in ("TCP", "UDP"):
+                continue
+            destination = _destination(service, port, slices)
+            found[Binding(plan.address_of(service), port["port"], protocol)] = destination
+            shared = dataclasses.replace(destination, purpose=host_bindings.SHARED_PORT)
+            found.setdefault(Binding(cluster.listen_address, port["port"], protocol), shared)
+    return found
+
+
+def _age(service: Object) -> tuple[str, str]:
+    return service["metadata"].get("creationTimestamp", ""), meta.key(service)
+
+
+def _is_local(service: Object) -> bool:
+    return bool(service["spec"].get("externalTrafficPolicy") == "Local")
+
+
+def _destination(service: Object, port: Object, slices: Sequence[Object]) -> Destination:
+    destination = Destination(
+        host_bindings.LOAD_BALANCER_PORT,
+        port.get("nodePort") or 0,
+        service=meta.key(service),
+        source_ranges=_source_ranges(service),
+    )
+    if not destination.port:
+        return dataclasses.replace(destination, pods=_pods(service, port, slices))
+    if _is_local(service):
+        machines = {pod.machine for pod in _pods(service, port, slices)}
+        return dataclasses.replace(destination, machines=tuple(sorted(machines)))
+    return destination
+
+
+def _source_ranges(service: Object) -> tuple[str, ...]:
+    texts = service["spec"].get("loadBalancerSourceRanges")
+    ranges = []
+    for text in texts or meta.annotations(service).get(_SOURCE_RANGES, "").split(","):
+        try:
+            ranges.append(str(ipaddress.ip_network(text.strip(), strict=False)))
+        except ValueError:
+            continue
+    return tuple(ranges)
+
+
+def _pods(service: Object, port: Object, slices: Sequence[Object]) -> tuple[PodPort, ...]:
+    """Return the ready endpoints of a port. Without any, return those that terminate but still serve."""
+    ready = []
+    serving = []
+    for endpoint_slice in slices:
+        number = _target_port(service, port, endpoint_slice)
+        if not number:
+            continue
+        for endpoint in endpoint_slice.get("endpoints") or ():
+            conditions = endpoint.get("conditions") or {}
+            pod = PodPort(endpoint.get("nodeName") or "", endpoint["addresses"][0], number)
+            if conditions.get("ready") is not False:
+                ready.append(pod)
+            elif conditions.get("serving") and conditions.get("terminating"):
+                serving.append(pod)
+    return tuple(ready or serving)
+
+
+def _target_port(service: Object, port: Object, endpoint_slice: Object) -> int:
+    """Return the slice's number for a port of the Service, or 0 if it has none."""
+    owner = f"{meta.namespace(endpoint_slice)}/{meta.labels(endpoint_slice).get(_SERVICE_NAME)}"
+    if owner != meta.key(service) or endpoint_slice.get("addressType") != "IPv4":
+        return 0
+    for each in endpoint_slice.get("ports") or ():
+        if (each.get("name") or "") == (port.get("name") or ""):
+            return int(each.get("port") or 0)
+    return 0
