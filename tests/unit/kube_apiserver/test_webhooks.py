@@ -66,6 +66,13 @@ async def test_a_configuration_is_told_what_is_wrong_with_it(api: Api, other: Ex
         assert (refused.status, text in refused.body["message"]) == (422, True), refused.body
 
 
+async def test_the_path_of_a_url_is_normalized(api: Api, other: ExtensionServer) -> None:
+    hook = other.webhook("clean", answering(), rule("configmaps"))
+    hook["clientConfig"]["url"] = hook["clientConfig"]["url"].replace("/clean", "//a//../clean/")
+    await given(api, MUTATING, named("a", webhooks=[hook]))
+    await given(api, f"{CORE}/configmaps", named("a"))
+
+
 async def test_a_sidecar_gets_defaults_and_the_token_and_the_call_is_counted(api: Api, other: ExtensionServer) -> None:
     sidecar = other.webhook(
         "sidecar", patching(add("/spec/containers/-", {"name": "b", "image": "envoy"})), rule("pods")

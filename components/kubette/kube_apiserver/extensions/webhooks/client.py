@@ -3,6 +3,7 @@
 """
 
 import math
+import posixpath
 import urllib.parse
 from dataclasses import replace
 
@@ -54,7 +55,7 @@ class WebhookClient:
         """The decoded answer; what it holds is for the caller to check. Raises WebhookError."""
         service = client_config.get("service")
         name, origin, path = _destination(client_config)
-        target = f"{path or '/'}?timeout={math.ceil(timeout_s)}s"
+        target = f"{path}?timeout={math.ceil(timeout_s)}s"
         identity = credentials.towards(name) if credentials is not None else ANONYMOUS
         trusted = connections.authorities(client_config.get("caBundle"))
         if trusted and "-----BEGIN" not in trusted:
@@ -76,16 +77,21 @@ def _destination(client_config: Object) -> tuple[Address, str, str]:
     """The server, how its URL spells it, and the path."""
     if service := client_config.get("service"):
         name = services.name_of(service)
-        return name, str(name), (service.get("path") or "").rstrip("/")
+        return name, str(name), _clean(service.get("path") or "")
     try:
         url = urllib.parse.urlsplit(client_config["url"])
         return (
             Address(url.hostname or "", url.port or 443),
             url.netloc,
-            urllib.parse.quote(url.path.rstrip("/"), safe="/%$&+,:;=@"),
+            urllib.parse.quote(_clean(url.path), safe="/%$&+,:;=@"),
         )
     except ValueError as error:
         raise UnusableClientConfig(f"Unparsable URL: {error}", 500) from error
+
+
+def _clean(path: str) -> str:
+    """Normalize a path as client-go does. envtest relies on this, because its webhook URLs have a double slash."""
+    return posixpath.normpath("/" + path.lstrip("/"))
 
 
 def decode(reply: Reply) -> Object:
