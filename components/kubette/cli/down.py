@@ -8,6 +8,7 @@ from kubette.cluster.access import kubeconfig_file
 from kubette.cluster.errors import CommandError
 from kubette.component_base import option
 from kubette.component_base.flags import FlagSet
+from kubette.machines import layout, spec
 from kubette.stdx import moved
 
 
@@ -27,11 +28,18 @@ def run(options: Options) -> int:
     was_running = lifecycle.stop(cluster_dir)
     print(f'Cluster "{options.name}" {"stopped" if was_running else "was not running"}.')
     if options.purge:
+        context = _context(cluster_dir)
         lifecycle.purge(cluster_dir)
-        context = config.plan(config.ClusterConfig(name=options.name)).context  # cluster.json may have been damaged
         kubeconfig_file.remove(kubeconfig_file.default_path(dict(os.environ)), context)
         print(f'Cluster "{options.name}" removed.')
     return 0
+
+
+def _context(cluster_dir: layout.Layout) -> str:
+    try:
+        return cluster_dir.load().context
+    except spec.SpecError:  # cluster.json is damaged.
+        return config.plan(config.ClusterConfig(name=cluster_dir.root.name)).context
 
 
 __getattr__ = moved.names(__name__)

@@ -4,6 +4,8 @@ for one context).
 
 import base64
 import contextlib
+import copy
+import ipaddress
 import os
 import time
 from collections.abc import Iterator
@@ -17,6 +19,14 @@ from kubette.machines import layout, spec
 from kubette.stdx import files, go_yaml
 
 SECTIONS = ("clusters", "users", "contexts")
+# The keys of a cluster entry that say how to reach and verify the server. Other keys are the user's.
+_CONNECTION_KEYS = (
+    "server",
+    "certificate-authority",
+    "certificate-authority-data",
+    "insecure-skip-tls-verify",
+    "tls-server-name",
+)
 LOCK_ATTEMPTS = 20
 LOCK_PAUSE_S = 0.1
 
@@ -58,6 +68,8 @@ def of_cluster(cluster_dir: layout.Layout, cluster: spec.Cluster) -> Path:
     """The cluster's own file for use on the host, made of what lies on its first control plane."""
     admin = cluster_dir.machine_root(cluster.control_planes[0].name) / cluster.admin_kubeconfig
     config = for_host(read(admin), cluster.context, cluster.api_port)
+    if not ipaddress.ip_address(cluster.api_address).is_unspecified:
+        config["clusters"][0]["cluster"]["server"] = f"https://{cluster.api_address}:{cluster.api_port}"
     if cluster.by_hand:  # whoever typed `kubeadm init` had no reason to have 127.0.0.1 in the server's certificate
         config["clusters"][0]["cluster"]["tls-server-name"] = "kubernetes"
     files.write_atomic(cluster_dir.kubeconfig, yaml.safe_dump(config, sort_keys=False), 0o600)
@@ -65,12 +77,44 @@ def of_cluster(cluster_dir: layout.Layout, cluster: spec.Cluster) -> Path:
 
 
 def merged(current: dict[str, Any], addition: dict[str, Any]) -> dict[str, Any]:
-    """`current` with the entries of `addition` replaced or added, and its context made the current one."""
+    """`current` with the entries of `addition` replaced or added, and its context made the current one.
+
+    What the user has added to our context and cluster, such as a namespace or a proxy, is kept.
+    """
+    addition = _with_user_settings(current, addition)
     result = {"apiVersion": "v1", "kind": "Config", **current}
     for section in SECTIONS:
         names = {entry["name"] for entry in addition[section]}
         result[section] = [e for e in current.get(section) or [] if e.get("name") not in names] + addition[section]
     return result | {"current-context": addition["current-context"]}
+
+
+def _with_user_settings(current: dict[str, Any], addition: dict[str, Any]) -> dict[str, Any]:
+    name = addition["current-context"]
+    result = copy.deepcopy(addition)
+    cluster = _entry(result, "cluster", name)
+    old_cluster = _entry(current, "cluster", name)
+    for key, value in old_cluster.items():
+        if key not in _CONNECTION_KEYS:
+            cluster.setdefault(key, value)
+    context = _entry(result, "context", name)
+    old_context = _entry(current, "context", name)
+    for key, value in old_context.items():
+        context.setdefault(key, value)
+    # Another user's credentials are valid only as long as this is the same cluster, with the same CA.
+    has_same_ca = old_cluster.get("certificate-authority-data") == cluster.get("certificate-authority-data")
+    if has_same_ca and _entry(current, "user", old_context.get("user")):
+        context["user"] = old_context["user"]
+    return result
+
+
+def _entry(config: dict[str, Any], kind: str, name: str | None) -> dict[str, Any]:
+    """Return the settings of the cluster, user or context with this name. They are empty if there is none."""
+    for entry in config.get(f"{kind}s") or []:
+        if entry.get("name") == name and isinstance(entry.get(kind), dict):
+            settings: dict[str, Any] = entry[kind]
+            return settings
+    return {}
 
 
 def without(current: dict[str, Any], context: str) -> dict[str, Any]:
