@@ -13,7 +13,7 @@ import stat
 import uuid
 from pathlib import Path
 
-from kubette.component_base import interpreter, shipped_files
+from kubette.component_base import interpreter, machine_size, shipped_files
 from kubette.machines import containerd_files, etc_files, layout, namespaces, real_node, spec, system_directories
 from kubette.machines.namespaces import MS_NODEV, MS_NOEXEC, MS_NOSUID, MS_RDONLY
 from kubette.machines.packages import new_machine
@@ -140,6 +140,9 @@ def seed(root: Path, machine: spec.Machine, cluster: spec.Cluster) -> None:
         if name == "etc/hosts" or not (root / name).exists():
             (root / name).parent.mkdir(parents=True, exist_ok=True)
             files.write_atomic(root / name, text, mode)
+    size_file = root / machine_size.FILE
+    size_file.parent.mkdir(parents=True, exist_ok=True)
+    files.write_atomic(size_file, machine_size.Size(machine.cpus, machine.memory_bytes).to_text())
 
 
 def _architecture() -> str:

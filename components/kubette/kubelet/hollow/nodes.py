@@ -53,7 +53,7 @@ class Nodes:
         self._leases = Controller("node lease", self._renew, [informer], 32, RETRIES)
         self._events = Controller("events", lambda name: self.by_name[name].events.flush(), workers=2)
         self.controllers = (self._status, self._leases, self._events)
-        host = machine.read("/")
+        host = machine.of_host("/")
         self.by_name = {one.name: self._build(client, one, host) for one in plan.nodes}
         for name in self.by_name:
             self._status.enqueue_key(name)

@@ -6,9 +6,10 @@ import os
 import platform
 import socket
 import struct
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 
+from kubette.component_base import machine_size
 from kubette.kubelet.decisions.eviction import Signal
 from kubette.kubelet.node.node_status import Machine
 from kubette.stdx import boot_id
@@ -36,7 +37,7 @@ def memory_info() -> dict[str, int]:
 
 @dataclass(frozen=True, slots=True)
 class Usage:
-    """What the whole machine uses. Its processors and memory are the host's."""
+    """The CPU time and the memory that a node uses."""
 
     boot_time: float
     cpu_s: float
@@ -49,6 +50,7 @@ class Usage:
 
 
 def usage() -> Usage:
+    """Return what the whole computer uses. `usage_meter` narrows it down to one machine."""
     lines = {line.split()[0]: line.split()[1:] for line in _read("/proc/stat").splitlines()}
     ticks = [int(word) for word in lines["cpu"]]
     idle = ticks[3] + ticks[4]
@@ -67,7 +69,14 @@ def usage() -> Usage:
 
 
 def read(root_dir: str) -> Machine:
-    """The machine at this moment."""
+    """Return the machine as its node reports it: with its own size where one is configured."""
+    host = of_host(root_dir)
+    size = machine_size.read() or machine_size.Size()
+    return replace(host, cpus=size.cpus or host.cpus, memory_bytes=size.memory_bytes or host.memory_bytes)
+
+
+def of_host(root_dir: str) -> Machine:
+    """Return the machine with all of the host's CPUs and memory."""
     memory = memory_info()
     disk = os.statvfs(root_dir)
     uname = platform.uname()

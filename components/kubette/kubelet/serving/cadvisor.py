@@ -67,8 +67,10 @@ def pod_labels(container: api_pb2.Container) -> dict[str, str]:
     }
 
 
-async def scrape(cri: CriClient, facts: Machine, root_dir: str, sandbox_image: str, now: float) -> str:
-    """Raises CriError."""
+async def scrape(
+    cri: CriClient, facts: Machine, root_dir: str, sandbox_image: str, now: float, used: machine.Usage | None = None
+) -> str:
+    """`used` is what the node uses, by default the whole computer. Raises CriError."""
     exposition = Exposition(_FAMILIES)
     tree = control_groups.Tree.of_machine()
     device = kernel_counters.device_of(root_dir)
@@ -120,7 +122,7 @@ async def scrape(cri: CriClient, facts: Machine, root_dir: str, sandbox_image: s
     root = {**_UNNAMED, "id": "/"}
     exposition.add("container_fs_usage_bytes", {**root, "device": device}, disk.used)
     exposition.add("container_fs_limit_bytes", {**root, "device": device}, disk.capacity)
-    _add_machine(exposition, root, facts, now)
+    _add_machine(exposition, root, facts, used or machine.usage(), now)
     return exposition.render()
 
 
@@ -160,8 +162,7 @@ def _add_traffic(exposition: Exposition, labels: dict[str, str], traffic: dict[s
         exposition.add(f"container_network_{name}_total", {**labels, "interface": kernel_counters.INTERFACE}, count)
 
 
-def _add_machine(exposition: Exposition, root: dict[str, str], facts: Machine, now: float) -> None:
-    used = machine.usage()
+def _add_machine(exposition: Exposition, root: dict[str, str], facts: Machine, used: machine.Usage, now: float) -> None:
     amounts = {
         "cpu_ns": int(used.cpu_s * 1e9),
         "working_set_bytes": used.working_set_bytes,

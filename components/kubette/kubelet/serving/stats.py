@@ -13,6 +13,7 @@ from kubette.kubelet.containers import container_config
 from kubette.kubelet.cri.cri_client import POD_UID_LABEL, CriClient
 from kubette.kubelet.node import machine
 from kubette.kubelet.node.node_status import Machine
+from kubette.kubelet.node.usage_meter import UsageMeter
 from kubette.kubelet.serving import cadvisor, kernel_counters
 from kubette.kubelet.serving.exposition import Exposition, counter, gauge
 from kubette.kubelet.volumes import usage
@@ -61,6 +62,7 @@ class Statistics:
         self._root_dir = root_dir
         self._clock = clock
         self._pod_logs_dir = pod_logs_dir
+        self._meter = UsageMeter()
         self._last: dict[str, tuple[float, float]] = {}
 
     async def summary(self, only_cpu_and_memory: bool = False) -> Object:
@@ -85,7 +87,7 @@ class Statistics:
             pods.setdefault(sandbox.metadata.uid, _new_pod(sandbox))["containers"].append(entry)
         for pod in pods.values():
             _add_up(pod, disk)
-        node = self._node(stamp)
+        node = await self._node(stamp)
         if disk:
             await self._add_details(node, pods, disk)
         return {
@@ -148,8 +150,8 @@ class Statistics:
             "inodesUsed": disk.inodes_used,
         }
 
-    def _node(self, stamp: str) -> Object:
-        used = machine.usage()
+    async def _node(self, stamp: str) -> Object:
+        used = await asyncio.to_thread(self._meter.read)
         rate = self._rate("node", self._clock.monotonic(), used.cpu_s)
         return {
             "nodeName": self._node_name,
@@ -233,7 +235,9 @@ class Statistics:
 
     async def cadvisor_metrics(self, sandbox_image: str = "") -> str:
         """The body of /metrics/cadvisor."""
-        return await cadvisor.scrape(self._cri, self._machine, self._root_dir, sandbox_image, self._clock.wall())
+        used = await asyncio.to_thread(self._meter.read)
+        now = self._clock.wall()
+        return await cadvisor.scrape(self._cri, self._machine, self._root_dir, sandbox_image, now, used)
 
 
 def _new_pod(sandbox: api_pb2.PodSandbox) -> Object:
