@@ -21,8 +21,8 @@ COMMANDS = {
     "machine": "Power switch: machine start|stop|reboot|kill|pause|resume NAME",
     "ssh": "A shell, or a command, on a machine: ssh NAME [-- COMMAND...]",
     "status": "Show the machines of a cluster",
-    "logs": "Show the journal of a machine, or of one of its units: logs MACHINE [UNIT]",
-    "load": "Put images from archives on all machines: load FILE...",
+    "logs": "Show the journal of a machine or a unit, or export all logs: logs MACHINE [UNIT], logs --export DIR",
+    "load": "Put images on all machines: load FILE..., load --from docker|podman IMAGE...",
     "images": "Show the images that all clusters share; --prune removes the unused",
     "backup": "Save a snapshot of etcd, verified: backup [FILE]",
     "restore": "Take etcd back to a snapshot, saying what would be lost: restore [FILE]",
@@ -39,6 +39,7 @@ COMMANDS = {
     "at": "Show the API as it was: at REVISION get ...",
     "audit": "Hold a cluster against a benchmark: audit cis",
     "kubeconfig": "Print the administrator's kubeconfig, or its path",
+    "envtest": "Print a directory with etcd, kube-apiserver and kubectl for envtest",
     "list": "List the clusters",
     "versions": "List the Kubernetes releases a cluster can be of: versions [LINE]",
 }

@@ -1,12 +1,12 @@
-"""`kubette load FILE...`: images out of archives, on all machines of a cluster at once,
-whether they have power or not.
-"""
+"""`kubette load`: put images from archives, Docker or Podman on all machines of a cluster, running or not."""
 
 import sys
+from collections.abc import Iterable
 from pathlib import Path
 
 from kubette.cli import common_flags
 from kubette.cluster import images
+from kubette.cluster.access import engine_images
 from kubette.component_base import option
 from kubette.component_base.flags import FlagError, FlagSet
 from kubette.library.cluster import Cluster
@@ -20,24 +20,40 @@ class Options(common_flags.ClusterOptions):
 def flags() -> FlagSet:
     description = (
         "Put images on all machines, from Docker's or OCI's archives or an OCI folder: kubette load FILE... (- "
-        "is standard input)"
+        "is standard input)\n"
+        "Or take them from a container engine: kubette load --from docker|podman IMAGE..."
     )
-    return common_flags.flag_set("load", description, positional=True, options=Options)
+    flag_set = common_flags.flag_set("load", description, positional=True, options=Options)
+    # This name is a keyword of Python, so it cannot be an attribute of the class.
+    flag_set.string("from", "", "Take the images with these names from docker or podman.")
+    return flag_set
 
 
 def run(options: Options) -> int:
-    paths = common_flags.arguments(
-        options, "kubette load FILE" + ("" if options.tag else "..."), 1, 1 if options.tag else sys.maxsize
-    )
+    engine = getattr(options, "from")
+    if "from" in options.changed and engine not in engine_images.ENGINES:
+        raise FlagError(f'invalid argument "{engine}" for "--from" flag: must be docker or podman')
+    usage = f"kubette load --from {engine} IMAGE" if engine else "kubette load FILE"
+    if options.tag:
+        sources = common_flags.arguments(options, usage, 1, 1)
+    else:
+        sources = common_flags.arguments(options, f"{usage}...", 1, sys.maxsize)
     try:
         tag = reference.parse(options.tag) if options.tag else None
     except reference.InvalidReference as error:
         raise FlagError(f'invalid argument "{options.tag}" for "--tag" flag: {error}') from error
-    cluster = Cluster.open(options.name)
-    for path in paths:
-        for image in images.load(cluster.cluster_dir, sys.stdin.buffer if path == "-" else Path(path), tag):
-            for warning in image.warnings:
-                print(f"Warning: {warning}", file=sys.stderr)
-            for name in image.names:
-                print(f"Loaded image: {name}")
+    cluster_dir = Cluster.open(options.name).cluster_dir
+    if engine:
+        _report(images.load_from_engine(cluster_dir, engine, sources, tag))
+        return 0
+    for path in sources:
+        _report(images.load(cluster_dir, sys.stdin.buffer if path == "-" else Path(path), tag))
     return 0
+
+
+def _report(loaded: Iterable[images.Loaded]) -> None:
+    for image in loaded:
+        for warning in image.warnings:
+            print(f"Warning: {warning}", file=sys.stderr)
+        for name in image.names:
+            print(f"Loaded image: {name}")

@@ -1,26 +1,34 @@
-"""`kubette logs MACHINE [UNIT]`: the journal of a machine, also of one that is off."""
+"""`kubette logs MACHINE [UNIT]`: the journal of a machine, also of one that is off. `--export` saves all logs."""
 
 import subprocess
+import sys
+from pathlib import Path
 
 from kubette.cli import common_flags
 from kubette.cluster.access import journal
 from kubette.cluster.errors import CommandError
 from kubette.component_base import option
-from kubette.component_base.flags import FlagSet
+from kubette.component_base.flags import FlagError, FlagSet
 from kubette.library.cluster import Cluster
 
 
 class Options(common_flags.ClusterOptions):
     follow: bool = option.boolean(False, "Show new lines as they come.", shorthand="f")
     tail: int = option.integer(0, "Show this many last lines (0: all).", shorthand="n")
+    export: str = option.string("", "Write all journals, pod logs, events and the doctor's report to this directory.")
 
 
 def flags() -> FlagSet:
-    description = "Show the journal of a machine or of one unit: kubette logs MACHINE [UNIT]"
+    description = (
+        "Show the journal of a machine or of one unit: kubette logs MACHINE [UNIT]\n"
+        "Or save the logs of the whole cluster, running or not: kubette logs --export DIR"
+    )
     return common_flags.flag_set("logs", description, positional=True, options=Options)
 
 
 def run(options: Options) -> int:
+    if "export" in options.changed:
+        return _export(options)
     machine, *unit = common_flags.arguments(options, "kubette logs MACHINE [UNIT]", 1, 2)
     cluster_dir = Cluster.open(options.name).cluster_dir
     cluster_dir.load().machine(machine)
@@ -28,3 +36,16 @@ def run(options: Options) -> int:
     if not (root / "var/log/journal").is_dir():
         raise CommandError(f'machine "{machine}" was never started')
     return subprocess.run(journal.command(root, "".join(unit), options.tail, options.follow), check=False).returncode
+
+
+def _export(options: Options) -> int:
+    from kubette.tools.log_export import export
+
+    if not options.export:
+        raise FlagError("--export needs a directory")
+    if options.args or options.follow or options.tail:
+        raise FlagError("--export saves the whole cluster's logs, so it takes no machine, --follow or --tail")
+    for missing in export.export(Cluster.open(options.name).cluster_dir, Path(options.export)):
+        print(f"Warning: not exported: {missing}", file=sys.stderr)
+    print(f'Exported the logs of cluster "{options.name}" to {options.export}')
+    return 0

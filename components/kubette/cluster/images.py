@@ -6,12 +6,12 @@ The calling process must have a single thread, and stays in the store's user nam
 """
 
 import json
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator, Sequence
 from dataclasses import asdict, dataclass, field
 from pathlib import Path
 from typing import IO
 
-from kubette.cluster.access import containerd_import, store_access
+from kubette.cluster.access import containerd_import, engine_images, store_access
 from kubette.machines import image_users, layout
 from kubette.oci import archive, errors, index, reference, store
 from kubette.stdx import files
@@ -22,10 +22,13 @@ _TEMPORARY_FILE = "temporary.json"  # in the store, guarded by the lock of its i
 
 @dataclass(frozen=True, slots=True)
 class Loaded:
-    """The names of an image that was loaded, and warnings about how it was unpacked."""
+    """An image that was loaded, and warnings about how it was unpacked."""
 
     names: list[str]
     warnings: list[str]
+    id: str = ""
+    source: str = ""  # the archive's path, or the image's name in Docker or Podman
+    new_on: list[str] = field(default_factory=list)  # the machines that were not known to have it
 
 
 @dataclass(slots=True)
@@ -37,25 +40,64 @@ class _Temporary:
 
 
 def load(
-    cluster_dir: layout.Layout, source: Path | IO[bytes], tag: reference.Reference | None = None
+    cluster_dir: layout.Layout,
+    source: Path | IO[bytes],
+    tag: reference.Reference | None = None,
+    machines: Collection[str] = (),
 ) -> Iterator[Loaded]:
-    """Put the images of an archive or an OCI directory on all machines, and yield each when it is there."""
+    """Put the images of an archive or an OCI directory on `machines` (default all), and yield each when it is there."""
+    label = str(source) if isinstance(source, Path) else "-"
+    return _load(cluster_dir, source, label, tag, machines)
+
+
+def load_from_engine(
+    cluster_dir: layout.Layout,
+    engine: str,
+    names: Sequence[str],
+    tag: reference.Reference | None = None,
+    machines: Collection[str] = (),
+) -> Iterator[Loaded]:
+    """Like `load`, for images that Docker or Podman has."""
+    with engine_images.saved(engine, names, cluster_dir.root) as saved:
+        for image in saved:
+            yield from _load(cluster_dir, image.archive, image.typed, tag, machines, image.name)
+
+
+def _load(
+    cluster_dir: layout.Layout,
+    source: Path | IO[bytes],
+    label: str,
+    tag: reference.Reference | None,
+    machines: Collection[str],
+    alias: reference.Reference | None = None,
+) -> Iterator[Loaded]:
+    """`alias` is one more name. Podman saves `app:dev` as `localhost/app:dev`, but pods ask for `app:dev`."""
     cluster = cluster_dir.load()
-    with store_access.entered(f"load {source if isinstance(source, Path) else '-'}") as kept:
+    targets = [machine.name for machine in cluster.nodes if not machines or machine.name in machines]
+    with store_access.entered(f"load {label}") as kept:
         with kept.adding(), archive.opened(source, kept.root) as images:
             if tag is not None and len({image.configuration.id for image in images}) > 1:
                 raise errors.ImageError(f"--tag names one image, and it holds {len(images)}")
             for image in images:
-                names = [tag] if tag else image.names
+                names = [tag] if tag else list(image.names)
+                if alias and not tag and alias not in names:
+                    names.append(alias)
                 if not names:
                     raise errors.ImageError("the image has no name in it; give it one with --tag NAME:TAG")
+                image_id = image.configuration.id
+                new_on = _lacking(kept, cluster_dir, image_id, targets)
                 warnings = []
                 if cluster.has_containerd:
-                    containerd_import.load(cluster_dir, image, names)
+                    containerd_import.load(cluster_dir, image, names, targets)
                 else:
-                    warnings = _add(kept, cluster_dir, image, names)
-                yield Loaded([str(name) for name in names], warnings)
+                    warnings = _add(kept, cluster_dir, image, names, targets)
+                yield Loaded([str(name) for name in names], warnings, image_id, label, new_on)
         kept.sync()
+
+
+def _lacking(kept: store.Store, cluster_dir: layout.Layout, image_id: str, machines: list[str]) -> list[str]:
+    held = index.read(kept.root).machines
+    return [name for name in machines if image_id not in held.get(image_users.id_of(cluster_dir, name), {})]
 
 
 def mark_temporary(cluster_dir: layout.Layout, owner: str) -> None:
@@ -80,17 +122,21 @@ def release(owner: str) -> None:
 
 
 def _add(
-    kept: store.Store, cluster_dir: layout.Layout, packed: archive.Packed, names: list[reference.Reference]
+    kept: store.Store,
+    cluster_dir: layout.Layout,
+    packed: archive.Packed,
+    names: list[reference.Reference],
+    machines: list[str],
 ) -> list[str]:
-    """Add an image to the store and to the cluster's machines. Return the warnings."""
+    """Add an image to the store and to these machines. Return the warnings."""
     image = kept.unpack(packed.configuration, packed.sources)
     image.loaded = True
     keys = [name.key for name in names]
     keys += [f"{name.repository}@{packed.digest}" for name in names if packed.digest]
-    machines = [user.id for user in image_users.of(cluster_dir)]
+    machine_ids = [image_users.id_of(cluster_dir, name) for name in machines]
     with kept.editing() as contents:
         _record_owner(kept, contents, cluster_dir, image.id, keys)
-        contents.add(image, list(dict.fromkeys(keys)), machines)
+        contents.add(image, list(dict.fromkeys(keys)), machine_ids)
     return image.notes
 
 

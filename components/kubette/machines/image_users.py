@@ -31,6 +31,10 @@ def of(cluster_dir: layout.Layout) -> list[User]:
     ]
 
 
+def id_of(cluster_dir: layout.Layout, machine: str) -> str:
+    return _read(cluster_dir.machine_root(machine), store_protocol.MACHINE_ID)
+
+
 def everywhere(home: Path) -> list[User]:
     return [user for found in sorted(home.glob("*/cluster.json")) for user in of(layout.Layout(found.parent))]
 

@@ -7,7 +7,7 @@ import json
 import os
 import tarfile
 import tempfile
-from collections.abc import Iterable
+from collections.abc import Collection, Iterable
 from pathlib import Path
 from typing import IO
 
@@ -40,10 +40,14 @@ def _save(file: IO[bytes], packed: archive.Packed, names: list[reference.Referen
     file.flush()
 
 
-def load(cluster_dir: layout.Layout, packed: archive.Packed, names: list[reference.Reference]) -> None:
-    """Raises ImageError."""
+def load(
+    cluster_dir: layout.Layout, packed: archive.Packed, names: list[reference.Reference], only: Collection[str] = ()
+) -> None:
+    """Import the image on the machines named in `only`, or on all. Raises ImageError."""
     with client.Control(cluster_dir) as control:
         machines = [machine for machine in control.status()["machines"] if machine["role"] != "etcd"]
+    if only:
+        machines = [machine for machine in machines if machine["name"] in only]
     for machine in machines:
         if machine["state"] != "running":
             raise errors.ImageError(
