@@ -16,6 +16,7 @@ _EXPORTS = {
     "Cluster": "kubette.library.cluster",
     "ClusterConfig": "kubette.cluster.config",
     "Machine": "kubette.library.machine",
+    "MachineConfig": "kubette.cluster.machine_config",
     "Chaos": "kubette.tools.chaos.api",
     "Fault": "kubette.tools.chaos.api",
     "Clock": "kubette.cluster.clock.api",
@@ -37,6 +38,7 @@ __all__ = [
     "ConfigError",
     "Fault",
     "Machine",
+    "MachineConfig",
     "PhaseError",
     "ProgramError",
 ]
@@ -47,6 +49,7 @@ if TYPE_CHECKING:
     from kubette.cluster.clock.api import Clock
     from kubette.cluster.config import ClusterConfig
     from kubette.cluster.errors import ClusterError, ConfigError, PhaseError, ProgramError
+    from kubette.cluster.machine_config import MachineConfig
     from kubette.library.cluster import Cluster
     from kubette.library.machine import Machine
     from kubette.tools.chaos.api import Chaos, Fault

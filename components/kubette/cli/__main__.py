@@ -18,7 +18,8 @@ from kubette.stdx import linux_only
 COMMANDS = {
     "up": "Start a cluster (create it the first time)",
     "down": "Stop a cluster; its data stays unless --purge is given",
-    "machine": "Power switch: machine start|stop|reboot|kill|pause|resume NAME",
+    "machine": "Add, remove or switch a machine: machine add|remove|start|stop|reboot|kill|pause|resume NAME",
+    "config": "Check a configuration file, or print its JSON Schema: config check FILE | schema",
     "ssh": "A shell, or a command, on a machine: ssh NAME [-- COMMAND...]",
     "status": "Show the machines of a cluster",
     "logs": "Show the journal of a machine or a unit, or export all logs: logs MACHINE [UNIT], logs --export DIR",

@@ -1,42 +1,98 @@
-"""`kubette machine start|stop|reboot|kill|pause|resume NAME`: the power switch.
+"""`kubette machine`: add or remove a machine, or use its power switch.
 
-It takes etcd's quorum away only when it is told to with --force.
+The switch takes etcd's quorum away only when it is told to with --force.
 """
 
 from kubette.cli import common_flags
 from kubette.cluster import lifecycle, machine_power, quorum
+from kubette.cluster.machine_config import MachineConfig
 from kubette.cluster.machine_power import SWITCHES
+from kubette.cluster.progress import Progress
 from kubette.component_base import option
 from kubette.component_base.flags import FlagError, FlagSet
-from kubette.machines import power
+from kubette.machines import attachments, power
 from kubette.stdx import moved
 
 USAGE = f"kubette machine {'|'.join(SWITCHES)} NAME"
+_VERBS_OF_FLAG = {
+    "timeout": (*machine_power.SHUTS_DOWN, "remove"),
+    "force": (*quorum.TAKES_AWAY, "remove"),
+    **dict.fromkeys(("control-plane", "label", "taint", "mount", "port", "cpus", "memory"), ("add",)),
+}
 
 
 class Options(common_flags.ClusterOptions):
     timeout: float = option.duration(
-        power.STOP_TIMEOUT_S, "How long stop and reboot wait for the machine's own shutdown before the plug is pulled."
+        power.STOP_TIMEOUT_S,
+        "How long stop and reboot wait for the machine's own shutdown before the plug is pulled. "
+        "For remove it limits the drain, and the default is 5m.",
     )
-    force: bool = option.boolean(False, "Also stop, kill or pause a machine without which etcd has no quorum.")
+    force: bool = option.boolean(
+        False,
+        "Stop, kill or pause a machine without which etcd has no quorum. "
+        "Remove a machine despite local volumes, pods without a controller and disruption budgets.",
+    )
+    control_plane: bool = option.boolean(False, "Add a control plane instead of a worker.")
+    label: dict[str, str] = option.mapping(help="Labels of the added node, as KEY=VALUE.")
+    taint: list[str] = option.strings(help="Taints of the added node, as KEY[=VALUE]:EFFECT.")
+    mount: list[str] = option.array(f"A host path on the added machine, as {attachments.MOUNT_SYNTAX}.")
+    port: list[str] = option.array(f"A host port that leads to the added machine, as {attachments.PORT_SYNTAX}.")
+    cpus: int = option.integer(0, "The number of CPUs that the added node reports.")
+    memory: str = option.string("", "The memory that the added node reports, such as 4Gi.")
 
 
 def flags() -> FlagSet:
-    description = f"Power switch of a machine: {USAGE}"
+    description = (
+        "Add a machine to a running cluster: kubette machine add [NAME]\n"
+        "Drain a machine and delete it with its disk: kubette machine remove NAME\n"
+        f"Use the power switch of a machine: {USAGE}"
+    )
     return common_flags.flag_set("machine", description, positional=True, options=Options)
 
 
 def run(options: Options) -> int:
-    verb, machine = common_flags.arguments(options, USAGE, 2, 2)
-    if verb not in SWITCHES:
+    verb = options.args[0] if options.args else ""
+    if verb not in ("", "add", "remove", *SWITCHES):
         raise FlagError(f'unknown command "{verb}" for "kubette machine"')
-    if "timeout" in options.changed and verb not in machine_power.SHUTS_DOWN:
-        raise FlagError(f"--timeout has no meaning for {verb}")
-    if options.force and verb not in quorum.TAKES_AWAY:
-        raise FlagError(f"--force has no meaning for {verb}")
-    machine_power.switch(lifecycle.locate(options.name), verb, machine, options.timeout, options.force)
-    print(f'machine "{machine}" {SWITCHES[verb].done}')
+    for flag, verbs in _VERBS_OF_FLAG.items():
+        if verb and flag in options.changed and verb not in verbs:
+            raise FlagError(f"--{flag} has no meaning for {verb}")
+    if verb == "add":
+        _add(options)
+    elif verb == "remove":
+        _remove(options)
+    else:
+        _, machine = common_flags.arguments(options, USAGE, 2, 2)
+        machine_power.switch(lifecycle.locate(options.name), verb, machine, options.timeout, options.force)
+        print(f'machine "{machine}" {SWITCHES[verb].done}')
     return 0
+
+
+def _add(options: Options) -> None:
+    _, *names = common_flags.arguments(options, "kubette machine add [NAME]", 1, 2)
+    wanted = MachineConfig(
+        role="control-plane" if options.control_plane else "worker",
+        name=names[0] if names else None,
+        labels=options.label,
+        taints=options.taint if "taint" in options.changed else None,
+        mounts=options.mount,
+        ports=options.port,
+        cpus=options.cpus if "cpus" in options.changed else None,
+        memory=options.memory or None,
+    )
+    lifecycle.interrupt_on_signals()
+    machine = lifecycle.add_machine(lifecycle.locate(options.name), wanted, Progress())
+    print(f'machine "{machine.name}" added')
+
+
+def _remove(options: Options) -> None:
+    _, machine = common_flags.arguments(options, "kubette machine remove NAME", 2, 2)
+    timeout_s = options.timeout if "timeout" in options.changed else power.DRAIN_TIMEOUT_S
+    if timeout_s <= 0:
+        raise FlagError("--timeout must be positive for remove")
+    lifecycle.interrupt_on_signals()
+    lifecycle.remove_machine(lifecycle.locate(options.name), machine, Progress(), timeout_s, options.force)
+    print(f'machine "{machine}" removed')
 
 
 __getattr__ = moved.names(__name__)

@@ -5,7 +5,7 @@ import typing
 from typing import Any
 
 from kubette.cli import announcement, common_flags
-from kubette.cluster import lifecycle
+from kubette.cluster import config_file, lifecycle
 from kubette.cluster.access import kubeconfig_file
 from kubette.cluster.config import FIELDS, ClusterConfig
 from kubette.cluster.lifecycle import interrupt_on_signals
@@ -32,11 +32,13 @@ def _choice(setting: str) -> str:
 
 
 _DEFAULT = ClusterConfig()
+_SETTING_OF_FLAG = {"mount": "mounts", "port": "ports"}
 
 
 class Options(common_flags.ClusterOptions):
-    """One flag for each field of `ClusterConfig`, and `--retain`."""
+    """The fields of `ClusterConfig` that are short enough for a flag. The others need `--config`."""
 
+    config: str = option.string("", "A configuration file, kubette's or kind's, or - for standard input. Flags win.")
     control_planes: int = option.integer(_DEFAULT.control_planes, _help("control_planes"))
     workers: int = option.integer(_DEFAULT.workers, _help("workers"))
     kubernetes_version: str = option.string(_DEFAULT.kubernetes_version, _help("kubernetes_version"))
@@ -50,12 +52,19 @@ class Options(common_flags.ClusterOptions):
     offline: bool = option.boolean(False, _help("offline"))
     egress: str = _choice("egress")
     host_ports: tuple[int, ...] = option.custom((), spec.parse_host_ports, _help("host_ports"), "ints")
+    mount: list[str] = option.array(_help("mounts") + " May be repeated.")
+    port: list[str] = option.array(_help("ports") + " May be repeated.")
+    listen_address: str = option.string(_DEFAULT.listen_address, _help("listen_address"))
     retain: bool = option.boolean(False, "Keep a new cluster that failed to start, for inspection.")
 
     def settings(self) -> dict[str, Any]:
-        """Return the name, and the settings whose flags were given."""
-        given = {"egress" if flag == "way-out" else flag.replace("-", "_") for flag in self.changed}
-        return {name: getattr(self, name) for name in FIELDS if name in given or name == "name"}
+        """Return the name, the settings of the configuration file, and those whose flags were given."""
+        name = self.name if "name" in self.changed else None
+        settings = {"name": self.name, **(config_file.read(self.config, name) if self.config else {})}
+        for flag in self.changed - {"config", "retain"}:
+            attribute = "egress" if flag == "way-out" else flag.replace("-", "_")
+            settings[_SETTING_OF_FLAG.get(flag, attribute)] = getattr(self, attribute)
+        return settings
 
 
 def flags() -> FlagSet:
@@ -70,12 +79,13 @@ def flags() -> FlagSet:
 def run(options: Options) -> int:
     interrupt_on_signals()
     common_flags.check_api_port(options.api_port)
-    config = ClusterConfig.from_dict(options.settings())
-    cluster_dir = lifecycle.locate(options.name)
+    settings = options.settings()
+    config = ClusterConfig.from_dict(settings)
+    cluster_dir = lifecycle.locate(settings["name"])
     kubeconfig_file.check_writable(kubeconfig_file.default_path(dict(os.environ)))
     progress = Progress()
     if cluster_dir.exists():
-        cluster = lifecycle.start(cluster_dir, options.settings(), progress)
+        cluster = lifecycle.start(cluster_dir, settings, progress)
     else:
         cluster = lifecycle.create(config, progress, retain=options.retain)
     announcement.announce(cluster_dir, cluster, progress)

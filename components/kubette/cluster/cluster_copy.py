@@ -28,7 +28,7 @@ def copy(source: layout.Layout, target: layout.Layout) -> spec.Cluster:
 
     The process must have one thread. Raises CommandError.
     """
-    cluster = dataclasses.replace(source.load(), name=target.root.name)
+    cluster = dataclasses.replace(source.load(), name=target.root.name, context_name="")
     complaints, complain = os.pipe()
     parent = os.getpid()
     child = os.fork()

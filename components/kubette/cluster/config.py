@@ -5,83 +5,106 @@ Each field has a plain JSON type and its description in its metadata, and `from_
 The help of `kubette up` and the reference page are generated from the fields.
 """
 
-# ruff: noqa: RUF009 (`_setting` is `dataclasses.field`)
+# ruff: noqa: RUF009 (`setting` is `dataclasses.field`)
 
 import dataclasses
-import typing
+import os
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, field
-from typing import Any, Literal, Self, TypedDict, TypeVar
+from dataclasses import dataclass
+from typing import Any, Literal, Self, TypedDict
 
+from kubette.cluster import address_plan, machine_config, setting_types
 from kubette.cluster.errors import ConfigError
+from kubette.cluster.machine_config import MachineConfig, Role
+from kubette.cluster.setting_types import Text, parsed, setting
 from kubette.component_base import version
-from kubette.machines import spec
+from kubette.machines import attachments, spec
 
-T = TypeVar("T")
 Style = Literal["kubeadm", "systemd"]
 Etcd = Literal["stacked", "external"]
 Runtime = Literal["embedded", "containerd"]
 Egress = Literal["auto", "slirp4netns", "relay", "pasta"]
+ApiAddress = Literal["127.0.0.1", "0.0.0.0"]
+ProxyMode = Literal["auto", "iptables", "nftables", "userspace"]
+Component = Literal["etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler", "kubelet"]
 
 OFFLINE_VARIABLE = "KUBETTE_OFFLINE"
 ANY_PORT = 0
-_TYPE_NAMES = {int: "an integer", bool: "true or false", str: "a string"}
-
-
-def _setting(default: T, description: str, *, is_fixed: bool = False) -> T:
-    """Declare a field. One that `is_fixed` cannot change after the cluster has been created."""
-    return field(default=default, metadata={"description": description, "is_fixed": is_fixed})
+COUNTS: dict[str, Role] = {"control_planes": "control-plane", "workers": "worker"}
+SHAPE = (*COUNTS, "machines")  # The settings that say which machines there are.
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ClusterConfig:
-    """The settings of a cluster. Each field is the flag of `kubette up` with the same name.
+    """The settings of a cluster. Each field is a key of the configuration file, and many are flags of `kubette up`.
 
     A configuration is immutable and always valid: the constructor raises `ConfigError` otherwise.
     """
 
-    name: str | None = _setting(None, "The cluster's name.", is_fixed=True)
-    control_planes: int = _setting(1, "Number of control-plane machines.", is_fixed=True)
-    workers: int = _setting(2, "Number of worker machines.", is_fixed=True)
-    kubernetes_version: str = _setting(
+    name: str | None = setting(None, "The cluster's name.", is_fixed=True)
+    control_planes: int = setting(1, "Number of control-plane machines. A higher one adds machines.")
+    workers: int = setting(2, "Number of worker machines. A higher one adds machines.")
+    kubernetes_version: str = setting(
         version.DEFAULT_VERSION, "The Kubernetes release of a new cluster.", is_fixed=True
     )
-    style: Style = _setting(
+    style: Style = setting(
         "kubeadm",
         "How the cluster is set up: kubeadm, or systemd (all processes are units, as in Kubernetes The Hard Way).",
         is_fixed=True,
     )
-    runtime: Runtime = _setting(
+    runtime: Runtime = setting(
         "embedded",
         "The container runtime of a new cluster: embedded, or containerd (this computer's, which needs root).",
         is_fixed=True,
     )
-    machines_only: bool = _setting(
+    machines_only: bool = setting(
         False, "Boot the machines and leave kubeadm init and kubeadm join to you.", is_fixed=True
     )
-    etcd: Etcd = _setting(
+    etcd: Etcd = setting(
         "stacked",
         f"Where etcd runs: stacked (on the control planes) or external (on its own machine, {spec.ETCD_MACHINE}).",
         is_fixed=True,
     )
-    api_port: int | None = _setting(None, "The port of the API on the host's loopback.")
-    hollow_nodes: int = _setting(
+    api_port: int | None = setting(None, "The port of the API on the host's loopback.")
+    hollow_nodes: int = setting(
         0, "Number of additional simulated nodes, which have no machines and run no containers."
     )
-    hollow_config: str = _setting("", "A file that defines pools of hollow nodes, and stages for them and their pods.")
-    offline: bool | None = _setting(
+    hollow_config: str = setting("", "A file that defines pools of hollow nodes, and stages for them and their pods.")
+    offline: bool | None = setting(
         None, f"Let no traffic leave this computer. ${OFFLINE_VARIABLE} applies if not given."
     )
-    egress: Egress = _setting("auto", "How pods and machines reach the network: auto, slirp4netns, relay, pasta.")
-    host_ports: Sequence[int] = _setting(
+    egress: Egress = setting("auto", "How pods and machines reach the network: auto, slirp4netns, relay, pasta.")
+    host_ports: Sequence[int] = setting(
         (), f"Ports of this computer's loopback that pods may reach, as {spec.HOST_NAME}."
+    )
+    mounts: Sequence[str] = setting((), f"Host paths on every machine, as {attachments.MOUNT_SYNTAX}.")
+    ports: Sequence[str] = setting((), f"Host ports that lead to the nodes, as {attachments.PORT_SYNTAX}.")
+    listen_address: str = setting(attachments.LOOPBACK, "The host's address for node ports and load balancers.")
+    api_address: ApiAddress = setting(
+        "127.0.0.1", "The host's address for the API. With 0.0.0.0, other computers can reach it."
+    )
+    context: str = setting("", "The kubeconfig context. The default is kubette-NAME.", is_fixed=True)
+    machines: Sequence[MachineConfig] = setting((), "The machines, if they need settings of their own.")
+    pod_network: str = setting(spec.POD_NETWORK, "The addresses of pods. Each node takes a /24.", is_fixed=True)
+    service_network: str = setting(spec.SERVICE_NETWORK, "The addresses of Services.", is_fixed=True)
+    dns_domain: str = setting(spec.DNS_DOMAIN, "The DNS domain of Services.", is_fixed=True)
+    dns_search: Sequence[str] = setting((), "The search domains of the machines.", is_fixed=True)
+    proxy_mode: ProxyMode = setting("auto", "The mode of kube-proxy: auto takes one that works here.", is_fixed=True)
+    feature_gates: Mapping[str, bool] = setting({}, "Feature gates of all components.", is_fixed=True)
+    runtime_config: Mapping[str, Text] = setting({}, "The API server's --runtime-config.", is_fixed=True)
+    extra_args: Mapping[Component, Mapping[str, Text]] = setting(
+        {}, "Flags for each component, without their dashes.", is_fixed=True
+    )
+    kubeadm_patches: Sequence[Mapping[str, Any]] = setting(
+        (), "Patches of kubeadm's configuration and of the static pods.", is_fixed=True
     )
 
     def __post_init__(self) -> None:
-        if hasattr(self.hollow_config, "__fspath__"):
-            object.__setattr__(self, "hollow_config", self.hollow_config.__fspath__())
-        for setting in dataclasses.fields(self):
-            _check_type(setting.name, getattr(self, setting.name), setting.type)
+        given = {name: getattr(self, name) for name in FIELDS}
+        if isinstance(given["hollow_config"], os.PathLike):
+            given["hollow_config"] = os.fspath(given["hollow_config"])
+        for name, value in _normalized(setting_types.checked_fields(ClusterConfig, given)).items():
+            object.__setattr__(self, name, value)
         if self.api_port is not None and not ANY_PORT <= self.api_port <= 65535:
             raise ConfigError(f'invalid argument "{self.api_port}" for "--api-port" flag: must be between 1 and 65535')
         if self.machines_only and self.style != "kubeadm":
@@ -89,26 +112,41 @@ class ClusterConfig:
         if self.machines_only and self.etcd == "external":
             raise ConfigError("--machines-only leaves everything to you, also an external etcd")
         try:
-            object.__setattr__(self, "host_ports", spec.parse_host_ports(",".join(map(str, self.host_ports))))
-            plan(self)
+            cluster = plan(self)
         except spec.SpecError as error:
             raise ConfigError(str(error)) from None
+        check_compatible(cluster)
+
+    def __hash__(self) -> int:
+        return hash((self.name, self.control_planes, self.workers, self.kubernetes_version))
 
     @classmethod
     def from_dict(cls, settings: Mapping[str, Any]) -> Self:
         """Build a configuration from field names and values. An unknown name raises `ConfigError`."""
         for name in settings:
             if name not in FIELDS:
-                raise ConfigError(f'unknown setting "{name}"; the settings are {", ".join(FIELDS)}')
+                raise ConfigError(setting_types.unknown_key(name, list(FIELDS)))
+        if settings.get("machines"):
+            shape = {name: settings[name] for name in SHAPE if name in settings}
+            settings = {**settings, **_settled_shape(setting_types.checked_fields(ClusterConfig, shape))}
         return cls(**settings)
+
+    @classmethod
+    def from_file(cls, path: str | os.PathLike[str]) -> Self:
+        """Read a configuration file, which is kubette's or kind's. Anything wrong with it raises `ConfigError`."""
+        from kubette.cluster import config_file
+
+        return cls.from_dict(config_file.read(os.fspath(path)))
 
     def to_dict(self) -> dict[str, Any]:
         """Return the fields that differ from their defaults, in a form that `from_dict` and JSON accept."""
-        values = dataclasses.asdict(self)
-        return {name: value for name, value in values.items() if value != FIELDS[name].default}
+        values = setting_types.non_defaults(self)
+        if self.machines:
+            values["machines"] = tuple(map(setting_types.non_defaults, self.machines))
+        return values
 
 
-FIELDS = {setting.name: setting for setting in dataclasses.fields(ClusterConfig)}
+FIELDS = {field.name: field for field in dataclasses.fields(ClusterConfig)}
 
 
 class Settings(TypedDict, total=False):
@@ -128,23 +166,58 @@ class Settings(TypedDict, total=False):
     offline: bool | None
     egress: Egress
     host_ports: Sequence[int]
+    mounts: Sequence[str]
+    ports: Sequence[str]
+    listen_address: str
+    api_address: ApiAddress
+    context: str
+    machines: Sequence[MachineConfig]
+    pod_network: str
+    service_network: str
+    dns_domain: str
+    dns_search: Sequence[str]
+    proxy_mode: ProxyMode
+    feature_gates: Mapping[str, bool]
+    runtime_config: Mapping[str, Text]
+    extra_args: Mapping[Component, Mapping[str, Text]]
+    kubeadm_patches: Sequence[Mapping[str, Any]]
 
 
-def _check_type(name: str, value: object, declared: Any) -> None:
-    arguments = typing.get_args(declared)
-    if typing.get_origin(declared) is Literal:
-        if value not in arguments:
-            raise ConfigError(f'invalid argument "{value}" for "--{name}" flag: must be one of {", ".join(arguments)}')
-    elif typing.get_origin(declared) is Sequence:
-        if not isinstance(value, list | tuple):
-            raise ConfigError(f"invalid value {value!r} for {name}: must be a list")
-        for item in value:
-            _check_type(name, item, arguments[0])
-    else:
-        allowed = arguments or (declared,)
-        is_bool_for_int = isinstance(value, bool) and bool not in allowed
-        if is_bool_for_int or not isinstance(value, allowed):
-            raise ConfigError(f"invalid value {value!r} for {name}: must be {_TYPE_NAMES[allowed[0]]}")
+def _normalized(given: dict[str, Any]) -> dict[str, Any]:
+    """Return all fields in their canonical form, so that equal configurations compare equal."""
+    values = dict(given)
+    try:
+        values["host_ports"] = spec.parse_host_ports(",".join(map(str, given["host_ports"])))
+    except spec.SpecError as error:
+        raise ConfigError(str(error)) from None
+    values["mounts"] = machine_config.normalized_mounts(given["mounts"])
+    values["ports"] = machine_config.normalized_ports(given["ports"])
+    values["listen_address"] = parsed("the listen address", given["listen_address"], attachments.parse_address)
+    values["pod_network"] = parsed("the pod network", given["pod_network"], address_plan.parse_network)
+    values["service_network"] = parsed("the service network", given["service_network"], address_plan.parse_network)
+    for domain in (given["dns_domain"], *given["dns_search"]):
+        parsed("a DNS domain", domain, address_plan.parse_domain)
+    values["runtime_config"] = setting_types.texts(given["runtime_config"])
+    values["extra_args"] = {name: setting_types.texts(flags) for name, flags in given["extra_args"].items()}
+    if given["machines"]:
+        # A constructor cannot tell a default from the same number given, so a default yields to the list.
+        counts = {name: given[name] for name in COUNTS if given[name] != FIELDS[name].default}
+        values |= _settled_shape({"machines": given["machines"], **counts})
+    return values
+
+
+def _settled_shape(shape: Mapping[str, Any]) -> dict[str, Any]:
+    """Return a list of machines and counts that agree. A higher count adds plain machines to the list."""
+    listed = [one if isinstance(one, MachineConfig) else MachineConfig(**one) for one in shape["machines"]]
+    result: dict[str, Any] = {"machines": ()}
+    for name, role in COUNTS.items():
+        of_role = [machine for machine in listed if machine.role == role]
+        count = shape.get(name, max(len(of_role), 1) if role == "control-plane" else len(of_role))
+        if not len(of_role) <= count <= spec.MACHINES_MAX:
+            raise ConfigError(f"--{name.replace('_', '-')} is {count}, but the list of machines has {len(of_role)}")
+        result["machines"] += (*of_role, *[MachineConfig(role=role)] * (count - len(of_role)))
+        result[name] = count
+    return result
 
 
 def plan(config: ClusterConfig) -> spec.Cluster:
@@ -158,19 +231,70 @@ def plan(config: ClusterConfig) -> spec.Cluster:
         config.api_port or spec.API_PORT,
         config.etcd,
     )
+    if config.machines:
+        etcd = (cluster.external_etcd,) if cluster.external_etcd else ()
+        cluster = dataclasses.replace(cluster, machines=machine_config.placed(config.machines, etcd) + etcd)
+    components = spec.Components(
+        feature_gates=config.feature_gates,
+        runtime_config=setting_types.texts(config.runtime_config),
+        extra_args={name: setting_types.texts(flags) for name, flags in config.extra_args.items()},
+        kubeadm_patches=list(config.kubeadm_patches),
+        proxy_mode=config.proxy_mode,
+    )
     cluster = dataclasses.replace(
         cluster,
         by_hand=config.machines_only,
         runtime=config.runtime,
-        offline=bool(config.offline),
-        way_out=config.egress,
-        host_ports=tuple(config.host_ports),
+        context_name=config.context,
+        pod_network=config.pod_network,
+        service_network=config.service_network,
+        dns_domain=config.dns_domain,
+        dns_search=tuple(config.dns_search),
+        components=components,
     )
-    return spec.with_hollow_nodes(cluster, config.hollow_nodes)
+    cluster = _with_changeable(cluster, {name: getattr(config, name) for name in FIELDS})
+    if config.pod_network not in (spec.POD_NETWORK, cluster.pod_network):
+        raise ConfigError(f"the pod network {config.pod_network} is too small: each node takes a /24")
+    return cluster
+
+
+def _with_changeable(cluster: spec.Cluster, settings: Mapping[str, Any]) -> spec.Cluster:
+    """Apply the settings that can change at each start. Raises SpecError."""
+    cluster = dataclasses.replace(
+        cluster,
+        offline=bool(settings["offline"]),
+        way_out=settings["egress"],
+        host_ports=tuple(settings["host_ports"]),
+        mounts=tuple(map(attachments.parse_mount, settings["mounts"])),
+        ports=tuple(map(attachments.parse_port, settings["ports"])),
+        listen_address=settings["listen_address"],
+        api_address=settings["api_address"],
+    )
+    return spec.with_hollow_nodes(cluster, settings["hollow_nodes"])
+
+
+def check_compatible(cluster: spec.Cluster) -> None:
+    """Raise ConfigError for settings that are valid alone but contradict each other."""
+    address_plan.check(cluster)
+    has_patches = cluster.components.kubeadm_patches or any(machine.kubeadm_patches for machine in cluster.machines)
+    if has_patches and cluster.style != "kubeadm":
+        raise ConfigError("kubeadm patches are for --style kubeadm")
+    if cluster.external_etcd and "etcd" in cluster.components.extra_args:
+        raise ConfigError(
+            "extra arguments of etcd are for a stacked etcd; edit the unit on the machine of an external one"
+        )
+    configures_nodes = any(machine.labels or machine.taints for machine in cluster.machines)
+    configures_programs = cluster.components != spec.Components() or cluster.dns_domain != spec.DNS_DOMAIN
+    if cluster.by_hand and (has_patches or configures_nodes or configures_programs):
+        raise ConfigError(
+            "--machines-only leaves kubeadm to you, so it takes no labels, taints, patches or settings of components"
+        )
 
 
 def stored_settings(cluster: spec.Cluster) -> dict[str, Any]:
     """Return the settings of an existing cluster. The path of `hollow_config` is not stored, only its content."""
+    plain = spec.plan(cluster.name, len(cluster.control_planes), len(cluster.workers), cluster.kubernetes_version)
+    nodes = () if cluster.nodes == plain.machines else cluster.nodes
     return {
         "name": cluster.name,
         "control_planes": len(cluster.control_planes),
@@ -185,13 +309,26 @@ def stored_settings(cluster: spec.Cluster) -> dict[str, Any]:
         "offline": cluster.offline,
         "egress": cluster.egress,
         "host_ports": cluster.host_ports,
+        "mounts": tuple(map(str, cluster.mounts)),
+        "ports": tuple(map(str, cluster.ports)),
+        "listen_address": cluster.listen_address,
+        "api_address": cluster.api_address,
+        "context": cluster.context_name,
+        "machines": tuple(map(machine_config.of_machine, nodes)),
+        "pod_network": cluster.pod_network,
+        "service_network": cluster.service_network,
+        "dns_domain": cluster.dns_domain,
+        "dns_search": cluster.dns_search,
+        **dataclasses.asdict(cluster.components),
+        "kubeadm_patches": tuple(cluster.components.kubeadm_patches),
     }
 
 
 def changed(cluster: spec.Cluster, changes: Mapping[str, Any]) -> spec.Cluster:
     """Return an existing cluster's state with some settings changed.
 
-    A new value for a fixed setting is refused, not ignored. The API port is left to whoever opens it.
+    A new value for a fixed setting is refused, not ignored. The API port is left to whoever opens it, and machines
+    that the cluster lacks are left to `missing_machines`.
     """
     wanted = ClusterConfig.from_dict(changes)
     settings = stored_settings(cluster)
@@ -201,19 +338,51 @@ def changed(cluster: spec.Cluster, changes: Mapping[str, Any]) -> spec.Cluster:
             continue
         if FIELDS[name].metadata["is_fixed"] and value != current:
             raise ConfigError(
-                f'cluster "{cluster.name}" exists with --{name.replace("_", "-")}={current}, not {value}; '
+                f'cluster "{cluster.name}" exists with {_shown(name, current)}, not {value}; '
                 'remove it with "kubette down --purge", or start another with --name'
             )
         settings[name] = value
     if settings["offline"] and "egress" in changes:
         raise ConfigError(f'cluster "{cluster.name}" is offline: --egress needs --offline=false')
-    cluster = dataclasses.replace(
-        cluster,
-        offline=settings["offline"],
-        way_out=settings["egress"],
-        host_ports=settings["host_ports"],
-    )
+    missing_machines(cluster, changes)
+    listed = _listed_machines(wanted)
+    machines = [machine_config.changed(m, listed[m.name]) if m.name in listed else m for m in cluster.machines]
     try:
-        return spec.with_hollow_nodes(cluster, settings["hollow_nodes"])
+        cluster = _with_changeable(dataclasses.replace(cluster, machines=tuple(machines)), settings)
     except spec.SpecError as error:
         raise ConfigError(str(error)) from None
+    address_plan.check(cluster)
+    return cluster
+
+
+def missing_machines(cluster: spec.Cluster, changes: Mapping[str, Any]) -> list[MachineConfig]:
+    """Return the machines that the settings ask for and the cluster lacks. Settings never remove a machine."""
+    wanted = ClusterConfig.from_dict(changes)
+    if listed := _listed_machines(wanted):
+        for machine in cluster.staying:
+            if listed.pop(machine.name, None) is None:
+                raise ConfigError(
+                    f'cluster "{cluster.name}" has a machine "{machine.name}" that the settings do not list; '
+                    f'"kubette machine remove {machine.name}" removes it'
+                )
+        return list(listed.values())
+    missing = []
+    for name, role in COUNTS.items():
+        current = sum(machine.role == role for machine in cluster.staying)
+        count = changes.get(name, current)
+        if count < current:
+            raise ConfigError(
+                f'cluster "{cluster.name}" exists with {_shown(name, current)}, not {count}; '
+                '"kubette machine remove NAME" removes a machine'
+            )
+        missing += [MachineConfig(role=role)] * (count - current)
+    return missing
+
+
+def _listed_machines(config: ClusterConfig) -> dict[str, MachineConfig]:
+    return {machine.name: machine_config.of_machine(machine) for machine in machine_config.placed(config.machines)}
+
+
+def _shown(name: str, value: object) -> str:
+    is_flag = name in ("kubernetes_version", "style", "runtime", "machines_only", "etcd", "name", *COUNTS)
+    return f"--{name.replace('_', '-')}={value}" if is_flag else f"{setting_types.camel_case(name)}: {value}"

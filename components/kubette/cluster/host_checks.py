@@ -8,7 +8,7 @@ import socket
 from pathlib import Path
 
 from kubette.cluster.errors import CommandError
-from kubette.machines import layout, namespaces
+from kubette.machines import layout, namespaces, spec
 
 SPACE_BYTES_MIN = 200 << 20
 MACHINE_BYTES_MIN = 50 << 20  # less than any idle machine takes: what is refused could not have started
@@ -44,6 +44,21 @@ def check_memory(machines: int) -> None:
         )
 
 
+def prepare_mounts(cluster: spec.Cluster) -> None:
+    """The source of every mount exists, or is created where the mount asks for that."""
+    mounts = list(cluster.mounts)
+    for machine in cluster.machines:
+        mounts += machine.mounts
+    for mount in mounts:
+        try:
+            if mount.create and not os.path.exists(mount.host_path):
+                os.makedirs(mount.host_path)
+            os.stat(mount.host_path)
+        except OSError as error:
+            cause = (error.strerror or str(error)).lower()
+            raise CommandError(f"cannot mount {mount.host_path} at {mount.machine_path}: {cause}") from None
+
+
 def check_rights() -> None:
     """This user may make machines here."""
     refusal = namespaces.probe()
@@ -51,7 +66,7 @@ def check_rights() -> None:
         raise CommandError(refusal)
 
 
-def reserve_api_port(name: str, wanted: int, is_chosen: bool) -> socket.socket:
+def reserve_api_port(name: str, wanted: int, is_chosen: bool, address: str = HOST_ADDRESS) -> socket.socket:
     """Listen on `wanted` of the loopback.
 
     Another cluster of ours there makes us take the next free port, unless the user chose this one.
@@ -60,43 +75,43 @@ def reserve_api_port(name: str, wanted: int, is_chosen: bool) -> socket.socket:
         raise CommandError(f'invalid argument "{wanted}" for "--api-port" flag: must be between 1 and 65535')
     for port in range(wanted, min(wanted + PORTS_TRIED_MAX, 65536)):
         try:
-            return _listen(port)
+            return _listen(port, address)
         except PermissionError:
             raise CommandError(
-                f"cannot listen on {HOST_ADDRESS}:{port}: permission denied; choose a port with --api-port"
+                f"cannot listen on {address}:{port}: permission denied; choose a port with --api-port"
             ) from None
         except OSError as error:
             if error.errno != errno.EADDRINUSE:
-                raise CommandError(f"cannot listen on {HOST_ADDRESS}:{port}: {error.strerror}") from error
+                raise CommandError(f"cannot listen on {address}:{port}: {error.strerror}") from error
             if is_chosen or (port == wanted and port not in _ports_of_others(name)):
                 raise CommandError(
-                    f"port {port} on {HOST_ADDRESS} is already in use{_user_of(port)}; choose another with --api-port"
+                    f"port {port} on {address} is already in use{_user_of(port)}; choose another with --api-port"
                 ) from None
     raise CommandError(f"no free port from {wanted} on; choose one with --api-port")
 
 
-def reserve_port_after(port: int) -> socket.socket:
+def reserve_port_after(port: int, address: str = HOST_ADDRESS) -> socket.socket:
     """The next free one that no stopped cluster will ask for either; failing that, any."""
     remembered = {cluster_dir.load().api_port for cluster_dir in layout.clusters()}
     for candidate in range(port + 1, min(port + PORTS_TRIED_MAX, 65536)):
         if candidate not in remembered:
             with contextlib.suppress(OSError):
-                return _listen(candidate)
-    return reserve_any_port()
+                return _listen(candidate, address)
+    return reserve_any_port(address)
 
 
-def reserve_any_port() -> socket.socket:
+def reserve_any_port(address: str = HOST_ADDRESS) -> socket.socket:
     try:
-        return _listen(0)
+        return _listen(0, address)
     except OSError as error:
-        raise CommandError(f"cannot listen on {HOST_ADDRESS}: {error.strerror}") from error
+        raise CommandError(f"cannot listen on {address}: {error.strerror}") from error
 
 
-def _listen(port: int) -> socket.socket:
+def _listen(port: int, address: str) -> socket.socket:
     sock = socket.socket(socket.AF_INET, socket.SOCK_STREAM)
     try:
         sock.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-        sock.bind((HOST_ADDRESS, port))
+        sock.bind((address, port))
         sock.listen(LISTEN_BACKLOG)
         sock.setblocking(False)
     except OSError:

@@ -18,12 +18,13 @@ from collections.abc import Iterator, Mapping
 from typing import TYPE_CHECKING, Any, NoReturn
 
 from kubette.cluster import config as cluster_config
-from kubette.cluster import fault_journal, host_checks
+from kubette.cluster import fault_journal, host_checks, tree_removal
 from kubette.cluster.config import ANY_PORT, OFFLINE_VARIABLE, ClusterConfig
 from kubette.cluster.errors import CommandError, ConfigError, PhaseError
+from kubette.cluster.machine_config import MachineConfig
 from kubette.cluster.progress import Progress
 from kubette.component_base.flags import parse_bool
-from kubette.machines import cgroups, client, clocks, layout, namespaces, own_python, power, real_node, spec
+from kubette.machines import cgroups, client, clocks, layout, own_python, power, real_node, spec
 from kubette.stdx import descriptors
 
 if TYPE_CHECKING:
@@ -40,9 +41,10 @@ def locate(name: str) -> layout.Layout:
 
 def create(config: ClusterConfig, progress: Progress, *, retain: bool = False) -> spec.Cluster:
     """Create a cluster and wait until its nodes are Ready. If that fails, it is removed unless `retain` is set."""
-    from kubette.cluster.provision import hollow_nodes
+    from kubette.cluster.provision import component_checks, hollow_nodes
 
     cluster = resolve(cluster_config.plan(config), config.to_dict())
+    component_checks.check(cluster)
     cluster_dir = layout.of(cluster.name)
     _check_stopped(cluster_dir)
     _check_unused(cluster_dir)
@@ -54,16 +56,74 @@ def create(config: ClusterConfig, progress: Progress, *, retain: bool = False) -
 
 
 def start(cluster_dir: layout.Layout, changes: Mapping[str, Any], progress: Progress) -> spec.Cluster:
-    """Boot a stopped cluster and wait until its nodes are Ready. `changes` are fields of `ClusterConfig`."""
+    """Boot a stopped cluster and wait until its nodes are Ready. `changes` are fields of `ClusterConfig`.
+
+    Machines that the changes ask for are added. That is also the only change that a running cluster takes.
+    """
+    from kubette.cluster import membership
     from kubette.cluster.provision import hollow_nodes
 
     wanted = ClusterConfig.from_dict(changes)
+    if cluster_dir.is_running() and _only_grows(cluster_dir.load(), changes):
+        with _changing_machines(cluster_dir):
+            return membership.grow(cluster_dir, changes, progress)
     _check_stopped(cluster_dir)
     cluster = resolve(cluster_dir.load(), changes)
+    membership.planned(cluster, cluster_config.missing_machines(cluster, changes))  # It refuses before the boot.
     hollow = hollow_nodes.read(cluster_dir, cluster, wanted.hollow_config)
     with _prepared(cluster_dir, cluster, wanted.api_port) as api_socket:
         progress.say(f'Starting cluster "{cluster.name}" ({cluster.kubernetes_version}) ...')
-        return boot(cluster_dir, cluster, hollow, api_socket, progress, purge_on_failure=False)
+        boot(cluster_dir, cluster, hollow, api_socket, progress, purge_on_failure=False)
+        return membership.grow(cluster_dir, changes, progress)
+
+
+def _only_grows(cluster: spec.Cluster, changes: Mapping[str, Any]) -> bool:
+    """Whether the changes ask for machines that are not nodes yet, and for nothing else that needs a restart."""
+    from kubette.cluster import membership
+
+    if not changes.keys() & set(cluster_config.SHAPE):
+        return False
+    try:
+        is_unchanged = cluster_config.changed(cluster, changes) == cluster
+    except ConfigError:
+        return False
+    keeps_port = changes.get("api_port") in (None, ANY_PORT, cluster.api_port)
+    grows = cluster_config.missing_machines(cluster, changes) or membership.unfinished(cluster)
+    return bool(is_unchanged and keeps_port and grows and not changes.get("hollow_config"))
+
+
+def add_machine(cluster_dir: layout.Layout, wanted: MachineConfig, progress: Progress) -> spec.Machine:
+    """Add a machine to a running cluster, or finish the one whose addition was interrupted."""
+    from kubette.cluster import membership
+
+    with _changing_machines(cluster_dir):
+        return membership.add(cluster_dir, wanted, progress)
+
+
+def remove_machine(cluster_dir: layout.Layout, name: str, progress: Progress, timeout_s: float, force: bool) -> None:
+    """Drain a machine of a running cluster, take it out of etcd, and delete it with its disk."""
+    from kubette.cluster import machine_removal
+
+    with _changing_machines(cluster_dir):
+        machine_removal.remove(cluster_dir, name, progress, timeout_s, force)
+
+
+@contextlib.contextmanager
+def _changing_machines(cluster_dir: layout.Layout) -> Iterator[None]:
+    name = cluster_dir.load().name
+    if not cluster_dir.is_running():
+        raise CommandError(f'cluster "{name}" is not running; start it with: kubette up --name {name}')
+    own_python.enter(cluster_dir.python)
+    with locked(cluster_dir):
+        with client.Control(cluster_dir) as control:
+            try:
+                control.call("ReloadMachines")
+            except client.ControlError as error:
+                raise CommandError(
+                    f'cannot change the machines of cluster "{name}": {error}; if an earlier release of kubette '
+                    "started it, restart it with kubette down and kubette up"
+                ) from None
+        yield
 
 
 def fork(
@@ -138,21 +198,7 @@ def purge(cluster_dir: layout.Layout) -> None:
 
 def remove_tree(cluster_dir: layout.Layout) -> None:
     """Remove a cluster's directory."""
-    if os.geteuid() == 0:
-        shutil.rmtree(cluster_dir.root)
-        return
-    # Pods may have left files of subordinate users, which only root of the user namespace can remove.
-    child = os.fork()
-    if child == 0:
-        code = 1
-        try:
-            namespaces.enter_user_namespace()
-            shutil.rmtree(cluster_dir.root)
-            code = 0
-        finally:
-            os._exit(code)
-    if os.waitpid(child, 0)[1] != 0 and cluster_dir.root.exists():
-        raise CommandError(f"cannot remove {cluster_dir.root}")
+    tree_removal.remove(cluster_dir.root)
 
 
 def resolve(cluster: spec.Cluster, changes: Mapping[str, Any]) -> spec.Cluster:
@@ -175,6 +221,7 @@ def check_host(cluster: spec.Cluster) -> None:
         raise CommandError(refusal)
     host_checks.check_memory(len(cluster.machines))
     host_checks.check_rights()
+    host_checks.prepare_mounts(cluster)
 
 
 @contextlib.contextmanager
@@ -188,13 +235,13 @@ def _prepared(
     host_checks.check_folder(cluster_dir.root.parent)
     check_host(cluster)
     if api_port == ANY_PORT:
-        api_socket = host_checks.reserve_any_port()
+        api_socket = host_checks.reserve_any_port(cluster.api_address)
     elif api_port is not None:
-        api_socket = host_checks.reserve_api_port(cluster_dir.root.name, api_port, True)
+        api_socket = host_checks.reserve_api_port(cluster_dir.root.name, api_port, True, cluster.api_address)
     elif is_copy:
-        api_socket = host_checks.reserve_port_after(cluster.api_port)
+        api_socket = host_checks.reserve_port_after(cluster.api_port, cluster.api_address)
     else:
-        api_socket = host_checks.reserve_api_port(cluster_dir.root.name, cluster.api_port, False)
+        api_socket = host_checks.reserve_api_port(cluster_dir.root.name, cluster.api_port, False, cluster.api_address)
     with api_socket:
         cluster_dir.root.mkdir(mode=0o700, exist_ok=True)
         own_python.enter(cluster_dir.python)
@@ -239,7 +286,7 @@ def locked(cluster_dir: layout.Layout) -> Iterator[None]:
     except BlockingIOError:
         os.close(fd)
         raise CommandError(
-            f'cluster "{cluster_dir.root.name}" is being started by another kubette up, or copied'
+            f'cluster "{cluster_dir.root.name}" is being started by another kubette up, or copied or changed'
         ) from None
     try:
         yield

@@ -39,13 +39,13 @@ def switch(
         control.machine(machine)  # It raises for an unknown name.
         if verb in quorum.TAKES_AWAY and not force:
             members = [member.name for member in cluster_dir.load().etcd_members]
-            if machine in members and (reason := quorum.refusal(verb, machine, members, _serving(control, members))):
+            if machine in members and (reason := quorum.refusal(verb, machine, members, serving(control, members))):
                 raise CommandError(reason)
         parameters = {"timeout": timeout_s} if verb in SHUTS_DOWN else {}
         control.call(SWITCHES[verb].method, name=machine, **parameters)
 
 
-def _serving(control: client.Control, machines: Sequence[str]) -> set[str]:
+def serving(control: client.Control, machines: Sequence[str]) -> set[str]:
     """Return those of the machines on which etcd is running."""
     asked = {}
     for machine in control.status()["machines"]:

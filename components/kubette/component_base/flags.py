@@ -201,6 +201,10 @@ class FlagSet:
         """A comma-separated list; repeating the flag appends."""
         self._add(Flag(name, "strings", list(default), help, _parse_slice, appends=True))
 
+    def array(self, name: str, help: str = "") -> None:
+        """A flag that may be repeated, and whose values may contain commas. An empty value adds nothing."""
+        self._add(Flag(name, "stringArray", [], help, lambda text: [text] if text else [], appends=True))
+
     def mapping(self, name: str, default: dict[str, str] | None = None, help: str = "") -> None:
         """`key=value` pairs, comma-separated; repeating the flag merges."""
         self._add(Flag(name, "mapStringString", dict(default or {}), help, _parse_map, appends=True))

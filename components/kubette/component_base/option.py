@@ -91,6 +91,11 @@ def strings(default: Sequence[str] = (), help: str = "") -> list[str]:
     return cast(list[str], added_by(lambda flags, name: flags.strings(name, default, help)))
 
 
+def array(help: str = "") -> list[str]:
+    """Declare a flag that may be repeated, and whose values may contain commas."""
+    return cast(list[str], added_by(lambda flags, name: flags.array(name, help)))
+
+
 def mapping(default: dict[str, str] | None = None, help: str = "") -> dict[str, str]:
     """Declare comma-separated `key=value` pairs. Repeating the flag merges them."""
     return cast(dict[str, str], added_by(lambda flags, name: flags.mapping(name, default, help)))

@@ -21,7 +21,9 @@ from kubette.cluster import config as cluster_config
 from kubette.cluster import status
 from kubette.cluster.config import ANY_PORT, ClusterConfig, Settings
 from kubette.cluster.errors import ClusterError
+from kubette.cluster.machine_config import MachineConfig
 from kubette.machines import layout, spec
+from kubette.machines.power import DRAIN_TIMEOUT_S
 from kubette.machines.spec import DEFAULT_NAME
 
 if TYPE_CHECKING:
@@ -237,6 +239,27 @@ class Cluster:
         from kubette.library.machine import Machine
 
         return {machine.name: Machine(self.cluster_dir, machine) for machine in self.cluster_dir.load().machines}
+
+    def add_machine(self, config: MachineConfig | None = None) -> Machine:
+        """Add a machine to the running cluster, and return it when its node is Ready. The default is a plain worker."""
+        __tracebackhide__ = True
+        from kubette.library import jobs, worker
+
+        job = functools.partial(jobs.add_machine, self.cluster_dir, config or MachineConfig())
+        name = worker.call(job, self._home, self._output)
+        return self.machines[name]
+
+    def remove_machine(self, name: str, *, timeout_s: float = DRAIN_TIMEOUT_S, force: bool = False) -> None:
+        """Drain a machine, take it out of etcd, and delete it with its disk.
+
+        `timeout_s` limits the drain. Local volumes, pods without a controller and disruption budgets make this raise
+        `ClusterError`, unless you `force` it.
+        """
+        __tracebackhide__ = True
+        from kubette.library import jobs, worker
+
+        job = functools.partial(jobs.remove_machine, self.cluster_dir, name, timeout_s, force)
+        worker.call(job, self._home, self._output)
 
     @functools.cached_property
     def chaos(self) -> Chaos:

@@ -8,6 +8,7 @@ from typing import Any
 
 from kubette.cluster.config import ClusterConfig
 from kubette.cluster.errors import ClusterError, ConfigError
+from kubette.cluster.machine_config import MachineConfig
 from kubette.cluster.progress import Progress
 from kubette.machines import layout
 
@@ -101,6 +102,18 @@ def load(cluster_dir: layout.Layout, source: Path, tag: str | None, progress: Pr
         for warning in image.warnings:
             progress.say(f"Warning: {warning}")
     return names
+
+
+def add_machine(cluster_dir: layout.Layout, wanted: MachineConfig, progress: Progress) -> str:
+    from kubette.cluster import lifecycle
+
+    return lifecycle.add_machine(cluster_dir, wanted, progress).name
+
+
+def remove_machine(cluster_dir: layout.Layout, name: str, timeout_s: float, force: bool, progress: Progress) -> None:
+    from kubette.cluster import lifecycle
+
+    lifecycle.remove_machine(cluster_dir, name, progress, timeout_s, force)
 
 
 def switch(cluster_dir: layout.Layout, verb: str, machine: str, timeout_s: float, force: bool, _: Progress) -> None:

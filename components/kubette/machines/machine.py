@@ -148,7 +148,8 @@ def _pid_1(boot: Boot, channel: socket.socket, mount_groups: Callable[[], None])
     root.mkdir(parents=True, exist_ok=True)
     root_tree.seed(root, boot.machine, boot.cluster)
     sockets = {ssh.SOCKET: boot.layout.ssh_socket, store_protocol.SOCKET: boot.layout.image_socket}
-    root_tree.assemble(root, boot.layout, sockets, clocks.prepare(boot.layout, boot.machine.name))
+    own_clock = clocks.prepare(boot.layout, boot.machine.name)
+    root_tree.assemble(root, boot.layout, sockets, own_clock, boot.cluster.mounts + boot.machine.mounts)
     mount_groups()
     if boot.cluster.has_containerd:
         real_node.equip()

@@ -11,12 +11,14 @@ import os
 import shutil
 import stat
 import uuid
+from collections.abc import Sequence
 from pathlib import Path
 
 from kubette.component_base import interpreter, machine_size, shipped_files
 from kubette.machines import containerd_files, etc_files, layout, namespaces, real_node, spec, system_directories
 from kubette.machines.namespaces import MS_NODEV, MS_NOEXEC, MS_NOSUID, MS_RDONLY
 from kubette.machines.packages import new_machine
+from kubette.oci import layers
 from kubette.stdx import boot_id, clock, files, host_paths
 
 SYSTEM_DIRECTORIES = host_paths.SYSTEM_DIRECTORIES  # A released name, which nothing here uses any more.
@@ -181,7 +183,9 @@ def write_units(target: Path) -> None:
             copy.chmod(0o644)
 
 
-def assemble(root: Path, cluster_dir: layout.Layout, sockets: dict[str, Path], own_clock: Path) -> None:
+def assemble(
+    root: Path, cluster_dir: layout.Layout, sockets: dict[str, Path], own_clock: Path, mounts: Sequence[spec.Mount] = ()
+) -> None:
     """Put the tree together and make it the root.
 
     Called by the machine's PID 1, in its own mount and pid namespaces.
@@ -205,11 +209,29 @@ def assemble(root: Path, cluster_dir: layout.Layout, sockets: dict[str, Path], o
     (root / clock.FOLDER.lstrip("/")).mkdir()
     namespaces.bind(own_clock, root / clock.FOLDER.lstrip("/"), read_only=True)
     namespaces.bind(cluster_dir.image_store, root / IMAGE_STORE, read_only=True)
+    # An outer mount comes first, or it would hide the inner one.
+    for mount in sorted(mounts, key=lambda mount: mount.machine_path):
+        _mount_from_host(root, mount)
     namespaces.pivot_root(root)
     _protect_host()
     # As systemd has it: mounts on the machine reach its containers (mountPropagation).
     with contextlib.suppress(OSError):
         namespaces.mount("none", "/", flags=namespaces.MS_REC | namespaces.MS_SHARED)
+
+
+def _mount_from_host(root: Path, mount: spec.Mount) -> None:
+    try:
+        # A link on the machine must lead to a path of the machine, not of the host.
+        target = Path(layers.inside(str(root), mount.machine_path))
+        if stat.S_ISDIR(os.stat(mount.host_path).st_mode):
+            target.mkdir(parents=True, exist_ok=True)
+        elif not target.exists():
+            target.parent.mkdir(parents=True, exist_ok=True)
+            target.touch()
+        namespaces.bind(mount.host_path, target, read_only=mount.read_only)
+    except OSError as error:
+        cause = (error.strerror or str(error)).lower()
+        raise OSError(f"cannot mount {mount.host_path} at {mount.machine_path}: {cause}") from None
 
 
 def _fresh_directories(root: Path) -> None:

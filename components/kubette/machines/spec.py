@@ -154,6 +154,11 @@ class Cluster:
         return str(ipaddress.ip_network(self.service_network)[10])
 
     @property
+    def pod_ranges(self) -> int:
+        """How many nodes the pod network has a /24 for."""
+        return ipaddress.ip_network(self.pod_network).num_addresses // 256
+
+    @property
     def uses_load_balancer(self) -> bool:
         """Whether the machines reach the API through the load balancer."""
         return self.keeps_load_balancer or len(self.control_planes) > 1
@@ -185,6 +190,11 @@ class Cluster:
     def nodes(self) -> tuple[Machine, ...]:
         """The machines with a kubelet."""
         return tuple(m for m in self.machines if m.role != "etcd")
+
+    @property
+    def staying(self) -> tuple[Machine, ...]:
+        """The nodes that are not being removed."""
+        return tuple(m for m in self.nodes if m.name not in self.leaving)
 
     @property
     def external_etcd(self) -> Machine | None:

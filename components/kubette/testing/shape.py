@@ -27,7 +27,9 @@ _PARSERS: dict[str, Callable[[str], object]] = {
 
 def config(keywords: Mapping[str, object], base: ClusterConfig | None = None) -> ClusterConfig:
     """Return the configuration that a test asks for. Keywords override `base`."""
-    settings: dict[str, object] = dict(DEFAULTS) if base is None else base.to_dict()
+    settings: dict[str, object] = {} if base is None else base.to_dict()
+    if base is None and "machines" not in keywords:
+        settings |= DEFAULTS
     for keyword, value in keywords.items():
         settings[_RENAMED.get(keyword, keyword)] = _parsed(keyword, value)
     _check_allowed(settings)

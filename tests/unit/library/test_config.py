@@ -42,7 +42,7 @@ def test_a_configuration_survives_json_and_is_hashable():
 def test_fields_keywords_and_flags_are_the_same_settings():
     assert typing.get_type_hints(config.Settings) == typing.get_type_hints(ClusterConfig)
     flags = {flag.dest for flag in up.flags().flags.values()}
-    assert flags == {*config.FIELDS, "retain"}
+    assert flags - config.FIELDS.keys() == {"retain", "config", "mount", "port"}
 
 
 @pytest.mark.parametrize("flag", ["--egress", "--way-out"])
@@ -56,8 +56,8 @@ def test_a_start_changes_only_what_it_names_and_refuses_a_new_shape(monkeypatch)
     assert lifecycle.resolve(cluster, {"workers": 1}) == cluster
     online = lifecycle.resolve(cluster, {"offline": False, "egress": "relay"})
     assert (online.offline, online.egress, online.host_ports) == (False, "relay", (80,))
-    with pytest.raises(ConfigError, match="exists with --workers=1, not 2"):
-        lifecycle.resolve(cluster, {"workers": 2})
+    with pytest.raises(ConfigError, match="exists with --workers=1, not 0"):
+        lifecycle.resolve(cluster, {"workers": 0})
     with pytest.raises(ConfigError, match="is offline: --egress needs --offline=false"):
         lifecycle.resolve(cluster, {"egress": "relay"})
     monkeypatch.setenv("KUBETTE_OFFLINE", "true")

@@ -46,19 +46,21 @@ def members(source: ast.ClassDef) -> Iterator[str]:
         yield f"### `{source.name}.{method.name}`\n```text\n{signatures}\n```\n{prose(method)}"
 
 
-def settings() -> str:
+def settings(public: type) -> str:
     rows = ["| field | default | can change at a start | |", "|---|---|---|---|"]
-    for field in dataclasses.fields(kubette.ClusterConfig):
+    for field in dataclasses.fields(public):
         can_change = "no" if field.metadata["is_fixed"] else "yes"
-        rows.append(f"| `{field.name}` | `{field.default!r}` | {can_change} | {field.metadata['description']} |")
+        rows.append(
+            f"| `{field.name}` | `{field.metadata['default']!r}` | {can_change} | {field.metadata['description']} |"
+        )
     return "\n".join(rows)
 
 
 def section(public: type) -> Iterator[str]:
     (source,) = ast.parse(inspect.getsource(public)).body
     yield f"## {'' if public in RETURNED else 'kubette.'}{public.__name__}\n{prose(source)}"
-    if public is kubette.ClusterConfig:
-        yield settings()
+    if public in (kubette.ClusterConfig, kubette.MachineConfig):
+        yield settings(public)
     if not issubclass(public, Exception):
         yield from members(source)
 

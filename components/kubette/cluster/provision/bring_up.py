@@ -8,7 +8,7 @@ import hashlib
 import secrets
 import socket
 import string
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 
 import yaml
 
@@ -20,7 +20,9 @@ from kubette.cluster.provision import (
     default_storage,
     external_etcd,
     kubeadm_config,
+    kubeadm_patches,
     leader_leases,
+    node_labels,
     readiness,
     tree_writer,
 )
@@ -58,13 +60,13 @@ def init_command(cluster: spec.Cluster) -> list[str]:
         "kubeadm",
         "init",
         f"--config=/{kubeadm_config.CONFIG}",
-        *(["--upload-certs"] if len(cluster.control_planes) > 1 else []),
+        *(["--upload-certs"] if cluster.uses_load_balancer else []),
     ]
 
 
 def join_command(cluster: spec.Cluster, machine: spec.Machine, token: str, pin: str, certificate_key: str) -> list[str]:
     """`kubeadm join` for any other machine."""
-    if not cluster.workers:
+    if kubeadm_config.joins_by_file(cluster, machine):
         return ["kubeadm", "join", f"--config=/{kubeadm_config.CONFIG}"]
     command = [
         "kubeadm",
@@ -109,8 +111,8 @@ class BringUp:
         with self._progress.phase(f"Starting machines: {names}"):
             launch.start(self._cluster_dir, self.cluster, api_socket)
             api_socket.close()
-            self._start_machines()
-            self._wait_runtimes()
+            self._start_machines(self.cluster.machines)
+            self._wait_runtimes(self.cluster.nodes)
         if self.cluster.by_hand:
             return
         if self.cluster.initialized:
@@ -119,19 +121,40 @@ class BringUp:
         else:
             self._initialize()
         self._join(self._offer_storage)
-        self._wait_ready()
+        self._wait_ready(self.cluster.staying)
+
+    def prepare(self, machine: spec.Machine) -> None:
+        """Write what a machine of `self.cluster` needs on its disk before its first boot."""
+        if self.cluster.by_hand:
+            return
+        made = Tree()
+        # The policy is on every machine, since any may become a control plane.
+        made.add(kubeadm_config.AUDIT_POLICY, kubeadm_config.audit_policy())
+        for path, patch in kubeadm_patches.files(kubeadm_config.patches_of(self.cluster, machine)):
+            made.add_yaml(path, patch)
+        tree_writer.write(self._cluster_dir.machine_root(machine.name), made)
+
+    def extend(self, machines: Sequence[spec.Machine]) -> None:
+        """Make prepared machines Ready nodes of the running cluster. This goes on where an earlier call stopped."""
+        with self._progress.phase(f"Starting machines: {', '.join(m.name for m in machines)}"):
+            self._start_machines(machines)
+            self._wait_runtimes(machines)
+        if self.cluster.by_hand:
+            return
+        # A machine counts as joined only when it is Ready, so that an interrupted command can tell what it was doing.
+        self._admit(machines, lambda: None, lambda _: None)
+        self._wait_ready(machines)
+        for machine in machines:
+            self._has_joined(machine)
 
     def _write_configuration(self) -> None:
-        """What kubeadm and the API servers read; the policy is on every machine,
-        since any may become a control plane.
-        """
+        """Write what kubeadm and the API servers read."""
         for machine in self.cluster.machines:
-            made = Tree()
-            made.add(kubeadm_config.AUDIT_POLICY, kubeadm_config.audit_policy())
-            if machine == self.cluster.control_planes[0]:
-                documents = kubeadm_config.configuration(self.cluster, self._token, self._certificate_key)
-                made.add(kubeadm_config.CONFIG, yaml.safe_dump_all(documents, sort_keys=False), 0o600)
-            tree_writer.write(self._cluster_dir.machine_root(machine.name), made)
+            self.prepare(machine)
+        made = Tree()
+        documents = kubeadm_config.configuration(self.cluster, self._token, self._certificate_key)
+        made.add(kubeadm_config.CONFIG, yaml.safe_dump_all(documents, sort_keys=False), 0o600)
+        tree_writer.write(self._cluster_dir.machine_root(self.cluster.control_planes[0].name), made)
 
     def _write_join_configuration(self, machine: spec.Machine, pin: str) -> None:
         made = Tree()
@@ -150,20 +173,33 @@ class BringUp:
             tree_writer.write(self._cluster_dir.machine_root(each.name), external_etcd.control_plane_tree(pairs))
         tree_writer.write(root, external_etcd.etcd_tree(machine, pairs, external_etcd.unit_text()))
 
-    def _start_machines(self) -> None:
+    def _start_machines(self, machines: Sequence[spec.Machine]) -> None:
+        """Start those of the machines that are off, and note the PID 1 of every machine that runs."""
+        names = {machine.name for machine in machines}
         with client.Control(self._cluster_dir) as control:
-            for machine in self.cluster.machines:
-                control.send("StartMachine", name=machine.name)
-            for _ in self.cluster.machines:
-                try:
-                    status = control.result(control.receive())
-                except client.ControlError as error:
-                    raise PhaseError("machine", str(error), []) from error
-                self._pids[status["name"]] = status["pid"]
-                # as its leases tell it
-                self._started[status["name"]] = clocks.read(self._cluster_dir, status["name"]).wall_at(
-                    status["startedAt"]
-                )
+            statuses = control.status()["machines"]
+            off = [status["name"] for status in statuses if status["name"] in names and status["state"] == "off"]
+            for name in off:
+                control.send("StartMachine", name=name)
+            try:
+                statuses += [control.result(control.receive()) for _ in off]
+            except client.ControlError as error:
+                raise PhaseError("machine", str(error), []) from error
+        for status in statuses:
+            if status["state"] == "running":
+                name = status["name"]
+                self._pids[name] = status["pid"]
+                # The machine's own clock counts, because its leases tell that time.
+                self._started[name] = clocks.read(self._cluster_dir, name).wall_at(status["startedAt"])
+        if late := sorted(names - self._pids.keys()):
+            raise PhaseError("machine", f'machine "{late[0]}" is not running; "kubette status" shows its state', [])
+
+    def _sponsor(self) -> spec.Machine:
+        """Return a running control plane, on which the commands that admit another machine are typed."""
+        for machine in self.cluster.servers:
+            if machine.name in self._pids and machine.name not in self.cluster.leaving:
+                return machine
+        raise PhaseError("machine", 'no control plane is running; "kubette machine start NAME" starts one', [])
 
     def _processes(self) -> Iterator[int]:
         for init_pid in self._pids.values():
@@ -176,10 +212,10 @@ class BringUp:
                 raise PhaseError("kube-apiserver", f"the API server did not answer in time: {failure}", [])
             leader_leases.release(self._cluster_dir.kubeconfig, self._started)
 
-    def _wait_runtimes(self) -> None:
+    def _wait_runtimes(self, machines: Sequence[spec.Machine]) -> None:
         """kubeadm's preflight asks the container runtime: the machines are up when theirs is."""
         with Batch() as batch:
-            for machine in self.cluster.nodes:
+            for machine in machines:
                 command = ["systemctl", "start", "containerd.service"]
                 batch.start(
                     machine.name,
@@ -202,9 +238,10 @@ class BringUp:
             self._token_is_known = True
             self._prepare_root(batch, first)
             batch.wait_all()
+            self._write_kubeconfig()
+            node_labels.apply(self._cluster_dir.kubeconfig, first.name, first.labels)
             self.cluster = dataclasses.replace(self.cluster, initialized=True, joined=(first.name,))
             self._cluster_dir.save(self.cluster)
-            self._write_kubeconfig()
             with client.Control(self._cluster_dir) as control:
                 control.call("ReloadGateway")
 
@@ -219,33 +256,45 @@ class BringUp:
         )
 
     def _join(self, meanwhile: Callable[[], None]) -> None:
+        missing = [m for m in self.cluster.staying if m.name not in self.cluster.joined]
+        if missing:
+            self._admit(missing, meanwhile, self._has_joined)
+        else:
+            meanwhile()
+
+    def _admit(
+        self, machines: Sequence[spec.Machine], meanwhile: Callable[[], None], joined: Callable[[spec.Machine], None]
+    ) -> None:
         """All at once, and `meanwhile` here. The control planes agree among themselves on who joins etcd next: it takes
         one learner at a time.
 
         No thread does it: a program that is forked while a thread is in the middle of a TLS handshake may wait for its
         locks for ever.
         """
-        missing = [m for m in self.cluster.nodes if m.name not in self.cluster.joined]
-        if not missing:
-            meanwhile()
-            return
-        with self._progress.phase(f"Joining: {', '.join(m.name for m in missing)}"), Batch() as batch:
+        with self._progress.phase(f"Joining: {', '.join(m.name for m in machines)}"), Batch() as batch:
             pin = ca_hash(kubeconfig_file.ca_certificate(go_yaml.load(self._cluster_dir.kubeconfig.read_bytes())))
-            self._make_token_known(batch)
-            for machine in missing:
-                if not self.cluster.workers:
+            self._make_secrets_known(batch, machines)
+            for machine in machines:
+                if kubeadm_config.joins_by_file(self.cluster, machine):
                     self._write_join_configuration(machine, pin)
-                self._batch_start(
-                    batch, machine, join_command(self.cluster, machine, self._token, pin, self._certificate_key)
-                )
+                command = join_command(self.cluster, machine, self._token, pin, self._certificate_key)
+                self._batch_start(batch, machine, command + self._resuming_flags(machine))
             meanwhile()
             while one := batch.wait_any():
                 if one.title == ROOT_KUBECONFIG:
                     continue
                 machine = self.cluster.machine(one.machine)
-                self._has_joined(machine)
+                node_labels.apply(self._cluster_dir.kubeconfig, machine.name, machine.labels)
+                joined(machine)
                 if machine.role == "control-plane":
                     self._prepare_root(batch, machine)
+
+    def _resuming_flags(self, machine: spec.Machine) -> list[str]:
+        """Return the flags with which `kubeadm join` goes on after an interrupted one. Its other phases can repeat."""
+        directory = self._cluster_dir.machine_root(machine.name) / "etc/kubernetes"
+        if (directory / "kubelet.conf").exists():
+            return ["--ignore-preflight-errors=all", "--skip-phases=kubelet-start"]
+        return ["--ignore-preflight-errors=all"] if (directory / "pki").exists() else []
 
     def _offer_storage(self) -> None:
         """While the machines join: it needs no node."""
@@ -261,24 +310,25 @@ class BringUp:
         )
         self._cluster_dir.save(self.cluster)
 
-    def _make_token_known(self, batch: Batch) -> None:
-        """An `up` that goes on where an interrupted one stopped has a token that the cluster does not know yet."""
+    def _make_secrets_known(self, batch: Batch, machines: Sequence[spec.Machine]) -> None:
+        """Unless this run did `kubeadm init`, the cluster does not know its token and its certificate key yet."""
         if self._token_is_known:
             return
-        first = self.cluster.control_planes[0]
-        command = ["kubeadm", "token", "create", self._token]
-        batch.start(
-            first.name,
-            self._pids[first.name],
-            "kubeadm token create",
-            command,
-            self._cluster_dir.root / "logs" / "up.log",
-        )
-        batch.wait_all()
+        sponsor = self._sponsor()
+        commands = {"kubeadm token create": [self._token, "--ttl=1h"]}
+        if any(machine.role == "control-plane" for machine in machines):
+            commands["kubeadm init phase upload-certs"] = [
+                "--upload-certs",
+                f"--certificate-key={self._certificate_key}",
+            ]
+        for title, arguments in commands.items():
+            log = self._cluster_dir.root / "logs" / "up.log"
+            batch.start(sponsor.name, self._pids[sponsor.name], title, [*title.split(), *arguments], log)
+            batch.wait_all()
 
-    def _wait_ready(self) -> None:
+    def _wait_ready(self, machines: Sequence[spec.Machine]) -> None:
         with self._progress.phase("Waiting for the nodes to be Ready"):
-            started = {m.name: self._started[m.name] for m in self.cluster.nodes}
+            started = {m.name: self._started[m.name] for m in machines}
             missing = readiness.wait_nodes(self._cluster_dir.kubeconfig, started, READY_TIMEOUT_S, self._processes)
             if missing:
                 raise PhaseError(

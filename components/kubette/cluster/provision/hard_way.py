@@ -9,20 +9,22 @@ made when it answers.
 import asyncio
 import dataclasses
 import datetime
-import functools
 import secrets
 import socket
 import sys
+from collections.abc import Callable, Sequence
 from string import Template
 from typing import Any
 
-from kubette.client import resources, rest
-from kubette.cluster.errors import PhaseError
-from kubette.cluster.provision import hard_way_files, kubeadm_config, tree_writer
-from kubette.cluster.provision.bring_up import READY_TIMEOUT_S, BringUp
+from kubette.client import rest
+from kubette.cluster.access.machine_commands import Batch
+from kubette.cluster.errors import CommandError, PhaseError
+from kubette.cluster.provision import etcd_membership, hard_way_files, kubeadm_config, node_labels, tree_writer
+from kubette.cluster.provision.bring_up import BringUp
 from kubette.component_base import programs, shipped_files
 from kubette.kubeadm import cluster_api, images
-from kubette.machines import client, launch, spec
+from kubette.kubeadm.config import ConfigError
+from kubette.machines import client, clocks, launch, spec
 from kubette.stdx import go_yaml
 
 LABELS = dict.fromkeys(
@@ -53,16 +55,57 @@ class HardWay(BringUp):
         with self._progress.phase(f"Starting machines: {', '.join(m.name for m in self.cluster.machines)}"):
             launch.start(self._cluster_dir, self.cluster, api_socket)
             api_socket.close()
-            self._start_machines()
+            self._start_machines(self.cluster.machines)
         self._write_kubeconfig()
         self._wait_api()
         with client.Control(self._cluster_dir) as control:
             control.call("ReloadGateway")
-        if len(self.cluster.joined) < len(self.cluster.machines):
+        if not self.cluster.joined:
             with self._progress.phase("Applying RBAC for the API server, CoreDNS, labels of the control plane"):
                 self._apply()
-        self._offer_storage()
-        self._wait_ready()
+        self._join(self._offer_storage)
+        self._wait_ready(self.cluster.staying)
+
+    def prepare(self, machine: spec.Machine) -> None:
+        """Write a later machine's files, with the CAs and shared keys that a control plane holds."""
+        from kubette.cluster.provision import hard_way_certificates
+
+        source = self._cluster_dir.machine_root(self.cluster.servers[0].name)
+        now = datetime.datetime.fromtimestamp(clocks.now(self._cluster_dir), datetime.UTC)
+        try:
+            pairs = hard_way_certificates.issue_later(self.cluster, machine, source, now)
+            tree = hard_way_files.tree(self.cluster, machine, pairs, unit_texts(), kubeadm_config.audit_policy(), b"")
+            if machine.role == "control-plane":
+                # The keys may have been rotated since the cluster was created.
+                tree.add(hard_way_files.ENCRYPTION, (source / hard_way_files.ENCRYPTION).read_bytes(), 0o600)
+        except (OSError, ValueError, ConfigError) as error:
+            raise CommandError(f'cannot make the certificates of machine "{machine.name}": {error}') from None
+        tree_writer.write(self._cluster_dir.machine_root(machine.name), tree)
+        self._put_programs()
+
+    def _admit(
+        self, machines: Sequence[spec.Machine], meanwhile: Callable[[], None], joined: Callable[[spec.Machine], None]
+    ) -> None:
+        """The kubelets register by themselves. A control plane's etcd starts once it has been made a member."""
+        meanwhile()
+        with self._progress.phase(f"Joining: {', '.join(m.name for m in machines)}"):
+            for machine in machines:
+                if machine.role == "control-plane":
+                    self._join_etcd(machine)
+                node_labels.apply(self._cluster_dir.kubeconfig, machine.name, _labels(machine))
+                joined(machine)
+
+    def _join_etcd(self, machine: spec.Machine) -> None:
+        members = etcd_membership.Members(self.cluster, self._pids[self._sponsor().name])
+        made = hard_way_files.Tree()
+        hard_way_files.add_etcd_environment(made, machine, members.add_learner(machine))
+        tree_writer.write(self._cluster_dir.machine_root(machine.name), made)
+        with Batch() as batch:
+            command = ["systemctl daemon-reload && systemctl restart --no-block etcd"]
+            log = self._cluster_dir.root / "logs" / "up.log"
+            batch.start(machine.name, self._pids[machine.name], "systemctl restart etcd", command, log)
+            batch.wait_all()
+        members.promote(machine)
 
     def _write_machines(self) -> None:
         from kubette.cluster.provision import hard_way_certificates
@@ -100,26 +143,25 @@ class HardWay(BringUp):
             raise PhaseError(
                 "kube-apiserver", f"cannot write the cluster's first objects: {error or type(error).__name__}", []
             ) from error
+        for machine in self.cluster.machines:
+            node_labels.apply(self._cluster_dir.kubeconfig, machine.name, _labels(machine))
         self._remember(joined=tuple(m.name for m in self.cluster.machines))
 
     async def _apply_objects(self) -> None:
         coredns = {
             "image": images.coredns(self.cluster.kubernetes_version),
-            "dns_domain": spec.DNS_DOMAIN,
-            "dns_ip": spec.DNS_ADDRESS,
+            "dns_domain": self.cluster.dns_domain,
+            "dns_ip": self.cluster.dns_address,
         }
         addons = [addon(name, {}) for name in ("kube-apiserver-to-kubelet", "network-policies", "storage-class")]
         objects = [*addon("coredns", coredns), *(each for found in addons for each in found)]
         async with cluster_api.connect(self._cluster_dir.kubeconfig) as api:
             await cluster_api.retried(lambda: cluster_api.ensure_all(api, objects))
-            # A kubelet may not give itself these labels (NodeRestriction).
-            for machine in self.cluster.control_planes:
-                await cluster_api.retried(functools.partial(_label, api, machine.name), READY_TIMEOUT_S)
 
     def _remember(self, **changes: Any) -> None:
         self.cluster = dataclasses.replace(self.cluster, **changes)
         self._cluster_dir.save(self.cluster)
 
 
-async def _label(api: rest.Client, node: str) -> None:
-    await api.patch(resources.NODES, "", node, {"metadata": {"labels": LABELS}}, rest.PatchType.MERGE)
+def _labels(machine: spec.Machine) -> dict[str, str]:
+    return {**(LABELS if machine.role == "control-plane" else {}), **machine.labels}

@@ -7,7 +7,9 @@ APIs.
 """
 
 import datetime
+from pathlib import Path
 
+from kubette.cluster.provision.hard_way_files import KUBERNETES, Pairs
 from kubette.kubeadm import pki
 from kubette.machines import spec
 
@@ -25,7 +27,9 @@ SERVICE_NAMES = (
 
 def leaves(cluster: spec.Cluster) -> list[pki.Leaf]:
     """All of them; the stem of a machine's own ends with its name."""
-    api_names = [*SERVICE_NAMES, spec.SERVICE_ADDRESS, *_EVERYWHERE, spec.LOAD_BALANCER_ADDRESS]
+    api_names = [*SERVICE_NAMES, cluster.service_address, *_EVERYWHERE, spec.LOAD_BALANCER_ADDRESS, spec.HOST_NAME]
+    if cluster.dns_domain != spec.DNS_DOMAIN:
+        api_names.append(f"kubernetes.default.svc.{cluster.dns_domain}")
     for machine in cluster.control_planes:
         api_names += [machine.name, machine.address]
     found = [
@@ -67,5 +71,24 @@ def issue(cluster: spec.Cluster, now: datetime.datetime) -> dict[str, tuple[byte
         stem: (pki.pem(authority.certificate), pki.key_pem(authority.key)) for stem, authority in authorities.items()
     }
     for leaf, key in zip(wanted, keys, strict=True):
+        pairs[leaf.stem] = (pki.pem(pki.sign(leaf, key, authorities[leaf.authority], now)), pki.key_pem(key))
+    return pairs
+
+
+def issue_later(cluster: spec.Cluster, machine: spec.Machine, source: Path, now: datetime.datetime) -> Pairs:
+    """Return what `issue` does, for one machine that is added. `source` is the root of a control plane."""
+    directories = {"ca": source / KUBERNETES, "etcd-ca": source / "etc/etcd"}
+    authorities = {stem: pki.load_authority(directory, "ca") for stem, directory in directories.items()}
+    pairs = {stem: (pki.pem(found.certificate), pki.key_pem(found.key)) for stem, found in authorities.items()}
+    stems = {"kube-proxy", f"kubelet/{machine.name}"}
+    if machine.role == "control-plane":
+        stems |= {leaf.stem for leaf in leaves(cluster) if "/" not in leaf.stem} | {f"etcd-server/{machine.name}"}
+        # All control planes must sign tokens with one key, and no machine has the key of the front proxy's CA.
+        pairs["front-proxy-ca"] = ((source / KUBERNETES / "front-proxy-ca.crt").read_bytes(), b"")
+        for stem in ("service-accounts", "front-proxy-client"):
+            path = source / KUBERNETES / stem
+            pairs[stem] = (path.with_suffix(".crt").read_bytes(), path.with_suffix(".key").read_bytes())
+    wanted = [leaf for leaf in leaves(cluster) if leaf.stem in stems - pairs.keys()]
+    for leaf, key in zip(wanted, pki.new_keys(len(wanted)), strict=True):
         pairs[leaf.stem] = (pki.pem(pki.sign(leaf, key, authorities[leaf.authority], now)), pki.key_pem(key))
     return pairs

@@ -6,11 +6,16 @@ The unit files (`systemd/hard-way/`) are the same on every machine. What differs
 """
 
 import base64
+import json
+import re
+from collections.abc import Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
 import yaml
 
+from kubette.cluster import machine_config
+from kubette.cluster.provision import component_flags
 from kubette.kubeadm import kubeconfigs
 from kubette.machines import spec
 
@@ -23,6 +28,7 @@ CONTROL_PLANE_UNITS = (
 NODE_UNITS = ("kubelet.service", "kube-proxy.service")
 UNITS_DIRECTORY = "etc/systemd/system"
 KUBERNETES = "var/lib/kubernetes"
+ENCRYPTION = f"{KUBERNETES}/encryption-config.yaml"
 TAINT = {"effect": "NoSchedule", "key": "node-role.kubernetes.io/control-plane"}
 LOCAL_API = f"127.0.0.1:{spec.API_PORT}"
 
@@ -39,7 +45,7 @@ class Tree:
     def add(self, path: str, content: str | bytes, mode: int = 0o644) -> None:
         self.files[path] = (content.encode() if isinstance(content, str) else content, mode)
 
-    def add_yaml(self, path: str, document: dict[str, Any], mode: int = 0o644) -> None:
+    def add_yaml(self, path: str, document: Any, mode: int = 0o644) -> None:
         self.add(path, yaml.safe_dump(document, sort_keys=False), mode)
 
     def add_pair(self, stem: str, pair: tuple[bytes, bytes]) -> None:
@@ -70,16 +76,48 @@ def tree(
     """
     made = Tree()
     for unit in units_of(machine):
-        made.add(f"{UNITS_DIRECTORY}/{unit}", units[unit].replace(spec.POD_NETWORK, cluster.pod_network), 0o600)
+        made.add(f"{UNITS_DIRECTORY}/{unit}", _unit(cluster, unit, units[unit]), 0o600)
         made.links[f"{UNITS_DIRECTORY}/multi-user.target.wants/{unit}"] = f"/{UNITS_DIRECTORY}/{unit}"
     # The kubeadm packages' drop-in would give this kubelet the flags of a kubeadm machine.
     made.links[f"{UNITS_DIRECTORY}/kubelet.service.d/10-kubeadm.conf"] = "/dev/null"
     if machine.role == "control-plane":
         _control_plane(made, cluster, machine, pairs)
         made.add("etc/kubernetes/audit-policy.yaml", audit_policy)
-        made.add_yaml(f"{KUBERNETES}/encryption-config.yaml", encryption_configuration(encryption_key), 0o600)
+        made.add_yaml(ENCRYPTION, encryption_configuration(encryption_key), 0o600)
     _node(made, cluster, machine, pairs)
     return made
+
+
+def _unit(cluster: spec.Cluster, unit: str, text: str) -> str:
+    """Return a shipped unit with the cluster's networks and flags."""
+    networks = {
+        f"--cluster-cidr={spec.POD_NETWORK}": f"--cluster-cidr={cluster.pod_network}",
+        f"-ip-range={spec.SERVICE_NETWORK}": f"-ip-range={cluster.service_network}",
+    }
+    for default, wanted in networks.items():
+        text = text.replace(default, wanted)
+    if unit == "etcd.service" and cluster.initialized:
+        text = text.replace("--initial-cluster-state new", "--initial-cluster-state existing")
+    before, restart, after = text.partition("\nRestart=")
+    for name, value in component_flags.of(cluster, unit.removesuffix(".service")).items():
+        # Some flags add up when they are repeated, so the unit's own line goes. The last line has no backslash.
+        before = re.sub(rf" \\\n  --{re.escape(name)}(?:[= ]\S+)?(?= \\|$)", "", before)
+        before += f" \\\n  {_quoted(f'--{name}={value}')}"
+    return before + restart + after
+
+
+def _quoted(word: str) -> str:
+    """Return a word as ExecStart must have it."""
+    word = word.replace("%", "%%").replace("$", "$$")
+    return json.dumps(word, ensure_ascii=False) if re.search(r"[\s\"'\\]", word) else word
+
+
+def add_etcd_environment(made: Tree, machine: spec.Machine, members: Sequence[spec.Machine]) -> None:
+    """Tell a machine's etcd who it is, and which members there are when it first starts."""
+    initial = ",".join(f"{m.name}=https://{m.address}:2380" for m in members)
+    # Not ETCD_…: those names are etcd's own flags.
+    values = {"NODE_NAME": machine.name, "INTERNAL_IP": machine.address, "INITIAL_CLUSTER": initial}
+    _environment(made, "etcd.service", values)
 
 
 def _environment(made: Tree, unit: str, values: dict[str, str]) -> None:
@@ -96,14 +134,10 @@ def _kubeconfig(server: str, user: str, pairs: Pairs, stem: str) -> dict[str, An
 
 
 def _control_plane(made: Tree, cluster: spec.Cluster, machine: spec.Machine, pairs: Pairs) -> None:
-    members = ",".join(f"{m.name}=https://{m.address}:2380" for m in cluster.control_planes)
     # Its own member first: the others are for when that one is down.
     others = [m.address for m in cluster.control_planes if m != machine]
     etcd_servers = ",".join(f"https://{address}:2379" for address in ("127.0.0.1", *others))
-    # Not ETCD_…: those names are etcd's own flags.
-    _environment(
-        made, "etcd.service", {"NODE_NAME": machine.name, "INTERNAL_IP": machine.address, "INITIAL_CLUSTER": members}
-    )
+    add_etcd_environment(made, machine, cluster.control_planes)
     _environment(
         made,
         "kube-apiserver.service",
@@ -165,7 +199,9 @@ def kubelet_configuration(cluster: spec.Cluster, machine: spec.Machine) -> dict[
     """Control planes take no pods but those that tolerate them, as on a kubeadm cluster;
     unless there are no workers.
     """
-    taints = {"registerWithTaints": [TAINT]} if machine.role == "control-plane" and cluster.workers else {}
+    taints = [TAINT] if machine.role == "control-plane" and cluster.workers else []
+    if machine.taints is not None:
+        taints = [machine_config.parse_taint(taint) for taint in machine.taints]
     return {
         "kind": "KubeletConfiguration",
         "apiVersion": "kubelet.config.k8s.io/v1beta1",
@@ -176,23 +212,25 @@ def kubelet_configuration(cluster: spec.Cluster, machine: spec.Machine) -> dict[
         },
         "authorization": {"mode": "Webhook"},
         "cgroupDriver": "cgroupfs",
-        "clusterDomain": spec.DNS_DOMAIN,
-        "clusterDNS": [spec.DNS_ADDRESS],
+        "clusterDomain": cluster.dns_domain,
+        "clusterDNS": [cluster.dns_address],
         "resolvConf": "/etc/resolv.conf",
         "runtimeRequestTimeout": "15m",
         "tlsCertFile": "/var/lib/kubelet/kubelet.crt",
         "tlsPrivateKeyFile": "/var/lib/kubelet/kubelet.key",
         **spec.DISK_IS_SHARED,
-        **taints,
+        **component_flags.gates(cluster),
+        **({"registerWithTaints": taints} if taints else {}),
     }
 
 
 def proxy_configuration(cluster: spec.Cluster) -> dict[str, Any]:
-    """The mode is left to kube-proxy: iptables where the machine has that program."""
+    """By default the mode is left to kube-proxy: iptables where the machine has that program."""
     return {
         "kind": "KubeProxyConfiguration",
         "apiVersion": "kubeproxy.config.k8s.io/v1alpha1",
         "clientConnection": {"kubeconfig": "/var/lib/kube-proxy/kubeconfig"},
-        "mode": "",
+        "mode": "" if cluster.components.proxy_mode == "auto" else cluster.components.proxy_mode,
         "clusterCIDR": cluster.pod_network,
+        **component_flags.gates(cluster),
     }

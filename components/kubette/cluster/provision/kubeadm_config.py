@@ -1,11 +1,15 @@
 """What `kubette up` tells kubeadm in a file, because flags cannot say it: audit logs of the API servers, kubelets on a
-shared disk, etcd elsewhere.
+shared disk, etcd elsewhere, and the user's own flags and patches.
 """
 
+from collections.abc import Sequence
 from typing import Any
 
 from kubette.api import releases
-from kubette.cluster.provision import external_etcd
+from kubette.cluster import machine_config
+from kubette.cluster.errors import ConfigError
+from kubette.cluster.provision import component_flags, external_etcd, kubeadm_patches
+from kubette.cluster.provision.kubeadm_patches import Document
 from kubette.component_base import shipped_files
 from kubette.machines import spec
 
@@ -19,6 +23,42 @@ AUDIT_FLAGS = {
     "audit-log-path": f"/{AUDIT_LOGS}/audit.log",
     "audit-policy-file": f"/{AUDIT_POLICY}",
 }
+_AUDIT_VOLUMES = (
+    {
+        "name": "audit-policy",
+        "hostPath": f"/{AUDIT_POLICY}",
+        "mountPath": f"/{AUDIT_POLICY}",
+        "readOnly": True,
+        "pathType": "File",
+    },
+    {
+        "name": "audit-logs",
+        "hostPath": f"/{AUDIT_LOGS}",
+        "mountPath": f"/{AUDIT_LOGS}",
+        "pathType": "DirectoryOrCreate",
+    },
+)
+_API_NAMES = ("127.0.0.1", "localhost", spec.LOAD_BALANCER_ADDRESS, spec.HOST_NAME)
+FLAG_PATHS = {
+    "etcd": ("etcd", "local", "extraArgs"),
+    "kube-apiserver": ("apiServer", "extraArgs"),
+    "kube-controller-manager": ("controllerManager", "extraArgs"),
+    "kube-scheduler": ("scheduler", "extraArgs"),
+    "kubelet": ("nodeRegistration", "kubeletExtraArgs"),
+}
+# The machines and the gateway depend on these fields, so a patch may not change them.
+_FIXED_FIELDS = (
+    "nodeRegistration.name",
+    "localAPIEndpoint.advertiseAddress",
+    "localAPIEndpoint.bindPort",
+    "controlPlane.localAPIEndpoint",
+    "controlPlaneEndpoint",
+    "kubernetesVersion",
+    "networking.podSubnet",
+    "networking.serviceSubnet",
+    "networking.dnsDomain",
+    "etcd.external",
+)
 
 
 def audit_policy() -> str:
@@ -34,76 +74,148 @@ def _version(cluster: spec.Cluster) -> str:
     return f"kubeadm.k8s.io/{'v1beta3' if _is_old(cluster) else 'v1beta4'}"
 
 
-def _registration(cluster: spec.Cluster, machine: spec.Machine) -> dict[str, Any]:
-    """Where there are no workers the control planes run everybody's pods, and have no taint."""
-    return {"name": machine.name, **({} if cluster.workers else {"taints": []})}
+def patches_of(cluster: spec.Cluster, machine: spec.Machine) -> list[kubeadm_patches.Patch]:
+    return [*cluster.components.kubeadm_patches, *machine.kubeadm_patches]
+
+
+def joins_by_file(cluster: spec.Cluster, machine: spec.Machine) -> bool:
+    """Whether the machine needs something that no flag of `kubeadm join` can say."""
+    return bool(patches_of(cluster, machine)) or _node(cluster, machine) != {"nodeRegistration": {"name": machine.name}}
+
+
+def _node(cluster: spec.Cluster, machine: spec.Machine) -> Document:
+    """Return the fields that InitConfiguration and JoinConfiguration share."""
+    registration: Document = {"name": machine.name}
+    if machine.taints is not None:
+        registration["taints"] = [machine_config.parse_taint(taint) for taint in machine.taints]
+    elif not cluster.workers:
+        registration["taints"] = []  # The control planes have to run everybody's pods.
+    if flags := component_flags.of(cluster, "kubelet"):
+        registration["kubeletExtraArgs"] = flags
+    fields: Document = {"nodeRegistration": registration}
+    if any(kubeadm_patches.files(patches_of(cluster, machine))):
+        fields["patches"] = {"directory": f"/{kubeadm_patches.DIRECTORY}"}
+    return fields
 
 
 def join_configuration(
     cluster: spec.Cluster, machine: spec.Machine, token: str, pin: str, certificate_key: str
 ) -> dict[str, Any]:
-    """JoinConfiguration for a further control plane of a cluster without workers: no flag of `kubeadm join` speaks of
-    taints.
-    """
-    return {
+    """JoinConfiguration for any machine but the first control plane."""
+    join = {
         "apiVersion": _version(cluster),
         "kind": "JoinConfiguration",
         "discovery": {"bootstrapToken": {"token": token, "apiServerEndpoint": cluster.endpoint, "caCertHashes": [pin]}},
-        "controlPlane": {"localAPIEndpoint": {"advertiseAddress": machine.address}, "certificateKey": certificate_key},
-        "nodeRegistration": _registration(cluster, machine),
+        **_node(cluster, machine),
     }
+    if machine.role == "control-plane":
+        endpoint = {"advertiseAddress": machine.address}
+        join["controlPlane"] = {"localAPIEndpoint": endpoint, "certificateKey": certificate_key}
+    return _in_its_version(cluster, _patched(join, patches_of(cluster, machine)))
 
 
 def configuration(cluster: spec.Cluster, token: str, certificate_key: str) -> list[dict[str, Any]]:
-    """InitConfiguration, ClusterConfiguration and KubeletConfiguration for the first control plane."""
+    """InitConfiguration, ClusterConfiguration and the components' documents for the first control plane."""
     first = cluster.control_planes[0]
-    is_old = _is_old(cluster)
-    version = _version(cluster)
-    init: dict[str, Any] = {
-        "apiVersion": version,
+    patches = patches_of(cluster, first)
+    init = {
+        "apiVersion": _version(cluster),
         "kind": "InitConfiguration",
         "bootstrapTokens": [{"token": token}],
         "localAPIEndpoint": {"advertiseAddress": first.address},
-        "nodeRegistration": _registration(cluster, first),
+        **_node(cluster, first),
     }
-    document: dict[str, Any] = {
-        "apiVersion": version,
+    if cluster.uses_load_balancer:
+        init["certificateKey"] = certificate_key
+    kubelet = {
+        "apiVersion": "kubelet.config.k8s.io/v1beta1",
+        "kind": "KubeletConfiguration",
+        **spec.DISK_IS_SHARED,
+        **component_flags.gates(cluster),
+    }
+    documents = [
+        _patched(init, patches),
+        _completed(_patched(_cluster_configuration(cluster), patches)),
+        _patched(kubelet, patches),
+    ]
+    proxy = _patched(_proxy_configuration(cluster), patches)
+    if proxy.keys() - {"apiVersion", "kind"}:
+        documents.append(proxy)
+    return [_in_its_version(cluster, document) for document in documents]
+
+
+def _cluster_configuration(cluster: spec.Cluster) -> Document:
+    document: Document = {
+        "apiVersion": _version(cluster),
         "kind": "ClusterConfiguration",
         "kubernetesVersion": cluster.kubernetes_version,
-        "networking": {"podSubnet": cluster.pod_network},
-        "apiServer": {
-            "certSANs": ["127.0.0.1", "localhost", spec.LOAD_BALANCER_ADDRESS],
-            "extraArgs": AUDIT_FLAGS
-            if is_old
-            else [{"name": name, "value": value} for name, value in AUDIT_FLAGS.items()],
-            "extraVolumes": [
-                {
-                    "name": "audit-policy",
-                    "hostPath": f"/{AUDIT_POLICY}",
-                    "mountPath": f"/{AUDIT_POLICY}",
-                    "readOnly": True,
-                    "pathType": "File",
-                },
-                {
-                    "name": "audit-logs",
-                    "hostPath": f"/{AUDIT_LOGS}",
-                    "mountPath": f"/{AUDIT_LOGS}",
-                    "pathType": "DirectoryOrCreate",
-                },
-            ],
+        "networking": {
+            "podSubnet": cluster.pod_network,
+            "serviceSubnet": cluster.service_network,
+            "dnsDomain": cluster.dns_domain,
         },
+        # A JSON patch can add only to what exists, so the lists and mappings are there even if they are empty.
+        "apiServer": {"certSANs": [], "extraArgs": component_flags.of(cluster, "kube-apiserver")},
+        "controllerManager": {"extraArgs": component_flags.of(cluster, "kube-controller-manager")},
+        "scheduler": {"extraArgs": component_flags.of(cluster, "kube-scheduler")},
     }
+    etcd_flags = component_flags.of(cluster, "etcd")
     if cluster.external_etcd:
         document["etcd"] = {"external": external_etcd.as_seen_by_kubeadm(cluster)}
-    if len(cluster.control_planes) > 1:
-        init["certificateKey"] = certificate_key
+    elif etcd_flags:
+        document["etcd"] = {"local": {"extraArgs": etcd_flags}}
+    if cluster.uses_load_balancer:
         document["controlPlaneEndpoint"] = cluster.endpoint
-    kubelet = {"apiVersion": "kubelet.config.k8s.io/v1beta1", "kind": "KubeletConfiguration", **spec.DISK_IS_SHARED}
-    # Upstream's kube-proxy would size the kernel's table of connections, which is the host's; in a pod it sees past the
-    # machine's files for that.
-    proxy = {
+    return document
+
+
+def _completed(document: Document) -> Document:
+    """Add our names and our audit log after the patches, because a merge patch would replace these lists."""
+    result = {key: value for key, value in document.items() if value != {"extraArgs": {}}}
+    server = document.get("apiServer") or {}
+    try:
+        flags = dict(server.get("extraArgs") or {})
+        names = [*_API_NAMES, *(name for name in server.get("certSANs") or () if name not in _API_NAMES)]
+        volumes = list(server.get("extraVolumes") or ())
+    except (AttributeError, TypeError, ValueError):
+        return result  # kubeadm says which field has the wrong type.
+    if not flags.keys() & {"audit-policy-file", "audit-log-path"}:
+        flags = AUDIT_FLAGS | flags
+        volumes += _AUDIT_VOLUMES
+    result["apiServer"] = {**server, "certSANs": names, "extraArgs": flags, "extraVolumes": volumes}
+    return result
+
+
+def _proxy_configuration(cluster: spec.Cluster) -> Document:
+    document: Document = {
         "apiVersion": "kubeproxy.config.k8s.io/v1alpha1",
         "kind": "KubeProxyConfiguration",
-        "conntrack": {"maxPerCore": 0},
+        **component_flags.gates(cluster),
     }
-    return [init, document, kubelet, *([proxy] if cluster.has_containerd else [])]
+    if cluster.components.proxy_mode != "auto":
+        document["mode"] = cluster.components.proxy_mode
+    if cluster.has_containerd:
+        # Upstream's kube-proxy would size the kernel's table of connections, which is the host's.
+        document["conntrack"] = {"maxPerCore": 0}
+    return document
+
+
+def _patched(document: Document, patches: Sequence[kubeadm_patches.Patch]) -> Document:
+    result = kubeadm_patches.applied(document, patches)
+    for path in _FIXED_FIELDS:
+        before = _at(document, path) or (spec.API_PORT if path.endswith("bindPort") else None)
+        if _at(result, path) not in (before, _at(document, path)):
+            raise ConfigError(f"a kubeadm patch cannot change {document['kind']}.{path}, because kubette sets it")
+    return result
+
+
+def _at(document: Any, path: str) -> Any:
+    for key in path.split("."):
+        document = document.get(key) if isinstance(document, dict) else None
+    return document
+
+
+def _in_its_version(cluster: spec.Cluster, document: Document) -> Document:
+    if _is_old(cluster) or not document["apiVersion"].startswith("kubeadm."):
+        return document
+    return dict(kubeadm_patches.with_listed_flags(document))

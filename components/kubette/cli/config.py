@@ -1,0 +1,36 @@
+"""`kubette config check FILE` and `kubette config schema`."""
+
+import json
+
+from kubette.cli import common_flags
+from kubette.cluster import config as cluster_config
+from kubette.cluster import config_file
+from kubette.component_base.flags import FlagError, FlagSet, Options
+
+USAGE = "kubette config check FILE | schema"
+
+
+def flags() -> FlagSet:
+    description = f"Check a configuration file and print it in kubette's form, or print the JSON Schema: {USAGE}"
+    return common_flags.flag_set("config", description, positional=True, options=Options)
+
+
+def run(options: Options) -> int:
+    match options.args:
+        case ["schema"]:
+            print(json.dumps(config_file.json_schema(), indent=2))
+        case ["check", path]:
+            _check(path)
+        case _:
+            raise FlagError(f"expected '{USAGE}'")
+    return 0
+
+
+def _check(path: str) -> None:
+    import yaml
+
+    from kubette.cluster.provision import component_checks
+
+    config = cluster_config.ClusterConfig.from_dict(config_file.read(path))
+    component_checks.check(cluster_config.plan(config))
+    print(yaml.safe_dump(config_file.document(config), sort_keys=False, allow_unicode=True), end="")

@@ -1,0 +1,114 @@
+"""Reads the file of `kubette up --config`, which is kubette's or kind's, and describes ours as a JSON Schema.
+
+Our file holds the fields of `ClusterConfig`, with their names in camel case.
+"""
+
+import os
+import re
+from typing import Any
+
+from kubette.cluster import kind_config, machine_config, setting_types
+from kubette.cluster.config import ClusterConfig
+from kubette.cluster.errors import ConfigError
+from kubette.machines import spec
+from kubette.stdx import descriptors
+
+API_VERSION = "kubette.io/v1alpha1"
+KIND = "Cluster"
+STANDARD_INPUT = "-"
+_DESCRIPTOR = re.compile(r"/(?:dev|proc/self)/fd/([0-9]{1,6})")
+
+
+def read(path: str, name: str | None = None) -> dict[str, Any]:
+    """Return the settings of a file, for `ClusterConfig.from_dict`. `name` replaces the file's. Raises ConfigError."""
+    document = load(path)
+    try:
+        settings = _settings(document, name, "" if path == STANDARD_INPUT else os.path.dirname(path))
+        ClusterConfig.from_dict(settings)
+    except ConfigError as error:
+        raise ConfigError(f"{_source(path)}: {error}") from None
+    return settings
+
+
+def load(path: str) -> dict[Any, Any]:
+    """Return the document in a file, without looking at its fields. Raises ConfigError."""
+    from kubette.component_base import config_file
+
+    source = _source(path)
+    try:
+        inherited = _DESCRIPTOR.fullmatch("/dev/fd/0" if path in (STANDARD_INPUT, "/dev/stdin") else path)
+        content = _read_and_keep(int(inherited[1]), source) if inherited else config_file.read_bytes(path)
+        document = config_file.parse_document(content, source, strict=True)
+    except config_file.ConfigFileError as error:
+        raise ConfigError(str(error)) from None
+    if not isinstance(document, dict):
+        raise ConfigError(f"{source}: {'the file is empty' if document is None else 'expected a mapping of settings'}")
+    return document
+
+
+def _source(path: str) -> str:
+    return "standard input" if path == STANDARD_INPUT else path
+
+
+def _read_and_keep(descriptor: int, source: str) -> bytes:
+    """Read a pipe, and put a file with its content in its place: `own_python` may begin the command again."""
+    try:
+        with open(descriptor, "rb", closefd=False) as file:
+            content = file.read()
+    except OSError as error:
+        raise ConfigError(f"cannot read {source}: {(error.strerror or str(error)).lower()}") from None
+    with open(descriptors.memory_file("config"), "w+b") as copy:
+        copy.write(content)
+        copy.seek(0)
+        os.dup2(copy.fileno(), descriptor)
+    return content
+
+
+def _settings(document: dict[Any, Any], name: str | None, directory: str) -> dict[str, Any]:
+    api_version = document.get("apiVersion", API_VERSION)
+    if api_version not in (API_VERSION, kind_config.API_VERSION):
+        raise ConfigError(f'unknown apiVersion "{api_version}"; it must be {API_VERSION} or {kind_config.API_VERSION}')
+    if document.get("kind", KIND) != KIND:
+        raise ConfigError(f'unknown kind "{document["kind"]}"; it must be {KIND}')
+    if api_version == kind_config.API_VERSION:
+        return kind_config.settings(document, name or str(document.get("name") or spec.DEFAULT_NAME))
+    given = _without_nulls({key: value for key, value in document.items() if key not in ("apiVersion", "kind")})
+    settings = setting_types.checked_fields(ClusterConfig, given, spell=setting_types.camel_case)
+    _anchor_paths(settings, directory)
+    return settings if name is None else {**settings, "name": name}
+
+
+def _without_nulls(document: dict[Any, Any]) -> dict[Any, Any]:
+    """A key without a value is what remains when its lines are commented out."""
+    result = {key: value for key, value in document.items() if value is not None}
+    if isinstance(result.get("machines"), list):
+        result["machines"] = [_without_nulls(one) if isinstance(one, dict) else one for one in result["machines"]]
+    return result
+
+
+def _anchor_paths(settings: dict[str, Any], directory: str) -> None:
+    """A relative path starts at the file's directory, so that the file means the same from anywhere."""
+    for owner in (settings, *settings.get("machines", ())):
+        if "mounts" in owner:
+            owner["mounts"] = machine_config.normalized_mounts(owner["mounts"], directory)
+    if settings.get("hollow_config"):
+        settings["hollow_config"] = os.path.abspath(os.path.join(directory, settings["hollow_config"]))
+
+
+def document(config: ClusterConfig) -> dict[str, Any]:
+    """Return the content of a file with this configuration."""
+    settings = config.to_dict()
+    if config.machines:
+        settings["machines"] = [_camel_cased({"role": "worker", **machine}) for machine in settings["machines"]]
+    return {"apiVersion": API_VERSION, "kind": KIND, **_camel_cased(settings)}
+
+
+def _camel_cased(settings: dict[str, Any]) -> dict[str, Any]:
+    return {setting_types.camel_case(name): value for name, value in settings.items()}
+
+
+def json_schema() -> dict[str, Any]:
+    """Return the JSON Schema of our file."""
+    schema = setting_types.json_schema(ClusterConfig)
+    schema["properties"] = {"apiVersion": {"const": API_VERSION}, "kind": {"const": KIND}, **schema["properties"]}
+    return {"$schema": "http://json-schema.org/draft-07/schema#", "title": "A kubette cluster", **schema}

@@ -1,0 +1,298 @@
+"""Turns a configuration of kind (kind.x-k8s.io/v1alpha4) into the settings of a `ClusterConfig`.
+
+Every field is either honoured or refused by name. Only what kind itself ignores is left out.
+"""
+
+import re
+import socket
+import tomllib
+from collections import Counter
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass
+from typing import Any, Literal, NoReturn
+
+from kubette.api import releases
+from kubette.cluster import setting_types
+from kubette.cluster.errors import ConfigError
+from kubette.cluster.machine_config import Role
+from kubette.cluster.setting_types import Text
+from kubette.machines.attachments import LOOPBACK, Mount, PortMapping
+
+API_VERSION = "kind.x-k8s.io/v1alpha4"
+
+_IMAGE = re.compile(r"(?:.+/)?kindest/node:(v\d+\.\d+\.\d+)(?:@sha256:[0-9a-f]+)?")
+# kind skips a patch for a version of kubeadm's API that the release does not use. Files often list several versions.
+_SKIPPED_VERSIONS = ("kubeadm.k8s.io/v1beta1", "kubeadm.k8s.io/v1beta2")
+_NETWORKING = {"podSubnet": "pod_network", "serviceSubnet": "service_network", "dnsDomain": "dns_domain"}
+_CRI_PLUGINS = ("io.containerd.grpc.v1.cri", "io.containerd.cri.v1.images")
+_REGISTRY_DIRECTORY = "/etc/containerd/certs.d"
+
+
+# These classes only describe the file's keys and types, for `setting_types.checked_fields`.
+@dataclass
+class _JsonPatch:
+    group: str
+    version: str
+    kind: str
+    patch: str
+
+
+@dataclass
+class _Mount:
+    container_path: str
+    host_path: str
+    read_only: bool
+    selinux_relabel: bool
+    propagation: Literal["None", "HostToContainer", "Bidirectional"]
+
+
+@dataclass
+class _Port:
+    container_port: int
+    host_port: int
+    listen_address: str
+    protocol: str
+
+
+@dataclass
+class _Node:
+    role: Role
+    image: str
+    labels: Mapping[str, Text]
+    extra_mounts: Sequence[_Mount]
+    extra_port_mappings: Sequence[_Port]
+    kubeadm_config_patches: Sequence[str]
+    kubeadm_config_patches_json6902: Sequence[_JsonPatch]
+
+
+@dataclass
+class _Networking:
+    ip_family: Literal["ipv4", "ipv6", "dual"]
+    api_server_port: int
+    api_server_address: str
+    pod_subnet: str
+    service_subnet: str
+    disable_default_cni: bool
+    kube_proxy_mode: Literal["iptables", "nftables", "ipvs", "none"]
+    dns_search: Sequence[str]
+
+
+@dataclass
+class _Cluster:
+    kind: str
+    api_version: str
+    name: Text
+    nodes: Sequence[_Node]
+    networking: _Networking
+    feature_gates: Mapping[str, bool]
+    runtime_config: Mapping[str, Text]
+    kubeadm_config_patches: Sequence[str]
+    kubeadm_config_patches_json6902: Sequence[_JsonPatch]
+    containerd_config_patches: Sequence[str]
+    containerd_config_patches_json6902: Sequence[str]
+
+
+def _spell(name: str) -> str:
+    return setting_types.camel_case(name).replace("Json6902", "JSON6902").replace("Cni", "CNI")
+
+
+def settings(document: Mapping[str, Any], name: str) -> dict[str, Any]:
+    """Return the settings for a cluster called `name`. Its machines get kind's names. Raises ConfigError."""
+    cluster = setting_types.checked_fields(_Cluster, _without_empty(document), spell=_spell)
+    nodes = cluster.get("nodes") or [{}]
+    _check_containerd(cluster)
+    result: dict[str, Any] = {
+        "name": name,
+        "machines": list(_machines(nodes, name)),
+        "feature_gates": cluster.get("feature_gates", {}),
+        "runtime_config": cluster.get("runtime_config", {}),
+        "kubeadm_patches": _patches(cluster, ""),
+        **_networking(cluster.get("networking", {})),
+        **_release(nodes),
+    }
+    first = next((machine for machine in result["machines"] if machine["role"] == "control-plane"), None)
+    if first is None:
+        raise ConfigError("nodes: must have at least one control-plane node")
+    for machine in result["machines"]:
+        _keep_own_patches(machine, is_first=machine is first)
+    for patch in [*result["kubeadm_patches"], *first["kubeadm_patches"]]:
+        # The machines' network must know these too, so they become settings.
+        result |= {_NETWORKING[key]: value for key, value in _patched_networking(patch).items() if key in _NETWORKING}
+    return result
+
+
+def release_of(image: str) -> str:
+    """Return the release of Kubernetes in one of kind's node images. Raises ConfigError."""
+    found = _IMAGE.fullmatch(image)
+    if found is None:
+        raise ConfigError(f'cannot use the image "{image}": kubette only takes the release from kindest/node:vX.Y.Z')
+    if not releases.is_known(releases.parse(found[1])):
+        raise ConfigError(
+            f'cannot use the image "{image}": kubette has Kubernetes v1.{releases.OLDEST_MINOR} '
+            f"to v1.{releases.NEWEST_MINOR}"
+        )
+    return found[1]
+
+
+def _without_empty(value: Any) -> Any:
+    """To kind, a key without a value is the same as no key."""
+    if isinstance(value, Mapping):
+        return {key: _without_empty(item) for key, item in value.items() if item is not None}
+    return [_without_empty(item) for item in value] if isinstance(value, list) else value
+
+
+def _refuse(path: str, value: object, reason: str) -> NoReturn:
+    shown = str(value).lower() if isinstance(value, bool) else value
+    raise ConfigError(f"{path}: {shown} is not supported: {reason}")
+
+
+def _release(nodes: Sequence[Mapping[str, Any]]) -> dict[str, str]:
+    found = set()
+    for index, node in enumerate(nodes):
+        try:
+            found |= {release_of(node["image"])} if node.get("image") else set()
+        except ConfigError as error:
+            raise ConfigError(f"nodes[{index}].image: {error}") from None
+    if len(found) > 1:
+        _refuse("nodes[].image", " beside ".join(sorted(found)), "all machines of a new cluster have one release")
+    return {"kubernetes_version": found.pop()} if found else {}
+
+
+def _networking(given: Mapping[str, Any]) -> dict[str, Any]:
+    if given.get("ip_family", "ipv4") != "ipv4":
+        _refuse("networking.ipFamily", given["ip_family"], "kubette's clusters have IPv4 only")
+    if given.get("disable_default_cni"):
+        _refuse("networking.disableDefaultCNI", True, "kubette's own network is built in, and enforces NetworkPolicy")
+    if given.get("kube_proxy_mode") in ("ipvs", "none"):
+        _refuse("networking.kubeProxyMode", given["kube_proxy_mode"], "the modes are iptables and nftables")
+    if given.get("api_server_address") not in (None, "", LOOPBACK, "0.0.0.0"):
+        _refuse("networking.apiServerAddress", given["api_server_address"], f"it must be {LOOPBACK} or 0.0.0.0")
+    values = {
+        "api_port": max(given.get("api_server_port", 0), 0),  # Both 0 and -1 ask kind for any port.
+        "api_address": given.get("api_server_address"),
+        "pod_network": given.get("pod_subnet"),
+        "service_network": given.get("service_subnet"),
+        "proxy_mode": given.get("kube_proxy_mode"),
+        "dns_search": given.get("dns_search"),
+    }
+    return {name: value for name, value in values.items() if value}
+
+
+def _machines(nodes: Sequence[Mapping[str, Any]], cluster_name: str) -> Iterator[dict[str, Any]]:
+    seen: Counter[str] = Counter()
+    for index, node in enumerate(nodes):
+        path = f"nodes[{index}]."
+        role = node.get("role", "control-plane")
+        seen[role] += 1
+        mounts = enumerate(node.get("extra_mounts", ()))
+        ports = enumerate(node.get("extra_port_mappings", ()))
+        yield {
+            "role": role,
+            "name": f"{cluster_name}-{role}{seen[role] if seen[role] > 1 else ''}",
+            "labels": node.get("labels", {}),
+            "mounts": [_mount(mount, f"{path}extraMounts[{number}]") for number, mount in mounts],
+            "ports": [_port(port, f"{path}extraPortMappings[{number}]") for number, port in ports],
+            "kubeadm_patches": _patches(node, path),
+        }
+
+
+def _mount(given: Mapping[str, Any], path: str) -> str:
+    """`selinuxRelabel` needs nothing: the machines are processes of the user, not of a container engine."""
+    if not given.get("host_path") or not given.get("container_path", "").startswith("/"):
+        raise ConfigError(f"{path}: needs a hostPath and an absolute containerPath")
+    if given.get("propagation", "None") != "None":
+        _refuse(f"{path}.propagation", given["propagation"], "mounts do not propagate between the host and a machine")
+    # Docker creates a missing source as a directory.
+    return str(Mount(given["host_path"], given["container_path"], given.get("read_only", False), create=True))
+
+
+def _port(given: Mapping[str, Any], path: str) -> str:
+    """Unlike kind's, a port without a `listenAddress` is not open to other computers."""
+    protocol = given.get("protocol", "").upper() or "TCP"
+    if protocol not in ("TCP", "UDP"):
+        _refuse(f"{path}.protocol", protocol, "only TCP and UDP are forwarded")
+    if ":" in given.get("listen_address", ""):
+        _refuse(f"{path}.listenAddress", given["listen_address"], "it must be an IPv4 address")
+    host_port = given["host_port"] if given.get("host_port", 0) > 0 else _free_port()
+    address = given.get("listen_address") or LOOPBACK
+    return str(PortMapping(host_port, given.get("container_port", 0), address, protocol))
+
+
+def _free_port() -> int:
+    with socket.create_server((LOOPBACK, 0)) as listener:
+        return int(listener.getsockname()[1])
+
+
+def _patches(owner: Mapping[str, Any], path: str) -> list[dict[str, Any]]:
+    patches = []
+    for index, text in enumerate(owner.get("kubeadm_config_patches", ())):
+        patch = _load(text, f"{path}kubeadmConfigPatches[{index}]", dict)
+        patch.pop("metadata", None)  # Early releases of kind matched patches by name.
+        patches.append(patch)
+    for index, given in enumerate(owner.get("kubeadm_config_patches_json6902", ())):
+        operations = _load(given.get("patch", ""), f"{path}kubeadmConfigPatchesJSON6902[{index}].patch", list)
+        api_version = "/".join(filter(None, (given.get("group"), given.get("version"))))
+        patches.append({"apiVersion": api_version, "kind": given.get("kind"), "jsonPatch": operations})
+    return [patch for patch in patches if patch and patch.get("apiVersion") not in _SKIPPED_VERSIONS]
+
+
+def _load(text: str, path: str, expected: type) -> Any:
+    from kubette.stdx import go_yaml
+
+    try:
+        value = next((document.value for document in go_yaml.documents(text)), expected())
+    except go_yaml.YamlError as error:
+        raise ConfigError(f"{path}: {error}") from None
+    if not isinstance(value, expected):
+        raise ConfigError(f"{path}: must be a YAML {'mapping' if expected is dict else 'list'}")
+    return value
+
+
+def _keep_own_patches(machine: dict[str, Any], is_first: bool) -> None:
+    """kind runs `kubeadm init` on the first control plane and `join` on the others. Each reads only its documents."""
+    patches = [patch for patch in machine["kubeadm_patches"] if (patch.get("kind") != "JoinConfiguration") == is_first]
+    machine["kubeadm_patches"] = patches
+    for patch in patches:
+        registration = patch.get("nodeRegistration")
+        if isinstance(registration, dict) and registration.get("name"):
+            machine["name"] = registration["name"]
+
+
+def _patched_networking(patch: Mapping[str, Any]) -> dict[str, Any]:
+    networking = patch.get("networking")
+    return networking if patch.get("kind") == "ClusterConfiguration" and isinstance(networking, dict) else {}
+
+
+def _check_containerd(cluster: Mapping[str, Any]) -> None:
+    """Accept the two patches of kind's recipe for a local registry, because what they ask for holds already.
+
+    The machines read `certs.d`, and images are pulled on the host, where `localhost:PORT` is that registry.
+    """
+    if cluster.get("containerd_config_patches_json6902"):
+        _refuse("containerdConfigPatchesJSON6902", "this field", "the machines' runtime has no config.toml")
+    for index, text in enumerate(cluster.get("containerd_config_patches", ())):
+        path = f"containerdConfigPatches[{index}]"
+        try:
+            leaves = list(_leaves(tomllib.loads(text)))
+        except tomllib.TOMLDecodeError as error:
+            raise ConfigError(f"{path}: {error}") from None
+        for keys, value in leaves:
+            if not _holds_already(keys, value):
+                _refuse(path, ".".join(keys), f"configure registries with a mount at {_REGISTRY_DIRECTORY}")
+
+
+def _leaves(table: Mapping[str, Any], keys: tuple[str, ...] = ()) -> Iterator[tuple[tuple[str, ...], Any]]:
+    for key, value in table.items():
+        if isinstance(value, dict):
+            yield from _leaves(value, (*keys, key))
+        else:
+            yield (*keys, key), value
+
+
+def _holds_already(keys: tuple[str, ...], value: object) -> bool:
+    match keys:
+        case ("plugins", plugin, "registry", "config_path") if plugin in _CRI_PLUGINS:
+            return value == _REGISTRY_DIRECTORY
+        case ("plugins", plugin, "registry", "mirrors", registry, "endpoint") if plugin in _CRI_PLUGINS:
+            return registry.partition(":")[0] in ("localhost", LOOPBACK)
+    return False

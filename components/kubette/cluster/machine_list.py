@@ -1,0 +1,33 @@
+"""Tells a running cluster that its list of machines has changed."""
+
+from kubette.cluster import tree_removal
+from kubette.machines import client, clocks, etc_files, layout, spec
+from kubette.stdx import files
+
+
+def replace(cluster_dir: layout.Layout, before: spec.Cluster, after: spec.Cluster) -> None:
+    """Store the new list, and pass it to the supervisor and to each machine's /etc/hosts."""
+    for machine in after.machines:
+        _update_hosts(cluster_dir, machine, before, after)
+    cluster_dir.save(after)
+    with client.Control(cluster_dir) as control:
+        control.call("ReloadMachines")
+
+
+def _update_hosts(cluster_dir: layout.Layout, machine: spec.Machine, before: spec.Cluster, after: spec.Cluster) -> None:
+    """The lines that the user has added stay."""
+    path = cluster_dir.machine_root(machine.name) / "etc/hosts"
+    if path.is_symlink() or not path.is_file():
+        return
+    wanted = etc_files.hosts(machine, after).encode().splitlines()
+    outdated = set(etc_files.hosts(machine, before).encode().splitlines()) - set(wanted)
+    lines = [line for line in path.read_bytes().splitlines() if line not in outdated]
+    lines += [line for line in wanted if line not in lines]
+    files.write_atomic(path, b"\n".join(lines) + b"\n")
+
+
+def delete_disk(cluster_dir: layout.Layout, name: str) -> None:
+    """Delete what a machine that is not in the list has left behind."""
+    for directory in (cluster_dir.machine_root(name), clocks.folder(cluster_dir, name)):
+        if directory.exists():
+            tree_removal.remove(directory)

@@ -1,0 +1,200 @@
+"""Removes a machine from a running cluster. The caller holds the cluster's lock.
+
+Until the drain has succeeded, nothing is done that `kubectl uncordon` does not undo. Then the machine is noted as
+`leaving` in `cluster.json`, and the remaining steps can be repeated until it is gone.
+"""
+
+import asyncio
+import dataclasses
+from collections.abc import Iterator, Sequence
+from pathlib import Path
+
+from kubette.apimachinery import status
+from kubette.apimachinery.objects import Object
+from kubette.client import resources, rest
+from kubette.cluster import machine_list, machine_power
+from kubette.cluster.access import on_machines
+from kubette.cluster.errors import CommandError
+from kubette.cluster.progress import Progress
+from kubette.cluster.provision import etcd_membership
+from kubette.kubeadm import cluster_api
+from kubette.machines import client, layout, spec
+from kubette.stdx.mappings import get_in
+
+_HOSTNAME = "kubernetes.io/hostname"
+_KUBECTL_MARGIN_S = 60.0
+
+
+def remove(cluster_dir: layout.Layout, name: str, progress: Progress, timeout_s: float, force: bool) -> None:
+    """`timeout_s` limits the drain. `force` overrules local volumes, unmanaged pods and disruption budgets."""
+    cluster = cluster_dir.load()
+    listed = {machine.name for machine in cluster.machines}
+    if name not in listed and name in {disk.name for disk in cluster_dir.root.glob("machines/*")}:
+        machine_list.delete_disk(cluster_dir, name)  # Only this step of an interrupted removal was left.
+        return
+    machine = cluster.machine(name)
+    if name not in cluster.leaving:
+        if reason := _refusal(cluster_dir, cluster, machine, force):
+            raise CommandError(f'cannot remove machine "{name}": {reason}')
+        if not cluster.by_hand:
+            with progress.phase(f"Draining {name}"):
+                _drain(cluster_dir, cluster, name, timeout_s, force)
+        cluster_dir.save(dataclasses.replace(cluster, leaving=(*cluster.leaving, name)))
+    finish(cluster_dir, name, progress)
+
+
+def finish(cluster_dir: layout.Layout, name: str, progress: Progress) -> None:
+    """Take the steps that follow the drain."""
+    cluster = cluster_dir.load()
+    machine = cluster.machine(name)
+    if _is_etcd_member(cluster, machine):
+        with progress.phase(f"Removing {name} from etcd"):
+            _leave_etcd(cluster_dir, cluster, machine)
+    with progress.phase(f"Deleting {name}"):
+        _power_off(cluster_dir, name)
+        if not cluster.by_hand:
+            asyncio.run(_delete_node(cluster_dir.kubeconfig, name))
+        smaller = dataclasses.replace(
+            cluster,
+            machines=tuple(other for other in cluster.machines if other != machine),
+            joined=tuple(other for other in cluster.joined if other != name),
+            leaving=tuple(other for other in cluster.leaving if other != name),
+            keeps_load_balancer=cluster.uses_load_balancer,
+        )
+        machine_list.replace(cluster_dir, cluster, smaller)
+        machine_list.delete_disk(cluster_dir, name)
+
+
+def _is_etcd_member(cluster: spec.Cluster, machine: spec.Machine) -> bool:
+    return machine.role == "control-plane" and not cluster.external_etcd and not cluster.by_hand
+
+
+def _refusal(cluster_dir: layout.Layout, cluster: spec.Cluster, machine: spec.Machine, force: bool) -> str:
+    """Return why the machine has to stay, or nothing."""
+    others = [server.name for server in cluster.servers if server != machine and server.name not in cluster.leaving]
+    if machine.role == "etcd":
+        return "it holds the cluster's only etcd"
+    if not others:
+        return 'it is the last control plane; "kubette down --purge" deletes the whole cluster'
+    if cluster.hollow_nodes and machine == cluster.control_planes[0]:
+        return 'it runs the hollow nodes; restart the cluster with "kubette up --hollow-nodes=0" first'
+    if cluster.by_hand:
+        is_node = (cluster_dir.machine_root(machine.name) / "etc/kubernetes/kubelet.conf").exists()
+        return 'drain it and run "kubeadm reset" on it first, or use --force' if is_node and not force else ""
+    if _is_etcd_member(cluster, machine):
+        with client.Control(cluster_dir) as control:
+            serving = machine_power.serving(control, others)
+        if len(serving) <= len(others) // 2:
+            away = ", ".join(name for name in others if name not in serving)
+            return f"the remaining members of etcd would have no quorum, because etcd does not run on {away}"
+    volumes = [] if force else list(_local_volumes(_list(cluster_dir, resources.PERSISTENTVOLUMES), machine.name))
+    if volumes:
+        return f"its disk holds the data of {', '.join(volumes)}; --force deletes that data"
+    return ""
+
+
+def _local_volumes(volumes: Sequence[Object], node: str) -> Iterator[str]:
+    """Yield a description of each persistent volume that is tied to the node."""
+    for volume in volumes:
+        terms = get_in(volume, "spec", "nodeAffinity", "required", "nodeSelectorTerms") or ()
+        if not any(_selects(term, node) for term in terms):
+            continue
+        claim = volume["spec"].get("claimRef")
+        if claim and get_in(volume, "status", "phase") == "Bound":
+            yield f"the claim {claim['namespace']}/{claim['name']}"
+        else:
+            yield f"the volume {volume['metadata']['name']}"
+
+
+def _selects(term: Object, node: str) -> bool:
+    requirements = [*(term.get("matchExpressions") or ()), *(term.get("matchFields") or ())]
+    return any(
+        one["key"] in (_HOSTNAME, "metadata.name") and one["operator"] == "In" and node in one["values"]
+        for one in requirements
+    )
+
+
+def _drain(cluster_dir: layout.Layout, cluster: spec.Cluster, name: str, timeout_s: float, force: bool) -> None:
+    if not _list(cluster_dir, resources.NODES, f"metadata.name={name}"):
+        return
+    command = [
+        "kubectl",
+        f"--kubeconfig=/{cluster.admin_kubeconfig}",
+        "drain",
+        name,
+        "--ignore-daemonsets",
+        "--delete-emptydir-data",
+        f"--timeout={timeout_s:.3f}s",
+    ]
+    if force:
+        command += ["--force", "--disable-eviction"]
+    if name not in _running(cluster_dir):
+        command.append("--skip-wait-for-delete-timeout=1")  # No kubelet will confirm that a pod has ended.
+    done = on_machines.run(_sponsor_pid(cluster_dir, cluster, name), command, timeout_s + _KUBECTL_MARGIN_S)
+    if done.code:
+        said = "\n".join(f"  {line}" for line in list(dict.fromkeys(done.output.splitlines()))[-8:])
+        raise CommandError(
+            f'cannot drain machine "{name}"; kubectl said:\n{said}\n'
+            f'--force removes the machine anyway, and "kubectl uncordon {name}" puts it back into service'
+        )
+
+
+def _leave_etcd(cluster_dir: layout.Layout, cluster: spec.Cluster, machine: spec.Machine) -> None:
+    members = etcd_membership.Members(cluster, _sponsor_pid(cluster_dir, cluster, machine.name))
+    voters = members.voters()
+    with client.Control(cluster_dir) as control:
+        others = machine_power.serving(control, [name for name in voters if name != machine.name])
+    # An API server that still has its etcd withdraws from the Service `kubernetes` when it stops. So the machine is
+    # stopped first, unless the removal itself needs its vote.
+    if len(others) > len(voters) // 2:
+        _power_off(cluster_dir, machine.name)
+    members.remove(machine)
+
+
+def _running(cluster_dir: layout.Layout) -> dict[str, int]:
+    with client.Control(cluster_dir) as control:
+        return {one["name"]: one["pid"] for one in control.status()["machines"] if one["state"] == "running"}
+
+
+def _sponsor_pid(cluster_dir: layout.Layout, cluster: spec.Cluster, leaver: str) -> int:
+    """Return the PID 1 of a control plane that runs and stays."""
+    running = _running(cluster_dir)
+    for machine in cluster.servers:
+        if machine.name in running and machine.name not in (leaver, *cluster.leaving):
+            return running[machine.name]
+    raise CommandError('no other control plane is running; "kubette machine start NAME" starts one')
+
+
+def _power_off(cluster_dir: layout.Layout, name: str) -> None:
+    with client.Control(cluster_dir) as control:
+        state = control.machine(name)["state"]
+        if state == "running":
+            control.call("StopMachine", name=name)
+        elif state != "off":
+            control.call("KillMachine", name=name)
+
+
+def _list(cluster_dir: layout.Layout, resource: resources.Resource, field_selector: str = "") -> list[Object]:
+    async def read() -> list[Object]:
+        async with cluster_api.connect(cluster_dir.kubeconfig) as api:
+            return (await cluster_api.retried(lambda: api.list_all(resource, field_selector=field_selector)))[0]
+
+    try:
+        return asyncio.run(read())
+    except (*rest.FAILURES, TimeoutError) as error:
+        raise CommandError(f"cannot list {resource.resource}: {error or type(error).__name__}") from None
+
+
+async def _delete_node(kubeconfig: Path, name: str) -> None:
+    async def delete() -> None:
+        try:
+            await api.delete(resources.NODES, "", name)
+        except status.ApiError as error:
+            if not status.is_not_found(error):
+                raise
+
+    try:
+        async with cluster_api.connect(kubeconfig) as api:
+            await cluster_api.retried(delete)
+    except (*rest.FAILURES, TimeoutError) as error:
+        raise CommandError(f'cannot delete node "{name}": {error or type(error).__name__}') from None

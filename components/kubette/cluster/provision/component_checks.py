@@ -1,0 +1,99 @@
+"""Checks the settings of components before any machine boots.
+
+Otherwise a mistake would show only minutes later, as a component that never became healthy.
+"""
+
+import importlib
+from collections.abc import Iterable, Iterator
+
+import yaml
+
+from kubette.api import releases
+from kubette.cluster.errors import ConfigError
+from kubette.cluster.provision import component_flags, kubeadm_config, kubeadm_patches
+from kubette.component_base import feature_gates
+from kubette.component_base.flags import FlagError, FlagSet, HelpRequested, VersionRequested
+from kubette.kubeadm import config, documents
+from kubette.machines import spec
+from kubette.stdx.mappings import get_in
+
+Flags = Iterable[tuple[str, str]]
+
+# Importing a program is slow, so only those that get flags from the user are imported.
+_FLAG_MODULES = {
+    "etcd": "kubette.etcd.options.flag_table",
+    "kube-apiserver": "kubette.kube_apiserver.config",
+    "kube-controller-manager": "kubette.kube_controller_manager.config",
+    "kube-scheduler": "kubette.kube_scheduler.config",
+    "kubelet": "kubette.kubelet.configuration.config",
+}
+
+
+def check(cluster: spec.Cluster) -> None:
+    """Raise ConfigError for a feature gate, flag or patch that its component would refuse."""
+    _check_gates(cluster, "featureGates", dict(cluster.components.feature_gates))
+    for program in cluster.components.extra_args:
+        _check_flags(cluster, program, component_flags.of(cluster, program).items())
+    for patch in cluster.components.kubeadm_patches:
+        kubeadm_patches.check(patch, (*kubeadm_patches.INIT_KINDS, kubeadm_patches.JOIN_KIND), "the cluster")
+    for machine in cluster.nodes:
+        is_patched = cluster.components.kubeadm_patches or machine.kubeadm_patches
+        if is_patched and machine.name not in cluster.joined:
+            _check_documents(cluster, machine)
+
+
+def _check_documents(cluster: spec.Cluster, machine: spec.Machine) -> None:
+    is_first = not cluster.initialized and machine == cluster.control_planes[0]
+    kinds = kubeadm_patches.INIT_KINDS if is_first else (kubeadm_patches.JOIN_KIND,)
+    for patch in machine.kubeadm_patches:
+        kubeadm_patches.check(patch, kinds, f'machine "{machine.name}"')
+    token = documents.PLACEHOLDER_TOKEN
+    key = "0" * 64
+    if is_first:
+        parts = kubeadm_config.configuration(cluster, token, key)
+    else:
+        parts = [kubeadm_config.join_configuration(cluster, machine, token, f"sha256:{key}", key)]
+    try:
+        loaded = documents.load(yaml.safe_dump_all(parts))
+        if is_first:
+            loaded.cluster()
+    except config.ConfigError as error:
+        raise ConfigError(f'kubeadm refuses the patched configuration of machine "{machine.name}": {error}') from None
+    for kind, document in loaded.by_kind.items():
+        if kind.startswith("Kube"):
+            _check_gates(cluster, f"{kind}.featureGates", document.get("featureGates") or {})
+        for program, flags in _flags_in(document):
+            _check_flags(cluster, program, flags)
+
+
+def _flags_in(document: kubeadm_patches.Document) -> Iterator[tuple[str, Flags]]:
+    for program, path in kubeadm_config.FLAG_PATHS.items():
+        flags = config.arguments(get_in(document, *path))
+        if own := [flag for flag in flags if flag not in kubeadm_config.AUDIT_FLAGS.items()]:
+            yield program, own
+
+
+def _check_flags(cluster: spec.Cluster, program: str, flags: Flags) -> None:
+    module = importlib.import_module(_FLAG_MODULES[program])
+    release = releases.parse(cluster.kubernetes_version)
+    flag_set: FlagSet = module.flag_set(release[:2]) if program == "kubelet" else module.flag_set()
+    for name, value in flags:
+        try:
+            if name.startswith("-"):
+                raise ValueError("write the name without dashes")
+            if name == "feature-gates" and program != "etcd":
+                # The flag itself knows the gates of the default release only.
+                feature_gates.FeatureGates(cluster.kubernetes_version, feature_gates.parse(value))
+            else:
+                flag_set.parse([f"--{name}={value}"])
+        except (FlagError, HelpRequested, VersionRequested, ValueError) as error:
+            raise ConfigError(f'{program} does not take the extra argument "{name}": {error}') from None
+
+
+def _check_gates(cluster: spec.Cluster, where: str, gates: object) -> None:
+    try:
+        if not isinstance(gates, dict):
+            raise ValueError("must be a mapping")
+        feature_gates.FeatureGates(cluster.kubernetes_version, gates)
+    except ValueError as error:
+        raise ConfigError(f"{where}: {error} (in kubette's Kubernetes {cluster.kubernetes_version})") from None

@@ -1,0 +1,32 @@
+"""The flags that a cluster's settings add to the command lines of its components, in either style."""
+
+from collections.abc import Mapping
+
+from kubette.cluster import setting_types
+from kubette.machines import spec
+
+# The kubelet and kube-proxy read their gates from their configuration files.
+_GATES_BY_FLAG = ("kube-apiserver", "kube-controller-manager", "kube-scheduler")
+
+
+def of(cluster: spec.Cluster, program: str) -> dict[str, str]:
+    """Return the program's additional flags, by name."""
+    components = cluster.components
+    flags = {}
+    if components.feature_gates and program in _GATES_BY_FLAG:
+        flags["feature-gates"] = _pairs(components.feature_gates)
+    if components.runtime_config and program == "kube-apiserver":
+        flags["runtime-config"] = _pairs(components.runtime_config)
+    for name, value in components.extra_args.get(program, {}).items():
+        is_list = name in flags  # Both flags above are lists, so nothing has to be lost.
+        flags[name] = f"{flags[name]},{value}" if is_list else value
+    return flags
+
+
+def gates(cluster: spec.Cluster) -> dict[str, dict[str, bool]]:
+    """Return what the configuration file of a kubelet or kube-proxy says about feature gates."""
+    return {"featureGates": dict(cluster.components.feature_gates)} if cluster.components.feature_gates else {}
+
+
+def _pairs(values: Mapping[str, setting_types.Text]) -> str:
+    return ",".join(f"{name}={setting_types.text(value)}" for name, value in sorted(values.items()))

@@ -1,0 +1,102 @@
+"""Applies the user's `kubeadm_patches` to the documents that kubeadm is given.
+
+A patch has one of three forms:
+- `{kind, ...}` is a merge patch of the document of that kind. Lists of flags are merged by the flags' names.
+- `{kind, jsonPatch}` is a JSON patch of that document.
+- `{target, type, patch}` is a file for kubeadm's own `--patches`, such as a patch of a static pod.
+"""
+
+import copy
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from typing import Any
+
+from kubette.apimachinery import patch as patching
+from kubette.cluster.errors import ConfigError
+from kubette.kubeadm import patches as patch_files
+
+INIT_KINDS = ("InitConfiguration", "ClusterConfiguration", "KubeletConfiguration", "KubeProxyConfiguration")
+JOIN_KIND = "JoinConfiguration"
+DIRECTORY = "etc/kubernetes/patches"
+Patch = Mapping[str, Any]
+Document = dict[str, Any]
+
+_TYPES = ("strategic", "merge", "json")
+_FLAG_KEYS = ("extraArgs", "kubeletExtraArgs")
+
+
+def check(patch: Patch, kinds: Sequence[str], owner: str) -> None:
+    """Raise ConfigError unless the patch is a file, or is for one of `kinds`."""
+    if "target" not in patch:
+        if patch.get("kind") not in kinds:
+            raise ConfigError(
+                f'a kubeadm patch of {owner} has the kind "{patch.get("kind", "")}"; '
+                f"it must be one of {', '.join(kinds)}"
+            )
+    elif patch["target"] not in patch_files.TARGETS:
+        raise ConfigError(
+            f'unknown patch target "{patch["target"]}"; it must be one of {", ".join(patch_files.TARGETS)}'
+        )
+    elif patch.get("type", "strategic") not in _TYPES or set(patch) - {"type"} != {"target", "patch"}:
+        raise ConfigError(f'the patch of {patch["target"]} takes a "patch", and a "type" of {", ".join(_TYPES)}')
+
+
+def files(patches: Iterable[Patch]) -> Iterator[tuple[str, Any]]:
+    """Yield the path and content of each patch that kubeadm applies itself, numbered to keep the order."""
+    for number, patch in enumerate(patch for patch in patches if "target" in patch):
+        yield f"{DIRECTORY}/{patch['target']}{number:03d}+{patch.get('type', 'strategic')}.yaml", patch["patch"]
+
+
+def applied(document: Document, patches: Iterable[Patch]) -> Document:
+    """Return the document after the patches of its kind. Its flags are mappings before and after, as in v1beta3."""
+    result = copy.deepcopy(document)
+    for patch in patches:
+        if patch.get("kind") != document["kind"]:
+            continue
+        try:
+            result = _applied(result, patch)
+        except (patching.PatchError, KeyError, TypeError) as error:
+            raise ConfigError(f"cannot apply a kubeadm patch to {document['kind']}: {error}") from None
+    return result
+
+
+def _applied(document: Document, patch: Patch) -> Document:
+    if "jsonPatch" not in patch:
+        content = {key: value for key, value in patch.items() if key != "apiVersion"}
+        return dict(patching.merge_patch(document, with_mapped_flags(content)))
+    patching.check_operations(patch["jsonPatch"])
+    if str(patch.get("apiVersion")).endswith("/v1beta3"):
+        return patching.json_patch(document, patch["jsonPatch"])
+    return dict(with_mapped_flags(patching.json_patch(with_listed_flags(document), patch["jsonPatch"])))
+
+
+def with_mapped_flags(value: Any) -> Any:
+    """Turn v1beta4's lists of flags into mappings. A flag that is repeated gets a list of values."""
+    if not isinstance(value, Mapping):
+        return value
+    return {
+        key: _mapped(item) if key in _FLAG_KEYS and isinstance(item, list) else with_mapped_flags(item)
+        for key, item in value.items()
+    }
+
+
+def _mapped(flags: list[Any]) -> dict[str, Any]:
+    values: dict[str, list[Any]] = {}
+    for flag in flags:
+        values.setdefault(flag["name"], []).append(flag["value"])
+    return {name: found[0] if len(found) == 1 else found for name, found in values.items()}
+
+
+def with_listed_flags(value: Any) -> Any:
+    """The inverse of `with_mapped_flags`."""
+    if not isinstance(value, Mapping):
+        return value
+    return {
+        key: list(_listed(item)) if key in _FLAG_KEYS and isinstance(item, Mapping) else with_listed_flags(item)
+        for key, item in value.items()
+    }
+
+
+def _listed(flags: Mapping[str, Any]) -> Iterator[dict[str, Any]]:
+    for name, values in flags.items():
+        for value in values if isinstance(values, list) else [values]:
+            yield {"name": name, "value": value}
