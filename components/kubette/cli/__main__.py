@@ -40,6 +40,7 @@ COMMANDS = {
     "at": "Show the API as it was: at REVISION get ...",
     "audit": "Hold a cluster against a benchmark: audit cis",
     "kubeconfig": "Print the administrator's kubeconfig, or its path",
+    "shim": "Print the path of a kind-compatible command: shim kind",
     "envtest": "Print a directory with etcd, kube-apiserver and kubectl for envtest",
     "list": "List the clusters",
     "versions": "List the Kubernetes releases a cluster can be of: versions [LINE]",

@@ -5,7 +5,6 @@ for one context).
 import base64
 import contextlib
 import copy
-import ipaddress
 import os
 import time
 from collections.abc import Iterator
@@ -68,8 +67,6 @@ def of_cluster(cluster_dir: layout.Layout, cluster: spec.Cluster) -> Path:
     """The cluster's own file for use on the host, made of what lies on its first control plane."""
     admin = cluster_dir.machine_root(cluster.control_planes[0].name) / cluster.admin_kubeconfig
     config = for_host(read(admin), cluster.context, cluster.api_port)
-    if not ipaddress.ip_address(cluster.api_address).is_unspecified:
-        config["clusters"][0]["cluster"]["server"] = f"https://{cluster.api_address}:{cluster.api_port}"
     if cluster.by_hand:  # whoever typed `kubeadm init` had no reason to have 127.0.0.1 in the server's certificate
         config["clusters"][0]["cluster"]["tls-server-name"] = "kubernetes"
     files.write_atomic(cluster_dir.kubeconfig, yaml.safe_dump(config, sort_keys=False), 0o600)

@@ -1,0 +1,126 @@
+"""`kind create cluster`, `kind delete cluster[s]`, `kind get clusters` and `kind get nodes`."""
+
+import shlex
+from pathlib import Path
+from typing import Any
+
+from kubette.cli.kind import names, options
+from kubette.cli.kind.options import say
+from kubette.cluster import config_file, kind_config, lifecycle
+from kubette.cluster.access import kubeconfig_file
+from kubette.cluster.config import ANY_PORT, ClusterConfig
+from kubette.cluster.errors import ClusterError, CommandError
+from kubette.cluster.progress import Progress
+from kubette.component_base.flags import FlagError
+
+
+def create(given: options.Create) -> None:
+    lifecycle.interrupt_on_signals()
+    try:
+        context = _create(given)
+    except ClusterError as error:
+        raise CommandError(f"failed to create cluster: {error}") from error
+    example = f"kubectl cluster-info --context {context}"
+    if given.kubeconfig:
+        example += f" --kubeconfig {shlex.quote(given.kubeconfig)}"
+    say(f'Set kubectl context to "{context}"')
+    say(f"You can now use your cluster with:\n\n{example}")
+
+
+def _create(given: options.Create) -> str:
+    """Create the cluster, and return the name of its context."""
+    document = _document(given)
+    name = given.chosen_name() or str(document.get("name") or options.DEFAULT_NAME)
+    if name in names.clusters():
+        raise CommandError(f'node(s) already exist for a cluster with the name "{name}"')
+    own_name = names.own_name(name)
+    settings = {"api_port": ANY_PORT, **kind_config.settings(document, own_name)}
+    settings |= {"name": own_name, "context": names.context(name)}
+    if given.image:
+        settings["kubernetes_version"] = kind_config.release_of(given.image)
+    config = ClusterConfig.from_dict(settings)
+    kubeconfig = given.kubeconfig_path()
+    kubeconfig_file.check_writable(kubeconfig)
+    cluster = lifecycle.create(config, Progress(), retain=given.retain)
+    kubeconfig_file.add(kubeconfig, kubeconfig_file.read(lifecycle.locate(own_name).kubeconfig))
+    return cluster.context
+
+
+def _document(given: options.Create) -> dict[str, Any]:
+    """Return the config file's content. Without a file, kind makes one control plane and no workers."""
+    if not given.config:
+        return {"apiVersion": kind_config.API_VERSION, "kind": "Cluster"}
+    document = config_file.load(given.config)
+    if document.get("apiVersion") != kind_config.API_VERSION:
+        raise CommandError(f"unknown apiVersion: {document.get('apiVersion', '')}")
+    if document.get("kind") != "Cluster":
+        raise CommandError(f"unknown kind {document.get('kind', '')} for apiVersion: {kind_config.API_VERSION}")
+    if given.image and isinstance(document.get("nodes"), list):
+        # The flag replaces the file's images, so they need not be ones that kubette can use.
+        for node in document["nodes"]:
+            if isinstance(node, dict):
+                node.pop("image", None)
+    return document
+
+
+def delete(given: options.Delete) -> None:
+    name = given.cluster_name()
+    say(f'Deleting cluster "{name}" ...')
+    _delete(name, given.kubeconfig_paths())
+
+
+def delete_many(given: options.DeleteMany) -> None:
+    if not given.all and not given.args:
+        raise FlagError("no cluster names provided")
+    deleted = []
+    for name in list(names.clusters()) if given.all else given.args:
+        try:
+            _delete(name, given.kubeconfig_paths())
+            deleted.append(name)
+        except CommandError as error:  # kind reports this and still exits with 0.
+            say(str(error))
+    say(f"Deleted clusters: {_quoted(deleted)}")
+
+
+def _delete(name: str, kubeconfigs: list[Path]) -> None:
+    try:
+        if cluster_dir := names.clusters().get(name):
+            nodes = [machine.name for machine in cluster_dir.load().machines]
+            lifecycle.delete(cluster_dir)
+            say(f"Deleted nodes: {_quoted(nodes)}")
+            _remove_context(name, kubeconfigs)
+    except ClusterError as error:
+        raise CommandError(f'failed to delete cluster "{name}": {error}') from error
+
+
+def _remove_context(name: str, kubeconfigs: list[Path]) -> None:
+    """Called only for a cluster that existed. Otherwise the context may belong to a cluster of the real kind."""
+    for path in kubeconfigs:
+        kubeconfig_file.remove(path, names.context(name))
+
+
+def _quoted(words: list[str]) -> str:
+    """Format a list as Go's %q does."""
+    return "[" + " ".join(f'"{word}"' for word in words) + "]"
+
+
+def list_clusters(_: options.Global) -> None:
+    _print_lines(sorted(names.clusters()), "No kind clusters found.")
+
+
+def list_nodes(given: options.GetNodes) -> None:
+    nodes = []
+    for name, cluster_dir in names.clusters().items():
+        if given.all_clusters or name == given.cluster_name():
+            nodes += [machine.name for machine in cluster_dir.load().nodes]
+    if given.all_clusters:
+        _print_lines(nodes, "No kind nodes for any cluster.")
+    else:
+        _print_lines(nodes, f'No kind nodes found for cluster "{given.cluster_name()}".')
+
+
+def _print_lines(lines: list[str], if_empty: str) -> None:
+    if lines:
+        print("\n".join(lines))
+    else:
+        say(if_empty)

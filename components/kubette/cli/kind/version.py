@@ -1,0 +1,15 @@
+"""`kind version`."""
+
+import kubette
+from kubette.cli.kind import options
+from kubette.component_base import version
+
+NUMBER = "0.32.0"  # the release of kind whose command line this follows; scripts compare it with their minimum
+
+
+def show(given: options.Global) -> None:
+    if given.quiet:
+        print(NUMBER)
+    else:
+        # kind prints its Go version as the third word.
+        print(f"kind v{NUMBER} kubette{kubette.__version__} {version.go_platform()}")

@@ -1,0 +1,18 @@
+"""`kubette shim kind`: print the path of a program that takes kind's commands and manages kubette's clusters."""
+
+from kubette.cli import common_flags
+from kubette.cluster import host_programs
+from kubette.component_base.flags import FlagError, FlagSet, Options
+
+
+def flags() -> FlagSet:
+    description = "Print the path of a kind-compatible command, which is alone in its directory: kubette shim kind"
+    return common_flags.flag_set("shim", description, positional=True, options=Options)
+
+
+def run(options: Options) -> int:
+    (name,) = common_flags.arguments(options, "kubette shim kind", 1, 1)
+    if name != "kind":
+        raise FlagError(f'unknown shim "{name}"; the only one is kind')
+    print(host_programs.kind())
+    return 0
