@@ -8,7 +8,7 @@ from typing import Any
 from kubette.cluster.access import on_machines
 from kubette.cluster.errors import CommandError
 from kubette.machines import spec
-from kubette.stdx import patience
+from kubette.stdx.clock import SYSTEM_CLOCK
 
 TIMEOUT_S = 120.0
 _CALL_TIMEOUT_S = 60.0
@@ -90,13 +90,13 @@ class Members:
         return done.output
 
     def _retry(self, what: str, attempt: Callable[[], None]) -> None:
-        deadline = patience.Deadline(TIMEOUT_S)
+        deadline = SYSTEM_CLOCK.monotonic() + TIMEOUT_S
         while True:
             try:
                 attempt()
                 return
             except _Refused as error:
-                if deadline.has_passed():
+                if SYSTEM_CLOCK.monotonic() > deadline:
                     raise CommandError(f"cannot {what}: {error}") from None
             time.sleep(_PAUSE_S)
 
