@@ -41,7 +41,10 @@ def check(cluster: spec.Cluster) -> None:
         if first.overlaps(second):
             raise ConfigError(f"{one} {first} overlaps {other} {second}")
     ports = [*cluster.ports, *itertools.chain.from_iterable(machine.ports for machine in cluster.machines)]
-    for port, rival in itertools.combinations(ports, 2):
-        shares_address = port.address == rival.address or ANY_ADDRESS in (port.address, rival.address)
-        if shares_address and (port.host_port, port.protocol) == (rival.host_port, rival.protocol):
-            raise ConfigError(f"host port {port.host_port}/{port.protocol} is mapped twice")
+    addresses_of_port: dict[str, set[str]] = {}
+    for port in ports:
+        name = f"{port.host_port}/{port.protocol}"
+        taken = addresses_of_port.setdefault(name, set())
+        if taken and (port.address in taken or ANY_ADDRESS in (port.address, *taken)):
+            raise ConfigError(f"host port {name} is mapped twice")
+        taken.add(port.address)

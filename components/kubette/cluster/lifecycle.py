@@ -83,10 +83,7 @@ def _only_grows(cluster: spec.Cluster, changes: Mapping[str, Any]) -> bool:
 
     if not changes.keys() & set(cluster_config.SHAPE):
         return False
-    try:
-        is_unchanged = cluster_config.changed(cluster, changes) == cluster
-    except ConfigError:
-        return False
+    is_unchanged = cluster_config.changed(cluster, changes) == cluster
     keeps_port = changes.get("api_port") in (None, ANY_PORT, cluster.api_port)
     grows = cluster_config.missing_machines(cluster, changes) or membership.unfinished(cluster)
     return bool(is_unchanged and keeps_port and grows and not changes.get("hollow_config"))

@@ -1,6 +1,7 @@
 """Tells a running cluster that its list of machines has changed."""
 
 from kubette.cluster import tree_removal
+from kubette.cluster.provision import hard_way_files, tree_writer
 from kubette.machines import client, clocks, etc_files, layout, spec
 from kubette.stdx import files
 
@@ -9,9 +10,19 @@ def replace(cluster_dir: layout.Layout, before: spec.Cluster, after: spec.Cluste
     """Store the new list, and pass it to the supervisor and to each machine's /etc/hosts."""
     for machine in after.machines:
         _update_hosts(cluster_dir, machine, before, after)
+    if after.style == "systemd" and after.control_planes != before.control_planes:
+        _update_etcd_servers(cluster_dir, after)
     cluster_dir.save(after)
     with client.Control(cluster_dir) as control:
         control.call("ReloadMachines")
+
+
+def _update_etcd_servers(cluster_dir: layout.Layout, cluster: spec.Cluster) -> None:
+    """An API server keeps working with its own member, so this need not take effect before its next start."""
+    for machine in cluster.control_planes:
+        made = hard_way_files.Tree()
+        hard_way_files.add_api_server_environment(made, machine, cluster.control_planes)
+        tree_writer.write(cluster_dir.machine_root(machine.name), made)
 
 
 def _update_hosts(cluster_dir: layout.Layout, machine: spec.Machine, before: spec.Cluster, after: spec.Cluster) -> None:

@@ -55,6 +55,8 @@ def parse_mount(text: str) -> Mount:
     machine_path = posixpath.normpath("/" + found["machine"].lstrip("/"))
     if machine_path == "/":
         raise ValueError("cannot replace the machine's root directory")
+    if f"{machine_path}/".startswith("/sys/fs/cgroup/"):
+        raise ValueError("each machine has cgroups of its own at /sys/fs/cgroup")
     return Mount(found["host"], machine_path, read_only="ro" in options, create="create" in options)
 
 

@@ -80,9 +80,7 @@ class Connection:
         self.buffer = b""
 
     def send(self, message: dict[str, Any]) -> None:
-        # Answers are small; a client that does not read its own is not waited for.
-        with contextlib.suppress(OSError):
-            self.sock.send(json.dumps(message).encode() + b"\n", socket.MSG_DONTWAIT | socket.MSG_NOSIGNAL)
+        supervisor_sockets.send_line(self.sock, message)
 
 
 @dataclass(slots=True)
@@ -558,8 +556,7 @@ class Supervisor:
 
     def _send_gateway(self, message: dict[str, Any]) -> None:
         if self._gateway_channel is not None:
-            with contextlib.suppress(OSError):
-                self._gateway_channel.send(json.dumps(message).encode() + b"\n")
+            supervisor_sockets.send_line(self._gateway_channel, message)
 
     def _tell_gateway(self) -> None:
         """Which machines have power: connections through the others are cut at once."""

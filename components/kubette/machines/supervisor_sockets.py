@@ -4,14 +4,18 @@ Each client is answered by a child of the supervisor: warm, with the host's netw
 connects.
 """
 
+import contextlib
+import json
 import os
 import signal
 import socket
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
+from typing import Any
 
 from kubette.machines import machine, namespaces
 
 REQUEST_TIMEOUT_S = 5.0
+SEND_TIMEOUT_S = 2.0
 
 
 def serve(connection: socket.socket, answer: Callable[[socket.socket], None]) -> None:
@@ -30,3 +34,13 @@ def serve(connection: socket.socket, answer: Callable[[socket.socket], None]) ->
         pass  # a client that speaks something else, or went away
     finally:
         os._exit(code)
+
+
+def send_line(sock: socket.socket, message: Mapping[str, Any]) -> None:
+    """Send a message whole, even one that is larger than the socket's buffer, unless the peer does not read it."""
+    with contextlib.suppress(OSError):
+        sock.settimeout(SEND_TIMEOUT_S)
+        try:
+            sock.sendall(json.dumps(message).encode() + b"\n", socket.MSG_NOSIGNAL)
+        finally:
+            sock.setblocking(False)

@@ -81,7 +81,7 @@ def test_every_refusal_is_a_cluster_error_that_names_its_cause():
         'no cluster "b" found': lambda: kubette.Cluster.open("b"),
         'invalid name "../a"': lambda: kubette.Chaos("../a"),
         'cluster "a" already exists': lambda: kubette.Cluster.create(name="a"),
-        "exists with --workers=0, not 1": lambda: cluster.start(workers=1),
+        "exists with --style=kubeadm, not systemd": lambda: cluster.start(style="systemd"),
         'cluster "a" is not running;': lambda: cluster.machines["controlplane"].run("true"),
         'cluster "a" is not running$': lambda: cluster.get("pods", "web"),
         "cannot load absent.tar": lambda: cluster.load("absent.tar"),

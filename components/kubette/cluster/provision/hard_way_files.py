@@ -120,6 +120,14 @@ def add_etcd_environment(made: Tree, machine: spec.Machine, members: Sequence[sp
     _environment(made, "etcd.service", values)
 
 
+def add_api_server_environment(made: Tree, machine: spec.Machine, control_planes: Sequence[spec.Machine]) -> None:
+    """Tell a machine's API server where etcd is. Its own member comes first; the others are for when that is down."""
+    others = [m.address for m in control_planes if m != machine]
+    etcd_servers = ",".join(f"https://{address}:2379" for address in ("127.0.0.1", *others))
+    values = {"INTERNAL_IP": machine.address, "ETCD_SERVERS": etcd_servers, "API_SERVERS": str(len(others) + 1)}
+    _environment(made, "kube-apiserver.service", values)
+
+
 def _environment(made: Tree, unit: str, values: dict[str, str]) -> None:
     lines = "".join(f"Environment={name}={value}\n" for name, value in values.items())
     made.add(
@@ -134,15 +142,8 @@ def _kubeconfig(server: str, user: str, pairs: Pairs, stem: str) -> dict[str, An
 
 
 def _control_plane(made: Tree, cluster: spec.Cluster, machine: spec.Machine, pairs: Pairs) -> None:
-    # Its own member first: the others are for when that one is down.
-    others = [m.address for m in cluster.control_planes if m != machine]
-    etcd_servers = ",".join(f"https://{address}:2379" for address in ("127.0.0.1", *others))
     add_etcd_environment(made, machine, cluster.control_planes)
-    _environment(
-        made,
-        "kube-apiserver.service",
-        {"INTERNAL_IP": machine.address, "ETCD_SERVERS": etcd_servers, "API_SERVERS": str(len(others) + 1)},
-    )
+    add_api_server_environment(made, machine, cluster.control_planes)
     made.add_pair("etc/etcd/ca", pairs["etcd-ca"])
     made.add_pair("etc/etcd/etcd-server", pairs[f"etcd-server/{machine.name}"])
     made.add(f"{KUBERNETES}/etcd-ca.crt", pairs["etcd-ca"][0])
