@@ -24,7 +24,7 @@ TARGETS = (
     "kubeletconfiguration",
     "corednsdeployment",
 )
-_NAME = re.compile(r"([a-z-]+?)([^a-z+][^+]*)?(?:\+(\w*))?\.(json|yaml|yml)")
+_NAME = re.compile(rf"({'|'.join(TARGETS)})([^+]*)(?:\+(\w*))?\.(json|yaml|yml)")
 _CONTENT_TYPES = {
     "strategic": "application/strategic-merge-patch+json",
     "merge": "application/merge-patch+json",
@@ -99,8 +99,8 @@ def load(directory: str, say: Callable[[str], None]) -> Patches:
 
 def _read(name: str, text: bytes) -> list[Patch]:
     matched = _NAME.fullmatch(name)
-    target = matched[1] if matched else name
-    if matched is None or target not in TARGETS:
+    target = matched[1] if matched else re.split(r"[+.]", name)[0]
+    if matched is None:
         raise ConfigError(f'unknown target "{target}", must be one of [{" ".join(TARGETS)}]')
     kind = matched[3] if matched[3] is not None else "strategic"
     if kind not in _CONTENT_TYPES:
