@@ -25,6 +25,7 @@ COMMANDS = {
     "logs": "Show the journal of a machine or a unit, or export all logs: logs MACHINE [UNIT], logs --export DIR",
     "load": "Put images on all machines: load FILE..., load --from docker|podman IMAGE...",
     "images": "Show the images that all clusters share; --prune removes the unused",
+    "addon": "An ingress controller and a local registry: addon list|enable|disable [NAME]",
     "backup": "Save a snapshot of etcd, verified: backup [FILE]",
     "restore": "Take etcd back to a snapshot, saying what would be lost: restore [FILE]",
     "doctor": "Find what is wrong with a cluster, and say what to do",

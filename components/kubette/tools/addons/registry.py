@@ -1,0 +1,98 @@
+"""The add-on `registry`: the CNCF's Distribution registry, on the host's loopback.
+
+The cluster's pulls are made on the host, so one name serves for pushes and for pulls.
+"""
+
+import socket
+
+from kubette.apimachinery.objects import Object
+from kubette.cluster import status
+from kubette.cluster.access import on_machines
+from kubette.cluster.errors import CommandError
+from kubette.machines import port_holder, spec
+from kubette.tools.addons import objects
+from kubette.tools.addons.addon import Addon, Request
+from kubette.tools.addons.site import Site
+
+ADDON = Addon(
+    name="registry",
+    description="A local image registry",
+    image="docker.io/library/registry:2.8.3",
+    namespace="kubette-registry",
+    workload="registry",
+)
+DEFAULT_PORT = 5001  # as in kind's guide
+PORTS_TRIED = 100
+COMMAND_TIMEOUT_S = 30.0
+_CERTS_DIRECTORY = "/etc/containerd/certs.d"
+
+
+async def enable(site: Site, request: Request) -> list[str]:
+    """Return what to tell the user."""
+    port = _choose_port(request.port, _port_of(await site.service(ADDON)))
+    await objects.check_names_are_free(site.client, _hosting(site, "", port))
+    await objects.apply(site.client, objects.read("registry", image=request.image or ADDON.image, port=port))
+    where = await site.wait_serving(ADDON, port, request.timeout_s)
+    host = f"{where.host}:{where.port}"
+    service = await site.service(ADDON)
+    if site.cluster.has_containerd and service is not None:
+        _point_containerd(site, host, f"http://{service['spec']['clusterIP']}:{port}")
+    await objects.apply(site.client, _hosting(site, host, port))
+    return [f"The registry is at {host}. Push an image as {host}/app:dev, and use the same name in pods."]
+
+
+async def disable(site: Site, timeout_s: float) -> None:
+    host = await address(site)
+    if site.cluster.has_containerd and host:
+        _run_on_nodes(site, ["rm", "-rf", f"{_CERTS_DIRECTORY}/{host}"])
+    manifest = objects.read("registry", image=ADDON.image, port=DEFAULT_PORT) + _hosting(site, "", DEFAULT_PORT)
+    await site.remove(ADDON, manifest, timeout_s)
+
+
+async def address(site: Site) -> str:
+    where = site.host_port(ADDON, _port_of(await site.service(ADDON)))
+    return f"{where.host}:{where.port}" if where else ""
+
+
+def _hosting(site: Site, host: str, port: int) -> list[Object]:
+    return objects.read("registry-hosting", host=host, port=port, dns_domain=site.cluster.dns_domain)
+
+
+def _port_of(service: Object | None) -> int:
+    return int(service["spec"]["ports"][0]["port"]) if service else 0
+
+
+def _choose_port(requested: int, current: int) -> int:
+    """The port is part of every image's name, so the registry keeps its port, and starts with a free one."""
+    if current and requested in (0, current):
+        return current
+    ports = [requested] if requested else range(DEFAULT_PORT, DEFAULT_PORT + PORTS_TRIED)
+    for port in ports:
+        if not _why_not_free(port):
+            return port
+    raise CommandError(f"cannot open port {ports[0]} for the registry: {_why_not_free(ports[0])}")
+
+
+def _why_not_free(port: int) -> str:
+    try:
+        socket.create_server((spec.LOOPBACK, port)).close()
+    except PermissionError:
+        return "only root may open so low a port"
+    except OSError:
+        return f"it is in use by {port_holder.holder(port, 'TCP')}"
+    return ""
+
+
+def _point_containerd(site: Site, host: str, url: str) -> None:
+    """The real containerd pulls on its machine, where localhost is not the host."""
+    script = 'mkdir -p "$1" && echo "$2" > "$1/hosts.toml"'
+    _run_on_nodes(site, ["sh", "-c", script, "sh", f"{_CERTS_DIRECTORY}/{host}", f'[host."{url}"]'])
+
+
+def _run_on_nodes(site: Site, command: list[str]) -> None:
+    for machine in status.read(site.cluster_dir)["machines"]:
+        if machine["state"] != "running" or machine["role"] == "etcd":
+            continue
+        done = on_machines.run(machine["pid"], command, COMMAND_TIMEOUT_S)
+        if done.code:
+            raise CommandError(f"cannot configure containerd on {machine['name']}: {done.output.strip()}")
