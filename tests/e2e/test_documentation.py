@@ -28,6 +28,7 @@ LESS = (
     (re.compile(r"^scripts/bench\b.*"), "scripts/bench --help || test $? = 2"),
     # the project does not hold upstream's suite
     (re.compile(r"^scripts/conformance\b.*"), "scripts/conformance --help"),
+    (re.compile(r"^kubette addon enable\b.*"), "kubette addon list"),  # their images cannot be pulled here
     (re.compile(r"^scripts/hosts\b.*"), "scripts/hosts --list"),
     (re.compile(r"^scripts/judge-controllers\b.*"), "scripts/judge-controllers --help"),
     (re.compile(r"^scripts/ui\b.*"), "scripts/ui --help"),  # one needs a registry, and both write into the checkout

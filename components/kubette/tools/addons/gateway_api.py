@@ -105,8 +105,12 @@ def read(file: Path) -> list[Object]:
         raise CommandError(f"{failure}: {error.strerror}") from error
     except ValueError as error:
         raise CommandError(f"{failure}: {error}") from error
-    definitions = [each for each in documents if isinstance(each, dict) and _is_gateway_crd(each)]
-    if lacking := _missing(definitions):
+    try:
+        definitions = [each for each in documents if each and _is_gateway_crd(each)]
+        lacking = _missing(definitions)
+    except (AttributeError, TypeError) as error:
+        raise CommandError(f"{failure}: it has a document that is not a valid Kubernetes object") from error
+    if lacking:
         raise CommandError(f"{failure}: it lacks v1 of {', '.join(lacking)}; use {RELEASE.url}")
     return definitions
 

@@ -23,3 +23,13 @@ def test_connections_leave_a_server_that_does_not_answer_once_another_does() -> 
         balancer.note(second, is_well=False)
     assert cut == ["controlplane", "controlplane02"]
     assert not third.is_up
+
+
+def test_control_planes_that_are_added_or_removed_are_followed() -> None:
+    cut: list[str] = []
+    first, second, third = spec.plan("ha", 3, 0, "v1.37.0").control_planes
+    balancer = LoadBalancer([first], cut.append)
+    balancer.set_machines([second, third])
+    balancer.set_power({first.name, second.name, third.name})
+    assert {machine for machine, _, _ in balancer.candidates()} == {second.name, third.name}
+    assert cut == [first.name]
