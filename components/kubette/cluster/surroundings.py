@@ -7,6 +7,7 @@ from typing import Any
 
 from kubette.machines import spec
 from kubette.machines.gateway import host_bindings
+from kubette.stdx.mappings import get_in
 
 
 def network(cluster: spec.Cluster, status: Mapping[str, Any]) -> str:
@@ -29,7 +30,7 @@ def network(cluster: spec.Cluster, status: Mapping[str, Any]) -> str:
 
 def ports(status: Mapping[str, Any]) -> Iterator[str]:
     """Describe the open ports of the host that lead into the cluster, other than node ports."""
-    for port in (status.get("gateway") or {}).get("ports") or ():
+    for port in get_in(status, "gateway", "ports") or ():
         if not port["openPort"]:
             continue
         if port["service"]:

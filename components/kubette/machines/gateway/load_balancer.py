@@ -47,7 +47,7 @@ class LoadBalancer:
     def set_machines(self, machines: Sequence[spec.Machine]) -> None:
         """Follow a change of the control planes. Call `set_power` afterwards."""
         before = {(backend.machine.name, backend.machine.address): backend for backend in self.backends}
-        self.backends = [before.pop((each.name, each.address), None) or Backend(each) for each in machines]
+        self.backends = [before.pop((each.name, each.address), Backend(each)) for each in machines]
         for removed in before.values():
             removed.line.close()
             self._on_down(removed.machine.name)

@@ -9,7 +9,7 @@ from kubette.apimachinery.objects import Object
 from kubette.cluster import status
 from kubette.cluster.access import on_machines
 from kubette.cluster.errors import CommandError
-from kubette.machines import port_holder, spec
+from kubette.machines import attachments, port_holder
 from kubette.tools.addons import objects
 from kubette.tools.addons.addon import Addon, Request
 from kubette.tools.addons.site import Site
@@ -75,7 +75,7 @@ def _choose_port(requested: int, current: int) -> int:
 
 def _why_not_free(port: int) -> str:
     try:
-        socket.create_server((spec.LOOPBACK, port)).close()
+        socket.create_server((attachments.LOOPBACK, port)).close()
     except PermissionError:
         return "only root may open so low a port"
     except OSError:

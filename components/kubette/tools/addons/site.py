@@ -11,7 +11,7 @@ from kubette.client import resources
 from kubette.client.rest import Client
 from kubette.cluster import status
 from kubette.cluster.errors import CommandError
-from kubette.machines import layout, spec
+from kubette.machines import attachments, layout, spec
 from kubette.machines.gateway import host_bindings
 from kubette.stdx.mappings import get_in
 from kubette.tools.addons import objects
@@ -50,7 +50,7 @@ class Site:
         for each in status.read(self.cluster_dir).get("gateway", {}).get("ports", ()):
             if each["service"] != f"{addon.namespace}/{addon.workload}" or each["port"] != port or not each["openPort"]:
                 continue
-            if each["address"] in (spec.LOOPBACK, host_bindings.ANY_ADDRESS):
+            if each["address"] in (attachments.LOOPBACK, host_bindings.ANY_ADDRESS):
                 return HostPort("localhost", each["openPort"], each["error"])
             if each["purpose"] == host_bindings.LOAD_BALANCER_PORT:
                 found = HostPort(each["address"], each["openPort"], each["error"])
