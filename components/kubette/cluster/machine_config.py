@@ -173,4 +173,4 @@ def changed(machine: spec.Machine, wanted: MachineConfig) -> spec.Machine:
                 f'machine "{machine.name}" exists, and its setting {setting_types.camel_case(field.name)} cannot '
                 f'change; remove the machine first, with "kubette machine remove {machine.name}"'
             )
-    return _machine(wanted, machine.name, machine.index)
+    return dataclasses.replace(_machine(wanted, machine.name, machine.index), release=machine.release)

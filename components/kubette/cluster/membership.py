@@ -4,17 +4,23 @@ A machine is in `cluster.json` before it boots, and in its list `joined` when it
 unfinished, and the next command that asks for such a machine finishes it.
 """
 
+import asyncio
 import dataclasses
 from collections.abc import Mapping, Sequence
 from typing import Any
 
+from kubette.client import rest
 from kubette.cluster import config as cluster_config
 from kubette.cluster import host_checks, machine_config, machine_list, machine_removal
+from kubette.cluster.access import admin_kubeconfig
 from kubette.cluster.errors import CommandError, ConfigError
 from kubette.cluster.machine_config import MachineConfig
 from kubette.cluster.progress import Progress
 from kubette.cluster.provision import component_checks, shared_endpoint, styles
+from kubette.kubeadm import cluster_api
 from kubette.machines import layout, spec
+
+API_TIMEOUT_S = 30.0
 
 
 def unfinished(cluster: spec.Cluster) -> list[spec.Machine]:
@@ -68,7 +74,9 @@ def _extend(
     if not (cluster.initialized or cluster.by_hand):
         raise CommandError(f'cluster "{cluster.name}" has no control plane yet; kubette up finishes it')
     grown = planned(cluster, wanted)
-    added = grown.machines[len(cluster.machines) :]
+    release = "" if cluster.by_hand else _upgraded_release(cluster_dir, cluster)
+    added = tuple(dataclasses.replace(m, release=release) for m in grown.machines[len(cluster.machines) :])
+    grown = dataclasses.replace(grown, machines=cluster.machines + added)
     host_checks.check_memory(len(grown.machines))
     host_checks.prepare_mounts(grown)
     if grown.uses_load_balancer and not cluster.uses_load_balancer and not cluster.by_hand:
@@ -81,3 +89,20 @@ def _extend(
     machine_list.replace(cluster_dir, cluster, grown)
     bring_up.extend([*begun, *added])
     return bring_up.cluster
+
+
+def _upgraded_release(cluster_dir: layout.Layout, cluster: spec.Cluster) -> str:
+    """Return the API server's release if the user has upgraded the cluster. An older kubeadm could not join it."""
+
+    async def ask() -> str:
+        async with cluster_api.connect(admin_kubeconfig.of_cluster(cluster_dir, cluster)) as api:
+            return str((await cluster_api.reachable(api, API_TIMEOUT_S))["gitVersion"])
+
+    try:
+        release = asyncio.run(ask())
+    except (*rest.FAILURES, TimeoutError) as error:
+        cause = str(error) or type(error).__name__
+        raise CommandError(
+            f'cannot add a machine, because the API does not respond: {cause}; try "kubette doctor"'
+        ) from None
+    return "" if release == cluster.kubernetes_version else release

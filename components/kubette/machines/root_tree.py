@@ -133,7 +133,7 @@ def seed(root: Path, machine: spec.Machine, cluster: spec.Cluster) -> None:
         _copy_public(Path("/etc", name), root / "etc" / name)
     own_files = {
         **etc_files.files(machine, cluster, uuid.uuid4().hex),
-        **new_machine.files(cluster.kubernetes_version, _architecture()),
+        **new_machine.files(machine.release or cluster.kubernetes_version, _architecture()),
     }
     if cluster.has_containerd:
         own_files |= containerd_files.files(cluster, real_node.snapshotter(root))

@@ -71,6 +71,7 @@ class Machine:
     cpus: int = 0  # What the node reports. Zero stands for the host's, here and in the next field.
     memory_bytes: int = 0
     kubeadm_patches: tuple[Mapping[str, Any], ...] = field(default=(), hash=False)
+    release: str = ""  # of its first packages, if it was added after the cluster had been upgraded
 
     @property
     def address(self) -> str:
@@ -89,6 +90,7 @@ class Machine:
             "cpus": self.cpus,
             "memoryBytes": self.memory_bytes,
             "kubeadmPatches": list(self.kubeadm_patches),
+            "release": self.release,
         }
         data = {"name": self.name, "role": self.role, "index": self.index, "address": self.address}
         data |= {key: value for key, value in optional.items() if value}
@@ -316,6 +318,7 @@ def _machine_from_json(data: dict[str, Any]) -> Machine:
         cpus=data.get("cpus", 0),
         memory_bytes=data.get("memoryBytes", 0),
         kubeadm_patches=tuple(data.get("kubeadmPatches", ())),
+        release=data.get("release", ""),
     )
 
 
