@@ -131,13 +131,6 @@ class ClusterConfig:
             settings = {**settings, **_settled_shape(setting_types.checked_fields(ClusterConfig, shape))}
         return cls(**settings)
 
-    @classmethod
-    def from_file(cls, path: str | os.PathLike[str]) -> Self:
-        """Read a configuration file, which is kubette's or kind's. Anything wrong with it raises `ConfigError`."""
-        from kubette.cluster import config_file
-
-        return cls.from_dict(config_file.read(os.fspath(path)))
-
     def to_dict(self) -> dict[str, Any]:
         """Return the fields that differ from their defaults, in a form that `from_dict` and JSON accept."""
         values = setting_types.non_defaults(self)

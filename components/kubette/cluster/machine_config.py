@@ -10,13 +10,12 @@ from dataclasses import dataclass
 from typing import Any, Literal
 
 from kubette.apimachinery import names, quantity
-from kubette.cluster import setting_types
+from kubette.cluster import label_syntax, setting_types
 from kubette.cluster.errors import ConfigError
 from kubette.cluster.setting_types import Text, parsed, setting
 from kubette.machines import attachments, spec
 
 Role = Literal["control-plane", "worker"]
-TAINT_EFFECTS = ("NoSchedule", "PreferNoSchedule", "NoExecute")
 MEMORY_BYTES_MIN = 256 << 20  # The kubelet holds back 100 MiB, and the cluster's own pods request some more.
 _RESERVED_NAMES = ("localhost", "loadbalancer")
 
@@ -57,9 +56,9 @@ class MachineConfig:
         if self.name is not None:
             parsed("a machine's name", self.name, _check_name)
         for key, value in values["labels"].items():
-            parsed("labels", f"{key}={value}", _check_label)
+            parsed("labels", f"{key}={value}", label_syntax.check_label)
         for taint in self.taints or ():
-            parsed("taints", taint, parse_taint)
+            parsed("taints", taint, label_syntax.parse_taint)
         if self.cpus is not None and self.cpus < 1:
             raise ConfigError(f"invalid value {self.cpus} for cpus: must be at least 1")
 
@@ -81,22 +80,6 @@ def normalized_mounts(texts: Iterable[str], directory: str = "") -> tuple[str, .
 
 def normalized_ports(texts: Iterable[str]) -> tuple[str, ...]:
     return tuple(str(parsed("ports", text, attachments.parse_port)) for text in texts)
-
-
-def parse_taint(text: str) -> dict[str, str]:
-    """Return `key=value:NoSchedule` as the API has it. Raises ValueError."""
-    label, _, effect = text.rpartition(":")
-    if effect not in TAINT_EFFECTS:
-        raise ValueError(f"must be KEY[=VALUE]:EFFECT, and the effect one of {', '.join(TAINT_EFFECTS)}")
-    _check_label(label)
-    key, _, value = label.partition("=")
-    return {"key": key, **({"value": value} if value else {}), "effect": effect}
-
-
-def _check_label(text: str) -> None:
-    key, _, value = text.partition("=")
-    if problems := names.qualified_name(key) + names.label_value(value):
-        raise ValueError(problems[0])
 
 
 def _check_name(name: str) -> None:

@@ -81,6 +81,7 @@ class Cluster:
         config: ClusterConfig | None = None,
         /,
         *,
+        config_file: StrPath | None = None,
         home: StrPath | None = None,
         output: TextIO | None = None,
         retain: bool = False,
@@ -88,8 +89,9 @@ class Cluster:
     ) -> Cluster:
         """Create a cluster, and return when its nodes are Ready and its controllers, kube-proxy and DNS work.
 
-        Pass a `ClusterConfig`, its fields as keywords, or both; the keywords win. Without a `name`, the cluster is
-        temporary: it gets a unique name and a free API port, and the images loaded into it are deleted with it.
+        Pass a `ClusterConfig`, its fields as keywords, or a `config_file` of kubette or kind. The keywords win over
+        both, and the object over the file. Without a `name`, the cluster is temporary:
+        it gets a unique name and a free API port, and the images loaded into it are deleted with it.
         The user's kubeconfig is not changed.
 
         `home` is the directory of all clusters, by default `$KUBETTE_HOME` or `~/.kubette`. Progress is written to
@@ -102,6 +104,8 @@ class Cluster:
         if config is not None and not isinstance(config, ClusterConfig):
             raise TypeError(f"expected a ClusterConfig, got {config!r}; pass settings as keywords, as in name=...")
         values = {**(config.to_dict() if config else {}), **settings}
+        if config_file is not None:
+            values = {**_read_config(config_file, values.get("name")), **values}
         is_temporary = values.get("name") is None
         wanted = ClusterConfig.from_dict(_with_identity(values))
         cluster = Cluster(_locate(str(wanted.name), home), output)
@@ -431,6 +435,15 @@ def _home(home: StrPath | None) -> Path:
 def _locate(name: str, home: StrPath | None) -> layout.Layout:
     spec.check_name(name)
     return layout.Layout(_home(home) / name)
+
+
+def _read_config(path: StrPath, name: str | None) -> dict[str, Any]:
+    from kubette.cluster import config_file
+
+    settings = config_file.read(os.fspath(path), name)
+    if name is None and "name" not in config_file.load(os.fspath(path)):
+        settings.pop("name", None)  # kind's machines need a name to begin with, but the cluster stays temporary.
+    return settings
 
 
 def _with_identity(settings: Mapping[str, Any]) -> dict[str, Any]:

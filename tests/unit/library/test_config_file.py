@@ -7,7 +7,7 @@ import jsonschema
 import pytest
 import yaml
 
-from kubette import ClusterConfig, ConfigError, MachineConfig
+from kubette import Cluster, ClusterConfig, ConfigError, MachineConfig
 from kubette.cli import up
 from kubette.cli.__main__ import main
 from kubette.cluster import config, config_file, lifecycle, membership
@@ -55,6 +55,10 @@ nodes:
 """
 
 
+def from_file(path):
+    return ClusterConfig.from_dict(config_file.read(path))
+
+
 @pytest.fixture
 def saved(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
@@ -69,7 +73,7 @@ def saved(tmp_path, monkeypatch):
 
 
 def test_a_kind_configuration_reaches_the_machines_and_kubeadm(saved, tmp_path):
-    cluster = config.plan(ClusterConfig.from_file(saved(EVERYTHING_OF_KIND)))
+    cluster = config.plan(from_file(saved(EVERYTHING_OF_KIND)))
     first, worker, _ = cluster.machines
     assert [m.name for m in cluster.machines] == ["dev-control-plane", "dev-worker", "dev-worker2"]
     assert (cluster.kubernetes_version, cluster.api_port, cluster.dns_domain) == ("v1.33.1", 7443, "dev.test")
@@ -89,17 +93,17 @@ def test_a_kind_configuration_reaches_the_machines_and_kubeadm(saved, tmp_path):
 
 
 def test_what_check_prints_is_a_file_of_the_schema_for_the_same_cluster(saved, capsys):
-    original = ClusterConfig.from_file(saved(EVERYTHING_OF_KIND))
+    original = from_file(saved(EVERYTHING_OF_KIND))
     assert main(["config", "check", saved(EVERYTHING_OF_KIND)]) == 0
     printed = capsys.readouterr().out
     jsonschema.validate(yaml.safe_load(printed), config_file.json_schema())
-    assert ClusterConfig.from_file(saved(printed)) == original
+    assert from_file(saved(printed)) == original
     with pytest.raises(jsonschema.ValidationError):
         jsonschema.validate({"machines": [{"cpu": 1}]}, config_file.json_schema())
 
 
 def test_stored_settings_give_the_same_cluster(saved):
-    cluster = config.plan(ClusterConfig.from_file(saved(EVERYTHING_OF_KIND)))
+    cluster = config.plan(from_file(saved(EVERYTHING_OF_KIND)))
     stored = spec.from_json(json.loads(json.dumps(cluster.to_json())))
     assert stored == cluster
     assert config.changed(stored, config_file.read(saved(EVERYTHING_OF_KIND))) == cluster
@@ -199,3 +203,8 @@ def test_extra_arguments_replace_those_of_a_unit():
     unit = hard_way_files._unit(cluster, "kube-apiserver.service", hard_way.unit_texts()["kube-apiserver.service"])
     assert '  --v=4 \\\n  --event-ttl=2h \\\n  "--service-account-issuer=a b%%"\nRestart=' in unit
     assert (unit.count("--v="), unit.count("--event-ttl"), unit.count("=10.7.0.0/16")) == (1, 1, 1)
+
+
+def test_the_library_reads_a_file_and_its_keywords_win(saved, tmp_path):
+    with pytest.raises(ConfigError, match="--workers is 1, but the list of machines has 2"):
+        Cluster.create(config_file=saved(EVERYTHING_OF_KIND), workers=1, home=tmp_path)

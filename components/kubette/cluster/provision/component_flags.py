@@ -1,8 +1,7 @@
-"""The flags that a cluster's settings add to the command lines of its components, in either style."""
+"""Pure: the flags that a cluster's settings add to the command lines of its components, in either style."""
 
 from collections.abc import Mapping
 
-from kubette.cluster import setting_types
 from kubette.machines import spec
 
 # The kubelet and kube-proxy read their gates from their configuration files.
@@ -14,7 +13,7 @@ def of(cluster: spec.Cluster, program: str) -> dict[str, str]:
     components = cluster.components
     flags = {}
     if components.feature_gates and program in _GATES_BY_FLAG:
-        flags["feature-gates"] = _pairs(components.feature_gates)
+        flags["feature-gates"] = _pairs({name: str(is_on).lower() for name, is_on in components.feature_gates.items()})
     if components.runtime_config and program == "kube-apiserver":
         flags["runtime-config"] = _pairs(components.runtime_config)
     for name, value in components.extra_args.get(program, {}).items():
@@ -28,5 +27,5 @@ def gates(cluster: spec.Cluster) -> dict[str, dict[str, bool]]:
     return {"featureGates": dict(cluster.components.feature_gates)} if cluster.components.feature_gates else {}
 
 
-def _pairs(values: Mapping[str, setting_types.Text]) -> str:
-    return ",".join(f"{name}={setting_types.text(value)}" for name, value in sorted(values.items()))
+def _pairs(values: Mapping[str, str]) -> str:
+    return ",".join(f"{name}={value}" for name, value in sorted(values.items()))

@@ -14,7 +14,7 @@ from typing import Any
 
 import yaml
 
-from kubette.cluster import machine_config
+from kubette.cluster import label_syntax
 from kubette.cluster.provision import component_flags
 from kubette.kubeadm import kubeconfigs
 from kubette.machines import spec
@@ -202,7 +202,7 @@ def kubelet_configuration(cluster: spec.Cluster, machine: spec.Machine) -> dict[
     """
     taints = [TAINT] if machine.role == "control-plane" and cluster.workers else []
     if machine.taints is not None:
-        taints = [machine_config.parse_taint(taint) for taint in machine.taints]
+        taints = [label_syntax.parse_taint(taint) for taint in machine.taints]
     return {
         "kind": "KubeletConfiguration",
         "apiVersion": "kubelet.config.k8s.io/v1beta1",

@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from typing import Any
 
 from kubette.api import releases
-from kubette.cluster import machine_config
+from kubette.cluster import label_syntax
 from kubette.cluster.errors import ConfigError
 from kubette.cluster.provision import component_flags, external_etcd, kubeadm_patches
 from kubette.cluster.provision.kubeadm_patches import Document
@@ -87,7 +87,7 @@ def _node(cluster: spec.Cluster, machine: spec.Machine) -> Document:
     """Return the fields that InitConfiguration and JoinConfiguration share."""
     registration: Document = {"name": machine.name}
     if machine.taints is not None:
-        registration["taints"] = [machine_config.parse_taint(taint) for taint in machine.taints]
+        registration["taints"] = [label_syntax.parse_taint(taint) for taint in machine.taints]
     elif not cluster.workers:
         registration["taints"] = []  # The control planes have to run everybody's pods.
     if flags := component_flags.of(cluster, "kubelet"):
