@@ -115,6 +115,8 @@ def test_services_with_one_port_respond_at_their_own_addresses_on_the_host_and_i
         curl = f"curl -sS -m 3 {address}:{port}/hostname"
         expect(pod, front.kubectl.exec, "red", curl)
         expect(pod, front.typed, "node01", curl)
+    # The route to these addresses does not open a pod's own loopback to its neighbours.
+    assert front.kubectl.exec("red", "ip route get 127.0.0.1 from 10.244.0.99 iif eth0 || echo dropped") == "dropped\n"
     assert by_http("127.0.0.1", port) == "red"
     assert f"127.0.0.1:{port}/TCP leads to port {port} of Service default/a-plain" in front("status")
     assert front.kubectl.json("get", "service", "a-plain")["metadata"]["finalizers"] == [FINALIZER]

@@ -102,15 +102,16 @@ def _binding(mapping: spec.PortMapping) -> Binding:
     return Binding(mapping.address, mapping.host_port, mapping.protocol)
 
 
-def substitutes(binding: Binding, reserved: Collection[int]) -> Iterator[int]:
+def substitutes(binding: Binding, wanted: Collection[Binding]) -> Iterator[int]:
     """Yield the ports to try when a binding's own port cannot be opened.
 
-    They follow from the port alone, so that a restart gives the same one.
+    They follow from the port, so that a restart gives the same one. Ports that are `wanted` themselves are left out.
     """
     is_low = binding.port < FIRST_UNPRIVILEGED_PORT
     first = binding.port + (LOW_PORT_OFFSET if is_low else SUBSTITUTE_STEP)
     for port in range(first, 1 << 16, SUBSTITUTE_STEP):
-        if port not in reserved:
+        substitute = replace(binding, port=port)
+        if not any(_overlap(substitute, other) for other in wanted):
             yield port
     yield 0  # The kernel chooses.
 

@@ -72,16 +72,15 @@ class HostListeners:
         for binding in sorted(self._listeners.keys() - wanted.keys()):
             await _close(self._listeners.pop(binding))
             log.info("Closed host port", address=binding.address, port=binding.port, protocol=binding.protocol)
-        reserved = {binding.port for binding in wanted}
         # In this order ANY_ADDRESS comes first, as `_bind` needs it.
         for binding in sorted(wanted):
             listener = self._listeners.get(binding) or Listener(binding, wanted[binding])
             listener.destination = wanted[binding]
             if listener.forwarder is None or listener.error:
-                await self._open(listener, reserved)
+                await self._open(listener, wanted)
             self._listeners[binding] = listener
 
-    async def _open(self, listener: Listener, reserved: Collection[int]) -> None:
+    async def _open(self, listener: Listener, wanted: Collection[Binding]) -> None:
         binding = listener.binding
         try:
             await self._listen(listener, binding.port)
@@ -94,7 +93,7 @@ class HostListeners:
         # A node port has no substitute: its number is all that a client knows of it.
         if listener.forwarder is not None or listener.destination.purpose == host_bindings.NODE_PORT:
             return
-        for port in host_bindings.substitutes(binding, reserved):
+        for port in host_bindings.substitutes(binding, wanted):
             try:
                 await self._listen(listener, port)
             except OSError:
