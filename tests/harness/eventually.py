@@ -10,6 +10,8 @@ import time
 from collections.abc import Callable
 from typing import TypeVar
 
+from harness import warm_programs
+
 T = TypeVar("T")
 INTERVAL_S = 0.1
 # of the time that was waited already: what takes long is looked at less often, since a look that starts processes slows
@@ -17,7 +19,8 @@ INTERVAL_S = 0.1
 SHARE = 0.05
 # times the processor time of a look: a kubectl takes a tenth of a second, and who waits must not take a core from those
 # who work
-REST = 2.0
+REST = 4.0
+REST_S_MAX = 2.0
 
 
 def eventually(
@@ -40,8 +43,9 @@ def eventually(
         waited_s = time.monotonic() - began
         if waited_s > timeout_s:
             raise AssertionError(f"not within {timeout_s:.0f} s: {what or is_reached}; last seen: {seen}")
-        time.sleep(max(INTERVAL_S, SHARE * waited_s, REST * (_processor_s() - used_s)))
+        rest_s = min(REST * (_processor_s() - used_s), REST_S_MAX)
+        time.sleep(max(INTERVAL_S, SHARE * waited_s, rest_s))
 
 
 def _processor_s() -> float:
-    return sum(os.times()[:4])
+    return sum(os.times()[:4]) + warm_programs.cpu_s()

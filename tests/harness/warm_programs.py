@@ -3,7 +3,7 @@ commands, and a cold start is most of each.
 
 Each command still has a process, standard streams, an environment and a directory of its own.
 `python -m harness.warm_programs FD` is the process that forks, one for each process that runs tests; every command is a
-connection to its socket, which hands over the streams and is answered with the exit code.
+connection to its socket, which hands over the streams and is answered with the exit code and the CPU time.
 """
 
 import atexit
@@ -51,6 +51,7 @@ class _Server:
 
     def __init__(self) -> None:
         self._directory = tempfile.TemporaryDirectory()
+        self.cpu_s = 0.0  # of the commands that have ended
         self.address = f"{self._directory.name}/socket"
         with socket.socket(socket.AF_UNIX) as listener:
             listener.bind(self.address)
@@ -69,6 +70,11 @@ class _Server:
 
 
 _servers: list[_Server] = []
+
+
+def cpu_s() -> float:
+    """Return the CPU time of all commands so far. They are not our children, so `os.times` leaves them out."""
+    return sum(server.cpu_s for server in _servers)
 
 
 def run(
@@ -101,9 +107,10 @@ def run(
         connection.settimeout(timeout_s)
         socket.send_fds(connection, [json.dumps(request).encode() + b"\n"], [stream.fileno() for stream in streams])
         try:
-            code = int(connection.recv(16))
+            code, used_s = json.loads(connection.recv(64))
         except TimeoutError:
             raise subprocess.TimeoutExpired([module, *words], timeout_s or 0) from None
+        _servers[0].cpu_s += used_s
         out, err = (os.pread(stream.fileno(), os.fstat(stream.fileno()).st_size, 0) for stream in streams[1:])
         return code, out, err
 
@@ -132,9 +139,10 @@ def _serve(listener: socket.socket) -> None:
             elif isinstance(ended, int):
                 pid, connection = running.pop(ended)
                 os.close(ended)
-                code = os.waitstatus_to_exitcode(os.waitpid(pid, 0)[1])
+                _, status, usage = os.wait4(pid, 0)
+                outcome = [os.waitstatus_to_exitcode(status), usage.ru_utime + usage.ru_stime]
                 with connection, contextlib.suppress(OSError):
-                    connection.sendall(b"%d" % code)
+                    connection.sendall(json.dumps(outcome).encode())
             elif pid := next((pid for pid, connection in running.values() if connection is ended), 0):
                 os.kill(pid, signal.SIGKILL)  # nobody waits for it any more
 
