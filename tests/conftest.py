@@ -8,6 +8,7 @@ CI=true it fails: a judge that is silently absent judges nothing. `@pytest.mark.
 import gc
 import os
 import signal
+from collections.abc import Generator
 from typing import Any
 
 import hypothesis
@@ -15,6 +16,7 @@ import pytest
 
 from harness import isolation, judges, scheduling
 from harness.course_table import Table
+from kubette.component_base import run
 
 # The same examples in every run (scripts/simulate and --hypothesis-seed explore), and no judgement of speed: the
 # machine may be busy.
@@ -43,8 +45,17 @@ def pytest_configure(config: pytest.Config) -> None:
         signal.signal(signal.SIGINT, signal.default_int_handler)
 
 
-def pytest_collection_finish() -> None:
-    gc.freeze()  # else each full collection walks all modules and tests, and stops a test for seconds
+@pytest.hookimpl(wrapper=True)
+def pytest_collection() -> Generator[None, object, object]:
+    """Keep the garbage collector away from the modules and tests, which stay until the end anyway."""
+    gc.disable()
+    try:
+        return (yield)
+    finally:
+        gc.collect()
+        gc.freeze()  # Otherwise each full collection would walk them all, and stop a test for seconds.
+        gc.enable()
+        run.collect_seldom()  # Many tests run a whole API server or etcd in this process.
 
 
 @pytest.hookimpl(optionalhook=True)

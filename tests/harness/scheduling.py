@@ -19,8 +19,6 @@ DOCUMENTS = f"{E2E}test_documentation.py"
 # A new user types these documents one after the other, in a shell that has seen no others.
 FIRST_STEPS = f"{E2E}first-steps"
 _FIRST_STEPS_IDS = ("[README.md]", "[docs/tour.md]")
-# These files install programs and units on the machines of the shared cluster, so they get a new one.
-_ALONE = (f"{E2E}course/test_etcd_members.py",)
 # These groups take minutes. They begin first, so that no worker is still busy with one when the others have finished.
 LONGEST = (
     DOCUMENTS,
@@ -55,7 +53,7 @@ def group(nodeid: str) -> str:
     style = STYLE.search(nodeid)
     if style is None or not path.startswith(E2E):
         return path
-    if path in _ALONE or _has_its_own_cluster(path):
+    if _has_its_own_cluster(path):
         return f"{path}-{style[1]}"
     return f"{SHARED_CLUSTER}-{style[1]}"
 

@@ -9,6 +9,7 @@ finds others:
 """
 
 import argparse
+import os
 import shutil
 import subprocess
 import sys
@@ -57,7 +58,7 @@ class Bug:
     def plant(self, directory: Path) -> None:
         """A copy of the source with the bug. Raises CalledProcessError when the patch does not apply any more."""
         for name in ("components", "tests"):
-            shutil.copytree(ROOT / name, directory / name)
+            shutil.copytree(ROOT / name, directory / name, copy_function=_link_or_copy)
         shutil.copy(ROOT / "pyproject.toml", directory)
         command = ["git", "apply", "--verbose", str(self.patch)]
         subprocess.run(
@@ -85,6 +86,14 @@ class Bug:
             timeout=TIMEOUT_S,
         )
         return run.stdout + run.stderr if run.returncode == 1 else ""
+
+
+def _link_or_copy(source: str, target: str) -> None:
+    """A hard link is safe here, because git and Python replace the files that they write."""
+    try:
+        os.link(source, target)
+    except OSError:  # The target is on another file system, or the source is another user's.
+        shutil.copy2(source, target)
 
 
 def main(argv: list[str]) -> None:
