@@ -1,4 +1,4 @@
-"""Pure: what describes an add-on, and what a user can ask of it."""
+"""What describes an add-on, and what a user can ask of it."""
 
 from dataclasses import dataclass
 from pathlib import Path
