@@ -32,6 +32,7 @@ from kubette.stdx import go_yaml
 
 READY_TIMEOUT_S = 240.0
 API_TIMEOUT_S = 120.0
+UPLOAD_CONFIG = "root/kubeadm-upload-certs.yaml"
 ROOT_KUBECONFIG = "kubeconfig of root"
 # what kubeadm tells its user to do
 KUBECTL_FOR_ROOT = "mkdir -p /root/.kube && cp /etc/kubernetes/admin.conf /root/.kube/config"
@@ -315,16 +316,27 @@ class BringUp:
         if self._token_is_known:
             return
         sponsor = self._sponsor()
-        commands = {"kubeadm token create": [self._token, "--ttl=1h"]}
-        if any(machine.role == "control-plane" for machine in machines):
-            commands["kubeadm init phase upload-certs"] = [
-                "--upload-certs",
-                f"--certificate-key={self._certificate_key}",
-            ]
-        for title, arguments in commands.items():
-            log = self._cluster_dir.root / "logs" / "up.log"
-            batch.start(sponsor.name, self._pids[sponsor.name], title, [*title.split(), *arguments], log)
-            batch.wait_all()
+        self._type(batch, sponsor, "kubeadm token create", self._token, "--ttl=1h")
+        if all(machine.role != "control-plane" for machine in machines):
+            return
+        # Without a file, this phase assumes a stacked etcd.
+        made = Tree()
+        documents = kubeadm_config.configuration(self.cluster, self._token, self._certificate_key)
+        made.add(UPLOAD_CONFIG, yaml.safe_dump_all(documents, sort_keys=False), 0o600)
+        root = self._cluster_dir.machine_root(sponsor.name)
+        tree_writer.write(root, made)
+        try:
+            self._type(
+                batch, sponsor, "kubeadm init phase upload-certs", "--upload-certs", f"--config=/{UPLOAD_CONFIG}"
+            )
+        finally:
+            (root / UPLOAD_CONFIG).unlink(missing_ok=True)
+
+    def _type(self, batch: Batch, machine: spec.Machine, command: str, *arguments: str) -> None:
+        """Run a command to its end. An error names it without the arguments, which may be secret."""
+        log = self._cluster_dir.root / "logs" / "up.log"
+        batch.start(machine.name, self._pids[machine.name], command, [*command.split(), *arguments], log)
+        batch.wait_all()
 
     def _wait_ready(self, machines: Sequence[spec.Machine]) -> None:
         with self._progress.phase("Waiting for the nodes to be Ready"):

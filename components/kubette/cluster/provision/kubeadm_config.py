@@ -54,6 +54,7 @@ _FIXED_FIELDS = (
     "controlPlane.localAPIEndpoint",
     "controlPlaneEndpoint",
     "kubernetesVersion",
+    "certificatesDir",
     "networking.podSubnet",
     "networking.serviceSubnet",
     "networking.dnsDomain",
