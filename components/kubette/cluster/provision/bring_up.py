@@ -295,7 +295,7 @@ class BringUp:
         directory = self._cluster_dir.machine_root(machine.name) / "etc/kubernetes"
         if (directory / "kubelet.conf").exists():
             return ["--ignore-preflight-errors=all", "--skip-phases=kubelet-start"]
-        return ["--ignore-preflight-errors=all"] if (directory / "pki").exists() else []
+        return ["--ignore-preflight-errors=all"] if (directory / "pki/ca.crt").exists() else []
 
     def _offer_storage(self) -> None:
         """While the machines join: it needs no node."""
