@@ -13,6 +13,11 @@ def replace(cluster_dir: layout.Layout, before: spec.Cluster, after: spec.Cluste
     if after.style == "systemd" and after.control_planes != before.control_planes:
         _update_etcd_servers(cluster_dir, after)
     cluster_dir.save(after)
+    announce(cluster_dir)
+
+
+def announce(cluster_dir: layout.Layout) -> None:
+    """Make the supervisor read the stored list. An interrupted command may have stored it without saying so."""
     with client.Control(cluster_dir) as control:
         control.call("ReloadMachines")
 

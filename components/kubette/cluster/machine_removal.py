@@ -30,7 +30,9 @@ def remove(cluster_dir: layout.Layout, name: str, progress: Progress, timeout_s:
     cluster = cluster_dir.load()
     listed = {machine.name for machine in cluster.machines}
     if name not in listed and name in {disk.name for disk in cluster_dir.root.glob("machines/*")}:
-        machine_list.delete_disk(cluster_dir, name)  # Only this step of an interrupted removal was left.
+        # Only these steps of an interrupted removal were left.
+        machine_list.announce(cluster_dir)
+        machine_list.delete_disk(cluster_dir, name)
         return
     machine = cluster.machine(name)
     if name not in cluster.leaving:

@@ -51,6 +51,7 @@ def add(cluster_dir: layout.Layout, wanted: MachineConfig, progress: Progress) -
     for machine in unfinished(cluster):
         if machine_config.of_machine(machine) == dataclasses.replace(wanted, name=wanted.name or machine.name):
             progress.say(f'Finishing the addition of machine "{machine.name}" ...')
+            machine_list.announce(cluster_dir)
             styles.STYLES[cluster.style](cluster_dir, cluster, progress).extend([machine])
             return machine
     return _extend(cluster_dir, [wanted], [], progress).machines[-1]
