@@ -213,6 +213,47 @@ def _of_the_machine() -> list[Image]:
     return [replace(image, described=f"the catalogue (the machine's {image.command[0]})") for image in images]
 
 
+def _of_the_task_pages() -> list[Image]:
+    """Small images that the task pages of Kubernetes' documentation use."""
+    return [
+        _shell("gcr.io/google-containers/busybox", image_tags.BUSYBOX, "sh", 1_150_000),
+        _shell("gcr.io/google_containers/busybox", image_tags.BUSYBOX, "sh", 1_150_000),
+        Image(
+            "registry.k8s.io/serve_hostname",
+            entrypoint=("/agnhost", "serve-hostname"),
+            programs=(("/agnhost", _AGNHOST),),
+            size=1_800_000,
+            tags=image_tags.SERVE_HOSTNAME,
+            described="the catalogue (a stand-in for serve_hostname)",
+        ),
+        Image(
+            "gcr.io/google-samples/hello-app",
+            command=("/hello-app",),
+            programs=(("/hello-app", "kubette.runtime.stand_ins.hello_app:main"),),
+            size=13_000_000,
+            version_variable="KUBETTE_HELLO_APP_VERSION",
+            tags=image_tags.HELLO_APP,
+            described="the catalogue (a stand-in for hello-app)",
+        ),
+        Image(
+            "docker.io/polinux/stress",
+            command=("bash",),
+            programs=(("/usr/local/bin/stress", "kubette.runtime.stand_ins.stress:main"),),
+            size=4_000_000,
+            tags=image_tags.STRESS,
+            described="the catalogue (a stand-in for stress)",
+        ),
+        Image(
+            "docker.io/vish/stress",
+            entrypoint=("/stress",),
+            programs=(("/stress", "kubette.runtime.stand_ins.stress:vish"),),
+            size=1_600_000,
+            tags=image_tags.LATEST_ONLY,
+            described="the catalogue (a stand-in for stress)",
+        ),
+    ]
+
+
 def entries(host: Host) -> dict[str, Image]:
     """The catalogue of a machine, by repository."""
     images = [
@@ -288,6 +329,7 @@ def entries(host: Host) -> dict[str, Image]:
             described="the catalogue (a stand-in for http-echo)",
         ),
     ]
+    images += _of_the_task_pages()
     images += [image for image in _of_the_machine() if host.has(image.command[0])]
     found = {image.repository: image for image in images}
     # The names the same images go by elsewhere.
