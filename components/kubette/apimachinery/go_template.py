@@ -6,6 +6,7 @@ to a variable that is there.
 """
 
 import base64
+import contextlib
 import itertools
 import json
 import operator
@@ -32,6 +33,7 @@ class Here:
 
 Value = Callable[[Here], Any]
 Text = Callable[[Here], str]
+Functions = Mapping[str, Callable[..., Any]]
 
 _ACTION = re.compile(
     r"(?P<trim>\s*\{\{-\s|\{\{)(?P<inside>(?:\"(?:\\.|[^\"\\])*\"|`[^`]*`|[^\"`])*?)(?P<end>\s-\}\}\s*|\}\})", re.S
@@ -44,8 +46,25 @@ _DECLARED = re.compile(r"(?:(\$\w+)\s*,\s*)?(\$\w+)\s*:=\s*(.*)", re.S)
 
 def render(template: str, document: Any) -> str:
     """The filled template. Raises GoTemplateError."""
+    return parse(template, FUNCTIONS)(document)
+
+
+def parse(template: str, functions: Functions) -> Callable[[Any], str]:
+    """Return a function that fills the template with a document. Both raise GoTemplateError."""
+    with _limited_depth():
+        body = _Body(template, functions).whole()
+
+    def fill(document: Any) -> str:
+        with _limited_depth():
+            return body(Here(document, {"$": document}))
+
+    return fill
+
+
+@contextlib.contextmanager
+def _limited_depth() -> Iterator[None]:
     try:
-        return _Body(template).whole()(Here(document, {"$": document}))
+        yield
     except RecursionError:
         raise GoTemplateError("max expression depth exceeded") from None
 
@@ -53,8 +72,9 @@ def render(template: str, document: Any) -> str:
 class _Body:
     """Reads a template part by part."""
 
-    def __init__(self, template: str) -> None:
+    def __init__(self, template: str, functions: Functions) -> None:
         self._parts = _split(template)
+        self._functions = functions
 
     def whole(self) -> Text:
         body, closed_by = self._until_end()
@@ -84,7 +104,8 @@ class _Body:
         if inside.startswith("/*"):
             return _constant("")
         declared = _DECLARED.fullmatch(inside)
-        return _declaration(declared[2], _pipeline(declared[3])) if declared else _output(_pipeline(inside))
+        value = _pipeline(declared[3] if declared else inside, self._functions)
+        return _declaration(declared[2], value) if declared else _output(value)
 
     def _branches(self) -> tuple[Text, Text]:
         """What is between here and `end`, and what follows `else`."""
@@ -100,7 +121,7 @@ class _Body:
 
     def _choice(self, condition: str, enters: bool) -> Text:
         declared = _DECLARED.fullmatch(condition)
-        value = _pipeline(declared[3] if declared else condition)
+        value = _pipeline(declared[3] if declared else condition, self._functions)
         (body, other) = self._branches()
 
         def fill(here: Here) -> str:
@@ -116,7 +137,7 @@ class _Body:
 
     def _loop(self, over: str) -> Text:
         declared = _DECLARED.fullmatch(over)
-        value = _pipeline(declared[3] if declared else over)
+        value = _pipeline(declared[3] if declared else over, self._functions)
         (body, other) = self._branches()
 
         def fill(here: Here) -> str:
@@ -180,7 +201,7 @@ def _declaration(name: str, value: Value) -> Text:
     return fill
 
 
-def _pipeline(text: str) -> Value:
+def _pipeline(text: str, functions: Functions) -> Value:
     """Commands joined by `|`: the last argument of each is what the one before gave."""
     tokens = []
     end = 0
@@ -191,7 +212,7 @@ def _pipeline(text: str) -> Value:
         raise GoTemplateError(
             f"unexpected {text[end:].strip()!r} in command" if tokens else "missing value for command"
         )
-    value, rest = _commands(tokens)
+    value, rest = _commands(tokens, functions)
     if rest:
         raise GoTemplateError(f'unexpected "{rest[0][1]}" in command')
     return value
@@ -200,7 +221,7 @@ def _pipeline(text: str) -> Value:
 Tokens = list[tuple[str, str]]
 
 
-def _commands(tokens: Tokens) -> tuple[Value, Tokens]:
+def _commands(tokens: Tokens, functions: Functions) -> tuple[Value, Tokens]:
     """A pipeline up to its `)`."""
     value: Value | None = None
     while True:
@@ -209,10 +230,10 @@ def _commands(tokens: Tokens) -> tuple[Value, Tokens]:
         first = True
         while tokens and tokens[0][1] not in ("|", ")"):
             kind, word = tokens.pop(0)
-            if first and kind == "word" and word in FUNCTIONS:
+            if first and kind == "word" and word in functions:
                 function = word
             elif kind == "sign" and word == "(":
-                inner, tokens = _commands(tokens)
+                inner, tokens = _commands(tokens, functions)
                 if not tokens:
                     raise GoTemplateError("unclosed left paren")
                 tokens.pop(0)
@@ -221,13 +242,13 @@ def _commands(tokens: Tokens) -> tuple[Value, Tokens]:
             else:
                 operands.insert(len(operands) - (value is not None), _operand(kind, word))
             first = False
-        value = _call(function, operands)
+        value = _call(function, operands, functions)
         if not tokens or tokens[0][1] == ")":
             return value, tokens
         tokens.pop(0)
 
 
-def _call(function: str, operands: Sequence[Value]) -> Value:
+def _call(function: str, operands: Sequence[Value], functions: Functions) -> Value:
     if not function:
         if len(operands) != 1:
             raise GoTemplateError("can't give argument to non-function" if operands else "missing value for command")
@@ -235,7 +256,7 @@ def _call(function: str, operands: Sequence[Value]) -> Value:
 
     def call(here: Here) -> Any:
         try:
-            return FUNCTIONS[function](*(operand(here) for operand in operands))
+            return functions[function](*(operand(here) for operand in operands))
         except (TypeError, ValueError, LookupError) as error:
             raise GoTemplateError(f"error calling {function}: {error}") from None
 
@@ -306,9 +327,11 @@ def _printf(form: str, *values: Any) -> str:
         if match[2] == "%":
             return "%"
         value = left.pop(0)
+        if match[2] in "dxX":
+            return f"%{match[1]}{match[2]}" % value
         return f"%{match[1]}s" % (json.dumps(value, ensure_ascii=False) if match[2] == "q" else _shown(value))
 
-    return re.sub(r"%([-\d.]*)([svq%])", put, form)
+    return re.sub(r"%([-\d.]*)([svqdxX%])", put, form)
 
 
 def _print(*values: Any) -> str:
@@ -338,7 +361,7 @@ def _exists(value: Any, *keys: Any) -> bool:
         return False
 
 
-FUNCTIONS: Mapping[str, Callable[..., Any]] = {
+FUNCTIONS: Functions = {
     "and": lambda *values: next((value for value in values if not value), values[-1]),
     "or": lambda *values: next((value for value in values if value), values[-1]),
     "not": operator.not_,
