@@ -1,19 +1,24 @@
 """Pure: feature gates: which of the features that are still maturing are on in a process (upstream:
 component-base/featuregate and pkg/features).
 
-`GATES` has the features that exist here and no other: somebody asks for each of them, so that setting one changes what
-the process does.
+Every gate of the release is known (`upstream/gate_table.py`). That table also says whether setting a gate works, has no
+effect, or is refused.
 """
 
+import functools
 from collections.abc import Mapping
+from dataclasses import dataclass
 from typing import NamedTuple
 
-from kubette.component_base.flags import FlagSet, parse_bool
+from kubette.component_base.flags import FlagSet, Notice, parse_bool
 from kubette.component_base.metrics import Registry
+from kubette.component_base.upstream import gate_table, support
+from kubette.component_base.upstream.support import Support
 
 ALPHA = "ALPHA"
 BETA = "BETA"
 STABLE = ""
+DEPRECATED = "DEPRECATED"
 
 
 class Stage(NamedTuple):
@@ -27,62 +32,61 @@ class Stage(NamedTuple):
     is_locked: bool = False
 
 
-GATES: dict[str, tuple[Stage, ...]] = {
-    "AllowUnsafeMalformedObjectDeletion": (Stage(32, ALPHA, False), Stage(37, BETA, True)),
-    "APIResponseCompression": (Stage(16, BETA, True),),
-    "ClusterTrustBundleProjection": (Stage(29, ALPHA, False), Stage(33, BETA, False), Stage(37, STABLE, True)),
-    "ContainerRestartRules": (Stage(34, ALPHA, False), Stage(35, BETA, True)),
-    "ContainerStopSignals": (Stage(33, ALPHA, False),),
-    "DeploymentReplicaSetTerminatingReplicas": (Stage(33, ALPHA, False), Stage(35, BETA, True)),
-    "DRAAdminAccess": (Stage(32, ALPHA, False), Stage(34, BETA, True), Stage(36, STABLE, True)),
-    "DRAConsumableCapacity": (Stage(34, ALPHA, False), Stage(36, BETA, True)),
-    "DRADerivedAttributes": (Stage(37, ALPHA, False),),
-    "DRADeviceBindingConditions": (Stage(34, ALPHA, False), Stage(36, BETA, True)),
-    "DRADeviceCompatibilityGroups": (Stage(37, ALPHA, False),),
-    "DRADeviceTaints": (Stage(33, ALPHA, False), Stage(36, BETA, True), Stage(37, STABLE, True)),
-    "DRAExtendedResource": (Stage(34, ALPHA, False), Stage(36, BETA, True), Stage(37, STABLE, True)),
-    "DRAListTypeAttributes": (Stage(36, ALPHA, False),),
-    "DRANodeAllocatableResources": (Stage(36, ALPHA, False),),
-    "DRAOptionalNodeOperations": (Stage(37, ALPHA, False),),
-    "DRAPartitionableDevices": (Stage(33, ALPHA, False), Stage(36, BETA, True)),
-    "DRAPartitionableDevicesType": (Stage(37, ALPHA, False),),
-    "DRAPrioritizedList": (Stage(33, ALPHA, False), Stage(34, BETA, True), Stage(36, STABLE, True)),
-    "DRAResourceClaimDeviceStatus": (Stage(32, ALPHA, False), Stage(33, BETA, True), Stage(37, STABLE, True)),
-    "DynamicResourceAllocation": (
-        Stage(26, ALPHA, False),
-        Stage(30, BETA, False),
-        Stage(34, STABLE, True),
-        Stage(35, STABLE, True, True),
-    ),
-    "MutableCSINodeAllocatableCount": (
-        Stage(33, ALPHA, False),
-        Stage(34, BETA, False),
-        Stage(35, BETA, True),
-        Stage(36, STABLE, True, True),
-    ),
-    "CoordinatedLeaderElection": (Stage(31, ALPHA, False), Stage(33, BETA, False)),
-    "EnvFiles": (Stage(34, ALPHA, False), Stage(35, BETA, True)),
-    "HPAConfigurableTolerance": (Stage(33, ALPHA, False), Stage(35, BETA, True), Stage(37, STABLE, True, True)),
-    "HostnameOverride": (Stage(34, ALPHA, False), Stage(35, BETA, True), Stage(37, STABLE, True, True)),
-    "ImageVolume": (
-        Stage(31, ALPHA, False),
-        Stage(33, BETA, False),
-        Stage(35, BETA, True),
-        Stage(36, STABLE, True, True),
-    ),
-    "KubeletCrashLoopBackOffMax": (Stage(32, ALPHA, False), Stage(35, BETA, True)),
-    "KubeletFineGrainedAuthz": (Stage(32, ALPHA, False), Stage(33, BETA, True), Stage(36, STABLE, True, True)),
-    "MatchLabelKeysInPodTopologySpread": (Stage(27, BETA, True),),
-    "MaxUnavailableStatefulSet": (Stage(24, ALPHA, False), Stage(35, BETA, False), Stage(37, BETA, True)),
-    "PodCertificateRequest": (Stage(34, ALPHA, False), Stage(35, BETA, False), Stage(37, STABLE, True)),
-    "PodLevelResources": (Stage(32, ALPHA, False), Stage(34, BETA, True)),
-    "PodObservedGenerationTracking": (Stage(33, ALPHA, False), Stage(34, BETA, True), Stage(35, STABLE, True, True)),
-    "PodTopologyLabelsAdmission": (Stage(33, ALPHA, False), Stage(35, BETA, True)),
-    "PreferSameTrafficDistribution": (Stage(33, ALPHA, False), Stage(34, BETA, True), Stage(35, STABLE, True, True)),
-    "PreventStaticPodAPIReferences": (Stage(34, BETA, True),),
-    "ReduceDefaultCrashLoopBackOffDecay": (Stage(33, ALPHA, False),),
-    "WatchList": (Stage(27, ALPHA, False), Stage(32, BETA, True), Stage(33, BETA, False), Stage(34, BETA, True)),
-}
+@dataclass(frozen=True, slots=True)
+class Gate:
+    """A row of the table. `removed` is the first minor release that no longer has the gate."""
+
+    name: str
+    stages: tuple[Stage, ...]
+    removed: int
+    section: str
+    reason: str
+
+    @property
+    def support(self) -> Support:
+        return Support(self.section) if self.section in ("works", "idle") else Support.REFUSED
+
+    def at(self, minor: int) -> Stage | None:
+        """Return the gate's stage in a minor release, or None if that release does not have the gate."""
+        passed = [stage for stage in self.stages if stage.since <= minor < self.removed]
+        return passed[-1] if passed else None
+
+    def fixed_value(self, stage: Stage) -> bool:
+        """Return whether the feature is on here, for a gate that cannot be switched."""
+        return {"always": True, "never": False}.get(self.section, stage.is_on)
+
+
+_OLDEST_MINOR = 30  # The table begins here. Older releases are taken to have the same gates.
+
+
+@functools.cache
+def table() -> dict[str, Gate]:
+    """Return the gates of all releases by name."""
+    gates = {}
+    for line in support.lines(gate_table.TABLE):
+        name, _, history = line.text.partition(": ")
+        stages = []
+        removed = 99
+        for step in history.split(", "):
+            minor, maturity, *words = step.split()
+            since = 0 if int(minor) == _OLDEST_MINOR else int(minor)
+            if maturity == "removed":
+                removed = since
+            else:
+                stages.append(
+                    Stage(since, STABLE if maturity == "ga" else maturity.upper(), "on" in words, "locked" in words)
+                )
+        gates[name] = Gate(name, tuple(stages), removed, line.section, line.reason)
+    return gates
+
+
+def __getattr__(name: str) -> dict[str, tuple[Stage, ...]]:
+    """`GATES` has the stages of the gates that work."""
+    if name != "GATES":
+        raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
+    return {gate.name: gate.stages for gate in table().values() if gate.support is Support.WORKS}
+
+
 # Each stands for all gates of a stage that are not named themselves.
 _GROUPS = {"AllAlpha": Stage(0, ALPHA, False), "AllBeta": Stage(0, BETA, False)}
 
@@ -93,39 +97,87 @@ def reached(release: str) -> dict[str, Stage]:
     Features go on to their next stage late in the making of a minor: its alpha releases have them as the minor before.
     So what is new in a minor is off in its alpha releases and on from its first beta.
     """
-    line = int(release.split(".")[1]) - ("-alpha" in release)
-    found = {name: [stage for stage in stages if stage.since <= line] for name, stages in GATES.items()}
-    return _GROUPS | {name: stages[-1] for name, stages in found.items() if stages}
+    found = {name: gate.at(_minor(release)) for name, gate in table().items()}
+    return _GROUPS | {name: stage for name, stage in found.items() if stage is not None}
+
+
+def _minor(release: str) -> int:
+    return int(release.split(".")[1]) - ("-alpha" in release)
 
 
 class FeatureGates:
     """`gates["WatchList"]`: whether it is on.
 
     Raises ValueError in upstream's words for gates that the release has not, or that cannot be set so.
+    `notices` has what the log should say about the gates that were set.
     """
 
     def __init__(self, release: str, wanted: Mapping[str, bool] | None = None) -> None:
         self._stages = reached(release)
+        self._minor = _minor(release)
         wanted = wanted or {}
+        self.notices: list[Notice] = []
         for name, value in wanted.items():
-            if name not in self._stages:
-                raise ValueError(f"unrecognized feature gate: {name}")
-            if not isinstance(value, bool):  # from a file
-                raise ValueError(f"invalid value of {name}={value}: not a bool")
-            default = self._stages[name].is_on
-            if self._stages[name].is_locked and value != default:
-                raise ValueError(
-                    f"cannot set feature gate {name} to {_text(value)}, feature is locked to {_text(default)}"
-                )
+            self._check(name, value)
+            if notice := self._notice(name, value):
+                self.notices.append(notice)
         of_group = {stage.maturity: wanted[group] for group, stage in _GROUPS.items() if group in wanted}
-        self._on = {
-            name: wanted.get(name, of_group.get(stage.maturity, stage.is_on)) for name, stage in self._stages.items()
-        }
+        self._on = {}
+        for name, stage in self._stages.items():
+            if name in _GROUPS or table()[name].support is not Support.REFUSED:
+                self._on[name] = wanted.get(name, of_group.get(stage.maturity, stage.is_on))
+            else:
+                self._on[name] = table()[name].fixed_value(stage)
+
+    def _check(self, name: str, value: object) -> None:
+        if name not in self._stages:
+            raise ValueError(f"unrecognized feature gate: {name}")
+        if not isinstance(value, bool):  # from a file
+            raise ValueError(f"invalid value of {name}={value}: not a bool")
+        stage = self._stages[name]
+        if value == stage.is_on or name in _GROUPS:
+            return
+        if stage.is_locked:
+            raise ValueError(
+                f"cannot set feature gate {name} to {_text(value)}, feature is locked to {_text(stage.is_on)}"
+            )
+        gate = table()[name]
+        if gate.support is Support.REFUSED and value != gate.fixed_value(stage):
+            raise ValueError(f"feature gate {name}={_text(value)} is {support.refusal(gate.reason)}")
+
+    def _notice(self, name: str, value: bool) -> Notice | None:
+        setting = f"{name}={_text(value)}"
+        if name in _GROUPS:
+            return Notice(
+                "Only the feature gates that kubette can switch were set", setting, self._unmoved(name, value)
+            )
+        gate = table()[name]
+        stage = self._stages[name]
+        if gate.support is Support.IDLE:
+            return Notice(support.NO_EFFECT, setting, gate.reason)
+        if gate.support is Support.REFUSED and value != gate.fixed_value(stage):
+            return Notice("kubette differs from the default of this feature gate", setting, gate.reason)
+        if stage.maturity in (STABLE, DEPRECATED):
+            maturity = "GA" if stage.maturity == STABLE else "deprecated"
+            return Notice(f"Setting {maturity} feature gate", setting, "it will be removed in a future release")
+        return None
+
+    def _unmoved(self, group: str, value: bool) -> str:
+        names = []
+        for name, gate in table().items():
+            stage = self._stages.get(name)
+            if stage is None or stage.maturity != _GROUPS[group].maturity:
+                continue
+            if gate.support is Support.REFUSED and gate.fixed_value(stage) != value:
+                names.append(name)
+        return f"these stay {_text(not value)}: {', '.join(sorted(names))}"
 
     def __getitem__(self, name: str) -> bool:
-        """A feature that the release does not know yet is off."""
-        assert name in GATES, name
-        return self._on.get(name, False)
+        """A feature that the release does not know yet is off. A gate that was removed keeps its last default."""
+        if name in self._on:
+            return self._on[name]
+        gate = table()[name]
+        return self._minor >= gate.removed and gate.stages[-1].is_on
 
     def show(self, registry: Registry) -> None:
         """Upstream's metric of them."""
@@ -166,10 +218,11 @@ def add_flag(flags: FlagSet, release: str) -> None:
     options = [
         f"{name}=true|false ({stage.maturity} - default={_text(stage.is_on)})"
         for name, stage in sorted(reached(release).items())
-        if stage.maturity
+        if stage.maturity in (ALPHA, BETA)
     ]
     text = "A set of key=value pairs that describe feature gates for alpha/experimental features. Options are:"
     flags.custom("feature-gates", {}, checked, "\n".join((text, *options)), kind="mapStringBool")
+    flags.flags["feature-gates"].notices = lambda found: FeatureGates(release, found).notices
 
 
 def _text(value: bool) -> str:

@@ -1,12 +1,14 @@
 """Pure: command-line flags as upstream's programs parse them (spf13/pflag's conventions).
 
-`--name=value`, `--name value`, `--switch`, `--switch=false`; a repeated slice flag appends; an unknown flag is an error
-in pflag's words. Values are checked once, here: what `parse` returns needs no further validation of form.
+`--name=value`, `--name value`, `--switch`, `--switch=false`, `-ab`, `-n5`; a repeated slice flag appends; an unknown
+flag is an error in pflag's words. With `single_dash`, the rules are those of Go's flag package instead.
+Values are checked once, here: what `parse` returns needs no further validation of form.
 """
 
 import copy
+import csv
 import re
-from collections.abc import Callable, Collection, Sequence
+from collections.abc import Callable, Collection, Iterable, Sequence
 from dataclasses import dataclass, field, replace
 from functools import partial
 from typing import Any, TypeVar
@@ -80,23 +82,40 @@ def parse_bool(text: str) -> bool:
     raise ValueError(f'strconv.ParseBool: parsing "{text}": invalid syntax')
 
 
-def _parse_int(text: str) -> int:
+_INTEGER = re.compile(r"[+-]?(0[xX][0-9a-fA-F_]+|0[bB][01_]+|0[oO]?[0-7_]*|[1-9][0-9_]*)")
+
+
+def _integer(text: str, function: str) -> int:
+    """Go reads a flag's number like a literal: `0x10` is hexadecimal, and `010` is octal."""
     try:
-        number = int(text, 10)
+        if _INTEGER.fullmatch(text):
+            is_octal = re.match(r"[+-]?0[0-7_]", text)
+            return int(text, 8 if is_octal else 0)
     except ValueError:
-        raise ValueError(f'strconv.ParseInt: parsing "{text}": invalid syntax') from None
-    if not -(1 << 63) <= number < 1 << 63:
+        pass
+    raise ValueError(f'strconv.{function}: parsing "{text}": invalid syntax')
+
+
+def parse_int(text: str, bits: int = 64) -> int:
+    """Go's strconv.ParseInt with base 0."""
+    number = _integer(text, "ParseInt")
+    if not -(1 << bits - 1) <= number < 1 << bits - 1:
         raise ValueError(f'strconv.ParseInt: parsing "{text}": value out of range')
     return number
 
 
-def _parse_uint(text: str) -> int:
-    if not text.isdigit():
+def parse_uint(text: str) -> int:
+    """Go's strconv.ParseUint with base 0."""
+    if text.startswith(("+", "-")):
         raise ValueError(f'strconv.ParseUint: parsing "{text}": invalid syntax')
-    return int(text)
+    number = _integer(text, "ParseUint")
+    if number >= 1 << 64:
+        raise ValueError(f'strconv.ParseUint: parsing "{text}": value out of range')
+    return number
 
 
-def _parse_float(text: str) -> float:
+def parse_float(text: str) -> float:
+    """Go's strconv.ParseFloat."""
     try:
         return float(text)
     except ValueError:
@@ -104,10 +123,15 @@ def _parse_float(text: str) -> float:
 
 
 def _parse_slice(text: str) -> list[str]:
-    return [part.strip() for part in text.split(",")] if text else []
+    """The value is one CSV record, so an item in double quotes may contain commas."""
+    try:
+        return [part.strip() for part in next(csv.reader([text]), [])]
+    except csv.Error as error:
+        raise ValueError(str(error)) from None
 
 
-def _parse_map(text: str, are_values_optional: bool = False) -> dict[str, str]:
+def parse_map(text: str, are_values_optional: bool = False) -> dict[str, str]:
+    """Parse comma-separated `key=value` pairs."""
     pairs: dict[str, str] = {}
     for part in filter(None, text.split(",")):
         key, separator, value = part.partition("=")
@@ -115,6 +139,15 @@ def _parse_map(text: str, are_values_optional: bool = False) -> dict[str, str]:
             raise ValueError(f"{part} must be formatted as key=value")
         pairs[key.strip()] = value.strip()
     return pairs
+
+
+@dataclass(frozen=True, slots=True)
+class Notice:
+    """A line for the log about a setting that was accepted."""
+
+    message: str
+    setting: str
+    reason: str
 
 
 @dataclass(slots=True)
@@ -131,6 +164,7 @@ class Flag:
     appends: bool = False
     is_hidden: bool = False
     means: str = ""  # the flag whose value it sets, when that is another
+    notices: Callable[[Any], Iterable[Notice]] | None = None  # what the log should say about a value
 
     @property
     def dest(self) -> str:
@@ -148,6 +182,7 @@ class Options:
         self.args: list[str] = []
         self.changed: set[str] = set()
         self.warnings: list[str] = []
+        self.notices: list[Notice] = []
 
 
 OptionsT = TypeVar("OptionsT", bound=Options)
@@ -164,6 +199,14 @@ class FlagSet:
     flags: dict[str, Flag] = field(default_factory=dict)
     withheld: list[Flag] = field(default_factory=list)  # they have their defaults and cannot be given
     options_type: type[Options] = Options  # what `parse` returns
+    takes_underscores: bool = False  # Kubernetes' programs read --a_b as --a-b
+    undeclared: Callable[[], Iterable[Flag]] | None = None  # further flags, which are loaded only when needed
+
+    def complete(self) -> None:
+        """Add the `undeclared` flags. A flag that is declared takes precedence."""
+        for flag in self.undeclared() if self.undeclared else ():
+            self.flags.setdefault(flag.name, flag)
+        self.undeclared = None
 
     def keep(self, names: Collection[str]) -> None:
         """Of the flags so far only these can be given."""
@@ -181,17 +224,17 @@ class FlagSet:
         self._add(Flag(name, "bool", default, help, parse_bool, shorthand))
 
     def uint(self, name: str, default: int = 0, help: str = "") -> None:
-        self._add(Flag(name, "uint", default, help, _parse_uint))
+        self._add(Flag(name, "uint", default, help, parse_uint))
 
     def int(self, name: str, default: int = 0, help: str = "", shorthand: str = "") -> None:
-        self._add(Flag(name, "int", default, help, _parse_int, shorthand))
+        self._add(Flag(name, "int", default, help, parse_int, shorthand))
 
     def custom(self, name: str, default: Any, parse: Callable[[str], Any], help: str = "", kind: str = "value") -> None:
         """A flag with a form of its own; `parse` raises ValueError. Repeating one whose value is a dict merges."""
         self._add(Flag(name, kind, default, help, parse, appends=isinstance(default, dict)))
 
     def number(self, name: str, default: float = 0.0, help: str = "") -> None:
-        self._add(Flag(name, "float", default, help, _parse_float))
+        self._add(Flag(name, "float", default, help, parse_float))
 
     def duration(self, name: str, default_s: float = 0.0, help: str = "") -> None:
         """A Go duration (`1m30s`); the value is in seconds."""
@@ -207,11 +250,11 @@ class FlagSet:
 
     def mapping(self, name: str, default: dict[str, str] | None = None, help: str = "") -> None:
         """`key=value` pairs, comma-separated; repeating the flag merges."""
-        self._add(Flag(name, "mapStringString", dict(default or {}), help, _parse_map, appends=True))
+        self._add(Flag(name, "mapStringString", dict(default or {}), help, parse_map, appends=True))
 
     def configuration_map(self, name: str, help: str = "") -> None:
         """As `mapping`, where `key` alone will do."""
-        self._add(Flag(name, "mapStringString", {}, help, partial(_parse_map, are_values_optional=True), appends=True))
+        self._add(Flag(name, "mapStringString", {}, help, partial(parse_map, are_values_optional=True), appends=True))
 
     def set_default(self, name: str, default: object) -> None:
         """Give a flag that several programs share this program's default."""
@@ -244,62 +287,94 @@ class FlagSet:
         for flag in (*self.flags.values(), *self.withheld):
             setattr(options, flag.dest, copy.copy(flag.default))
         rest = list(argv)
+        requests: dict[str, str] = {}
         while rest:
             word = rest.pop(0)
             if word == "--":
                 options.args.extend(rest)
                 break
             if not word.startswith("-") or word == "-":
-                if not self.positional:
-                    raise FlagError(f'unknown command "{word}" for "{self.program}"')
                 options.args.append(word)
-                continue
-            self._parse_flag(word, rest, options)
+                if self.single_dash:  # Go's flag package stops at the first argument that is no flag.
+                    options.args.extend(rest)
+                    break
+            elif word.startswith("--") or self.single_dash:
+                self._parse_long(word, rest, options, requests)
+            else:
+                self._parse_short(word[1:], rest, options, requests)
+        # As in cobra, a mistake anywhere in the flags takes precedence over --help.
+        if "help" in requests and _value_of(_HELP, requests["help"]):
+            raise HelpRequested
+        if requests.get("version", "false") != "false":
+            raise VersionRequested
+        if not self.positional and any(options.args):
+            raise FlagError(self._no_arguments(options.args))
         return options
 
-    def _parse_flag(self, word: str, rest: list[str], options: Options) -> None:
-        name, has_value, value = word.lstrip("-").partition("=")
-        if name in ("help", "h") and name not in self.flags:
-            raise HelpRequested
-        if name == "version" and "version" not in self.flags:
-            raise VersionRequested
-        long_form = word.startswith("--") or self.single_dash
-        flag = (
-            self.flags.get(name)
-            if long_form
-            else next((f for f in self.flags.values() if f.shorthand and f.shorthand == name[:1]), None)
-        )
+    def _no_arguments(self, args: list[str]) -> str:
+        if not self.program.startswith("kube-"):
+            return f'unknown command "{args[0]}" for "{self.program}"'
+        quoted = " ".join(f'"{each}"' for each in args)
+        return f'"{self.program}" does not take any arguments, got [{quoted}]'
+
+    def _find(self, name: str) -> Flag | None:
+        if self.takes_underscores:
+            name = name.replace("_", "-")
+        if name not in self.flags:
+            self.complete()
+        return self.flags.get(name)
+
+    def _parse_long(self, word: str, rest: list[str], options: Options, requests: dict[str, str]) -> None:
+        body = word[2:] if word.startswith("--") else word[1:]
+        if body.startswith(("-", "=")):
+            raise FlagError(f"bad flag syntax: {word}")
+        name, has_value, value = body.partition("=")
+        flag = self._find(name)
         if flag is None:
-            if not long_form:
-                raise FlagError(f"unknown shorthand flag: '{name[:1]}' in -{name}")
-            if self.single_dash:
-                raise FlagError(f"flag provided but not defined: -{name}")
-            raise FlagError(f"unknown flag: --{name}")
-        if not long_form and not has_value and len(name) > 1:
-            if flag.kind == "bool":
-                rest.insert(0, f"-{name[1:]}")  # -aq is -a -q
-            else:
-                value = name[1:]
-                has_value = "="
+            if self.single_dash and name in ("help", "h"):
+                raise HelpRequested
+            if name in ("help", "version"):
+                requests[name] = value if has_value else "true"
+                return
+            raise FlagError(
+                f"flag provided but not defined: -{name}" if self.single_dash else f"unknown flag: --{name}"
+            )
         if not has_value:
-            if flag.kind == "bool":
+            if flag.kind != "bool" and not rest:
+                raise FlagError(f"flag needs an argument: {'-' if self.single_dash else '--'}{name}")
+            value = "true" if flag.kind == "bool" else rest.pop(0)
+        self._set(flag, value, options)
+
+    def _parse_short(self, letters: str, rest: list[str], options: Options, requests: dict[str, str]) -> None:
+        """Parse `-a`, `-ab`, `-n 5`, `-n5`, `-n=5` or `-an5`."""
+        while letters:
+            letter = letters[0]
+            flag = next((each for each in self.flags.values() if each.shorthand == letter), None)
+            if flag is None and letter != "h":
+                raise FlagError(f"unknown shorthand flag: '{letter}' in -{letters}")
+            remainder = ""
+            if len(letters) > 2 and letters[1] == "=":
+                value = letters[2:]
+            elif flag is None or flag.kind == "bool":
                 value = "true"
+                remainder = letters[1:]
+            elif len(letters) > 1:
+                value = letters[1:]
             elif rest:
                 value = rest.pop(0)
-            elif self.single_dash:
-                raise FlagError(f"flag needs an argument: -{name}")
             else:
-                raise FlagError(
-                    f"flag needs an argument: --{name}"
-                    if long_form
-                    else f"flag needs an argument: '{name[:1]}' in -{name}"
-                )
-        try:
-            parsed = flag.parse(value)
-        except ValueError as error:
-            if self.single_dash:
-                raise FlagError(_in_gos_words(flag, value, error)) from None
-            raise FlagError(f'invalid argument "{value}" for "--{flag.name}" flag: {error}') from None
+                raise FlagError(f"flag needs an argument: '{letter}' in -{letters}")
+            if flag is None:
+                requests["help"] = value
+            else:
+                self._set(flag, value, options)
+            letters = remainder
+
+    def _set(self, flag: Flag, value: str, options: Options) -> None:
+        parsed = _value_of(flag, value, is_go_flag=self.single_dash)
+        for notice in flag.notices(parsed) if flag.notices else ():
+            if notice not in options.notices:
+                options.notices.append(notice)
         if flag.appends and flag.name in options.changed:
             current = getattr(options, flag.dest)
             parsed = {**current, **parsed} if isinstance(current, dict) else [*current, *parsed]
@@ -324,6 +399,7 @@ class FlagSet:
 
     def lines(self, help_text: str = "") -> list[str]:
         """A line for each flag, in columns, by name; `help_text` is that of -h, where there is one."""
+        self.complete()
         shown = [
             (flag.name, flag.shorthand, _kind(flag), flag.help + _default(flag))
             for flag in self.flags.values()
@@ -338,6 +414,19 @@ class FlagSet:
         width = max(map(len, left.values()), default=0)
         further = "\n" + " " * (width + 3)
         return [f"{left[name].ljust(width)}   {text.replace(chr(10), further)}" for name, _, _, text in sorted(shown)]
+
+
+_HELP = Flag("help", "bool", False, "", parse_bool, "h")
+
+
+def _value_of(flag: Flag, text: str, is_go_flag: bool = False) -> Any:
+    try:
+        return flag.parse(text)
+    except ValueError as error:
+        if is_go_flag:
+            raise FlagError(_in_gos_words(flag, text, error)) from None
+        names = f"-{flag.shorthand}, --{flag.name}" if flag.shorthand else f"--{flag.name}"
+        raise FlagError(f'invalid argument "{text}" for "{names}" flag: {error}') from None
 
 
 def _kind(flag: Flag) -> str:

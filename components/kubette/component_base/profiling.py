@@ -4,6 +4,7 @@ Upstream's programs serve Go's profiles with it; ours have none to serve.
 """
 
 from kubette.component_base import flags
+from kubette.component_base.upstream import support
 
 
 def add_flag(flag_set: flags.FlagSet) -> None:
@@ -18,5 +19,5 @@ def add_flag(flag_set: flags.FlagSet) -> None:
 
 def _off(text: str) -> bool:
     if flags.parse_bool(text):
-        raise ValueError("there is no Go runtime to profile")
+        raise ValueError(support.refusal("there is no Go runtime to profile"))
     return False

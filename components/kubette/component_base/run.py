@@ -12,7 +12,7 @@ import gc
 import os
 import signal
 import sys
-from collections.abc import Awaitable, Callable, Sequence
+from collections.abc import Awaitable, Callable, Iterable, Sequence
 from typing import Any
 
 from kubette.component_base import flags, logs, version
@@ -69,6 +69,7 @@ def run(
     for warning in options.warnings:
         print(warning, file=sys.stderr)
     logs.set_verbosity(getattr(options, "v", 0) if "v" in flag_set.flags else 0)
+    log_notices(options.notices)
     try:
         received: signal.Signals | None = run_loop(_serve_until_signal(serve, options))
         if received is not None:
@@ -83,6 +84,12 @@ def run(
         log.error("command failed", err=error)
         traceback.print_exception(error, file=sys.stderr)
     return 1
+
+
+def log_notices(notices: Iterable[flags.Notice]) -> None:
+    """Write one line for each setting that was accepted but does not do all that it does upstream."""
+    for notice in notices:
+        log.warning(notice.message, setting=notice.setting, reason=notice.reason)
 
 
 def run_loop(work: Any) -> Any:

@@ -1,6 +1,6 @@
 """What the flags of kube-apiserver mean, checked once. They are declared in options.py.
 
-Flags upstream has and we do not are refused as unknown; every flag here does what upstream's does.
+Every flag that is declared does what upstream's does. The others are in `component_base/upstream/flag_table.py`.
 """
 
 import ipaddress
@@ -8,7 +8,7 @@ import socket
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from kubette.component_base import flags, option, run, tls_names
+from kubette.component_base import common_options, flags, option, run, tls_names
 from kubette.kube_apiserver.audit import options as audit_options
 from kubette.kube_apiserver.options import ADDRESS_TYPES, Options
 
@@ -26,7 +26,7 @@ def flag_set() -> flags.FlagSet:
     )
     known.deprecate("apiserver-count", "apiserver-count is deprecated and will be removed in a future version.")
     _removed(known)
-    return known
+    return common_options.know_upstream_flags(known)
 
 
 def _removed(known: flags.FlagSet) -> None:

@@ -2,7 +2,7 @@
 
 from collections.abc import Iterable, Sequence
 
-from kubette.component_base import option, version
+from kubette.component_base import common_options, option, version
 from kubette.component_base.flags import FlagSet
 from kubette.component_base.run import StartupError
 from kubette.kube_controller_manager import controllers
@@ -26,7 +26,7 @@ def flag_set() -> FlagSet:
     flags.flags["controllers"].help += f"\nAll controllers: {_names(controllers.CONTROLLERS)}"
     flags.flags["controllers"].help += f"\nDisabled-by-default controllers: {_names(disabled)}"
     _removed(flags)
-    return flags
+    return common_options.know_upstream_flags(flags)
 
 
 def _names(entries: Iterable[controllers.Entry]) -> str:
@@ -71,7 +71,7 @@ def validate(options: Options) -> list[controllers.Entry]:
         chosen = [e for e in chosen if e.name != "root-ca-certificate-publisher-controller"]
     if not options.allocate_node_cidrs:
         chosen = [e for e in chosen if e.name != "node-ipam-controller"]
-    _at_least_one(options, [f for f in vars(options) if "concurrent_" in f])
+    _at_least_one(options, [name for name in dir(Options) if "concurrent_" in name])
     return chosen
 
 

@@ -5,7 +5,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
-from kubette.component_base import config_file, logs, option, version
+from kubette.component_base import common_options, config_file, logs, option, version
 from kubette.component_base.common_options import ComponentOptions
 from kubette.component_base.config_file import ConfigFileError
 from kubette.component_base.feature_gates import FeatureGates
@@ -142,7 +142,7 @@ def flag_set() -> FlagSet:
         flags.duration(
             timeout.flag, timeout.default_s, f"The value of the sysctl {timeout.sysctl}; 0 leaves it as it is."
         )
-    return flags
+    return common_options.know_upstream_flags(flags)
 
 
 def load(options: Options) -> Config:

@@ -5,7 +5,7 @@ from dataclasses import dataclass
 from kubette.api import releases
 from kubette.apimachinery.objects import Object
 from kubette.client.options import ElectedOptions
-from kubette.component_base import config_file, feature_gates, logs, option, version
+from kubette.component_base import common_options, config_file, feature_gates, logs, option, version
 from kubette.component_base.config_file import ConfigFileError
 from kubette.component_base.config_shape import ShapeError, decode
 from kubette.component_base.flags import FlagSet
@@ -42,7 +42,7 @@ def flag_set() -> FlagSet:
     flags = option.flag_set(Options, "kube-scheduler", description)
     flags.set_default("secure-port", PORT)
     flags.set_default("leader-elect-resource-name", "kube-scheduler")
-    return flags
+    return common_options.know_upstream_flags(flags)
 
 
 @dataclass(frozen=True, slots=True)

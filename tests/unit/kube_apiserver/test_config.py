@@ -33,9 +33,9 @@ def test_faults_are_named(argv: list[str], text: str) -> None:
         load(*argv)
 
 
-def test_a_flag_that_is_not_implemented_is_unknown() -> None:
-    with pytest.raises(flags.FlagError, match="unknown flag: --audit-webhook-config-file"):
-        load("--audit-webhook-config-file=x")
+def test_a_flag_that_is_not_implemented_is_refused() -> None:
+    with pytest.raises(flags.FlagError, match="not supported by kubette: there is no tracing"):
+        load("--tracing-config-file=x")
 
 
 def test_the_number_of_api_servers_is_deprecated() -> None:

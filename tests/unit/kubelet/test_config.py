@@ -202,7 +202,7 @@ def test_gates_of_upstream_are_accepted_and_others_are_a_mistake(
     assert not load(
         tmp_path, "featureGates: {NodeSwap: true, GracefulNodeShutdown: true, WatchList: false}\n"
     ).features["WatchList"]
-    assert "featureGates.NodeSwap: nothing here depends on it" in capsys.readouterr().err
+    assert 'has no effect in kubette" setting="NodeSwap=true' in capsys.readouterr().err
     assert "unrecognized feature gate: NodeSwpa" in refusal(tmp_path, "featureGates: {NodeSwpa: true}\n")
 
 

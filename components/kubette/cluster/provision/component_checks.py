@@ -11,7 +11,7 @@ import yaml
 from kubette.api import releases
 from kubette.cluster.errors import ConfigError
 from kubette.cluster.provision import component_flags, kubeadm_config, kubeadm_patches
-from kubette.component_base import feature_gates
+from kubette.component_base import common_options, feature_gates
 from kubette.component_base.flags import FlagError, FlagSet, HelpRequested, VersionRequested
 from kubette.kubeadm import config, documents
 from kubette.machines import spec
@@ -77,6 +77,8 @@ def _check_flags(cluster: spec.Cluster, program: str, flags: Flags) -> None:
     module = importlib.import_module(_FLAG_MODULES[program])
     release = releases.parse(cluster.kubernetes_version)
     flag_set: FlagSet = module.flag_set(release[:2]) if program == "kubelet" else module.flag_set()
+    if program != "etcd":
+        common_options.know_upstream_flags(flag_set, release[1])
     for name, value in flags:
         try:
             if name.startswith("-"):

@@ -14,9 +14,9 @@ from typing import Any
 from kubette.api.priorities import SYSTEM_CRITICAL_PRIORITY
 from kubette.apimachinery import quantity
 from kubette.apimachinery.objects import Object
-from kubette.component_base import config_file, feature_gates, flags, logs, option, version
+from kubette.component_base import common_options, config_file, feature_gates, flags, logs, option, version
 from kubette.component_base.feature_gates import FeatureGates
-from kubette.component_base.run import StartupError
+from kubette.component_base.run import StartupError, log_notices
 from kubette.kubelet.configuration import config_fields, config_validation
 from kubette.kubelet.configuration.idle_gates import IDLE_GATES
 from kubette.kubelet.decisions import eviction
@@ -179,7 +179,7 @@ def flag_set(release: tuple[int, int]) -> flags.FlagSet:
             "pod-infra-container-image",
             "will be removed in 1.35. Image garbage collector will get sandbox image information from CRI.",
         )
-    return known
+    return common_options.know_upstream_flags(known, release[1])
 
 
 _SET_IN_FILE = (
@@ -192,6 +192,7 @@ def _add_field_flag(known: flags.FlagSet, name: str, kind: Any, text: str) -> No
     """A flag in the form that fits its field."""
     if name == "feature-gates":
         feature_gates.add_flag(known, version.git_version())
+        known.flags[name].notices = None  # `load` reports them together with the gates of the file.
     elif name in ("eviction-hard", "eviction-soft"):
         known.custom(name, {}, eviction.parse_pairs, text, kind="mapStringString")
     elif name == "register-with-taints":
@@ -251,6 +252,7 @@ def load(options: Options) -> Config:
         )
     except ValueError as error:
         raise StartupError(f"failed to set feature gates from initial flags-based config: {error}") from None
+    log_notices(config.features.notices)
     if problems := config_validation.problems(document, config.features):
         text = problems[0] if len(problems) == 1 else f"[{', '.join(problems)}]"
         raise StartupError(
@@ -263,7 +265,7 @@ def load(options: Options) -> Config:
     _apply_own_flags(config, options)
     _validate(config)
     idle = config_fields.without_effect(document) | {
-        f"featureGates.{name}": "nothing here depends on it" for name in idle_gates
+        f"featureGates.{name}": "this release does not have the gate" for name in idle_gates
     }
     if idle:
         log.info(

@@ -1,9 +1,7 @@
-"""Pure: feature gates of upstream's kubelets that change nothing here: a configuration may set them, and the log says
-that they have no effect.
+"""Pure: feature gates that a kubelet's configuration file may name even in a release that does not have them.
 
-What a gate turns on or off either does not exist on a machine of ours, or is decided by the release alone. The gates
-that do something are those of `component_base.feature_gates`; a name that is in neither is a mistake, as upstream says
-it.
+Earlier versions of this kubelet accepted them in every release, so the files of existing nodes may have them. The log
+says that they have no effect. In a release that has the gate, `component_base.feature_gates` decides.
 """
 
 IDLE_GATES = frozenset(

@@ -1,0 +1,567 @@
+"""Pure: every flag of the five components in Kubernetes 1.30 to 1.37. `known_flags.py` reads this table.
+
+A line has the programs (A: API server, C: controller manager, S: scheduler, K: kubelet, P: kube-proxy), the flag's
+name, and its type as `--help` shows it. These words may follow:
+
+since=N, until=N  The first and the last minor release that has the flag.
+short=x           Its short form.
+hidden            Upstream's `--help` does not show it.
+accepts=a,b       The values of a refused flag that ask for what we do anyway. An empty value is always accepted.
+
+The section says what the flag does here. A program's own declaration takes precedence over this table.
+
+[works]    The program declares the flag.
+[field]    It sets a field of the program's configuration file, and the table of those fields says what that does.
+[idle]     It tunes something that we do not have. It is accepted with a log line.
+[refused]  It asks for a behaviour that we lack.
+"""
+
+TABLE = """
+[works]
+K     address ip
+A     admission-control-config-file string
+A     advertise-address ip
+A     aggregator-reject-forwarding-redirect bool
+C     allocate-node-cidrs bool
+A     allow-privileged bool
+K     allowed-unsafe-sysctls strings
+AK    anonymous-auth bool
+A     api-audiences strings
+A     apiserver-count int hidden
+A     audit-log-batch-buffer-size int
+A     audit-log-batch-max-size int
+A     audit-log-batch-max-wait duration
+A     audit-log-batch-throttle-burst int
+A     audit-log-batch-throttle-enable bool
+A     audit-log-batch-throttle-qps float32
+A     audit-log-compress bool
+A     audit-log-format string
+A     audit-log-maxage int
+A     audit-log-maxbackup int
+A     audit-log-maxsize int
+A     audit-log-mode string
+A     audit-log-path string
+A     audit-log-truncate-enabled bool
+A     audit-log-truncate-max-batch-size int
+A     audit-log-truncate-max-event-size int
+A     audit-log-version string
+A     audit-policy-file string
+A     audit-webhook-batch-buffer-size int
+A     audit-webhook-batch-initial-backoff duration hidden
+A     audit-webhook-batch-max-size int
+A     audit-webhook-batch-max-wait duration
+A     audit-webhook-batch-throttle-burst int
+A     audit-webhook-batch-throttle-enable bool
+A     audit-webhook-batch-throttle-qps float32
+A     audit-webhook-config-file string
+A     audit-webhook-initial-backoff duration
+A     audit-webhook-mode string
+A     audit-webhook-truncate-enabled bool
+A     audit-webhook-truncate-max-batch-size int
+A     audit-webhook-truncate-max-event-size int
+A     audit-webhook-version string
+A     authentication-config string
+CS    authentication-kubeconfig string
+CS    authentication-skip-lookup bool
+K     authentication-token-webhook bool
+ACSK  authentication-token-webhook-cache-ttl duration
+A     authentication-token-webhook-config-file string
+A     authentication-token-webhook-version string
+CS    authentication-tolerate-lookup-failure bool
+CS    authorization-always-allow-paths strings
+A     authorization-config string
+CS    authorization-kubeconfig string
+A     authorization-mode strings
+K     authorization-mode string
+A     authorization-policy-file string
+ACSK  authorization-webhook-cache-authorized-ttl duration
+ACSK  authorization-webhook-cache-unauthorized-ttl duration
+A     authorization-webhook-config-file string
+A     authorization-webhook-version string
+ACS   bind-address ip
+K     bootstrap-kubeconfig string
+AK    cert-dir string
+K     cgroup-driver string
+K     cgroup-root string
+K     cgroups-per-qos bool
+P     cleanup bool
+ACSK  client-ca-file string
+CP    cluster-cidr string
+K     cluster-dns strings
+K     cluster-domain string
+C     cluster-name string
+C     cluster-signing-cert-file string
+C     cluster-signing-duration duration
+C     cluster-signing-key-file string
+C     concurrent-cron-job-syncs int32
+C     concurrent-daemonset-syncs int32 since=32
+C     concurrent-deployment-syncs int32
+C     concurrent-endpoint-syncs int32
+C     concurrent-gc-syncs int32
+C     concurrent-horizontal-pod-autoscaler-syncs int32
+C     concurrent-job-syncs int32
+C     concurrent-namespace-syncs int32
+C     concurrent-rc-syncs int32
+C     concurrent-replicaset-syncs int32
+C     concurrent-resource-quota-syncs int32
+C     concurrent-service-endpoint-syncs int32
+C     concurrent-statefulset-syncs int32
+C     concurrent-ttl-after-finished-syncs int32
+SKP   config string
+K     config-dir string
+P     conntrack-tcp-timeout-close-wait duration
+P     conntrack-tcp-timeout-established duration
+P     conntrack-udp-timeout duration
+P     conntrack-udp-timeout-stream duration
+K     container-log-max-files int32
+K     container-log-max-size string
+K     container-runtime-endpoint string
+C     controllers strings
+K     cpu-cfs-quota bool
+K     cpu-cfs-quota-period duration
+A     default-not-ready-toleration-seconds int
+A     default-unreachable-toleration-seconds int
+A     default-watch-cache-size int hidden
+A     disable-admission-plugins strings
+A     enable-admission-plugins strings
+A     enable-aggregator-routing bool
+A     enable-bootstrap-token-auth bool
+K     enable-debugging-handlers bool
+C     enable-garbage-collector bool
+A     enable-priority-and-fairness bool
+K     enable-server bool
+A     encryption-provider-config string
+A     encryption-provider-config-automatic-reload bool
+A     endpoint-reconciler-type string
+A     etcd-cafile string
+A     etcd-certfile string
+A     etcd-compaction-interval duration
+A     etcd-keyfile string
+A     etcd-prefix string
+A     etcd-servers strings
+A     event-ttl duration
+K     eviction-hard mapStringString
+K     eviction-max-pod-grace-period int32
+K     eviction-minimum-reclaim mapStringString
+K     eviction-pressure-transition-period duration
+K     eviction-soft mapStringString
+K     eviction-soft-grace-period mapStringString
+A     external-hostname string
+ACS   feature-gates colonSeparatedMultimapStringString
+KP    feature-gates mapStringBool
+K     file-check-frequency duration
+K     healthz-bind-address ip
+P     healthz-bind-address ipport
+K     healthz-port int32
+ACSKP help bool short=h
+C     horizontal-pod-autoscaler-cpu-initialization-period duration
+C     horizontal-pod-autoscaler-downscale-stabilization duration
+C     horizontal-pod-autoscaler-initial-readiness-delay duration
+C     horizontal-pod-autoscaler-sync-period duration
+C     horizontal-pod-autoscaler-tolerance float
+KP    hostname-override string
+K     http-check-frequency duration
+K     image-credential-provider-bin-dir string
+K     image-credential-provider-config string
+K     image-gc-high-threshold int32
+K     image-gc-low-threshold int32
+K     image-service-endpoint string
+P     iptables-min-sync-period duration
+P     iptables-sync-period duration
+K     kube-reserved mapStringString
+CSKP  kubeconfig string
+A     kubelet-certificate-authority string
+A     kubelet-client-certificate string
+A     kubelet-client-key string
+A     kubelet-preferred-address-types strings
+A     kubelet-timeout duration
+C     large-cluster-size-threshold int32
+CS    leader-elect bool
+CS    leader-elect-lease-duration duration
+CS    leader-elect-renew-deadline duration
+CS    leader-elect-resource-lock string
+CS    leader-elect-resource-name string
+CS    leader-elect-resource-namespace string
+CS    leader-elect-retry-period duration
+C     legacy-service-account-token-clean-up-period duration
+K     local-storage-capacity-isolation bool
+K     manifest-url string
+K     manifest-url-header colonSeparatedMultimapStringString
+P     masquerade-all bool
+CS    master string
+C     max-endpoints-per-slice int32
+A     max-mutating-requests-inflight int
+K     max-pods int32
+A     max-requests-inflight int
+P     metrics-bind-address ipport
+A     min-request-timeout int
+K     minimum-image-ttl-duration duration
+C     mirroring-concurrent-service-endpoint-syncs int32
+C     mirroring-max-endpoints-per-subset int32
+C     namespace-sync-period duration
+C     node-cidr-mask-size int32
+C     node-cidr-mask-size-ipv4 int32
+C     node-cidr-mask-size-ipv6 int32
+C     node-eviction-rate float32
+K     node-ip string
+K     node-labels mapStringString
+C     node-monitor-grace-period duration
+C     node-monitor-period duration
+C     node-startup-grace-period duration
+K     node-status-max-images int32
+K     node-status-update-frequency duration
+P     nodeport-addresses strings
+A     oidc-ca-file string
+A     oidc-client-id string
+A     oidc-groups-claim string
+A     oidc-groups-prefix string
+A     oidc-issuer-url string
+A     oidc-required-claim mapStringString
+A     oidc-signing-algs strings
+A     oidc-username-claim string
+A     oidc-username-prefix string
+K     pod-cidr string
+K     pod-infra-container-image string until=34
+K     pod-manifest-path string
+K     pod-max-pids int
+K     pods-per-core int32
+K     port int32
+K     provider-id string
+A     proxy-client-cert-file string
+A     proxy-client-key-file string
+P     proxy-mode ProxyMode
+C     pvclaimbinder-sync-period duration
+K     read-only-port int32
+K     register-node bool
+K     register-with-taints []v1.Taint
+K     registry-burst int32
+K     registry-qps int32
+A     request-timeout duration
+ACS   requestheader-allowed-names strings
+ACS   requestheader-client-ca-file string
+ACS   requestheader-extra-headers-prefix strings
+ACS   requestheader-group-headers strings
+ACS   requestheader-uid-headers strings since=32
+ACS   requestheader-username-headers strings
+K     reserved-cpus string
+K     resolv-conf string
+C     resource-quota-sync-period duration
+C     root-ca-file string
+K     root-dir string
+K     rotate-certificates bool
+K     rotate-server-certificates bool
+K     runonce bool
+A     runtime-config mapStringString
+K     runtime-request-timeout duration
+K     seccomp-default bool
+C     secondary-node-eviction-rate float32
+ACS   secure-port int
+K     serialize-image-pulls bool
+A     service-account-extend-token-expiration bool
+A     service-account-issuer stringArray
+A     service-account-key-file stringArray
+A     service-account-lookup bool
+C     service-account-private-key-file string
+A     service-account-signing-key-file string
+AC    service-cluster-ip-range string
+A     service-node-port-range portRange
+A     shutdown-delay-duration duration
+A     storage-backend string
+K     streaming-connection-idle-timeout duration
+K     sync-frequency duration
+K     system-reserved mapStringString
+C     terminated-pod-gc-threshold int32
+ACSK  tls-cert-file string
+ACSK  tls-cipher-suites strings
+ACSK  tls-min-version string
+ACSK  tls-private-key-file string
+A     token-auth-file string
+C     unhealthy-zone-threshold float32
+C     use-service-account-credentials bool
+ACSKP v Level short=v
+ACSKP version version
+
+[field]
+K     contention-profiling bool
+K     cpu-manager-policy string
+K     cpu-manager-policy-options mapStringString
+K     cpu-manager-reconcile-period duration
+K     enable-controller-attach-detach bool
+K     enforce-node-allocatable strings
+K     event-burst int32
+K     event-qps int32
+K     fail-cgroupv1 bool since=31
+K     fail-swap-on bool
+K     hairpin-mode string
+K     kernel-memcg-notification bool
+K     kube-api-burst int32
+K     kube-api-content-type string
+K     kube-api-qps int32
+K     kube-reserved-cgroup string
+K     kubelet-cgroups string
+K     make-iptables-util-chains bool
+K     max-open-files int
+K     memory-manager-policy string
+K     oom-score-adj int32
+K     protect-kernel-defaults bool
+K     qos-reserved mapStringString
+K     reserved-memory reserved-memory
+K     system-cgroups string
+K     system-reserved-cgroup string
+K     topology-manager-policy string
+K     topology-manager-policy-options mapStringString
+K     topology-manager-scope string
+K     volume-plugin-dir string
+K     volume-stats-agg-period duration
+
+[idle] the API server speaks HTTP/1.1 and its connections are not throttled
+ACS   disable-http2-serving bool since=31
+A     goaway-chance float
+ACS   http2-max-streams-per-connection int
+A     max-connection-bytes-per-sec int
+
+[idle] the listening socket has fixed options
+ACS   permit-address-sharing bool
+ACS   permit-port-sharing bool
+
+[idle] every log line is written at once to standard error, and -v sets one level for all modules
+ACSKP log-flush-frequency duration
+ACSKP log-json-info-buffer-size quantity
+ACSKP log-json-split-stream bool
+ACSKP log-text-info-buffer-size quantity
+ACSKP log-text-split-stream bool
+ACSKP vmodule vmodule
+
+[idle] the set of metrics and their labels is fixed
+ACS   allow-metric-labels stringToString
+ACS   allow-metric-labels-manifest string
+ACS   disabled-metrics strings
+A     etcd-count-metric-poll-period duration
+A     etcd-db-metric-poll-interval duration
+ACSP  show-hidden-metrics-for-version string
+
+[idle] there is no Go runtime to profile
+ACS   contention-profiling bool
+
+[idle] the API client is not rate limited and sends JSON
+CSP   kube-api-burst int32
+CSP   kube-api-content-type string
+CSP   kube-api-qps float32
+
+[idle] the API server's cache and its access to etcd have one design of their own
+A     delete-collection-workers int
+A     lease-reuse-duration-seconds int
+A     storage-initialization-timeout duration since=31
+A     storage-media-type string
+A     watch-cache bool
+A     watch-cache-sizes strings
+
+[idle] startup and shutdown follow one sequence
+C     controller-shutdown-timeout duration since=35
+C     controller-start-interval duration
+A     livez-grace-period duration
+A     shutdown-send-retry-after bool
+A     shutdown-watch-termination-grace-period duration
+
+[idle] leaders are not elected by the API server
+A     coordinated-leadership-lease-duration duration since=34
+A     coordinated-leadership-renew-deadline duration since=34
+A     coordinated-leadership-retry-period duration since=34
+
+[idle] requests are not passed on to other API servers
+A     peer-advertise-ip string
+A     peer-advertise-port string
+
+[idle] no other release is emulated
+A     emulation-forward-compatible bool since=33
+A     runtime-config-emulation-forward-compatible bool since=33
+
+[idle] there are no cloud providers
+C     allow-untagged-cloud bool hidden
+C     cloud-config string
+K     cloud-config string until=33
+A     cloud-provider-gce-l7lb-src-cidrs cidrs until=30
+C     concurrent-service-syncs int32
+C     configure-cloud-routes bool
+C     external-cloud-volume-plugin string
+C     node-sync-period duration hidden
+C     route-reconciliation-period duration
+
+[idle] this controller has a fixed number of workers
+C     concurrent-device-taint-eviction-syncs int32 since=35
+C     concurrent-ephemeralvolume-syncs int32
+C     concurrent-resourceclaim-syncs int32 since=36
+C     concurrent-serviceaccount-token-syncs int32
+C     concurrent-validating-admission-policy-status-syncs int32
+
+[idle] changes are handled as they come, without batches or periodic resyncs
+P     config-sync-period duration
+C     endpoint-updates-batch-period duration
+C     endpointslice-updates-batch-period duration
+C     min-resync-period duration
+C     mirroring-endpointslice-updates-batch-period duration
+
+[idle] there are no volumes to attach or recycle, and no FlexVolume plugins
+C     attach-detach-reconcile-sync-period duration
+C     disable-attach-detach-reconcile-sync bool
+C     disable-force-detach-on-timeout bool
+K     experimental-mounter-path string
+C     flex-volume-plugin-dir string
+C     pv-recycler-increment-timeout-nfs int32
+C     pv-recycler-minimum-timeout-hostpath int32
+C     pv-recycler-minimum-timeout-nfs int32
+C     pv-recycler-pod-template-filepath-hostpath string
+C     pv-recycler-pod-template-filepath-nfs string
+C     pv-recycler-timeout-increment-hostpath int32
+
+[idle] unschedulable pods are retried at upstream's default interval
+S     pod-max-in-unschedulable-pods-duration duration
+
+[idle] the kubelet does not contain cAdvisor
+K     application-metrics-count-limit int
+KP    boot-id-file string
+K     container-hints string
+K     containerd string
+K     containerd-namespace string
+K     enable-load-reader bool
+K     event-storage-age-limit string
+K     event-storage-event-limit string
+K     global-housekeeping-interval duration
+K     housekeeping-interval duration
+K     log-cadvisor-usage bool
+KP    machine-id-file string
+K     storage-driver-buffer-duration duration
+K     storage-driver-db string
+K     storage-driver-host string
+K     storage-driver-table string
+
+[idle] the kubelet keeps the last dead instance of each container
+K     maximum-dead-containers int32
+K     maximum-dead-containers-per-container int32
+K     minimum-container-ttl-duration duration
+
+[idle] only pods and containers have cgroups
+K     runtime-cgroups string
+
+[idle] kube-proxy has no ipvs mode
+P     ipvs-exclude-cidrs strings
+P     ipvs-min-sync-period duration
+P     ipvs-scheduler string
+P     ipvs-strict-arp bool
+P     ipvs-sync-period duration
+P     ipvs-tcp-timeout duration
+P     ipvs-tcpfin-timeout duration
+P     ipvs-udp-timeout duration
+
+[idle] the size and strictness of the conntrack table are left to the host
+P     conntrack-max-per-core int32
+P     conntrack-min int32
+P     conntrack-tcp-be-liberal bool
+
+[idle] the unit file or the kubelet sets the OOM score
+P     oom-score-adj int32
+
+[idle] local traffic is always detected by the cluster CIDR
+P     pod-bridge-interface string
+P     pod-interface-name-prefix string
+
+[idle] the API server never uses a kubelet's read-only port
+A     kubelet-read-only-port uint hidden
+
+[refused] there is no Go runtime to profile
+A     debug-socket-path string
+ACSP  profiling bool accepts=false
+
+[refused] there is no tracing
+A     tracing-config-file string
+
+[refused] logs are written in klog's text format
+ACSKP logging-format string accepts=text
+
+[refused] no other release can be emulated; choose the release of the cluster instead
+ACS   emulated-version strings since=31
+ACS   min-compatibility-version strings since=35
+
+[refused] the API server connects to kubelets, webhooks and etcd directly
+A     egress-selector-config-file string
+
+[refused] all resources are stored in the etcd cluster of --etcd-servers
+A     etcd-servers-overrides strings
+
+[refused] requests are not passed on to other API servers
+A     peer-ca-file string
+
+[refused] the API server signs service account tokens itself
+A     service-account-signing-endpoint string since=32
+
+[refused] the API server does not serve /logs
+A     enable-logs-handler bool since=33 accepts=false
+
+[refused] the API server uses the port that each node reports
+A     kubelet-port uint hidden accepts=10250
+
+[refused] the key exchange groups are those of the machine's OpenSSL
+ACS   tls-curve-preferences int32Slice since=36
+
+[refused] each port has one serving certificate
+ACS   tls-sni-cert-key namedCertKey
+
+[refused] there are no cloud providers
+C     cloud-provider string accepts=external
+K     cloud-provider string
+
+[refused] there are no cloud providers, so nothing migrates to a cloud controller manager
+C     enable-leader-migration bool accepts=false
+C     leader-migration-config string
+
+[refused] pod CIDRs come from --cluster-cidr
+C     cidr-allocator-type string accepts=RangeAllocator
+
+[refused] the controller manager has no volume plugins; the StorageClass `standard` provisions directories
+C     enable-dynamic-provisioning bool accepts=true
+C     enable-hostpath-provisioner bool accepts=false
+
+[refused] the kubelet does not export statistics to a database
+K     storage-driver-password string accepts=root
+K     storage-driver-secure bool accepts=false
+K     storage-driver-user string accepts=root
+
+[refused] local traffic is always detected by the cluster CIDR
+P     detect-local-mode LocalMode accepts=ClusterCIDR
+
+[refused] masquerading always uses bit 14 of the packet mark
+P     iptables-masquerade-bit int32 accepts=14
+
+[refused] this is not implemented
+A     admission-control strings
+P     bind-address ip accepts=0.0.0.0
+P     bind-address-hard-fail bool accepts=false
+CS    cert-dir string
+C     cluster-signing-kube-apiserver-client-cert-file string
+C     cluster-signing-kube-apiserver-client-key-file string
+C     cluster-signing-kubelet-client-cert-file string
+C     cluster-signing-kubelet-client-key-file string
+C     cluster-signing-kubelet-serving-cert-file string
+C     cluster-signing-kubelet-serving-key-file string
+C     cluster-signing-legacy-unknown-cert-file string
+C     cluster-signing-legacy-unknown-key-file string
+A     cors-allowed-origins strings
+A     enable-garbage-collector bool accepts=true
+A     etcd-healthcheck-timeout duration accepts=2s
+A     etcd-readycheck-timeout duration accepts=2s
+K     exit-on-lock-contention bool accepts=false
+K     experimental-allocatable-ignore-eviction bool accepts=false
+P     healthz-port int32 hidden accepts=10256
+P     init-only bool accepts=false
+P     iptables-localhost-nodeports bool accepts=true
+K     keep-terminated-pod-volumes bool until=30 accepts=false
+A     kubernetes-service-node-port int accepts=0
+K     lock-file string
+P     master string
+P     metrics-port int32 hidden accepts=10249
+K     register-schedulable bool until=33 accepts=true
+A     service-account-jwks-uri string
+A     service-account-max-token-expiration duration accepts=0s
+A     strict-transport-security-directives strings
+SP    write-config-to string
+"""

@@ -1,0 +1,58 @@
+"""Pure: checks the values of flags that no program here reads, by the type that upstream's `--help` shows."""
+
+import ipaddress
+import re
+from collections.abc import Callable
+from functools import partial
+
+from kubette.component_base import flags
+
+_QUANTITY = r"^([+-]?[0-9.]+)([eEinumkKMGTP]*[-+]?[0-9]*)$"
+
+
+def _quantity(text: str) -> str:
+    if not re.match(_QUANTITY, text):
+        raise ValueError(f"quantities must match the regular expression '{_QUANTITY}'")
+    return text
+
+
+def _vmodule(text: str) -> str:
+    for part in filter(None, text.split(",")):
+        pattern, _, level = part.partition("=")
+        if part.count("=") != 1 or not pattern or not level:
+            raise ValueError(f'"{part}" does not have the pattern=N format')
+        flags.parse_int(level, bits=32)
+    return text
+
+
+def _ip(text: str) -> str:
+    try:
+        return str(ipaddress.ip_address(text))
+    except ValueError:
+        raise ValueError(f'"{text}" is not a valid IP address') from None
+
+
+def _numbers(text: str) -> list[int]:
+    return [flags.parse_int(part, bits=32) for part in text.split(",")]
+
+
+_PARSERS: dict[str, Callable[[str], object]] = {
+    "bool": flags.parse_bool,
+    "duration": flags.parse_duration,
+    "float": flags.parse_float,
+    "float32": flags.parse_float,
+    "int": flags.parse_int,
+    "int32": partial(flags.parse_int, bits=32),
+    "int32Slice": _numbers,
+    "ip": _ip,
+    "mapStringString": flags.parse_map,
+    "quantity": _quantity,
+    "stringToString": flags.parse_map,
+    "uint": flags.parse_uint,
+    "vmodule": _vmodule,
+}
+
+
+def parser(kind: str) -> Callable[[str], object]:
+    """Return the function that parses a value of this type. It raises ValueError for a bad one."""
+    return _PARSERS.get(kind, str)
