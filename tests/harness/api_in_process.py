@@ -101,8 +101,9 @@ async def serving(directory: Path, flags: Sequence[str] = ()) -> AsyncIterator[A
         "--etcd-servers=http://127.0.0.1:1",
         "--advertise-address=192.0.2.10",
         f"--token-auth-file={tokens}",
-        "--authorization-mode=RBAC",
     ]
+    if not any(flag.startswith("--authorization-config") for flag in flags):
+        own.append("--authorization-mode=RBAC")
     options = config.flag_set().parse(
         [*own, "--service-cluster-ip-range=10.96.0.0/16", "--allow-privileged=true", *flags]
     )
@@ -113,7 +114,11 @@ async def serving(directory: Path, flags: Sequence[str] = ()) -> AsyncIterator[A
     finally:
         app.Client = before  # type: ignore[misc]
     await built.feed.start()
-    following = [asyncio.create_task(part.run()) for part in (built.feed, built.custom_resources) if part is not None]
+    following = [
+        asyncio.create_task(part.run())
+        for part in (built.feed, built.custom_resources, built.identity)
+        if part is not None
+    ]
     api = Api(built)
     try:
         for path, kind in (

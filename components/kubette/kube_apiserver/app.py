@@ -121,7 +121,7 @@ class App:
         definitions = built_in.definitions(kinds.KindTable(minor), schemas, store_of, cfg.disabled_group_versions)
         catalogue = Catalogue(minor, schemas, f"{cfg.advertise_address}:{options.secure_port}", definitions)
         lister = CacheLister(catalogue)
-        self.identity = identity.build(options, lister, request_metrics.certificate_lifetimes(registry))
+        self.identity = identity.build(options, lister, request_metrics.certificate_lifetimes(registry), registry)
         resolver = Resolver(lister, random.Random(), routes_to_endpoints=options.enable_aggregator_routing)
         self.webhooks = WebhookClient(resolver)
         chain = admission_plugins.build(
@@ -225,6 +225,7 @@ class App:
         async with Scope() as scope, self._listening(context):
             scope.start(self.feed.run(), "etcd-watch")
             scope.start(self._refresh_certificates(pair), "certificates")
+            scope.start(self.identity.run(), "authentication-and-authorization")
             if self.at_rest is not None:
                 scope.start(self.at_rest.run(), "encryption-at-rest")
             if options.etcd_compaction_interval > 0:

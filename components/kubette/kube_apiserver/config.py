@@ -10,9 +10,10 @@ from pathlib import Path
 
 from kubette.component_base import common_options, flags, option, run, tls_names
 from kubette.kube_apiserver.audit import options as audit_options
+from kubette.kube_apiserver.auth import options as auth_options
 from kubette.kube_apiserver.options import ADDRESS_TYPES, Options
 
-AUTHORIZATION_MODES = ("AlwaysAllow", "AlwaysDeny", "Node", "RBAC")
+AUTHORIZATION_MODES = auth_options.MODES
 
 
 def flag_set() -> flags.FlagSet:
@@ -68,14 +69,8 @@ def load(options: Options) -> Config:
             f"--secure-port {options.secure_port} must be between 1 and 65535, inclusive. It cannot be "
             "turned off with 0"
         )
-    modes = options.authorization_mode
     types = options.kubelet_preferred_address_types
-    faults += [f'authorization-mode "{mode}" is not a valid mode' for mode in modes if mode not in AUTHORIZATION_MODES]
-    faults += [
-        f'authorization-mode "{mode}" has been specified more than once'
-        for mode in dict.fromkeys(modes)
-        if modes.count(mode) > 1
-    ]
+    faults += auth_options.check(options)
     faults += [
         f'--kubelet-preferred-address-types contains unknown type "{one}"' for one in types if one not in ADDRESS_TYPES
     ]

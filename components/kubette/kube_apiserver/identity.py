@@ -1,30 +1,30 @@
 """Wiring of authentication and authorization from the flags."""
 
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 import orjson
 
-from kubette.component_base import logs
-from kubette.component_base.metrics import Histogram
+from kubette.component_base import logs, version
+from kubette.component_base.feature_gates import FeatureGates
+from kubette.component_base.metrics import Histogram, Registry
 from kubette.component_base.run import StartupError
-from kubette.kube_apiserver.auth import authenticators, legacy_tokens, rbac
-from kubette.kube_apiserver.auth.interfaces import (
-    NO_OPINION,
-    Authenticator,
-    Authorizer,
-    AuthzAttributes,
-    Credentials,
-    Decision,
-    UserInfo,
-    Verdict,
-)
-from kubette.kube_apiserver.auth.node import NodeAuthorizer
+from kubette.component_base.versioned_config import ConfigError
+from kubette.kube_apiserver.auth import authenticators, legacy_tokens, rbac, webhook_client
+from kubette.kube_apiserver.auth.interfaces import Authenticator, Authorizer, Credentials, Unauthorized, UserInfo
+from kubette.kube_apiserver.auth.modes import Chain
+from kubette.kube_apiserver.auth.modes import UnionAuthorizer as UnionAuthorizer
 from kubette.kube_apiserver.auth.service_account_tokens import ServiceAccountToken, TokenIssuer
+from kubette.kube_apiserver.auth.token_webhook import TokenWebhook
+from kubette.kube_apiserver.extensions.connections import Connections
 from kubette.kube_apiserver.filters.answer import Answer
 from kubette.kube_apiserver.lister import Lister
 from kubette.kube_apiserver.options import Options
+from kubette.stdx.tasks import Scope
+
+if TYPE_CHECKING:
+    from kubette.kube_apiserver.auth.oidc.authenticator import OidcAuthenticator
 
 log = logs.logger(__name__)
 
@@ -39,24 +39,59 @@ class Identity:
     tokens: ServiceAccountToken | None
     issuer: TokenIssuer | None
     audiences: tuple[str, ...]
+    chain: Chain | None = None
+    oidc: "OidcAuthenticator | None" = None
+    token_webhook: TokenWebhook | None = None
+    connections: Connections | None = None  # to the webhooks
+
+    async def run(self) -> None:
+        """Find the OpenID providers and follow the configuration files, until cancelled."""
+        try:
+            async with Scope() as scope:
+                if self.oidc is not None:
+                    scope.start(self.oidc.run(), "oidc")
+                if self.chain is not None and self.chain.reloader is not None:
+                    scope.start(self.chain.reloader.run(), "authorization-config")
+                await scope.wait()
+        finally:
+            if self.connections is not None:
+                await self.connections.close()
 
     async def authenticate_token(
         self, request: Credentials, audiences: Sequence[str]
     ) -> tuple[UserInfo | None, list[str]]:
-        """Who a token belongs to, and which of the audiences it is meant for (TokenReview).
+        """Who a token belongs to, and which of the audiences it is meant for (TokenReview). Raises Unauthorized."""
+        refusals: list[str] = []
+        try:
+            user, shared = await self._authenticate_locally(request, audiences)
+            if user is not None or self.token_webhook is None:
+                return user, shared
+        except Unauthorized as error:
+            if self.token_webhook is None:
+                raise
+            refusals += error.args
+        try:
+            review = await self.token_webhook.review(authenticators.bearer_token(request), audiences)
+        except Unauthorized as error:
+            raise Unauthorized(*refusals, *error.args) from None
+        if review.user is None:
+            raise Unauthorized("invalid bearer token", *refusals)
+        return authenticators.with_authenticated_group(review.user), list(review.audiences)
 
-        A token that knows no audiences is the API server's own, and good for its audiences alone.
-        """
+    async def _authenticate_locally(
+        self, request: Credentials, audiences: Sequence[str]
+    ) -> tuple[UserInfo | None, list[str]]:
+        """Only service account tokens name audiences of the API. All others are good for the API server's alone."""
         token = authenticators.bearer_token(request)
         if self.tokens is not None and token.count(".") == 2:
             user = await self.tokens.authenticate_token(token, audiences)
-            return (
-                (authenticators.with_authenticated_group(user), self.tokens.audiences_of(token, audiences))
-                if user is not None
-                else (None, [])
-            )
-        shared = [a for a in audiences if a in self.audiences]
-        return (await self.authenticator.authenticate(request), shared) if shared or not self.audiences else (None, [])
+            if user is not None:
+                return authenticators.with_authenticated_group(user), self.tokens.audiences_of(token, audiences)
+        shared = [audience for audience in audiences if audience in self.audiences]
+        if self.audiences and not shared:
+            return None, []
+        local = self.authenticator if self.token_webhook is None else self.authenticator.without(self.token_webhook)
+        return await local.authenticate(request), shared
 
     def openid_configuration(self) -> Answer:
         """RFC 8414's discovery document of the issuer."""
@@ -77,25 +112,21 @@ class Identity:
         )
 
 
-class UnionAuthorizer:
-    """The modes in order; the first with an opinion decides, the reasons of the others are collected."""
-
-    def __init__(self, modes: list[Authorizer]) -> None:
-        self._modes = tuple(modes)
-
-    async def authorize(self, attrs: AuthzAttributes) -> Decision:
-        reasons = []
-        for mode in self._modes:
-            decision = await mode.authorize(attrs)
-            if decision.verdict is not Verdict.no_opinion:
-                return decision
-            if decision.reason:
-                reasons.append(decision.reason)
-        return Decision(NO_OPINION.verdict, ", ".join(reasons)) if reasons else NO_OPINION
-
-
-def build(options: Options, lister: Lister, lifetimes: Histogram | None = None) -> Identity:
+def build(
+    options: Options, lister: Lister, lifetimes: Histogram | None = None, registry: Registry | None = None
+) -> Identity:
     """`lifetimes` is told how long each client's certificate still holds. Raises StartupError."""
+    try:
+        return _build(options, lister, lifetimes, registry or Registry())
+    except ConfigError as error:
+        raise StartupError(str(error)) from error
+
+
+def _build(options: Options, lister: Lister, lifetimes: Histogram | None, registry: Registry) -> Identity:
+    gates = FeatureGates(version.git_version(), options.feature_gates)
+    minor = int(version.major_minor()[1])
+    connections = webhook_client.new_connections()
+    chain = Chain(options, lister, gates, minor, registry, connections)
     known: list[Authenticator] = []
     if options.requestheader_client_ca_file:
         authority = authenticators.CertificateAuthority(options.requestheader_client_ca_file)
@@ -135,14 +166,31 @@ def build(options: Options, lister: Lister, lifetimes: Histogram | None = None) 
         )
     if options.enable_bootstrap_token_auth:
         known.append(authenticators.BootstrapToken(lister))
-    decider = rbac.Rbac(lister) if "RBAC" in options.authorization_mode else None
-    makers: dict[str, Callable[[], Authorizer]] = {
-        "AlwaysAllow": rbac.AlwaysAllow,
-        "AlwaysDeny": rbac.AlwaysDeny,
-        "Node": lambda: NodeAuthorizer(lister),
-        "RBAC": lambda: decider or rbac.Rbac(lister),
-    }
-    modes: list[Authorizer] = [rbac.PrivilegedGroups(), *(makers[mode]() for mode in options.authorization_mode)]
-    anonymous = options.anonymous_auth and options.authorization_mode != ["AlwaysAllow"]
-    union = authenticators.Union(known, anonymous=anonymous)
-    return Identity(union, UnionAuthorizer(modes), decider, tokens, issuer, audiences)
+    oidc = None
+    if options.authentication_config or options.oidc_issuer_url:
+        from kubette.kube_apiserver.auth.oidc.authenticator import OidcAuthenticator
+
+        oidc = OidcAuthenticator(options, gates, minor, registry)
+        known.append(oidc)
+    token_webhook = None
+    if options.authentication_token_webhook_config_file:
+        token_webhook = TokenWebhook(options, audiences, connections)
+        known.append(token_webhook)
+    union = _with_anonymous(known, options, oidc.anonymous if oidc is not None else None)
+    return Identity(union, chain, chain.rbac, tokens, issuer, audiences, chain, oidc, token_webhook, connections)
+
+
+def _with_anonymous(
+    known: Sequence[Authenticator], options: Options, configured: dict[str, Any] | None
+) -> authenticators.Union:
+    """`configured` is the field `anonymous` of --authentication-config."""
+    if configured is not None:
+        paths = {condition.get("path", "") for condition in configured.get("conditions", ())}
+        return authenticators.Union(known, anonymous=configured.get("enabled", False), anonymous_paths=paths)
+    allows_everything = not options.authorization_config and "AlwaysAllow" in options.authorization_mode
+    if options.anonymous_auth and allows_everything:
+        log.warning(
+            "AnonymousAuth is not allowed with the AlwaysAllow authorizer. Resetting AnonymousAuth to false. "
+            "You should use a different authorizer"
+        )
+    return authenticators.Union(known, anonymous=options.anonymous_auth and not allows_everything)

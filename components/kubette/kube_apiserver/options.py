@@ -2,11 +2,12 @@
 
 from kubette.component_base import option, tls_names
 from kubette.component_base.common_options import ComponentOptions, ProfilingOptions
+from kubette.kube_apiserver.auth.options import AuthOptions
 
 ADDRESS_TYPES = ("Hostname", "InternalDNS", "InternalIP", "ExternalDNS", "ExternalIP")
 
 
-class Options(ComponentOptions, ProfilingOptions):
+class Options(AuthOptions, ComponentOptions, ProfilingOptions):
     """The command line of kube-apiserver. `config.load` checks the flags against each other."""
 
     admission_control_config_file: str = option.string("", "File with admission control configuration.")
@@ -57,9 +58,6 @@ class Options(ComponentOptions, ProfilingOptions):
         "", "If set, all requests coming to the apiserver will be logged to this file.  '-' means standard out."
     )
     audit_policy_file: str = option.string("", "Path to the file that defines the audit policy configuration.")
-    authorization_mode: list[str] = option.strings(
-        ("AlwaysAllow",), "Ordered list of plug-ins to do authorization on secure port."
-    )
     bind_address: str = option.string("0.0.0.0", "The IP address on which to listen for the --secure-port port.")
     cert_dir: str = option.string(
         "/var/run/kubernetes", "The directory where the TLS certs are located when none are given."

@@ -100,6 +100,14 @@ def _collection_verb(verb: str, name: str, query: Mapping[str, str]) -> str:
     return verb
 
 
+def has_selectors(info: RequestInfo) -> bool:
+    """Whether authorizers may rely on the selectors of the query. They may not under the old `/watch/` prefix."""
+    if info.verb not in ("list", "watch", "deletecollection") or not info.is_resource:
+        return False
+    first_step = info.path.strip("/").split("/")[3 if info.prefix == "apis" else 2]
+    return not info.name and first_step not in SPECIAL_VERBS
+
+
 def authorized_name(info: RequestInfo, query: Mapping[str, str]) -> str:
     """The name that authorization is asked about: a list or watch of one object by its name is about that object.
 

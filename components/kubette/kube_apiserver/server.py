@@ -19,6 +19,7 @@ from kubette.component_base import flags, logs
 from kubette.etcd_client import EtcdError
 from kubette.kube_apiserver import request_info
 from kubette.kube_apiserver.audit import auditor as audit
+from kubette.kube_apiserver.auth import request_selectors
 from kubette.kube_apiserver.auth.interfaces import PRIVILEGED_GROUP, Authenticator, AuthzAttributes, UserInfo
 from kubette.kube_apiserver.catalogue.definition import Definition
 from kubette.kube_apiserver.core import Call, Core
@@ -227,6 +228,8 @@ class Server:
         decision = await core.authorizer.authorize(attrs)
         trail.took("authorization", core.clock.monotonic() - began)
         trail.decided(decision)
+        if decision.error and not decision.allowed:
+            raise authentication.authorizer_failure(request, decision.error)
         if not decision.allowed:
             raise authentication.forbidden(attrs, decision.reason)
         if self._custom is not None and self._may_be_behind(info, self._custom):
@@ -322,6 +325,7 @@ def _as_text(request: web.BaseRequest) -> web.BaseRequest:
 def attributes(request: web.BaseRequest, info: RequestInfo, user: UserInfo) -> AuthzAttributes:
     """What the request asks for, as authorizers and the audit policy see it."""
     name = request_info.authorized_name(info, request.query)
+    selectors: Mapping[str, str] = request.query if request_info.has_selectors(info) else {}
     return AuthzAttributes(
         user,
         info.verb,
@@ -333,6 +337,8 @@ def attributes(request: web.BaseRequest, info: RequestInfo, user: UserInfo) -> A
         name,
         info.path,
         info.is_resource,
+        request_selectors.of_fields(selectors.get("fieldSelector", "")),
+        request_selectors.of_labels(selectors.get("labelSelector", "")),
     )
 
 

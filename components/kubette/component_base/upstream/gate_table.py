@@ -14,13 +14,17 @@ In the last three sections, a gate may be set to its default or to what we do an
 
 TABLE = """
 [works]
-APIResponseCompression: 30 beta on
+# Upstream has removed this gate in 1.37. It stays, so that the configuration of existing nodes remains valid.
 AllowUnsafeMalformedObjectDeletion: 32 alpha off, 37 beta on
+AnonymousAuthConfigurableEndpoints: 31 alpha off, 32 beta on, 34 ga on locked, 37 removed
+APIResponseCompression: 30 beta on
 AuthorizeNodeWithSelectors: 31 alpha off, 32 beta on, 34 ga on locked, 37 removed
+AuthorizeWithSelectors: 31 alpha off, 32 beta on, 34 ga on locked, 37 removed
 ClusterTrustBundleProjection: 30 alpha off, 33 beta off, 37 ga on
 ContainerRestartRules: 34 alpha off, 35 beta on
 ContainerStopSignals: 33 alpha off
 CoordinatedLeaderElection: 31 alpha off, 33 beta off
+DeploymentReplicaSetTerminatingReplicas: 33 alpha off, 35 beta on
 DRAAdminAccess: 32 alpha off, 34 beta on, 36 ga on locked
 DRAConsumableCapacity: 34 alpha off, 36 beta on
 DRADerivedAttributes: 37 alpha off
@@ -35,14 +39,14 @@ DRAPartitionableDevices: 33 alpha off, 36 beta on
 DRAPartitionableDevicesType: 37 alpha off
 DRAPrioritizedList: 33 alpha off, 34 beta on, 36 ga on, 37 ga on locked
 DRAResourceClaimDeviceStatus: 32 alpha off, 33 beta on, 37 ga on locked
-DeploymentReplicaSetTerminatingReplicas: 33 alpha off, 35 beta on
 DynamicResourceAllocation: 30 alpha off, 32 beta off, 34 ga on, 35 ga on locked
 EnvFiles: 34 alpha off, 35 beta on
-HPAConfigurableTolerance: 33 alpha off, 35 beta on, 37 ga on locked
 HostnameOverride: 34 alpha off, 35 beta on, 37 ga on locked
+HPAConfigurableTolerance: 33 alpha off, 35 beta on, 37 ga on locked
 ImageVolume: 31 alpha off, 33 beta off, 35 beta on, 36 ga on locked
 KubeletCrashLoopBackOffMax: 32 alpha off, 35 beta on
 KubeletFineGrainedAuthz: 32 alpha off, 33 beta on, 36 ga on locked
+KubeletServiceAccountTokenForCredentialProviders: 33 alpha off, 34 beta on
 MatchLabelKeysInPodTopologySpread: 30 beta on
 MaxUnavailableStatefulSet: 30 alpha off, 35 beta off, 37 beta on
 MutableCSINodeAllocatableCount: 33 alpha off, 34 beta off, 35 beta on, 36 ga on locked
@@ -51,9 +55,11 @@ PodLevelResources: 32 alpha off, 34 beta on
 PodObservedGenerationTracking: 33 alpha off, 34 beta on, 35 ga on locked
 PodTopologyLabelsAdmission: 33 alpha off, 35 beta on
 PreferSameTrafficDistribution: 33 alpha off, 34 beta on, 35 ga on locked
-# Upstream has removed this gate in 1.37. It stays, so that the configuration of existing nodes remains valid.
 PreventStaticPodAPIReferences: 34 beta on
 ReduceDefaultCrashLoopBackOffDecay: 33 alpha off
+StructuredAuthenticationConfiguration: 30 beta on, 34 ga on locked, 37 removed
+StructuredAuthenticationConfigurationJWKSMetrics: 35 beta on
+StructuredAuthorizationConfiguration: 30 beta on, 32 ga on locked, 36 removed
 WatchList: 30 alpha off, 32 beta on, 33 beta off, 34 beta on
 
 [idle] the API server's cache and its access to etcd have one design of their own
@@ -283,12 +289,10 @@ AllowOverwriteTerminationGracePeriodSeconds: 32 deprecated off, 35 deprecated of
 AllowParsingUserUIDFromCertAuth: 33 beta on
 AllowServiceExternalIPs: 36 ga on
 AllowServiceLBStatusOnNonLB: 30 deprecated off, 32 deprecated off locked, 35 removed
-AnonymousAuthConfigurableEndpoints: 31 alpha off, 32 beta on, 34 ga on locked, 37 removed
 AnyVolumeDataSource: 30 beta on, 33 ga on locked, 37 removed
 AppArmor: 30 beta on, 31 ga on locked, 33 removed
 AppArmorFields: 30 beta on, 31 ga on locked, 33 removed
 AuthorizePodWebsocketUpgradeCreatePermission: 35 beta on
-AuthorizeWithSelectors: 31 alpha off, 32 beta on, 34 ga on locked, 37 removed
 CRDValidationRatcheting: 30 beta on, 33 ga on locked
 CSINodeExpandSecret: 30 ga on locked, 31 removed
 CSIServiceAccountTokenSecrets: 35 beta on, 36 ga on locked
@@ -340,7 +344,6 @@ KubeProxyDrainingTerminatingNodes: 30 beta on, 31 ga on locked, 33 removed
 KubeletCgroupDriverFromCRI: 30 alpha off, 31 beta on, 34 ga on locked
 KubeletPSI: 33 alpha off, 34 beta on, 36 ga on locked
 KubeletRegistrationGetOnExistsOnly: 32 deprecated off
-KubeletServiceAccountTokenForCredentialProviders: 33 alpha off, 34 beta on
 LegacyServiceAccountTokenCleanUp: 30 ga on locked, 32 removed
 LegacySidecarContainers: 33 deprecated off, 34 removed
 LoadBalancerIPMode: 30 beta on, 32 ga on locked, 35 removed
@@ -408,9 +411,6 @@ StorageVersionMigrator: 30 alpha off, 35 beta off, 37 ga on
 StrictCostEnforcementForVAP: 30 beta off, 32 ga on locked, 35 removed
 StrictCostEnforcementForWebhooks: 30 beta off, 32 ga on locked, 35 removed
 StrictIPCIDRValidation: 33 alpha off, 36 beta on
-StructuredAuthenticationConfiguration: 30 beta on, 34 ga on locked, 37 removed
-StructuredAuthenticationConfigurationJWKSMetrics: 35 beta on
-StructuredAuthorizationConfiguration: 30 beta on, 32 ga on locked, 36 removed
 SupplementalGroupsPolicy: 31 alpha off, 33 beta on, 35 ga on locked
 SystemdWatchdog: 32 beta on, 35 ga on locked
 TokenRequestServiceAccountUIDValidation: 34 beta on

@@ -176,6 +176,9 @@ class RecordedTrail(Trail):
 
     def decided(self, decision: Decision) -> None:
         """What the authorizers said."""
+        if decision.error and not decision.allowed:
+            self.annotate(REASON, "internal error")
+            return
         self.annotate(DECISION, "allow" if decision.allowed else "forbid")
         self.annotate(REASON, decision.reason)
 

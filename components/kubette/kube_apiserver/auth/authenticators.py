@@ -7,9 +7,10 @@ import csv
 import datetime
 import hmac
 import re
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from functools import lru_cache
 from pathlib import Path
+from urllib.parse import unquote
 
 from kubette.component_base import config_file
 from kubette.component_base.config_file import ConfigFileError
@@ -241,9 +242,14 @@ def _expired(expiration: str) -> bool:
 
 
 class Anonymous:
-    """Last in the union: whoever brings no credential."""
+    """Last in the union: whoever brings no credential. If `paths` are given, only requests for exactly those."""
+
+    def __init__(self, paths: Collection[str] = ()) -> None:
+        self._paths = paths
 
     async def authenticate(self, request: Credentials) -> UserInfo | None:
+        if self._paths and unquote(request.raw_path) not in self._paths:
+            return None
         return UserInfo(ANONYMOUS, groups=(ALL_UNAUTHENTICATED,))
 
 
@@ -261,22 +267,27 @@ class Union:
     missing right.
     """
 
-    def __init__(self, authenticators: Sequence[Authenticator], *, anonymous: bool) -> None:
+    def __init__(
+        self, authenticators: Sequence[Authenticator], *, anonymous: bool, anonymous_paths: Collection[str] = ()
+    ) -> None:
         self._authenticators = tuple(authenticators)
-        self._anonymous = Anonymous() if anonymous else None
+        self._anonymous = Anonymous(anonymous_paths) if anonymous else None
+
+    def without(self, excluded: Authenticator) -> "Union":
+        return Union([one for one in self._authenticators if one is not excluded], anonymous=False)
 
     async def authenticate(self, request: Credentials) -> UserInfo | None:
-        refusal = None
+        refusals: list[str] = []
         for authenticator in self._authenticators:
             try:
                 user = await authenticator.authenticate(request)
             except Unauthorized as error:  # a good token counts beside a certificate whose time is over
-                refusal = refusal or error
+                refusals += error.args
                 continue
             if user is not None:
                 return with_authenticated_group(user)
-        if refusal is not None:
-            raise refusal
+        if refusals:
+            raise Unauthorized(*refusals)
         if bearer_token(request):
             raise Unauthorized("invalid bearer token")
         if request.peer_certificate:

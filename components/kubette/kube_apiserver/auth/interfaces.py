@@ -37,7 +37,14 @@ class UserInfo:
 
 
 class Unauthorized(Exception):
-    """Credentials were given and are not valid; the text goes to the log, never to the client."""
+    """Credentials were given and are not valid; the text goes to the log, never to the client.
+
+    It has one argument for each authenticator that refused them.
+    """
+
+    def __str__(self) -> str:
+        reasons = list(dict.fromkeys(map(str, self.args)))
+        return f"[{', '.join(reasons)}]" if len(reasons) > 1 else "".join(reasons)
 
 
 @dataclass(slots=True)
@@ -49,12 +56,22 @@ class Credentials:
     peer_certificate: bytes | None = None
     remote: str = ""
     query: Mapping[str, str] = field(default_factory=dict)
+    raw_path: str = ""
 
 
 class Authenticator(Protocol):
     """One kind of credential."""
 
     async def authenticate(self, request: Credentials) -> UserInfo | None: ...
+
+
+@dataclass(frozen=True, slots=True)
+class SelectorRequirement:
+    """One term of a field or label selector. The operator is In, NotIn, Exists or DoesNotExist."""
+
+    key: str
+    operator: str
+    values: tuple[str, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)
@@ -71,6 +88,8 @@ class AuthzAttributes:
     name: str = ""
     path: str = ""
     is_resource: bool = True
+    field_selector: tuple[SelectorRequirement, ...] = ()
+    label_selector: tuple[SelectorRequirement, ...] = ()
 
 
 class Verdict(StrEnum):
@@ -85,6 +104,7 @@ class Decision:
 
     verdict: Verdict
     reason: str = ""
+    error: str = ""  # why an authorizer could not decide; a request that is not allowed then fails with 500
 
     @property
     def allowed(self) -> bool:

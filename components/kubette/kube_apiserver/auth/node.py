@@ -1,20 +1,32 @@
 """The Node authorizer: a kubelet may do what its node needs, and read only what its own pods refer to.
 
 Counterpart upstream: plugin/pkg/auth/authorizer/node. The graph of references is read off the pods that are bound to
-the node.
+the node. Where a write is allowed for any object, the NodeRestriction admission plugin limits it to the node's own.
 """
-
-from typing import Any
 
 from kubette.api import default_roles
 from kubette.api.pod_references import references
+from kubette.apimachinery.objects import Object
+from kubette.component_base import version
+from kubette.component_base.feature_gates import FeatureGates
 from kubette.kube_apiserver.auth import rbac_rules
-from kubette.kube_apiserver.auth.interfaces import ALLOW, NO_OPINION, AuthzAttributes, Decision, UserInfo, Verdict
+from kubette.kube_apiserver.auth.interfaces import (
+    ALLOW,
+    NO_OPINION,
+    AuthzAttributes,
+    Decision,
+    SelectorRequirement,
+    UserInfo,
+    Verdict,
+)
 from kubette.kube_apiserver.lister import Lister
 from kubette.stdx.mappings import get_in
 
 NODE_PREFIX = "system:node:"
 NODES_GROUP = "system:nodes"
+_MIRROR_ANNOTATION = "kubernetes.io/config.mirror"
+_READS = ("get", "list", "watch")
+_UPDATES = ("update", "patch")
 
 
 def node_name(user: UserInfo) -> str:
@@ -27,8 +39,14 @@ def node_name(user: UserInfo) -> str:
 class NodeAuthorizer:
     """Asked before RBAC; has no opinion about anyone who is not a node."""
 
-    def __init__(self, lister: Lister) -> None:
+    def __init__(self, lister: Lister, gates: FeatureGates | None = None) -> None:
+        gates = gates or FeatureGates(version.git_version())
         self._lister = lister
+        self._uses_selectors = gates["AuthorizeNodeWithSelectors"]
+        self._has_pod_certificates = gates["PodCertificateRequest"]
+        self._reads_service_accounts = (
+            gates["KubeletServiceAccountTokenForCredentialProviders"] or self._has_pod_certificates
+        )
         self._rules = next(
             o["rules"]
             for o in default_roles.load()
@@ -41,76 +59,185 @@ class NodeAuthorizer:
             return NO_OPINION
         if attrs.is_resource:
             match (attrs.group, attrs.resource):
-                case ("", "secrets" | "configmaps" | "persistentvolumeclaims"):
-                    return await self._referenced(attrs, node)
-                case ("", "persistentvolumes"):
-                    return await self._bound_volume(attrs, node)
+                case ("", "secrets" | "configmaps"):
+                    return await self._read(attrs, node)
+                case ("", "persistentvolumeclaims") if attrs.subresource == "status":
+                    return await self._update_status(attrs, node)
+                case (
+                    ("", "persistentvolumeclaims" | "persistentvolumes")
+                    | ("resource.k8s.io", "resourceclaims")
+                    | ("storage.k8s.io", "volumeattachments")
+                ):
+                    return await self._get(attrs, node)
                 case ("", "serviceaccounts"):
-                    return await self._token_of_own_pod(attrs, node)
+                    return await self._service_account(attrs, node)
                 case ("coordination.k8s.io", "leases"):
-                    return self._own_lease(attrs, node)
+                    return _own_lease(attrs, node)
                 case ("storage.k8s.io", "csinodes"):
-                    return self._own_csinode(attrs, node)
+                    return _own_csinode(attrs, node)
                 case ("resource.k8s.io", "resourceslices"):
-                    return await self._own_slice(attrs, node)
+                    return await self._slice(attrs, node)
+                case ("", "nodes") if self._uses_selectors:
+                    return _own_node(attrs, node)
+                case ("", "pods") if self._uses_selectors:
+                    return await self._pod(attrs, node)
+                case ("certificates.k8s.io", "podcertificaterequests"):
+                    return await self._pod_certificate_request(attrs, node)
         return ALLOW if any(rbac_rules.allows(rule, attrs) for rule in self._rules) else NO_OPINION
 
-    async def _own_pods(self, node: str, namespace: str = "") -> list[dict[str, Any]]:
-        return [
-            pod for pod in await self._lister.list("", "pods", namespace) if get_in(pod, "spec", "nodeName") == node
-        ]
-
-    async def _referenced(self, attrs: AuthzAttributes, node: str) -> Decision:
-        if attrs.resource == "persistentvolumeclaims" and attrs.subresource == "status":
-            if attrs.verb not in ("get", "update", "patch"):
-                return _refused("can only get or update status")
-        elif attrs.subresource or attrs.verb not in ("get", "list", "watch") or not attrs.name:
-            return _refused("can only read resources of this type")
+    async def _read(self, attrs: AuthzAttributes, node: str) -> Decision:
         # A list or watch of a single object carries its name: that is how a kubelet follows one ConfigMap.
-        for pod in await self._own_pods(node, attrs.namespace):
-            if (attrs.resource, attrs.name) in references(pod):
-                return ALLOW
-        return _refused(f"no relationship found between node '{node}' and this object")
+        if attrs.verb not in _READS:
+            return _refused("can only read resources of this type")
+        if attrs.subresource:
+            return _refused("cannot read subresource")
+        if not attrs.namespace:
+            return _refused("can only read namespaced object of this type")
+        return await self._if_related(attrs, node)
 
-    async def _bound_volume(self, attrs: AuthzAttributes, node: str) -> Decision:
-        if attrs.verb != "get" or attrs.subresource:
+    async def _get(self, attrs: AuthzAttributes, node: str) -> Decision:
+        if attrs.verb != "get":
             return _refused("can only get individual resources of this type")
-        volume = await self._lister.get("", "persistentvolumes", "", attrs.name)
-        claim = get_in(volume or {}, "spec", "claimRef") or {}
-        for pod in await self._own_pods(node, claim.get("namespace", "")) if claim else ():
-            if ("persistentvolumeclaims", str(claim.get("name"))) in references(pod):
-                return ALLOW
-        return _refused(f"no relationship found between node '{node}' and this object")
+        if attrs.subresource:
+            return _refused("cannot get subresource")
+        return await self._if_related(attrs, node)
 
-    async def _token_of_own_pod(self, attrs: AuthzAttributes, node: str) -> Decision:
-        if attrs.subresource != "token" or attrs.verb != "create":
+    async def _update_status(self, attrs: AuthzAttributes, node: str) -> Decision:
+        if attrs.verb not in _UPDATES:
+            return _refused("can only get/update/patch this type")
+        return await self._if_related(attrs, node)
+
+    async def _service_account(self, attrs: AuthzAttributes, node: str) -> Decision:
+        if attrs.verb == "get" and not attrs.subresource:
+            if not self._reads_service_accounts:
+                return _refused("not allowed to get service accounts")
+            return await self._read(attrs, node)
+        if attrs.verb != "create" or not attrs.name:
             return _refused("can only create tokens for individual service accounts")
-        for pod in await self._own_pods(node, attrs.namespace):
-            if (pod["spec"].get("serviceAccountName") or "default") == attrs.name:
+        if attrs.subresource != "token":
+            return _refused("can only create token subresource of serviceaccount")
+        return await self._if_related(attrs, node)
+
+    async def _pod(self, attrs: AuthzAttributes, node: str) -> Decision:
+        match (attrs.subresource, attrs.verb):
+            case ("", "list" | "watch") if _selects_node(attrs, node):
                 return ALLOW
+            case ("", "list" | "watch") if not attrs.name:
+                return _refused("can only list/watch pods with spec.nodeName field selector")
+            case ("", "get" | "list" | "watch"):
+                return await self._if_related(attrs, node)
+            case ("", "create" | "delete") | ("status", "update" | "patch") | ("eviction", "create"):
+                return ALLOW
+        return NO_OPINION
+
+    async def _slice(self, attrs: AuthzAttributes, node: str) -> Decision:
+        if attrs.subresource:
+            return _refused("cannot authorize ResourceSlice subresources")
+        match attrs.verb:
+            case "create":
+                return ALLOW
+            case "get" | "update" | "patch" | "delete":
+                return await self._if_related(attrs, node)
+            case "list" | "watch" | "deletecollection":
+                if self._uses_selectors and not _selects_node(attrs, node):
+                    return _refused("can only list/watch/deletecollection resourceslices with nodeName field selector")
+                return ALLOW
+        return _refused(
+            "only the following verbs are allowed for a ResourceSlice: get, watch, list, create, update, patch, "
+            "delete, deletecollection"
+        )
+
+    async def _pod_certificate_request(self, attrs: AuthzAttributes, node: str) -> Decision:
+        if not (self._has_pod_certificates and self._uses_selectors):
+            return NO_OPINION
+        if attrs.subresource:
+            return _refused("nodes may not access the status subresource of PodCertificateRequests")
+        match attrs.verb:
+            case "create":
+                return ALLOW
+            case "get":
+                return await self._if_related(attrs, node)
+            case "list" | "watch":
+                if not _selects_node(attrs, node):
+                    return _refused("can only list/watch podcertificaterequests with nodeName field selector")
+                return ALLOW
+        return _refused(f"nodes may not {attrs.verb} podcertificaterequests")
+
+    async def _if_related(self, attrs: AuthzAttributes, node: str) -> Decision:
+        if not attrs.name:
+            return _refused("No Object name found")
+        if await self._is_related(attrs, node):
+            return ALLOW
         return _refused(f"no relationship found between node '{node}' and this object")
 
-    async def _own_slice(self, attrs: AuthzAttributes, node: str) -> Decision:
-        found = await self._lister.get("resource.k8s.io", "resourceslices", "", attrs.name) if attrs.name else None
-        if found is not None and found["spec"].get("nodeName") != node:
-            return _refused(f"no relationship found between node '{node}' and this object")
-        return ALLOW
+    async def _is_related(self, attrs: AuthzAttributes, node: str) -> bool:
+        if attrs.resource in ("pods", "resourceslices", "volumeattachments", "podcertificaterequests"):
+            found = await self._lister.get(attrs.group, attrs.resource, attrs.namespace, attrs.name)
+            return bool(get_in(found or {}, "spec", "nodeName") == node)
+        if attrs.resource == "persistentvolumes":
+            volume = await self._lister.get("", "persistentvolumes", "", attrs.name)
+            claim = get_in(volume or {}, "spec", "claimRef") or {}
+            return await self._is_used(node, "persistentvolumeclaims", claim.get("namespace"), claim.get("name"))
+        return await self._is_used(node, attrs.resource, attrs.namespace, attrs.name)
 
-    def _own_lease(self, attrs: AuthzAttributes, node: str) -> Decision:
-        if attrs.namespace != "kube-node-lease":
-            return _refused('can only access leases in the "kube-node-lease" system namespace')
-        if attrs.verb not in ("get", "create", "update", "patch", "delete"):
-            return _refused("can only get, create, update, patch, or delete a node lease")
-        if attrs.verb != "create" and attrs.name != node:
-            return _refused("can only access node lease with the same name as the requesting node")
-        return ALLOW
+    async def _is_used(self, node: str, resource: str, namespace: str | None, name: str | None) -> bool:
+        """Return whether a pod of the node refers to the object."""
+        if not namespace or not name:
+            return False
+        pods = await self._lister.list("", "pods", namespace)
+        return any(_refers_to(pod, resource, name) for pod in pods if get_in(pod, "spec", "nodeName") == node)
 
-    def _own_csinode(self, attrs: AuthzAttributes, node: str) -> Decision:
-        if attrs.verb not in ("get", "create", "update", "patch", "delete"):
-            return _refused("can only get, create, update, patch, or delete a CSINode")
-        if attrs.verb != "create" and attrs.name != node:
-            return _refused("can only access CSINode with the same name as the requesting node")
-        return ALLOW
+
+def _refers_to(pod: Object, resource: str, name: str) -> bool:
+    # A kubelet writes its mirror pods itself, so they must not give it access to anything.
+    if _MIRROR_ANNOTATION in (pod["metadata"].get("annotations") or {}):
+        return False
+    if resource == "serviceaccounts":
+        return name == (pod["spec"].get("serviceAccountName") or "default")
+    if resource == "resourceclaims":
+        claims = [
+            *(pod["spec"].get("resourceClaims") or ()),
+            *(get_in(pod, "status", "resourceClaimStatuses") or ()),
+            get_in(pod, "status", "extendedResourceClaimStatus") or {},
+        ]
+        return any(claim.get("resourceClaimName") == name for claim in claims)
+    return (resource, name) in references(pod)
+
+
+def _selects_node(attrs: AuthzAttributes, node: str) -> bool:
+    return SelectorRequirement("spec.nodeName", "In", (node,)) in attrs.field_selector
+
+
+def _own_node(attrs: AuthzAttributes, node: str) -> Decision:
+    match (attrs.subresource, attrs.verb):
+        case ("", "create") | ("" | "status", "update" | "patch"):
+            return ALLOW
+        case ("", "get" | "list" | "watch"):
+            if attrs.name == node:
+                return ALLOW
+            wanted = f"'{attrs.name}'" if attrs.name else "all nodes"
+            return _refused(f"node '{node}' cannot read {wanted}, only its own Node object")
+    return NO_OPINION
+
+
+def _own_lease(attrs: AuthzAttributes, node: str) -> Decision:
+    if attrs.verb not in ("get", "create", "update", "patch", "delete"):
+        return _refused("can only get, create, update, patch, or delete a node lease")
+    if attrs.namespace != "kube-node-lease":
+        return _refused('can only access leases in the "kube-node-lease" system namespace')
+    if attrs.verb != "create" and attrs.name != node:
+        return _refused("can only access node lease with the same name as the requesting node")
+    return ALLOW
+
+
+def _own_csinode(attrs: AuthzAttributes, node: str) -> Decision:
+    if attrs.verb not in ("get", "create", "update", "patch", "delete"):
+        return _refused("can only get, create, update, patch, or delete a CSINode")
+    if attrs.subresource:
+        return _refused("cannot authorize CSINode subresources")
+    if attrs.verb != "create" and attrs.name != node:
+        return _refused("can only access CSINode with the same name as the requesting node")
+    return ALLOW
 
 
 def _refused(reason: str) -> Decision:

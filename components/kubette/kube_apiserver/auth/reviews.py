@@ -11,6 +11,7 @@ from kubette.api.policy_rules import Rule
 from kubette.apimachinery import field_errors, go_structs, object_meta, selectors, status
 from kubette.apimachinery.field_errors import FieldError
 from kubette.apimachinery.objects import Object
+from kubette.kube_apiserver.auth import request_selectors
 from kubette.kube_apiserver.auth.interfaces import (
     Authorizer,
     AuthzAttributes,
@@ -20,6 +21,7 @@ from kubette.kube_apiserver.auth.interfaces import (
     UserInfo,
     Verdict,
 )
+from kubette.kube_apiserver.auth.modes import Chain, RuleList
 from kubette.kube_apiserver.auth.rbac import Rbac
 from kubette.stdx.mappings import get_in
 
@@ -35,8 +37,7 @@ async def token_review(obj: Object, authenticate: Authenticate, api_audiences: S
     try:
         user, shared = await authenticate(Credentials({"Authorization": f"Bearer {token}"}), audiences or api_audiences)
     except Unauthorized as error:
-        told = dict.fromkeys(("invalid bearer token", str(error)))  # each once
-        return obj | {"status": {"user": {}, "error": f"[{', '.join(told)}]" if len(told) > 1 else next(iter(told))}}
+        return obj | {"status": {"user": {}, "error": str(Unauthorized("invalid bearer token", *error.args))}}
     if user is None or "system:unauthenticated" in user.groups:
         return obj | {"status": {"user": {}, "error": "invalid bearer token"}}
     return obj | {"status": {"authenticated": True, "user": user.as_dict(), "audiences": shared}}
@@ -58,31 +59,34 @@ def _attributes(user: UserInfo, spec: Object) -> AuthzAttributes:
             resource.get("subresource", ""),
             resource.get("namespace", ""),
             resource.get("name", ""),
+            field_selector=request_selectors.of_review(resource.get("fieldSelector") or {}, is_of_fields=True),
+            label_selector=request_selectors.of_review(resource.get("labelSelector") or {}, is_of_fields=False),
         )
     path = spec["nonResourceAttributes"]
     return AuthzAttributes(user, path.get("verb", ""), path=path.get("path", ""), is_resource=False)
 
 
-def _status(decision: Decision) -> Object:
+def _status(decision: Decision, spec: Object) -> Object:
     answer: Object = {"allowed": decision.allowed}
     if decision.verdict is Verdict.deny:
         answer["denied"] = True
-    return answer | ({"reason": decision.reason} if decision.reason else {})
+    if decision.reason:
+        answer["reason"] = decision.reason
+    errors = [decision.error] if decision.error else []
+    errors += _ignored_selectors(spec)
+    if errors:
+        answer["evaluationError"] = "; ".join(errors)
+    return answer
 
 
-def _ignored_selectors(spec: Object) -> Object:
+def _ignored_selectors(spec: Object) -> list[str]:
     """A selector can only narrow a question, so one that cannot be read is left out."""
     resource = spec.get("resourceAttributes", {})
-    unread = [
-        name
+    return [
+        f"spec.resourceAttributes.{name} ignored due to parse error"
         for name in ("fieldSelector", "labelSelector")
         if not _is_readable(resource.get(name, {}), of_fields=name == "fieldSelector")
     ]
-    return (
-        {"evaluationError": "; ".join(f"spec.resourceAttributes.{name} ignored due to parse error" for name in unread)}
-        if unread
-        else {}
-    )
 
 
 def _is_readable(selector: Object, *, of_fields: bool) -> bool:
@@ -186,9 +190,7 @@ def _field_errors(requirements: Sequence[Object], path: str) -> list[FieldError]
 
 async def self_subject_access_review(obj: Object, user: UserInfo, authorizer: Authorizer) -> Object:
     _check(obj, has_user=False)
-    return obj | {
-        "status": _status(await authorizer.authorize(_attributes(user, obj["spec"]))) | _ignored_selectors(obj["spec"])
-    }
+    return obj | {"status": _status(await authorizer.authorize(_attributes(user, obj["spec"])), obj["spec"])}
 
 
 async def subject_access_review(obj: Object, authorizer: Authorizer, namespace: str = "") -> Object:
@@ -197,20 +199,26 @@ async def subject_access_review(obj: Object, authorizer: Authorizer, namespace: 
     spec = obj["spec"]
     extra = {k: tuple(v) for k, v in (spec.get("extra") or {}).items()}
     user = UserInfo(spec.get("user") or "", spec.get("uid") or "", tuple(spec.get("groups") or ()), extra)
-    return obj | {"status": _status(await authorizer.authorize(_attributes(user, spec))) | _ignored_selectors(spec)}
+    return obj | {"status": _status(await authorizer.authorize(_attributes(user, spec)), spec)}
 
 
-async def self_subject_rules_review(obj: Object, user: UserInfo, rbac: Rbac | None) -> Object:
-    """What `kubectl auth can-i --list` shows: the rules that RBAC gives the asker in a namespace."""
+async def self_subject_rules_review(obj: Object, user: UserInfo, rbac: Chain | Rbac | None) -> Object:
+    """What `kubectl auth can-i --list` shows: the rules that the authorizers give the asker in a namespace."""
     namespace = get_in(obj, "spec", "namespace") or ""
     if not namespace:
         raise status.bad_request("no namespace on request")
-    rules: list[Rule] = await rbac.rules_of(user, namespace) if rbac is not None else []
+    if isinstance(rbac, Chain):
+        found = await rbac.rules_of(user, namespace)
+    else:
+        found = RuleList(await rbac.rules_of(user, namespace) if rbac is not None else [])
+    rules = found.rules
     resource_rules = [
         _shown(rule, ("apiGroups", "resources", "resourceNames")) for rule in rules if rule.get("resources")
     ]
     other_rules = [_shown(rule, ("nonResourceURLs",)) for rule in rules if rule.get("nonResourceURLs")]
-    answer: Object = {"resourceRules": resource_rules, "nonResourceRules": other_rules, "incomplete": False}
+    answer: Object = {"resourceRules": resource_rules, "nonResourceRules": other_rules, "incomplete": bool(found.error)}
+    if found.error:
+        answer["evaluationError"] = found.error
     return {"kind": obj["kind"], "apiVersion": obj["apiVersion"], "metadata": {}, "spec": {}, "status": answer}
 
 

@@ -71,7 +71,7 @@ class PostStart:
         if core.resources.table.minor >= STORAGE_READINESS_SINCE:
             self._hooks["storage-readiness"] = self._storage
         self._hooks["start-system-namespaces-controller"] = self._namespaces
-        if "RBAC" in config.options.authorization_mode:
+        if core.identity.rbac is not None:
             self._hooks["rbac/bootstrap-roles"] = self._rbac
         self._hooks["scheduling/bootstrap-system-priority-classes"] = self._priority_classes
         self._hooks["priority-and-fairness-config-producer"] = self._flow_control

@@ -9,6 +9,7 @@ import ssl
 import urllib.parse
 from collections.abc import Mapping
 from dataclasses import dataclass
+from types import MappingProxyType
 from typing import NamedTuple
 
 import aiohttp
@@ -38,6 +39,7 @@ class Reply(NamedTuple):
     code: int
     content_type: str
     body: bytes
+    headers: Mapping[str, str] = MappingProxyType({})
 
 
 def authorities(ca_bundle: str | None) -> str:
@@ -118,9 +120,8 @@ async def _exchange(transport: Transport, target: str, headers: Mapping[str, str
                 data += piece
                 if len(data) > BODY_BYTES_MAX:
                     raise Unreachable(f"the response is larger than {BODY_BYTES_MAX} bytes")
-            return Reply(
-                response.status, response.headers.get("Content-Type", "").partition(";")[0].strip(), bytes(data)
-            )
+            content_type = response.headers.get("Content-Type", "").partition(";")[0].strip()
+            return Reply(response.status, content_type, bytes(data), response.headers)
     except TransportError as error:
         raise Unreachable(await _explain(transport, error.__cause__ or error)) from error
     except (aiohttp.ClientError, ConnectionError) as error:

@@ -34,7 +34,9 @@ def credentials_of(request: web.BaseRequest) -> Credentials:
     tls = transport.get_extra_info("ssl_object") if transport is not None else None
     peer = transport.get_extra_info("peername") if transport is not None else None
     certificate = tls.getpeercert(True) if tls is not None else None
-    return Credentials(request.headers, certificate, str(peer[0]) if peer else "", request.query)
+    return Credentials(
+        request.headers, certificate, str(peer[0]) if peer else "", request.query, request.rel_url.raw_path
+    )
 
 
 async def authenticate(authenticator: Authenticator, request: web.BaseRequest) -> UserInfo:
@@ -107,6 +109,12 @@ async def _check(
     decision = await authorizer.authorize(attrs)
     if not decision.allowed:
         raise forbidden(attrs, decision.reason)
+
+
+def authorizer_failure(request: web.BaseRequest, error: str) -> status.ApiError:
+    """500 for a request that was not allowed while an authorizer was failing."""
+    log.error("Unable to authorize the request", err=error, uri=request.path_qs)
+    return status.internal(error)
 
 
 def forbidden(attrs: AuthzAttributes, reason: str) -> status.ApiError:

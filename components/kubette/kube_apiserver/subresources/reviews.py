@@ -36,7 +36,7 @@ async def create(call: Call) -> Answer:
         case "LocalSubjectAccessReview":
             answer = await reviews.subject_access_review(obj, core.authorizer, call.info.namespace)
         case "SelfSubjectRulesReview":
-            answer = await reviews.self_subject_rules_review(obj, call.user, core.identity.rbac)
+            answer = await reviews.self_subject_rules_review(obj, call.user, core.identity.chain)
         case _:
             raise status.path_not_found()
     return render.plain(call, answer, 201)

@@ -97,7 +97,7 @@ def _clean(path: str) -> str:
 def decode(reply: Reply) -> Object:
     """Raises WebhookError."""
     if not 200 <= reply.code <= 206:
-        raise WebhookError(_refusal(reply), reply.code)
+        raise WebhookError(refusal(reply), reply.code)
     if not reply.body:
         raise WebhookError(
             f"0-length response with status code: {reply.code} and content type: {reply.content_type or codec.JSON}"
@@ -108,7 +108,7 @@ def decode(reply: Reply) -> Object:
         raise WebhookError(f"couldn't get version/kind; json parse error: {error}") from error
 
 
-def _refusal(reply: Reply) -> str:
+def refusal(reply: Reply) -> str:
     is_text = not reply.content_type or reply.content_type.startswith("text/")
     said = reply.body[:SHOWN_BYTES_MAX].decode(errors="replace").strip() if is_text else "unknown"
     if reply.code in _REFUSALS:
