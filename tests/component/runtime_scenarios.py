@@ -166,6 +166,19 @@ def a_pod_is_reached_from_the_machine_and_from_another_pod(node: Node) -> None:
     assert "Welcome to nginx!" in node.run("visitor", "curl", "-sS", f"http://{address}/")
 
 
+@scenario
+def a_container_of_pause_shows_its_own_command_line_and_has_no_shell(node: Node) -> None:
+    node.images.PullImage(cri.PullImageRequest(image=cri.ImageSpec(image="registry.k8s.io/pause:3.1")))
+    sandbox = node.sandbox("no-shell")
+    container = node.container(sandbox, "registry.k8s.io/pause:3.1")
+    request = cri.ContainerStatusRequest(container_id=container, verbose=True)
+    pid = json.loads(node.runtime.ContainerStatus(request).info["info"])["pid"]
+    eventually(lambda: Path(f"/proc/{pid}/cmdline").read_bytes() == b"/pause\0")
+    assert "executable file not found in $PATH" in refusal(lambda: node.exec(container, "sh")).details()
+    assert "no such file or directory" in refusal(lambda: node.exec(container, "/bin/sh")).details()
+    node.remove(sandbox[0])
+
+
 def _get(url: str) -> bytes:
     try:
         with urllib.request.urlopen(url, timeout=5) as response:

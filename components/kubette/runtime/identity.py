@@ -55,9 +55,9 @@ def become_pause(user: int) -> None:
 
 
 def drop_as_exec_would() -> None:
-    """A program that starts without an exec must not inherit capabilities, unless it runs as root."""
-    if os.getuid():
-        syscalls.set_capabilities(0, 0, 0)
+    """A program that starts without an exec keeps what an exec leaves: root its bounding set, other users nothing."""
+    kept = 0 if os.getuid() else _permitted() & _capability_set(b"CapBnd:")
+    syscalls.set_capabilities(kept, kept, 0)
 
 
 def _bound(kept: int) -> None:
@@ -86,5 +86,9 @@ def _appear_as(uid: int, gid: int) -> None:
 
 
 def _permitted() -> int:
+    return _capability_set(b"CapPrm:")
+
+
+def _capability_set(label: bytes) -> int:
     with open("/proc/thread-self/status", "rb") as status:
-        return next((int(line.split()[1], 16) for line in status if line.startswith(b"CapPrm:")), 0)
+        return next((int(line.split()[1], 16) for line in status if line.startswith(label)), 0)

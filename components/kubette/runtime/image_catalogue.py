@@ -216,6 +216,7 @@ def _of_the_machine() -> list[Image]:
 def _of_the_task_pages() -> list[Image]:
     """Small images that the task pages of Kubernetes' documentation use."""
     return [
+        _shell("docker.io/library/fedora", image_tags.FEDORA, "/bin/bash", 59_000_000),
         _shell("gcr.io/google-containers/busybox", image_tags.BUSYBOX, "sh", 1_150_000),
         _shell("gcr.io/google_containers/busybox", image_tags.BUSYBOX, "sh", 1_150_000),
         Image(
@@ -353,6 +354,11 @@ def find(catalogue: dict[str, Image], reference: Reference) -> Image | None:
 def is_the_clusters_own(image: Image) -> bool:
     """Whether kubette's programs are this image, also where the real one could be had."""
     return image.pinned or any(program.startswith("ours:") for _, program in image.programs)
+
+
+def has_no_shell(image: Image) -> bool:
+    """Whether the machine's commands are hidden. Guides on debugging use pause as the image without a shell."""
+    return image.repository == "registry.k8s.io/pause"
 
 
 def _is_release(tag: str) -> bool:

@@ -126,6 +126,7 @@ NODE = Tags((0, 10), (29, 99), 99, ("latest", "lts", "current", "iron", "jod", "
 CURL = Tags((7, 60), (8, 49), 9)
 NGINX_SLIM = Tags((0, 1), (0, 39), 9, ())
 TEST_IMAGE = Tags((1, 0), (2, 59), 99, (), (r"\d{1,2}",))
+FEDORA = Tags((20, 0), (48, 0), 0, ("latest", "rawhide"))
 SERVE_HOSTNAME = Tags((1, 1), (1, 4), 0, prefix="v")
 HELLO_APP = Tags((1, 0), (2, 0), 0, ())
 STRESS = Tags((1, 0), (1, 0), 4)

@@ -238,6 +238,7 @@ class Content:
     root: dict[str, Any]
     programs: dict[str, str]
     tables: accounts.Tables
+    hidden: tuple[str, ...] = ()  # directories of the machine that the image does not have
 
 
 def catalogue_content(
@@ -251,6 +252,7 @@ def catalogue_content(
         {"directories": directories, "binds": binds, "files": {**image_files(image), **program}},
         warm,
         CATALOGUE_ACCOUNTS,
+        tuple(image_catalogue.PATH.split(":")) if image_catalogue.has_no_shell(image) else (),
     )
 
 
@@ -284,6 +286,7 @@ def container(
             mounts.insert(
                 0, {"source": source, "target": target, "readonly": context.readonly_rootfs, "propagation": "rprivate"}
             )
+    masked = [] if context.privileged else list(context.masked_paths) or MASKED_PATHS
     return {
         "kind": "container",
         "hostname": "",
@@ -293,7 +296,7 @@ def container(
         "cgroups": [],
         "privileged": context.privileged,
         "shm": places["shm"],
-        "masked": [] if context.privileged else list(context.masked_paths) or MASKED_PATHS,
+        "masked": [*masked, *content.hidden],
         "readonly_paths": [] if context.privileged else list(context.readonly_paths) or READONLY_PATHS,
         "mounts": mounts,
         "devices": places.get("devices", []),

@@ -20,6 +20,7 @@ import sys
 from collections.abc import Callable, Sequence
 from typing import Any, NoReturn
 
+from kubette.component_base import process_title
 from kubette.runtime import identity, seccomp, syscalls, sysctls
 from kubette.runtime.one_id import interception
 
@@ -161,6 +162,7 @@ def _run_warm(target: str, argv: list[str], environment: dict[str, str]) -> NoRe
     os.environ.update(environment)
     time.tzset()
     sys.argv = argv
+    process_title.set_command_line(argv, environment, os.path.basename(argv[0]))
     sys.stdout.reconfigure(line_buffering=True)  # type: ignore[union-attr]
     if "asyncio" in sys.modules:  # the parent's running loop is not ours
         sys.modules["asyncio"].events._set_running_loop(None)

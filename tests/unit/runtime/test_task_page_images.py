@@ -43,8 +43,8 @@ def running(tmp_path: Path, name: str, *arguments: str) -> Iterator[subprocess.P
                 os.killpg(process.pid, signal.SIGKILL)
 
 
-@pytest.mark.parametrize("name", ["registry.k8s.io/serve_hostname", "gcr.io/google-containers/busybox"])
-def test_older_names_are_known(name: str) -> None:
+@pytest.mark.parametrize("name", ["registry.k8s.io/serve_hostname", "gcr.io/google-containers/busybox", "fedora"])
+def test_other_names_on_the_pages_are_known(name: str) -> None:
     assert image_catalogue.find(CATALOGUE, reference.parse(name)) is not None
 
 

@@ -32,11 +32,8 @@ def _scaled(text: str, units: dict[str, int]) -> int:
 
 
 def _resident(size: int) -> mmap.mmap:
-    """Memory that counts towards the cgroup's limit, because each page has been written."""
-    memory = mmap.mmap(-1, size, flags=mmap.MAP_PRIVATE)
-    for offset in range(0, size, mmap.PAGESIZE):
-        memory[offset] = 1
-    return memory
+    """Memory that counts towards the cgroup's limit, because the kernel allocates every page at once."""
+    return mmap.mmap(-1, size, flags=mmap.MAP_PRIVATE | mmap.MAP_POPULATE)
 
 
 def _spin() -> NoReturn:

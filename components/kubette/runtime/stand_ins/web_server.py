@@ -23,6 +23,8 @@ import urllib.parse
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 
+from kubette.component_base import process_title
+
 HEAD_BYTES_MAX = 32 << 10
 IDLE_S = 75.0
 CONNECTIONS_MAX = 1024  # nginx's worker_connections
@@ -314,10 +316,7 @@ class _Server:
 
 
 def _title(text: str) -> None:
-    import setproctitle
-
-    setproctitle.setproctitle(text)
-    setproctitle.setthreadtitle(text.split(":")[0].split(" ")[0][:15])
+    process_title.set_command_line([text], os.environ, text.split(":")[0].split(" ")[0])
 
 
 def _notice(text: str) -> None:
