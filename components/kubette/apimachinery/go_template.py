@@ -328,7 +328,7 @@ def _printf(form: str, *values: Any) -> str:
             return "%"
         value = left.pop(0)
         if match[2] in "dxX":
-            return f"%{match[1]}{match[2]}" % value
+            return str(f"%{match[1]}{match[2]}" % value)
         return f"%{match[1]}s" % (json.dumps(value, ensure_ascii=False) if match[2] == "q" else _shown(value))
 
     return re.sub(r"%([-\d.]*)([svqdxX%])", put, form)

@@ -13,7 +13,7 @@ def flag_set() -> FlagSet:
 
 
 def main(argv: Sequence[str] | None = None) -> int:
-    return run.run(flag_set(), argv, app.serve, version_line="CoreDNS-1.13.1+kubette")
+    return run.run(flag_set(), argv, app.serve, version_line=app.VERSION)
 
 
 if __name__ == "__main__":

@@ -4,7 +4,7 @@ from collections import OrderedDict
 from dataclasses import dataclass, replace
 
 import dnslib
-from dnslib import QTYPE, RCODE
+from dnslib import RCODE
 
 from kubette.cluster_dns import messages, names
 from kubette.cluster_dns.messages import Response
@@ -96,10 +96,7 @@ def _key(query: dnslib.DNSRecord) -> _Key:
 
 
 def _is_denial(response: Response) -> bool:
-    has_soa = any(record.rtype == QTYPE.SOA for record in response.authority)
-    if response.rcode == RCODE.NOERROR:
-        return has_soa and not response.answers
-    return response.rcode == RCODE.SERVFAIL or (response.rcode == RCODE.NXDOMAIN and has_soa)
+    return response.is_denial or response.rcode == RCODE.SERVFAIL
 
 
 def _shortest_ttl_s(response: Response) -> int:

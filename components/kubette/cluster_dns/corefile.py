@@ -1,28 +1,35 @@
-"""Pure: the Corefile. Directives that are not known are refused, as CoreDNS refuses plugins it was not built with."""
+"""Pure: the server blocks of a Corefile, and the directives in them."""
 
-import shlex
+import contextlib
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 
+from kubette.cluster_dns import corefile_tokens, names
+from kubette.cluster_dns.corefile_tokens import CorefileError, File, Importer, Line
+
+__all__ = ["Block", "CorefileError", "Directive", "Key", "Server", "parse", "parse_blocks"]
+
+DEFAULT_PORT = 53
 _KNOWN = frozenset(
-    {
-        "errors",
-        "health",
-        "hosts",
-        "ready",
-        "kubernetes",
-        "log",
-        "prometheus",
-        "forward",
-        "cache",
-        "loop",
-        "reload",
-        "loadbalance",
-    }
+    (
+        *("autopath", "bind", "bufsize", "cache", "debug", "errors", "file", "forward", "health", "hosts"),
+        *("kubernetes", "loadbalance", "log", "loop", "prometheus", "ready", "reload", "rewrite", "root"),
+        *("template", "whoami"),
+    )
+)
+_ONLY_IN_COREDNS = frozenset(
+    (
+        *("acl", "any", "auto", "azure", "cancel", "chaos", "clouddns", "dns64", "dnssec", "dnstap", "erratic"),
+        *("etcd", "geoip", "grpc", "grpc_server", "header", "https", "https3", "k8s_external", "local", "metadata"),
+        *("minimal", "multisocket", "nomad", "nsid", "on", "pprof", "proxyproto", "quic", "route53", "secondary"),
+        *("sign", "timeouts", "tls", "trace", "transfer", "tsig", "view"),
+    )
 )
 
 
-class CorefileError(Exception):
-    """The text is not a Corefile this server can run."""
+def lacking(what: str) -> str:
+    """Return the message for a setting that is valid in CoreDNS, and that this server does not have."""
+    return f"kubette's DNS server does not have {what}; docs/network.md says how to run the real CoreDNS"
 
 
 @dataclass(slots=True)
@@ -32,81 +39,135 @@ class Directive:
     name: str
     arguments: list[str]
     block: list[list[str]] = field(default_factory=list)
+    place: str = field(default="Corefile", repr=False, compare=False)
 
     def option(self, name: str) -> list[str] | None:
         """The words after `name` in the block; None if it is not there."""
         return next((line[1:] for line in self.block if line[0] == name), None)
 
+    @contextlib.contextmanager
+    def reading(self, line: list[str] | None = None) -> Iterator[None]:
+        """Give a ValueError the plugin's name, and the place of the directive or of one line of its block."""
+        try:
+            yield
+        except ValueError as error:
+            place = line.place if isinstance(line, Line) else self.place
+            raise CorefileError(f"plugin/{self.name}: {corefile_tokens.error_at(place, str(error))}") from error
+
+    def wrong_count(self) -> ValueError:
+        return corefile_tokens.wrong_count([self.name, *self.arguments])
+
+
+@dataclass(frozen=True, slots=True)
+class Key:
+    """A zone, as `names.normalize` writes it, and the port on which it is served."""
+
+    zone: str
+    port: int
+
+
+@dataclass(slots=True)
+class Block:
+    keys: list[Key]
+    directives: list[Directive]
+    place: str = field(repr=False, compare=False)
+
+    def all(self, name: str) -> list[Directive]:
+        return [directive for directive in self.directives if directive.name == name]
+
+    def last(self, name: str) -> Directive | None:
+        return next(reversed(self.all(name)), None)
+
+    def zones(self, words: Sequence[str] = ()) -> tuple[str, ...]:
+        """Return the zones that a directive names, or else those of the block. Raises ValueError."""
+        return names.zones_of(words) or tuple(dict.fromkeys(key.zone for key in self.keys))
+
+
+def _no_files(pattern: str) -> list[File]:
+    raise ValueError(f"File to import not found: {pattern}")
+
+
+def parse_blocks(
+    file: File, environment: Mapping[str, str], importer: Importer = _no_files, default_port: int = DEFAULT_PORT
+) -> list[Block]:
+    """Raises CorefileError with the file and the line."""
+    rest = iter(corefile_tokens.expanded(file, environment, importer))
+    blocks = []
+    for first in rest:
+        words = [] if first == ["{"] else list(first)
+        following = next(rest, None) if words else first
+        while following is not None and following != ["{"] and words[-1].endswith(","):
+            words += following
+            following = next(rest, None)
+        if first == ["}"]:
+            raise first.error("Unexpected '}' because no matching opening brace")
+        if following is None:
+            body = []
+        elif following == ["{"]:
+            body = corefile_tokens.block_of(following, rest)
+        else:
+            body = [following, *rest]  # The only block of a file needs no braces.
+        with corefile_tokens.reading(first.place):
+            keys = _keys(words or ["."], default_port)
+        blocks.append(Block(keys, _directives(body), first.place))
+    if not blocks:
+        raise corefile_tokens.error_at(f"{file.path}:1", "the file has no server block")
+    return blocks
+
+
+def _keys(words: Sequence[str], default_port: int) -> list[Key]:
+    keys = []
+    for word in words:
+        scheme, _, address = word.removesuffix(",").rpartition("://")
+        if scheme not in ("", "dns"):
+            raise ValueError(lacking(f"the transport {scheme}://"))
+        zone, colon, port = address.rpartition(":")
+        if not colon or "/" in port:  # The colons of an IPv6 network are not followed by a port.
+            zone = address
+            port = str(default_port)
+        if not (port.isascii() and port.isdecimal() and len(port) <= 5 and int(port) <= 65535):
+            raise ValueError(f'invalid port in "{word}"')
+        keys += [Key(each, int(port)) for each in names.zones_of([zone])]
+    return keys
+
+
+def _directives(body: list[Line]) -> list[Directive]:
+    directives: list[Directive] = []
+    rest = iter(body)
+    for line in rest:
+        name = line[0]
+        if line == ["{"] and directives:
+            inside = corefile_tokens.block_of(line, rest)
+            directives[-1].block += [each for each in inside if each not in (["{"], ["}"])]
+        elif name in _KNOWN:
+            directives.append(Directive(name, line[1:], place=line.place))
+        elif name in _ONLY_IN_COREDNS:
+            raise line.error(lacking(f"the plugin '{name}'"))
+        else:
+            raise line.error(f"Unknown directive '{name}'")
+    return directives
+
 
 @dataclass(slots=True)
 class Server:
-    """One server block, and beside the main one those for zones that other servers answer (stub domains)."""
+    """One zone of a server block, with the last directive of each name. The main one lists the others."""
 
     zone: str
     port: int
     directives: dict[str, Directive]
     stubs: "list[Server]" = field(default_factory=list)
-    forwards: list[Directive] = field(default_factory=list)  # The one plugin that a block may name several times.
+    forwards: list[Directive] = field(default_factory=list)
 
 
 def parse(text: str) -> Server:
-    """The main block of the file, for the zone "." or that of the cluster, with the others.
+    """Return a summary of a Corefile that imports no file: the zone of the cluster or else the root, with the others.
 
     Raises CorefileError with the line.
     """
-    servers: list[Server] = []
-    current: list[Server] = []  # one block may be for several zones
-    directive: Directive | None = None
-    for number, raw in enumerate(text.splitlines(), 1):
-        try:
-            words = shlex.split(raw, comments=True)
-        except ValueError as error:
-            raise CorefileError(f"Corefile:{number} - Error during parsing: {error}") from None
-        if not words:
-            continue
-        if not current:
-            if words[-1] != "{":
-                raise CorefileError(
-                    f"Corefile:{number} - Error during parsing: Unexpected '{words[-1]}'; expecting '{{'"
-                )
-            directives: dict[str, Directive] = {}
-            current = [Server(*_zone_and_port(word.rstrip(",")), directives) for word in words[:-1]] or [
-                Server(".", 53, directives)
-            ]
-        elif words == ["}"]:
-            if directive is not None:
-                directive = None
-            else:
-                servers += current
-                current = []
-        elif directive is not None:
-            directive.block.append(words)
-        else:
-            opened = words[-1] == "{" and len(words) > 1
-            name, *arguments = words[:-1] if opened else words
-            if name not in _KNOWN:
-                raise CorefileError(f"Corefile:{number} - Error during parsing: Unknown directive '{name}'")
-            current[0].directives[name] = Directive(name, arguments)
-            if name == "forward":
-                for server in current:
-                    server.forwards.append(current[0].directives[name])
-            directive = current[0].directives[name] if opened else None
-    if current or not servers:
-        raise CorefileError("Corefile: expected closed server blocks")
-    main = next(
-        (each for each in servers if "kubernetes" in each.directives),
-        next((each for each in servers if each.zone == "."), servers[0]),
-    )
+    servers = []
+    for block in parse_blocks(File("Corefile", text), {}):
+        by_name = {directive.name: directive for directive in block.directives}
+        servers += [Server(key.zone or ".", key.port, by_name, forwards=block.all("forward")) for key in block.keys]
+    main = max(servers, key=lambda server: ("kubernetes" in server.directives, server.zone == "."))
     main.stubs = [each for each in servers if each is not main]
-    for stub in main.stubs:
-        if stub.port != main.port or "forward" not in stub.directives:
-            raise CorefileError(
-                f"Corefile: the block of {stub.zone}:{stub.port} must forward, and listen on port {main.port} "
-                "as the others do"
-            )
     return main
-
-
-def _zone_and_port(word: str) -> tuple[str, int]:
-    zone, _, port = word.removeprefix("dns://").rpartition(":")
-    return (zone or ".", int(port)) if port.isdecimal() and len(port) <= 5 and word != port else (word, 53)

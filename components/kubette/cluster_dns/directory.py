@@ -158,5 +158,8 @@ class Directory:
     def endpoints_at(self, address: str) -> list[Endpoint]:
         return self._by_address.find(address)
 
+    def namespace_of_pod(self, address: str) -> str | None:
+        return next((namespace for namespace in self._pod_addresses if self.has_pod(namespace, address)), None)
+
     def has_pod(self, namespace: str, address: str) -> bool:
         return address in self._pod_addresses.get(namespace, {}).values()

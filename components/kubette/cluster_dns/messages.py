@@ -9,6 +9,9 @@ UDP_BYTES_MIN = 512  # RFC 1035 §4.2.1
 TCP_BYTES_MAX = 65535
 BAD_VERSION = 16  # RFC 6891 §9
 PARSE_ERRORS = (dnslib.DNSError, dnslib.buffer.BufferError, dnslib.DNSLabelError, ValueError, IndexError)
+TYPES: dict[str, int] = QTYPE.reverse
+CLASSES: dict[str, int] = {"IN": 1, "CS": 2, "CH": 3, "HS": 4, "NONE": 254, "ANY": 255}
+RCODES: dict[str, int] = RCODE.reverse
 _DNSSEC_OK = 0x8000
 _POINTER_MAX = 0x3FFF
 # NSID, expire, cookie, TCP keepalive and padding are sent back to the client.
@@ -33,6 +36,22 @@ class Response:
     @property
     def sections(self) -> list[list[dnslib.RR]]:
         return [self.answers, self.authority, self.additional]
+
+    @property
+    def is_denial(self) -> bool:
+        """Whether an SOA record proves that the name, or the type of record, does not exist."""
+        is_empty = self.rcode == RCODE.NXDOMAIN or (self.rcode == RCODE.NOERROR and not self.answers)
+        return is_empty and any(record.rtype == QTYPE.SOA for record in self.authority)
+
+
+def label(name: str) -> dnslib.DNSLabel:
+    """Raises ValueError with the name if it is not a domain name."""
+    try:
+        made = dnslib.DNSLabel(name)
+        dnslib.DNSBuffer().encode_name(made)
+    except (dnslib.DNSLabelError, UnicodeError):
+        raise ValueError(name) from None
+    return made
 
 
 def edns(query: dnslib.DNSRecord) -> dnslib.RR | None:
@@ -62,13 +81,13 @@ def parse(wire: bytes) -> Response:
         for _ in range(count):
             if response.is_truncated and not buffer.remaining():
                 break
-            record = _parse_record(buffer)
+            record = parse_record(buffer)
             if record.rtype != QTYPE.OPT:
                 section.append(record)
     return response
 
 
-def _parse_record(buffer: dnslib.DNSBuffer) -> dnslib.RR:
+def parse_record(buffer: dnslib.DNSBuffer) -> dnslib.RR:
     name = buffer.decode_name()
     kind, record_class, ttl_s, length = buffer.unpack("!HHIH")
     type_name = QTYPE.get(kind)

@@ -1,26 +1,58 @@
-"""The settings of the kubernetes and cache plugins, read from their directives in the Corefile."""
+"""The settings of plugins, read from their directives in the Corefile, and the options that each plugin has."""
 
 from dataclasses import dataclass, replace
 
-from kubette.cluster_dns import cache, names
-from kubette.cluster_dns.corefile import CorefileError, Directive
+from kubette.cluster_dns import cache, corefile, corefile_tokens, names
+from kubette.cluster_dns.corefile import Directive
 from kubette.cluster_dns.zone import Options, Zone
 from kubette.component_base import flags
 
 DEFAULT_TTL_S = 5
 _TTL_S_MAX = 3600
-_KUBERNETES_OPTIONS = (
-    "pods",
-    "ttl",
-    "fallthrough",
-    "endpoint_pod_names",
-    "ignore",
-    "namespaces",
-    "noendpoints",
-    "kubeconfig",
-)
-_FORWARD_OPTIONS = ("except", "max_concurrent")  # The limit is always kubeadm's 1000.
+_BUFFER_BYTES = 1232
+_RELOAD_S = 30.0
+_RELOAD_S_MIN = 2.0
 _CACHE_OPTIONS = ("success", "denial", "disable", "servfail", "keepttl")
+
+
+@dataclass(frozen=True, slots=True)
+class _Options:
+    """The options of a plugin's block in CoreDNS.
+
+    This server applies some. Others tune what it does not have, and are accepted with a warning. The rest would change
+    the responses, and are refused.
+    """
+
+    applied: tuple[str, ...] = ()
+    without_effect: tuple[str, ...] = ()
+    refused: tuple[str, ...] = ()
+
+
+# The plugins that are not listed read their blocks themselves.
+_OPTIONS = {
+    "kubernetes": _Options(
+        ("pods", "ttl", "fallthrough", "endpoint_pod_names", "ignore", "namespaces", "noendpoints", "kubeconfig"),
+        ("startup_timeout", "apiserver_qps", "apiserver_burst", "apiserver_max_inflight", "upstream", "resyncperiod"),
+        ("endpoint", "tls", "labels", "namespace_labels", "multicluster", "zonal"),
+    ),
+    "forward": _Options(
+        ("except", "force_tcp", "prefer_udp", "max_concurrent"),  # The limit is always kubeadm's 1000.
+        (
+            *("policy", "max_fails", "max_connect_attempts", "health_check", "expire", "max_age", "max_idle_conns"),
+            *("read_timeout", "failfast_all_unhealthy_upstreams", "tls", "tls_servername", "doh_method"),
+        ),
+        ("next", "next_on_nodata", "failover", "resolver", "source_address"),
+    ),
+    "cache": _Options(_CACHE_OPTIONS, ("prefetch", "serve_stale", "serve_stale_policy")),
+    "bind": _Options(("except",)),
+    "errors": _Options(without_effect=("consolidate", "stacktrace")),
+    "health": _Options(without_effect=("lameduck",)),
+    "ready": _Options(without_effect=("monitor",)),
+    "loadbalance": _Options(refused=("prefer", "reload")),
+    **dict.fromkeys(("autopath", "bufsize", "debug", "loop", "prometheus", "reload", "root", "whoami"), _Options()),
+}
+# Every Corefile of kubeadm has this line, and a warning in every log would hide those that matter.
+_UNMENTIONED = "lameduck"
 
 
 @dataclass(frozen=True, slots=True)
@@ -32,22 +64,56 @@ class Kubernetes:
 
 def without_effect(directive: Directive) -> list[str]:
     """The options in a directive's block that this server does not apply."""
-    applied = {"kubernetes": _KUBERNETES_OPTIONS, "cache": _CACHE_OPTIONS, "forward": _FORWARD_OPTIONS}.get(
-        directive.name
-    )
-    return [line[0] for line in directive.block if line[0] not in applied] if applied else []
+    unused = _OPTIONS.get(directive.name, _Options()).without_effect
+    return [line[0] for line in directive.block if line[0] in unused and line[0] != _UNMENTIONED]
 
 
-def kubernetes(directive: Directive, block_zone: str) -> Kubernetes:
+def check(directive: Directive) -> None:
+    """Raise CorefileError for an option that the plugin does not have."""
+    options = _OPTIONS.get(directive.name)
+    if options is None:
+        return
+    with directive.reading():
+        if directive.name in ("debug", "loop", "whoami") and directive.arguments:
+            raise directive.wrong_count()
+        if directive.name == "loadbalance" and directive.arguments not in ([], ["round_robin"]):
+            raise ValueError(corefile.lacking(f"the policy '{directive.arguments[0]}'"))
+    for line in directive.block:
+        with directive.reading(line):
+            if line[0] in options.refused:
+                raise ValueError(corefile.lacking(f"the option '{line[0]}'"))
+            if line[0] not in options.applied + options.without_effect:
+                raise ValueError(f"unknown property '{line[0]}'")
+
+
+def buffer_bytes(directive: Directive) -> int:
+    """Read `bufsize [SIZE]`. Raises CorefileError."""
+    size, *more = directive.arguments or [str(_BUFFER_BYTES)]
+    with directive.reading():
+        if more or not size.isdecimal() or not 512 <= int(size) <= 4096:
+            raise directive.wrong_count()
+    return int(size)
+
+
+def reload_interval_s(directive: Directive) -> float:
+    """Read `reload [INTERVAL] [JITTER]`. The jitter is checked and not used. Raises CorefileError."""
+    with directive.reading():
+        if len(directive.arguments) > 2:
+            raise directive.wrong_count()
+        interval_s, *_ = [flags.parse_duration(word) for word in directive.arguments] or [_RELOAD_S]
+        if interval_s < _RELOAD_S_MIN:
+            raise ValueError(f"interval value must be greater or equal to {_RELOAD_S_MIN:g}s")
+    return interval_s
+
+
+def kubernetes(directive: Directive, block_zone: str, *more_zones: str) -> Kubernetes:
     """Raises CorefileError in CoreDNS's words."""
-    try:
-        return _kubernetes(directive, block_zone)
-    except ValueError as error:
-        raise CorefileError(f"plugin/kubernetes: {error}") from error
+    with directive.reading():
+        return _kubernetes(directive, [block_zone, *more_zones])
 
 
-def _kubernetes(directive: Directive, block_zone: str) -> Kubernetes:
-    zones = names.zones_of(directive.arguments or [block_zone])
+def _kubernetes(directive: Directive, block_zones: list[str]) -> Kubernetes:
+    zones = names.zones_of(directive.arguments or block_zones)
     domain = next((zone for zone in zones if not names.is_reverse(zone)), None)
     if domain is None:
         raise ValueError("non-reverse zone name must be used")
@@ -77,15 +143,14 @@ def cache_settings(directive: Directive) -> cache.Settings:
     """`cache [TTL] [ZONES...]` and its block. Raises CorefileError."""
     settings = cache.Settings()
     zones = list(directive.arguments)
-    try:
+    with directive.reading():
         if zones and zones[0].isdecimal():
             rule = cache.Rule(int(zones.pop(0)))
             settings = cache.Settings(rule, rule)
         settings = replace(settings, zones=names.zones_of(zones or ["."]))
-        for line in directive.block:
+    for line in directive.block:
+        with directive.reading(line):
             settings = _with_cache_option(settings, line)
-    except ValueError as error:
-        raise CorefileError(f"plugin/cache: {error}") from error
     return settings
 
 
@@ -104,7 +169,7 @@ def _with_cache_option(settings: cache.Settings, line: list[str]) -> cache.Setti
         case ["keepttl"]:
             return replace(settings, keeps_ttl=True)
         case [name, *_] if name in _CACHE_OPTIONS:
-            raise ValueError(f"Wrong argument count or unexpected line ending after '{line[-1]}'")
+            raise corefile_tokens.wrong_count(line)
     return settings
 
 

@@ -2,9 +2,10 @@
 (CoreDNS: plugins metrics, cache).
 """
 
+import copy
+
 from kubette.component_base.metrics import Registry
 
-_SERVER = ("dns://:53", ".", "")  # the one server block, its zone, no view
 _WHERE = ("server", "zone", "view")
 _TYPES = frozenset(
     {
@@ -35,6 +36,7 @@ class QueryMetrics:
     """Told of every query with its answer."""
 
     def __init__(self, registry: Registry) -> None:
+        self._where = ("dns://:53", ".", "")
         self._requests = registry.counter(
             "coredns_dns_requests_total",
             "Counter of DNS requests made per zone, protocol and family.",
@@ -73,19 +75,25 @@ class QueryMetrics:
             "coredns_cache_requests_total", "The count of cache requests.", ("server", "zones", "view")
         )
 
+    def at(self, server: str, zone: str) -> "QueryMetrics":
+        """Return the same metrics with the labels of another server and zone."""
+        other = copy.copy(self)
+        other._where = (server, f"{zone}.", "")
+        return other
+
     def answered(
         self, kind: str, rcode: str, plugin: str, is_tcp: bool, asked_bytes: int, answered_bytes: int, duration_s: float
     ) -> None:
         proto = "tcp" if is_tcp else "udp"
-        self._requests.inc(*_SERVER, proto, "1", kind if kind in _TYPES else "other")
-        self._responses.inc(*_SERVER, rcode, plugin)
-        self._duration.observe(duration_s, *_SERVER)
-        self._request_size.observe(asked_bytes, *_SERVER, proto)
-        self._response_size.observe(answered_bytes, *_SERVER, proto)
+        self._requests.inc(*self._where, proto, "1", kind if kind in _TYPES else "other")
+        self._responses.inc(*self._where, rcode, plugin)
+        self._duration.observe(duration_s, *self._where)
+        self._request_size.observe(asked_bytes, *self._where, proto)
+        self._response_size.observe(answered_bytes, *self._where, proto)
 
     def looked_up(self, is_cached: bool, is_denial: bool = False) -> None:
         """Count a look into the cache."""
-        server, zone, view = _SERVER
+        server, zone, view = self._where
         self._cached.inc(server, zone, view)
         if is_cached:
             self._hits.inc(server, "denial" if is_denial else "success", zone, view)

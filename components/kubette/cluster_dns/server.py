@@ -3,14 +3,17 @@
 import asyncio
 import contextlib
 from collections.abc import AsyncIterator
-from typing import Any
+from typing import Any, Protocol
 
-from kubette.cluster_dns.resolver import Resolver
 from kubette.component_base.run import StartupError
 from kubette.stdx.tasks import Scope
 
 _TCP_IDLE_S = 10.0
 _IN_FLIGHT_MAX = 4096  # queries beyond are dropped: the client asks again
+
+
+class Resolver(Protocol):
+    async def resolve(self, wire: bytes, *, tcp: bool, client: str = "") -> bytes | None: ...
 
 
 class _Udp(asyncio.DatagramProtocol):
@@ -59,13 +62,15 @@ async def _serve_tcp(resolver: Resolver, reader: asyncio.StreamReader, writer: a
 async def serving(resolver: Resolver, scope: Scope, host: str, port: int) -> AsyncIterator[None]:
     """Answer on UDP and TCP while the block runs."""
     loop = asyncio.get_running_loop()
-    try:
-        transport, _ = await loop.create_datagram_endpoint(lambda: _Udp(resolver, scope), local_addr=(host, port))
-        server = await asyncio.start_server(lambda r, w: _serve_tcp(resolver, r, w), host, port)
-    except OSError as error:
-        raise StartupError(f"listen tcp {host}:{port}: bind: {(error.strerror or str(error)).lower()}") from error
-    try:
+    with contextlib.ExitStack() as stack:
+        # A reload may move the server from all addresses to one of them. Both are bound for a moment.
+        try:
+            transport, _ = await loop.create_datagram_endpoint(
+                lambda: _Udp(resolver, scope), local_addr=(host, port), reuse_port=True
+            )
+            stack.callback(transport.close)
+            server = await asyncio.start_server(lambda r, w: _serve_tcp(resolver, r, w), host, port, reuse_port=True)
+            stack.callback(server.close)
+        except OSError as error:
+            raise StartupError(f"listen tcp {host}:{port}: bind: {(error.strerror or str(error)).lower()}") from error
         yield
-    finally:
-        transport.close()
-        server.close()

@@ -9,7 +9,9 @@ from typing import Any
 import dnslib
 import pytest
 
-from kubette.cluster_dns import app, corefile
+from kubette.client import kubeconfig
+from kubette.cluster_dns import configuration, corefile
+from kubette.cluster_dns.corefile_tokens import File
 from kubette.cluster_dns.forwarder import Forwarder
 from kubette.cluster_dns.query_metrics import QueryMetrics
 from kubette.component_base.metrics import Registry
@@ -25,10 +27,11 @@ class Server:
             f".:53 {{\nkubernetes cluster.local in-addr.arpa ip6.arpa {{\n{kubernetes}\n}}\n{more}\n"
             "forward . 192.0.2.7\n}"
         )
-        block = corefile.parse(text)
-        plugin = app._kubernetes(block)
-        self.zone = plugin.zone
-        self._resolver = app._resolver(block, plugin, QueryMetrics(Registry()))
+        made = configuration.build(corefile.parse_blocks(File("Corefile", text), {}), QueryMetrics(Registry()))
+        (self.plugin,) = made.clusters
+        self.plugin.synced.set()
+        self.zone = self.plugin.zone
+        (self._resolver,) = made.dns.values()
         self.zone.namespaces.add("default")
         self.zone.directory.set_pod(
             {"metadata": {"name": "db-x", "namespace": "default"}, "status": {"podIP": "10.244.1.2"}}
@@ -46,7 +49,7 @@ class Server:
         self.zone.set_slice({"metadata": metadata, "endpoints": endpoints, "ports": [{"name": "pg", "port": 5432}]})
 
     async def send(self, query: dnslib.DNSRecord) -> dnslib.DNSRecord:
-        wire = await self._resolver.resolve(query.pack(), tcp=False)
+        wire = await self._resolver.resolve(query.pack(), tcp=False, client="10.244.1.2:4000")
         assert wire is not None
         return dnslib.DNSRecord.parse(wire)
 
@@ -66,6 +69,7 @@ def outside(monkeypatch: pytest.MonkeyPatch) -> None:
         return bytes(reply.pack())
 
     monkeypatch.setattr(Forwarder, "ask", ask)
+    monkeypatch.setattr(kubeconfig, "load", lambda path: None)
 
 
 @pytest.mark.parametrize(
@@ -92,13 +96,17 @@ def outside(monkeypatch: pytest.MonkeyPatch) -> None:
         ("", "hosts /dev/null {\n192.0.2.1 a.test\n}", "a.test", "3600 192.0.2.1"),
         ("", "hosts /dev/null {\n192.0.2.1 a.test\n}", WEB, "SERVFAIL"),
         ("", "hosts /dev/null test {\n192.0.2.1 a.test\n}", WEB, "5 10.96.0.5"),
+        ("", f"rewrite name api.shop.test {WEB}", "api.shop.test", "5 10.96.0.5"),
+        ("pods verified", "autopath @kubernetes", "web.default.default.svc.cluster.local", f"5 10.96.0.5, 5 {WEB}."),
+        ("pods verified", "autopath @kubernetes", "web.default.other.svc.cluster.local", "NXDOMAIN"),
+        ("pods insecure", "autopath @kubernetes", "web.default.default.svc.cluster.local", "NXDOMAIN"),
     ],
 )
 async def test_an_option_changes_the_answer(kubernetes: str, more: str, name: str, expected: str) -> None:
     assert await Server(kubernetes, more).ask(name) == expected
 
 
-@pytest.mark.parametrize("option", ["pods some", "ttl 4000", "ttl soon", "ignore all"])
+@pytest.mark.parametrize("option", ["pods some", "ttl 4000", "ttl soon", "ignore all", "fallthough", "labels a=b"])
 def test_a_wrong_option_is_refused(option: str) -> None:
     with pytest.raises(corefile.CorefileError, match="plugin/kubernetes: "):
         Server(option)
@@ -110,6 +118,14 @@ async def test_a_denial_is_cached_unless_that_is_disabled(options: str, later: s
     assert await server.ask("late.default.svc.cluster.local") == "NXDOMAIN"
     server.add_service("late", "10.96.0.6")
     assert await server.ask("late.default.svc.cluster.local") == later
+
+
+async def test_no_name_is_denied_before_the_lists_have_come() -> None:
+    server = Server(more="cache 30")
+    server.plugin.synced.clear()
+    assert await server.ask("late.default.svc.cluster.local") == "SERVFAIL"
+    server.add_service("late", "10.96.0.6")
+    assert await server.ask("late.default.svc.cluster.local") == "5 10.96.0.6"
 
 
 async def test_endpoints_count_once_and_follow_their_slice() -> None:

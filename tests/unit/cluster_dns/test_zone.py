@@ -157,8 +157,8 @@ def test_corefile_of_kubeadm_is_read_and_an_unknown_directive_is_refused() -> No
     )
     assert (server.zone, server.port) == (".", 53)
     assert server.directives["kubernetes"].option("ttl") == ["30"]
-    with pytest.raises(CorefileError, match="Unknown directive 'autopath'"):
-        parse(".:53 {\n autopath @kubernetes\n}\n")
+    with pytest.raises(CorefileError, match="Unknown directive 'autopaht'"):
+        parse(".:53 {\n autopaht @kubernetes\n}\n")
 
 
 async def test_stub_domains_hosts_and_the_log_of_a_customized_corefile(capsys: pytest.CaptureFixture[str]) -> None:

@@ -18,11 +18,11 @@ _GO_WORDS = {
 
 
 @lru_cache(maxsize=512)
-def compile_pattern(pattern: str) -> Any:
-    """Something with `search` and `finditer`, without groups. Raises ValueError in the words of Go's regexp."""
+def compile_pattern(pattern: str, captures: bool = False) -> Any:
+    """Something with `search` and `finditer`. Raises ValueError in the words of Go's regexp."""
     options = re2.Options()
     options.log_errors = False
-    options.never_capture = True
+    options.never_capture = not captures
     try:
         return re2.compile(pattern, options)
     except re2.error as error:

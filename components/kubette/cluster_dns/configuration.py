@@ -1,0 +1,123 @@
+"""Everything that one Corefile asks for, built but not started. A mistake anywhere is found before anything changes."""
+
+import functools
+import glob
+import os
+from collections import defaultdict
+from collections.abc import Sequence
+from dataclasses import dataclass, field
+from pathlib import Path
+
+from kubette.cluster_dns import blocks, chain, corefile, corefile_tokens, interfaces, plugin_options, query_log
+from kubette.cluster_dns.corefile import Block, CorefileError
+from kubette.cluster_dns.corefile_tokens import File
+from kubette.cluster_dns.dispatcher import Dispatcher, Service
+from kubette.cluster_dns.plugins import kubernetes
+from kubette.cluster_dns.query_metrics import QueryMetrics
+from kubette.component_base import config_file, http_server
+from kubette.component_base.run import StartupError
+
+_HTTP_DEFAULTS = {"health": ":8080", "ready": ":8181", "prometheus": ":9153"}
+
+
+@dataclass(frozen=True, slots=True)
+class Address:
+    host: str
+    port: int
+
+    def __str__(self) -> str:
+        return f"[{self.host}]:{self.port}" if ":" in self.host else f"{self.host}:{self.port}"
+
+
+@dataclass(slots=True)
+class Configuration:
+    """`jobs` keep data current. `checks` run when the sockets are open. `http` has the names of plugins."""
+
+    dns: dict[Address, Dispatcher] = field(default_factory=dict)
+    http: dict[Address, set[str]] = field(default_factory=dict)
+    jobs: list[blocks.Job] = field(default_factory=list)
+    checks: list[blocks.Job] = field(default_factory=list)
+    clusters: list[kubernetes.Plugin] = field(default_factory=list)
+    reload_s: float | None = None
+
+
+def read(path: str, default_port: int, unmatched: list[str]) -> list[Block]:
+    """Read the Corefile and its imports. Patterns that match no file go to `unmatched`. Raises CorefileError."""
+    try:
+        text = config_file.read_text(path)
+    except config_file.ConfigFileError as error:
+        raise CorefileError(f"loading Caddyfile via flag: {error}") from error
+    importer = functools.partial(_imported, Path(path).parent, unmatched)
+    return corefile.parse_blocks(File(path, text), os.environ, importer, default_port)
+
+
+def _imported(directory: Path, unmatched: list[str], pattern: str) -> list[File]:
+    found = sorted(glob.glob(pattern, root_dir=directory, include_hidden=True))
+    if not found and not glob.has_magic(pattern):
+        raise ValueError(f"File to import not found: {pattern}")
+    if not found:
+        unmatched.append(pattern)
+    paths = [str(directory / name) for name in found]
+    try:
+        return [File(path, config_file.read_text(path)) for path in paths]
+    except config_file.ConfigFileError as error:
+        raise ValueError(f"Could not import {error}") from error
+
+
+def build(server_blocks: Sequence[Block], metrics: QueryMetrics) -> Configuration:
+    """Raises CorefileError."""
+    made = Configuration()
+    services: dict[Address, dict[str, Service]] = defaultdict(dict)
+    for block in server_blocks:
+        _add_block(made, services, block, metrics)
+        _add_http(made, block)
+        if directive := block.last("reload"):
+            made.reload_s = plugin_options.reload_interval_s(directive)
+    return made
+
+
+def _add_block(
+    made: Configuration, services: dict[Address, dict[str, Service]], block: Block, metrics: QueryMetrics
+) -> None:
+    hosts = interfaces.listen_hosts(block)
+    if not hosts:
+        raise corefile_tokens.error_at(block.place, "bind leaves the block without an address")
+    first = Address(hosts[0], block.keys[0].port)
+    built = blocks.build(block, metrics.at(f"dns://{first}", block.keys[0].zone))
+    made.jobs += built.jobs
+    made.clusters += [built.cluster] if built.cluster else []
+    for key in block.keys:
+        for address in (Address(host, key.port) for host in hosts):
+            if key.zone in services[address]:
+                message = f"cannot serve dns://{key.zone}.:{key.port} - it is already defined"
+                raise corefile_tokens.error_at(block.place, message)
+            services[address][key.zone] = _service(block, built, metrics.at(f"dns://{address}", key.zone))
+            made.dns[address] = Dispatcher(services[address])
+    if built.detector:
+        made.checks.append(functools.partial(built.detector.check, made.dns[first], str(first)))
+
+
+def _service(block: Block, built: blocks.Chain, metrics: QueryMetrics) -> Service:
+    return Service(
+        chain.link(built.plugins),
+        metrics if block.last("prometheus") else None,
+        log_rules=tuple(map(query_log.rule_of, block.all("log"))),
+        logs_errors=bool(block.last("errors")),
+        is_debugged=bool(block.last("debug")),
+        forwards=bool(block.last("forward")),
+    )
+
+
+def _add_http(made: Configuration, block: Block) -> None:
+    for name, default in _HTTP_DEFAULTS.items():
+        directive = block.last(name)
+        if directive is None:
+            continue
+        with directive.reading():
+            if len(directive.arguments) > 1:
+                raise directive.wrong_count()
+            try:
+                host, port = http_server.split_host_port(next(iter(directive.arguments), default))
+            except StartupError as error:
+                raise ValueError(str(error)) from error
+        made.http.setdefault(Address(host, port), set()).add(name)

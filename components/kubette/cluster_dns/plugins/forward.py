@@ -1,0 +1,82 @@
+"""The plugin forward: its directive, and its place at the end of the chain."""
+
+import re
+from pathlib import Path
+
+from dnslib import RCODE
+
+from kubette.cluster_dns import chain, corefile, messages, names
+from kubette.cluster_dns.chain import Handler, Outcome, Plugin, Query
+from kubette.cluster_dns.corefile import Directive
+from kubette.cluster_dns.forwarder import Forwarder, Route
+from kubette.cluster_dns.query_metrics import QueryMetrics
+from kubette.stdx.clock import SYSTEM_CLOCK
+
+_HOST_NAME = re.compile(r"[\w.-]+")
+
+
+def of_directive(directive: Directive, metrics: QueryMetrics) -> Plugin:
+    """Read `forward FROM TO...`. Raises CorefileError."""
+    with directive.reading():
+        if len(directive.arguments) < 2:
+            raise directive.wrong_count()
+        zone, *targets = directive.arguments
+        servers = []
+        for target in targets:
+            servers += _servers(target)
+        excepted = names.zones_of(directive.option("except") or ())
+        route = Route(names.zones_of([zone]), excepted, Forwarder(servers, 0, SYSTEM_CLOCK, metrics))
+    forces_tcp = directive.option("force_tcp") is not None
+    prefers_udp = directive.option("prefer_udp") is not None
+    forward = forwarding(route.forwarder, forces_tcp, prefers_udp)
+
+    async def serve(query: Query, following: Handler) -> Outcome:
+        return await (forward(query, following) if route.takes(query.name) else following(query))
+
+    return serve
+
+
+def forwarding(forwarder: Forwarder, forces_tcp: bool = False, prefers_udp: bool = False) -> Plugin:
+    async def serve(query: Query, following: Handler) -> Outcome:
+        by_tcp = forces_tcp or (query.is_tcp and not prefers_udp)
+        outcome = await _ask(forwarder, query, by_tcp)
+        if prefers_udp and not by_tcp and outcome.response.is_truncated:
+            return await _ask(forwarder, query, by_tcp=True)
+        return outcome
+
+    return serve
+
+
+async def _ask(forwarder: Forwarder, query: Query, by_tcp: bool) -> Outcome:
+    wire = await forwarder.ask(query.message, query.wire, by_tcp)
+    if wire is None:
+        return chain.failure(RCODE.SERVFAIL, "forward", "no upstream server answered")
+    try:
+        return Outcome(messages.parse(wire), "forward")
+    except messages.PARSE_ERRORS as error:
+        return chain.failure(RCODE.SERVFAIL, "forward", f"malformed response: {error}")
+
+
+def _servers(target: str) -> list[tuple[str, int]]:
+    """A target is an address or a host name, with a port or without, or a file like /etc/resolv.conf."""
+    scheme, _, address = target.rpartition("://")
+    if scheme not in ("", "dns"):
+        raise ValueError(corefile.lacking(f"forwarding to {scheme}://"))
+    if names.canonical_address(address):
+        return [(address, corefile.DEFAULT_PORT)]
+    if Path(address).is_file():
+        return [(line[1], corefile.DEFAULT_PORT) for line in resolv_conf(address, "nameserver")]
+    host, _, port = address.rpartition(":") if ":" in address else (address, "", str(corefile.DEFAULT_PORT))
+    is_host = names.canonical_address(host.strip("[]")) or _HOST_NAME.fullmatch(host)
+    if not (is_host and port.isdecimal() and int(port) <= 65535):
+        raise ValueError(f'not an IP address or file: "{target}"')
+    return [(host.strip("[]"), int(port))]
+
+
+def resolv_conf(path: str, keyword: str) -> list[list[str]]:
+    """Return the lines of a resolver's configuration that give values for a keyword. Raises ValueError."""
+    try:
+        lines = Path(path).read_text(errors="replace").splitlines()
+    except OSError as error:
+        raise ValueError(f'failed to parse "{path}": {error.strerror}') from error
+    return [words for words in map(str.split, lines) if len(words) > 1 and words[0] == keyword]
