@@ -8,6 +8,7 @@ import ssl
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from typing import Any
+from urllib.parse import unquote
 
 from kubette.apimachinery.objects import Object
 from kubette.client import resources
@@ -28,6 +29,7 @@ class User:
     name: str
     uid: str = ""
     groups: tuple[str, ...] = ()
+    extra: tuple[tuple[str, str], ...] = ()  # pairs of key and value; a key may be repeated
 
 
 @dataclass(frozen=True, slots=True)
@@ -40,6 +42,8 @@ class RequestHeader:
     allowed_names: tuple[str, ...] = ()
     username_headers: tuple[str, ...] = ("x-remote-user",)
     group_headers: tuple[str, ...] = ("x-remote-group",)
+    uid_headers: tuple[str, ...] = ()
+    extra_prefixes: tuple[str, ...] = ("x-remote-extra-",)
 
     def user(self, certificate: User, headers: Any) -> User | None:
         """The user a proxy with this certificate speaks for; None if it may not, or names none."""
@@ -47,7 +51,14 @@ class RequestHeader:
             return None
         name = next((headers[h] for h in self.username_headers if headers.get(h)), "")
         groups = [value for h in self.group_headers for value in headers.getall(h, [])]
-        return User(name, groups=(*groups, "system:authenticated")) if name else None
+        uid = next((headers[h] for h in self.uid_headers if headers.get(h)), "")
+        extra = [
+            (unquote(header[len(prefix) :].lower()), value)
+            for prefix in self.extra_prefixes
+            for header, value in headers.items()
+            if header.lower().startswith(prefix.lower())
+        ]
+        return User(name, uid, (*groups, "system:authenticated"), tuple(extra)) if name else None
 
 
 class ClientCertificates:
@@ -114,7 +125,7 @@ def _published_proxy(data: Mapping[str, str]) -> RequestHeader | None:
         return None
     lists = (
         json.loads(data.get(f"requestheader-{key}") or "[]")
-        for key in ("allowed-names", "username-headers", "group-headers")
+        for key in ("allowed-names", "username-headers", "group-headers", "uid-headers", "extra-headers-prefix")
     )
     return RequestHeader(data["requestheader-client-ca-file"], *(tuple(map(str, each or ())) for each in lists))
 

@@ -2,12 +2,12 @@
 delegating options).
 
 A client certificate is judged by the client CA, a bearer token by TokenReview, the question "may it get this path" by
-SubjectAccessReview. Answers are remembered for ten seconds. `/healthz`, `/readyz`, `/livez` need no leave.
+SubjectAccessReview. Answers are remembered for ten seconds by default. `/healthz`, `/readyz`, `/livez` need no leave.
 """
 
 import hashlib
-from collections import OrderedDict
 from collections.abc import Awaitable, Callable, Sequence
+from dataclasses import dataclass
 from typing import Any, NamedTuple
 
 from aiohttp import web
@@ -17,6 +17,7 @@ from kubette.client import resources
 from kubette.client.client_certificates import ClientCertificates, User
 from kubette.client.rest import FAILURES, Client
 from kubette.stdx.clock import SYSTEM_CLOCK, Clock
+from kubette.stdx.expiring_cache import ExpiringCache
 from kubette.stdx.mappings import get_in
 
 ALWAYS_ALLOWED = ("/healthz", "/readyz", "/livez")
@@ -27,6 +28,7 @@ Handler = Callable[[web.Request], Awaitable[web.StreamResponse]]
 
 
 ANONYMOUS = User("system:anonymous", groups=("system:unauthenticated",))
+_NOBODY = User("")  # stands in the cache for a token that is not valid
 
 
 class ResourceAttributes(NamedTuple):
@@ -38,22 +40,11 @@ class ResourceAttributes(NamedTuple):
     name: str
 
 
-class _Cache:
-    """Answers for a while, the newest ones only."""
-
-    def __init__(self, clock: Clock) -> None:
-        self._clock = clock
-        self._entries: OrderedDict[Any, tuple[float, Any]] = OrderedDict()
-
-    def get(self, key: Any) -> Any:
-        found = self._entries.get(key)
-        return found[1] if found is not None and found[0] > self._clock.monotonic() else None
-
-    def put(self, key: Any, value: Any) -> None:
-        self._entries[key] = (self._clock.monotonic() + CACHE_TTL_S, value)
-        self._entries.move_to_end(key)
-        if len(self._entries) > CACHE_ENTRIES_MAX:
-            self._entries.popitem(last=False)
+@dataclass(frozen=True, slots=True)
+class CacheTtls:
+    token_s: float = CACHE_TTL_S
+    authorized_s: float = CACHE_TTL_S
+    unauthorized_s: float = CACHE_TTL_S
 
 
 class DelegatedAuth:
@@ -68,12 +59,15 @@ class DelegatedAuth:
         certificates: ClientCertificates,
         allowed_paths: Sequence[str] = ALWAYS_ALLOWED,
         clock: Clock = SYSTEM_CLOCK,
+        ttls: CacheTtls | None = None,
     ) -> None:
         self._reviewer = reviewer
         self._certificates = certificates
         self._allowed_paths = tuple(allowed_paths)
-        self._tokens = _Cache(clock)
-        self._verdicts = _Cache(clock)
+        self._clock = clock
+        self._ttls = ttls or CacheTtls()
+        self._tokens: ExpiringCache[User] = ExpiringCache(CACHE_ENTRIES_MAX)
+        self._verdicts: ExpiringCache[bool] = ExpiringCache(CACHE_ENTRIES_MAX)
 
     def middleware(self) -> Any:
         @web.middleware
@@ -110,21 +104,12 @@ class DelegatedAuth:
             return ANONYMOUS
         token = header[7:].strip()
         key = hashlib.sha256(token.encode()).digest()  # tokens are not kept
-        cached = self._tokens.get(key)
-        if cached is not None:
-            return User(*cached) if cached else None
-        if self._reviewer is None:
-            return None
-        review = await self._reviewer.create(resources.TOKENREVIEWS, "", {"spec": {"token": token}})
-        result = review.get("status") or {}
-        found = result.get("user") or {}
-        user = (
-            User(found.get("username", ""), found.get("uid", ""), tuple(found.get("groups") or ()))
-            if result.get("authenticated")
-            else None
-        )
-        self._tokens.put(key, (user.name, user.uid, user.groups) if user else ())
-        return user
+        user = self._tokens.get(key, self._clock.monotonic())
+        if user is None and self._reviewer is not None:
+            review = await self._reviewer.create(resources.TOKENREVIEWS, "", {"spec": {"token": token}})
+            user = _reviewed_user(review.get("status") or {})
+            self._tokens.put(key, user, self._clock.monotonic(), self._ttls.token_s)
+        return None if user is _NOBODY else user
 
     async def authorize(self, user: User, verb: str, path: str) -> None:
         """Raises Forbidden in upstream's words."""
@@ -145,10 +130,21 @@ class DelegatedAuth:
         if "system:masters" in user.groups:
             return True
         key = (user, *attributes.items())
-        allowed = self._verdicts.get(key)
+        allowed = self._verdicts.get(key, self._clock.monotonic())
         if allowed is None and self._reviewer is not None:
-            spec = {"user": user.name, "uid": user.uid, "groups": list(user.groups), field: attributes}
+            spec: dict[str, Any] = {"user": user.name, "uid": user.uid, "groups": list(user.groups), field: attributes}
+            for name, value in user.extra:
+                spec.setdefault("extra", {}).setdefault(name, []).append(value)
             review = await self._reviewer.create(resources.SUBJECTACCESSREVIEWS, "", {"spec": spec})
             allowed = bool(get_in(review, "status", "allowed"))
-            self._verdicts.put(key, allowed)
+            ttl_s = self._ttls.authorized_s if allowed else self._ttls.unauthorized_s
+            self._verdicts.put(key, allowed, self._clock.monotonic(), ttl_s)
         return bool(allowed)
+
+
+def _reviewed_user(review_status: dict[str, Any]) -> User:
+    if not review_status.get("authenticated"):
+        return _NOBODY
+    found = review_status.get("user") or {}
+    extra = [(name, value) for name, values in (found.get("extra") or {}).items() for value in values]
+    return User(found.get("username", ""), found.get("uid", ""), tuple(found.get("groups") or ()), tuple(extra))

@@ -1,6 +1,6 @@
 """The flags that kube-controller-manager and kube-scheduler share."""
 
-from kubette.component_base import flags, option
+from kubette.component_base import flags, option, tls_names
 from kubette.component_base.common_options import ComponentOptions, ProfilingOptions
 
 
@@ -20,6 +20,12 @@ class ServingOptions(flags.Options):
     tls_private_key_file: str = option.string(
         help="File containing the default x509 private key matching --tls-cert-file."
     )
+    tls_cipher_suites: list[str] = option.strings(
+        (), "Comma-separated list of cipher suites for the server. If omitted, those of the TLS library are used."
+    )
+    tls_min_version: str = option.string(
+        "", f"Minimum TLS version supported. Possible values: {', '.join(tls_names.VERSIONS)}"
+    )
     client_ca_file: str = option.string(
         help="If set, a client certificate signed by one of these authorities is an identity."
     )
@@ -34,6 +40,19 @@ class ServingOptions(flags.Options):
     )
     requestheader_group_headers: list[str] = option.strings(
         ["x-remote-group"], "Request headers to inspect for groups."
+    )
+    requestheader_uid_headers: list[str] = option.strings((), "Request headers to inspect for UIDs.")
+    requestheader_extra_headers_prefix: list[str] = option.strings(
+        ["x-remote-extra-"], "Prefixes of the request headers to inspect for a user's extra attributes."
+    )
+    authentication_token_webhook_cache_ttl: float = option.duration(
+        10, "How long the result of a TokenReview is cached."
+    )
+    authorization_webhook_cache_authorized_ttl: float = option.duration(
+        10, "How long a SubjectAccessReview that allows a request is cached."
+    )
+    authorization_webhook_cache_unauthorized_ttl: float = option.duration(
+        10, "How long a SubjectAccessReview that does not allow a request is cached."
     )
     authentication_kubeconfig: str = option.string(
         help="kubeconfig of an account that may create tokenreviews.authentication.k8s.io."

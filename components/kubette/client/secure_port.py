@@ -10,10 +10,10 @@ from pathlib import Path
 from aiohttp import web
 
 from kubette.client.client_certificates import ClientCertificates, RequestHeader
-from kubette.client.delegated_auth import DelegatedAuth
+from kubette.client.delegated_auth import CacheTtls, DelegatedAuth
 from kubette.client.options import ServingOptions
 from kubette.client.rest import Client
-from kubette.component_base import health, http_server, metrics, tls, version
+from kubette.component_base import health, http_server, metrics, tls, tls_names, version
 from kubette.component_base.run import StartupError
 from kubette.component_base.slis import Slis
 from kubette.stdx.clock import SYSTEM_CLOCK
@@ -48,8 +48,16 @@ async def serving(
     if options.secure_port == 0:
         yield
         return
+    if faults := tls_names.check(options.tls_min_version, options.tls_cipher_suites):
+        raise StartupError(faults[0])
     certificates = client_certificates(options)
-    app = application(DelegatedAuth(reviewer, certificates, options.authorization_always_allow_paths), registry, checks)
+    ttls = CacheTtls(
+        options.authentication_token_webhook_cache_ttl,
+        options.authorization_webhook_cache_authorized_ttl,
+        options.authorization_webhook_cache_unauthorized_ttl,
+    )
+    auth = DelegatedAuth(reviewer, certificates, options.authorization_always_allow_paths, ttls=ttls)
+    app = application(auth, registry, checks)
     async with (
         Scope() as scope,
         http_server.serving(app, options.bind_address, options.secure_port, lambda: certificates.context),
@@ -68,6 +76,8 @@ def client_certificates(options: ServingOptions) -> ClientCertificates:
             tuple(options.requestheader_allowed_names),
             tuple(options.requestheader_username_headers),
             tuple(options.requestheader_group_headers),
+            tuple(options.requestheader_uid_headers),
+            tuple(options.requestheader_extra_headers_prefix),
         )
     return ClientCertificates(
         lambda: _context(options), options.client_ca_file and _bundle(options.client_ca_file), proxy
@@ -76,10 +86,13 @@ def client_certificates(options: ServingOptions) -> ClientCertificates:
 
 def _context(options: ServingOptions) -> ssl.SSLContext:
     if options.tls_cert_file:
-        return tls.server_context(options.tls_cert_file, options.tls_private_key_file)
-    from kubette.component_base import self_signed
+        context = tls.server_context(options.tls_cert_file, options.tls_private_key_file)
+    else:
+        from kubette.component_base import self_signed
 
-    return self_signed.server_context(options.bind_address)
+        context = self_signed.server_context(options.bind_address)
+    tls.restrict(context, options.tls_min_version, options.tls_cipher_suites)
+    return context
 
 
 def _bundle(ca_file: str) -> str:

@@ -9,11 +9,13 @@ from collections.abc import Iterable
 from pathlib import Path
 from typing import Any
 
-from kubette.component_base import tls_names, tls_words
+from kubette.component_base import logs, tls_groups, tls_names, tls_words
 from kubette.component_base.run import StartupError
 from kubette.stdx import system_trust
 from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.stdx.clock_setting import UNSET
+
+log = logs.logger(__name__)
 
 NO_CHECK_TIME = 0x200000  # X509_V_FLAG_NO_CHECK_TIME, which the standard library does not name
 
@@ -40,9 +42,12 @@ class Connection(ssl.SSLObject):
 
 
 class Context(ssl.SSLContext):
-    """Its connections in the event loop follow the cluster's clock."""
+    """Its connections in the event loop follow the cluster's clock, and it prefers Go's key exchanges."""
 
     sslobject_class = Connection
+
+    def __init__(self, protocol: int) -> None:  # the base class takes the protocol in `__new__`
+        tls_groups.prefer_as_go_does(self)
 
     def wrap_bio(self, *args: Any, **kwargs: Any) -> ssl.SSLObject:
         if SYSTEM_CLOCK.setting is UNSET or self.verify_mode == ssl.CERT_NONE or self.verify_flags & NO_CHECK_TIME:
@@ -109,6 +114,23 @@ def _load_ca(context: ssl.SSLContext, ca_file: str) -> None:
         raise StartupError(f"failed to load CA bundle {ca_file}: {error}") from error
 
 
+def restrict(context: ssl.SSLContext, min_version: str = "", cipher_suites: Iterable[str] = ()) -> None:
+    """Apply --tls-min-version and --tls-cipher-suites, which have Go's names."""
+    if min_version in ("VersionTLS10", "VersionTLS11"):
+        log.warning("Versions of TLS before 1.2 are not offered", tls_min_version=min_version)
+    context.minimum_version = ssl.TLSVersion.TLSv1_3 if min_version == "VersionTLS13" else ssl.TLSVersion.TLSv1_2
+    if ciphers := tls_names.openssl_ciphers(cipher_suites):
+        allow_only(context, ciphers)
+
+
+def allow_only(context: ssl.SSLContext, openssl_ciphers: str) -> None:
+    """Limit the cipher suites of TLS 1.2. If none of those named is one of them, only TLS 1.3 is left, as in Go."""
+    try:
+        context.set_ciphers(openssl_ciphers)
+    except ssl.SSLError:
+        context.minimum_version = ssl.TLSVersion.TLSv1_3
+
+
 def server_context(
     cert_file: str,
     key_file: str,
@@ -123,9 +145,7 @@ def server_context(
     The last two by Go's names.
     """
     context = Context(ssl.PROTOCOL_TLS_SERVER)
-    context.minimum_version = ssl.TLSVersion.TLSv1_3 if min_version == "VersionTLS13" else ssl.TLSVersion.TLSv1_2
-    if ciphers := tls_names.openssl_ciphers(cipher_suites):
-        context.set_ciphers(ciphers)
+    restrict(context, min_version, cipher_suites)
     _load(context, cert_file, key_file)
     if client_ca_file:
         _load_ca(context, client_ca_file)
@@ -140,7 +160,9 @@ def trusting(ca_file: str = "") -> ssl.SSLContext:
     has none.
     """
     context = ssl.create_default_context(cafile=ca_file or None)
-    if not ca_file:
+    if ca_file:
+        tls_groups.prefer_as_go_does(context)
+    else:
         system_trust.load(context)
     context.verify_flags &= ~ssl.VERIFY_X509_STRICT
     return context

@@ -63,7 +63,7 @@ def _restrict(context: ssl.SSLContext, files: Tls) -> None:
     context.minimum_version = _VERSIONS[files.min_version or "TLS1.2"]
     context.maximum_version = _VERSIONS[files.max_version]
     if files.ciphers:
-        context.set_ciphers(files.ciphers)
+        tls.allow_only(context, files.ciphers)
 
 
 def server_context(files: Tls) -> ssl.SSLContext | None:

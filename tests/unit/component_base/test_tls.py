@@ -65,3 +65,25 @@ def test_files_that_are_no_pair_are_named_with_the_cause(tmp_path: Path) -> None
     assert problem("cert", "text") == "failed to find any PEM data in key input"
     assert problem("key", "cert").endswith("PEM inputs may have been switched")
     assert problem("cert", "cert") == "found a certificate rather than a key in the PEM for the private key"
+
+
+def test_the_suites_of_tls_1_3_alone_leave_none_for_tls_1_2() -> None:
+    server = self_signed.server_context("localhost")
+    tls.restrict(server, cipher_suites=["TLS_AES_128_GCM_SHA256", "TLS_RSA_WITH_RC4_128_SHA"])
+    client = unverified_client()
+    assert shake_hands(client, server)[0].version() == "TLSv1.3"
+    client.maximum_version = ssl.TLSVersion.TLSv1_2
+    with pytest.raises(ssl.SSLError):
+        shake_hands(client, server)
+
+
+def test_a_client_offers_x25519_first_and_a_server_still_takes_other_groups() -> None:
+    sent = ssl.MemoryBIO()
+    with pytest.raises(ssl.SSLWantReadError):
+        tls.client_context(verify=False).wrap_bio(ssl.MemoryBIO(), sent).do_handshake()
+    x25519_key_share = b"\x00\x1d\x00\x20"  # RFC 8446 §4.2.8: the group, and the length of its key
+    assert x25519_key_share in sent.read()
+    for curve in ("prime256v1", "secp384r1"):
+        client = unverified_client()
+        client.set_ecdh_curve(curve)
+        assert shake_hands(client, self_signed.server_context("localhost"))[0].version() == "TLSv1.3"

@@ -123,14 +123,7 @@ def _words(document: Mapping[str, Any]) -> Iterator[str]:
 
 
 def _encryption(document: Mapping[str, Any]) -> Iterator[str]:
-    lowest = document.get("tlsMinVersion")
-    if lowest and lowest not in tls_names.VERSIONS:
-        yield f'unknown tls version "{lowest}"'
-    for name in document.get("tlsCipherSuites") or ():
-        try:
-            tls_names.openssl_ciphers((name,))
-        except ValueError:
-            yield f"Cipher suite {name} not supported or doesn't exist"
+    yield from tls_names.check(document.get("tlsMinVersion") or "", document.get("tlsCipherSuites") or ())
 
 
 def _enforcements(document: Mapping[str, Any]) -> Iterator[str]:

@@ -14,7 +14,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
-from kubette.component_base import http1, version
+from kubette.component_base import http1, tls, version
 from kubette.component_base.health_line import HealthLine
 
 REDIRECTS_MAX = 10
@@ -100,7 +100,7 @@ def unverified() -> ssl.SSLContext:
 
     Made once by each user: making it costs more than a probe.
     """
-    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    context = tls.Context(ssl.PROTOCOL_TLS_CLIENT)
     context.check_hostname = False
     context.verify_mode = ssl.CERT_NONE
     return context

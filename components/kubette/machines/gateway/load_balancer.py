@@ -11,7 +11,7 @@ import ssl
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 
-from kubette.component_base import logs
+from kubette.component_base import logs, tls
 from kubette.component_base.health_line import HealthLine
 from kubette.machines import spec
 from kubette.machines.gateway.forwarding import Candidate
@@ -70,7 +70,7 @@ class LoadBalancer:
         return [(b.machine.name, b.machine.address, spec.API_PORT) for b in [*up, *(b for b in powered if b not in up)]]
 
     async def check_for_ever(self) -> None:
-        context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+        context = tls.Context(ssl.PROTOCOL_TLS_CLIENT)
         # A health check asks whether the server answers, not who it is: the clients behind it verify that.
         context.check_hostname = False
         context.verify_mode = ssl.CERT_NONE
