@@ -116,7 +116,7 @@ async def serving(directory: Path, flags: Sequence[str] = ()) -> AsyncIterator[A
     await built.feed.start()
     following = [
         asyncio.create_task(part.run())
-        for part in (built.feed, built.custom_resources, built.identity)
+        for part in (built.feed, built.custom_resources, built.identity, built.core.auditor)
         if part is not None
     ]
     api = Api(built)
@@ -132,3 +132,4 @@ async def serving(directory: Path, flags: Sequence[str] = ()) -> AsyncIterator[A
         for task in following:
             task.cancel()
         await asyncio.gather(*following, return_exceptions=True)
+        await built.core.auditor.shut_down()

@@ -135,6 +135,8 @@ def start(directory: Path, etcd: str, flags: Sequence[str] = (), program: Sequen
         "allow-privileged": "true",
     }
     given = {flag.lstrip("-").partition("=")[0] for flag in flags}
+    if "authorization-config" in given:
+        del own["authorization-mode"]
     argv = [f"--{name}={value}" for name, value in own.items() if name not in given]
     process = _start(
         directory, "kube-apiserver", [*(program or [sys.executable, "-m", "kubette.kube_apiserver"]), *argv, *flags]

@@ -8,6 +8,7 @@ import asyncio
 import contextlib
 import random
 import socket
+from collections.abc import AsyncIterator
 from typing import Any
 
 from aiohttp import web
@@ -222,9 +223,10 @@ class App:
             await self.at_rest.check()  # what its plugins have the key of can be read from the beginning
         await self._reach_etcd()
         context, pair = self._tls()
-        async with Scope() as scope, self._listening(context):
+        async with self._auditing(), Scope() as scope, self._listening(context):
             scope.start(self.feed.run(), "etcd-watch")
             scope.start(self._refresh_certificates(pair), "certificates")
+            scope.start(self.core.auditor.run(), "audit")
             scope.start(self.identity.run(), "authentication-and-authorization")
             if self.at_rest is not None:
                 scope.start(self.at_rest.run(), "encryption-at-rest")
@@ -256,9 +258,16 @@ class App:
             finally:
                 await self._stop()
         await self.allocators.close()
-        self.core.auditor.close()
         await self.webhooks.connections.close()
         await self.client.close()
+
+    @contextlib.asynccontextmanager
+    async def _auditing(self) -> AsyncIterator[None]:
+        """The last events come when the connections close, so the audit ends after everything else."""
+        try:
+            yield
+        finally:
+            await self.core.auditor.shut_down()
 
     async def _reach_etcd(self) -> None:
         deadline = self.clock.monotonic() + ETCD_START_TIMEOUT_S

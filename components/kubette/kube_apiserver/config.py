@@ -26,6 +26,11 @@ def flag_set() -> flags.FlagSet:
         "cluster's shared state through which all other components interact.",
     )
     known.deprecate("apiserver-count", "apiserver-count is deprecated and will be removed in a future version.")
+    known.rename(
+        "audit-webhook-batch-initial-backoff",
+        "audit-webhook-initial-backoff",
+        "Deprecated, use --audit-webhook-initial-backoff instead.",
+    )
     _removed(known)
     return common_options.know_upstream_flags(known)
 
@@ -82,12 +87,7 @@ def load(options: Options) -> Config:
         faults.append(f"--apiserver-count should be a positive number, but value '{options.apiserver_count}' provided")
     if bool(options.tls_cert_file) != bool(options.tls_private_key_file):
         faults.append("--tls-cert-file and --tls-private-key-file must be specified together")
-    try:
-        tls_names.openssl_ciphers(options.tls_cipher_suites)
-    except ValueError as error:
-        faults.append(str(error))
-    if options.tls_min_version not in ("", *tls_names.VERSIONS):
-        faults.append(f'unknown tls version "{options.tls_min_version}"')
+    faults += tls_names.check(options.tls_min_version, options.tls_cipher_suites)
     if bool(options.kubelet_client_certificate) != bool(options.kubelet_client_key):
         faults.append("--kubelet-client-certificate and --kubelet-client-key must be specified together")
     if bool(options.proxy_client_cert_file) != bool(options.proxy_client_key_file):

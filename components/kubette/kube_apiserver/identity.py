@@ -43,6 +43,7 @@ class Identity:
     oidc: "OidcAuthenticator | None" = None
     token_webhook: TokenWebhook | None = None
     connections: Connections | None = None  # to the webhooks
+    jwks_uri: str = ""
 
     async def run(self) -> None:
         """Find the OpenID providers and follow the configuration files, until cancelled."""
@@ -98,7 +99,7 @@ class Identity:
         issuer = self.issuer.issuer if self.issuer is not None else ""
         body: dict[str, Any] = {
             "issuer": issuer,
-            "jwks_uri": f"{issuer}/openid/v1/jwks",
+            "jwks_uri": self.jwks_uri or f"{issuer}/openid/v1/jwks",
             "response_types_supported": ["id_token"],
             "subject_types_supported": ["public"],
             "id_token_signing_alg_values_supported": ["RS256", "ES256"],
@@ -137,6 +138,7 @@ def _build(options: Options, lister: Lister, lifetimes: Histogram | None, regist
                 options.requestheader_username_headers,
                 options.requestheader_group_headers,
                 options.requestheader_extra_headers_prefix,
+                options.requestheader_uid_headers,
             )
         )
     if options.client_ca_file:
@@ -157,7 +159,12 @@ def _build(options: Options, lister: Lister, lifetimes: Histogram | None, regist
         known.append(tokens)
     if options.service_account_issuer and options.service_account_signing_key_file:
         extended = audiences if options.service_account_extend_token_expiration else ()
-        issuer = TokenIssuer(options.service_account_issuer[0], options.service_account_signing_key_file, extended)
+        issuer = TokenIssuer(
+            options.service_account_issuer[0],
+            options.service_account_signing_key_file,
+            extended,
+            int(options.service_account_max_token_expiration),
+        )
     elif options.warnings:
         # Deprecated flags: the unit is that of an older cluster, from before the API server issued tokens.
         log.warning(
@@ -177,7 +184,19 @@ def _build(options: Options, lister: Lister, lifetimes: Histogram | None, regist
         token_webhook = TokenWebhook(options, audiences, connections)
         known.append(token_webhook)
     union = _with_anonymous(known, options, oidc.anonymous if oidc is not None else None)
-    return Identity(union, chain, chain.rbac, tokens, issuer, audiences, chain, oidc, token_webhook, connections)
+    return Identity(
+        union,
+        chain,
+        chain.rbac,
+        tokens,
+        issuer,
+        audiences,
+        chain,
+        oidc,
+        token_webhook,
+        connections,
+        options.service_account_jwks_uri,
+    )
 
 
 def _with_anonymous(

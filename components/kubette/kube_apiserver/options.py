@@ -2,12 +2,13 @@
 
 from kubette.component_base import option, tls_names
 from kubette.component_base.common_options import ComponentOptions, ProfilingOptions
+from kubette.kube_apiserver.audit.options import AuditOptions
 from kubette.kube_apiserver.auth.options import AuthOptions
 
 ADDRESS_TYPES = ("Hostname", "InternalDNS", "InternalIP", "ExternalDNS", "ExternalIP")
 
 
-class Options(AuthOptions, ComponentOptions, ProfilingOptions):
+class Options(AuditOptions, AuthOptions, ComponentOptions, ProfilingOptions):
     """The command line of kube-apiserver. `config.load` checks the flags against each other."""
 
     admission_control_config_file: str = option.string("", "File with admission control configuration.")
@@ -26,38 +27,6 @@ class Options(AuthOptions, ComponentOptions, ProfilingOptions):
             "--endpoint-reconciler-type=master-count is enabled.)"
         ),
     )
-    audit_log_format: str = option.string(
-        "json",
-        (
-            'Format of saved audits. "legacy" indicates 1-line text format for each event. "json" indicates structured '
-            "json format. Known formats are legacy,json."
-        ),
-    )
-    audit_log_maxage: int = option.integer(
-        0, "The maximum number of days to retain old audit log files based on the timestamp encoded in their filename."
-    )
-    audit_log_maxbackup: int = option.integer(
-        0,
-        (
-            "The maximum number of old audit log files to retain. Setting a value of 0 will mean there's no "
-            "restriction on the number of files."
-        ),
-    )
-    audit_log_maxsize: int = option.integer(
-        0, "The maximum size in megabytes of the audit log file before it gets rotated."
-    )
-    audit_log_mode: str = option.string(
-        "blocking",
-        (
-            "Strategy for sending audit events. Blocking indicates sending events should block server responses. Batch "
-            "causes the backend to buffer and write events asynchronously. Known modes are "
-            "batch,blocking,blocking-strict."
-        ),
-    )
-    audit_log_path: str = option.string(
-        "", "If set, all requests coming to the apiserver will be logged to this file.  '-' means standard out."
-    )
-    audit_policy_file: str = option.string("", "Path to the file that defines the audit policy configuration.")
     bind_address: str = option.string("0.0.0.0", "The IP address on which to listen for the --secure-port port.")
     cert_dir: str = option.string(
         "/var/run/kubernetes", "The directory where the TLS certs are located when none are given."

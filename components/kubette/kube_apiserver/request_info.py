@@ -12,6 +12,8 @@ from collections.abc import Mapping
 from dataclasses import dataclass, replace
 from urllib.parse import unquote
 
+from kubette.apimachinery import selectors
+
 # Subresources of namespaces that look like a resource inside a namespace (request.namespaceSubresources).
 NAMESPACE_SUBRESOURCES = frozenset({"status", "finalize"})
 # The old `/api/v1/watch/…` and `/api/v1/proxy/…` prefixes.
@@ -115,8 +117,7 @@ def authorized_name(info: RequestInfo, query: Mapping[str, str]) -> str:
     """
     if info.name or info.verb not in ("list", "watch", "deletecollection"):
         return info.name
-    for term in query.get("fieldSelector", "").split(","):
-        field, equals, value = term.partition("=")
-        if equals and field == "metadata.name":
-            return value.removeprefix("=")
-    return ""
+    try:
+        return selectors.parse_field_selector(query.get("fieldSelector", "")).required_value("metadata.name") or ""
+    except selectors.SelectorError:
+        return ""

@@ -133,6 +133,7 @@ class Server:
         if isinstance(result, Answer):
             trail.answered(result)
         trail.completed()
+        await trail.wait_sent()
         self._metrics.observe(info, request, code, core.clock.monotonic() - started, request.get(_QUEUED_S, 0.0))
         if isinstance(result, Answer):
             result.headers.update(request.get(_CLASSIFIED, ()))
@@ -161,6 +162,8 @@ class Server:
         attrs = attributes(request, info, user)
         trail = core.auditor.begin(request, attrs, audit_id, received, long_running)
         trail.took("authentication", core.clock.monotonic() - began)
+        if not await trail.wait_sent():
+            raise trail.rejection()
         if authentication.is_impersonating(request):
             attrs = attributes(request, info, await authentication.impersonate(core.authorizer, request, user))
             trail.impersonated(attrs.user)
@@ -229,7 +232,7 @@ class Server:
         trail.took("authorization", core.clock.monotonic() - began)
         trail.decided(decision)
         if decision.error and not decision.allowed:
-            raise authentication.authorizer_failure(request, decision.error)
+            return authentication.authorizer_failure(request, decision.error)
         if not decision.allowed:
             raise authentication.forbidden(attrs, decision.reason)
         if self._custom is not None and self._may_be_behind(info, self._custom):

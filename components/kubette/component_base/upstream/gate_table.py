@@ -14,7 +14,6 @@ In the last three sections, a gate may be set to its default or to what we do an
 
 TABLE = """
 [works]
-# Upstream has removed this gate in 1.37. It stays, so that the configuration of existing nodes remains valid.
 AllowUnsafeMalformedObjectDeletion: 32 alpha off, 37 beta on
 AnonymousAuthConfigurableEndpoints: 31 alpha off, 32 beta on, 34 ga on locked, 37 removed
 APIResponseCompression: 30 beta on
@@ -55,6 +54,7 @@ PodLevelResources: 32 alpha off, 34 beta on
 PodObservedGenerationTracking: 33 alpha off, 34 beta on, 35 ga on locked
 PodTopologyLabelsAdmission: 33 alpha off, 35 beta on
 PreferSameTrafficDistribution: 33 alpha off, 34 beta on, 35 ga on locked
+# Upstream has removed this gate in 1.37. It stays, so that the configuration of existing nodes remains valid.
 PreventStaticPodAPIReferences: 34 beta on
 ReduceDefaultCrashLoopBackOffDecay: 33 alpha off
 StructuredAuthenticationConfiguration: 30 beta on, 34 ga on locked, 37 removed

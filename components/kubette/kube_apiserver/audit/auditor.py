@@ -4,7 +4,10 @@ endpoints/filters/audit.go).
 Where nothing is to be recorded the trail is `UNRECORDED`, so that nobody has to ask.
 """
 
+import asyncio
+import functools
 from collections.abc import Mapping
+from typing import Any
 
 import orjson
 from aiohttp import web
@@ -12,20 +15,24 @@ from aiohttp import web
 from kubette.apimachinery import codec, status, timestamps
 from kubette.apimachinery.objects import Object
 from kubette.apimachinery.status import ApiError
-from kubette.component_base import config_file, flags, logs
+from kubette.component_base import config_file, flags, logs, version
 from kubette.component_base.config_file import ConfigFileError
 from kubette.component_base.metrics import Registry
 from kubette.component_base.run import StartupError
+from kubette.component_base.versioned_config import ConfigError
 from kubette.kube_apiserver.audit import event, log_backend
+from kubette.kube_apiserver.audit import options as audit_options
 from kubette.kube_apiserver.audit import policy as audit_policy
 from kubette.kube_apiserver.audit.log_backend import Backend, RotatedFile, Standard
-from kubette.kube_apiserver.audit.options import BLOCKING_STRICT
+from kubette.kube_apiserver.audit.options import BLOCKING_STRICT, AuditOptions, Delivery
 from kubette.kube_apiserver.audit.policy import Level, Policy
 from kubette.kube_apiserver.audit.trail import UNRECORDED, Trail
+from kubette.kube_apiserver.audit.webhook_backend import WebhookBackend
 from kubette.kube_apiserver.auth.interfaces import AuthzAttributes, Decision, UserInfo
 from kubette.kube_apiserver.filters.answer import Answer
 from kubette.kube_apiserver.options import Options
 from kubette.stdx.clock import Clock
+from kubette.stdx.tasks import Scope
 
 log = logs.logger(__name__)
 
@@ -56,40 +63,73 @@ def read_policy(path: str) -> Policy:
 def build(options: Options, clock: Clock, registry: Registry) -> "Auditor | NoAuditor":
     """To audit takes a policy and a place to write to. Raises StartupError."""
     policy = read_policy(options.audit_policy_file) if options.audit_policy_file else None
-    if not options.audit_log_path:
+    if not options.audit_log_path and not options.audit_webhook_config_file:
         return NoAuditor()
     if policy is None:
-        log.v(2, "No audit policy file provided, no events will be recorded for log backend")
+        plugin = "log" if options.audit_log_path else "webhook"
+        log.v(2, f"No audit policy file provided, no events will be recorded for {plugin} backend")
         return NoAuditor()
+    output = _output(options, clock)
+    try:
+        return Auditor(policy, output, options.audit_log_mode, options.audit_log_format, clock, registry, options)
+    except ConfigError as error:
+        raise StartupError(f"initializing audit webhook: {error}") from error
+
+
+def _output(options: Options, clock: Clock) -> log_backend.Output | None:
+    if not options.audit_log_path:
+        return None
     if options.audit_log_path == "-":
-        output: log_backend.Output = Standard()
-    else:
-        output = RotatedFile(
-            options.audit_log_path,
-            options.audit_log_maxsize,
-            options.audit_log_maxbackup,
-            options.audit_log_maxage,
-            clock,
-        )
-    return Auditor(policy, output, options.audit_log_mode, options.audit_log_format, clock, registry)
+        return Standard()
+    return RotatedFile(
+        options.audit_log_path,
+        options.audit_log_maxsize,
+        options.audit_log_maxbackup,
+        options.audit_log_maxage,
+        clock,
+        rotates=bool(options.audit_log_maxsize) or version.major_minor()[1] < audit_options.LIMITED_LOGS_SINCE,
+        compresses=options.audit_log_compress,
+    )
 
 
 class NoAuditor:
     def begin(self, *_: object, is_known: bool = True) -> Trail:
         return UNRECORDED
 
+    async def run(self) -> None: ...
+    async def shut_down(self) -> None: ...
     def close(self) -> None: ...
 
 
 class Auditor:
+    """Writes to `output`, to the webhook that `options` name, or to both. The constructor raises ConfigError."""
+
     def __init__(
-        self, policy: Policy, output: log_backend.Output, mode: str, form: str, clock: Clock, registry: Registry
+        self,
+        policy: Policy,
+        output: log_backend.Output | None,
+        mode: str,
+        form: str,
+        clock: Clock,
+        registry: Registry,
+        options: AuditOptions | None = None,
     ) -> None:
         self._policy = policy
         self._clock = clock
         self._encode = event.json_line if form == "json" else event.legacy_line
         self._is_strict = mode == BLOCKING_STRICT
-        self._backend = Backend(output, mode, self._lost)
+        self._log_delivery = audit_options.delivery(options, PLUGIN) if options is not None else None
+        self._backend = None
+        if output is not None:
+            self._backend = Backend(output, mode, functools.partial(self._lost, PLUGIN), self._log_delivery)
+        self._webhook = None
+        if options is not None and options.audit_webhook_config_file:
+            self._webhook = WebhookBackend(
+                options.audit_webhook_config_file,
+                options.audit_webhook_initial_backoff,
+                audit_options.delivery(options, "webhook"),
+                self._lost,
+            )
         self._events = registry.counter(
             "apiserver_audit_event_total", "[ALPHA] Counter of audit events generated and sent to the audit backend."
         )
@@ -111,12 +151,31 @@ class Auditor:
             "[ALPHA] Counter of apiserver requests rejected due to an error in audit logging backend.",
         )
 
-    def _lost(self, count: int, why: str) -> None:
-        self._errors.inc(PLUGIN, by=count)
-        log.error("Error in audit plugin 'log' affecting audit events", err=why, events=count)
+    def _lost(self, plugin: str, count: int, why: str) -> None:
+        self._errors.inc(plugin, by=count)
+        log.error(f"Error in audit plugin '{plugin}' affecting audit events", err=why, events=count)
+
+    async def run(self) -> None:
+        """Write and send the batches, until cancelled."""
+        async with Scope() as scope:
+            for backend in (self._backend, self._webhook):
+                if backend is not None:
+                    scope.start(backend.run(), "audit-batches")
+            await scope.wait()
+
+    async def shut_down(self) -> None:
+        """Deliver the events that still wait."""
+        self.close()
+        if self._webhook is not None:
+            await self._webhook.shut_down()
 
     def close(self) -> None:
-        self._backend.flush()
+        if self._backend is not None:
+            self._backend.flush()
+
+    def rejection(self) -> ApiError:
+        self._rejected.inc()
+        return status.internal("failed to store audit event")
 
     def begin(
         self,
@@ -142,22 +201,44 @@ class Auditor:
             record["userAgent"] = event.user_agent(agent)
         trail = RecordedTrail(self, record, outcome, is_long_running)
         request[_KEY] = trail
-        if (
-            is_known
-            and not self.emit(record, audit_policy.REQUEST_RECEIVED, outcome, record["requestReceivedTimestamp"])
-            and self._is_strict
-        ):
-            self._rejected.inc()
-            raise status.internal("failed to store audit event")
+        if is_known:
+            is_written = trail.emit(audit_policy.REQUEST_RECEIVED, record["requestReceivedTimestamp"])
+            if not is_written and self._is_strict:
+                raise self.rejection()
         return trail
 
-    def emit(self, record: Object, stage: str, outcome: audit_policy.Outcome, moment: str = "") -> bool:
-        """Write the record as it is at a stage; whether it could be."""
+    def emit(
+        self,
+        record: Object,
+        stage: str,
+        outcome: audit_policy.Outcome,
+        moment: str = "",
+        sending: list[asyncio.Task[bool]] | None = None,
+    ) -> bool:
+        """Write the record as it is at a stage, and return whether the log could be written.
+
+        The task of a blocking webhook is appended to `sending`.
+        """
         if stage in outcome.omit_stages:
             return True
-        record["stage"], record["stageTimestamp"] = stage, moment or timestamps.format_micro_time(self._clock.wall())
+        record["stage"] = stage
+        record["stageTimestamp"] = moment or timestamps.format_micro_time(self._clock.wall())
         self._events.inc()
-        return self._backend.put(self._encode(record))
+        if self._webhook is not None and (shown := self._truncated(record, self._webhook.delivery)):
+            task = self._webhook.put(event.list_item(shown))
+            if task is not None and sending is not None:
+                sending.append(task)
+        if self._backend is not None and (shown := self._truncated(record, self._log_delivery)):
+            return self._backend.put(self._encode(shown))
+        return True
+
+    def _truncated(self, record: Object, delivery: Delivery | None) -> Mapping[str, Any] | None:
+        if delivery is None or not delivery.truncates:
+            return record
+        shorter = event.within(record, delivery.event_bytes_max)
+        if shorter is None:
+            self._lost("truncate", 1, "event is too large even after truncating")
+        return shorter
 
 
 class RecordedTrail(Trail):
@@ -170,6 +251,21 @@ class RecordedTrail(Trail):
         self.is_long_running = is_long_running
         self.records_bodies = outcome.level >= Level.REQUEST
         self._is_started = self._is_over = False
+        self._sending: list[asyncio.Task[bool]] = []
+
+    def emit(self, stage: str, moment: str = "") -> bool:
+        return self._auditor.emit(self._record, stage, self._outcome, moment, self._sending)
+
+    async def wait_sent(self) -> bool:
+        may_go_on = True
+        while self._sending:
+            # The event is sent even if the client hangs up meanwhile.
+            may_go_on &= await asyncio.shield(self._sending.pop(0))
+        return may_go_on
+
+    def rejection(self) -> ApiError:
+        self._is_over = True  # a webhook that has just failed is not waited for again
+        return self._auditor.rejection()
 
     def impersonated(self, user: UserInfo) -> None:
         self._record["impersonatedUser"] = event.user_of(user)
@@ -227,7 +323,7 @@ class RecordedTrail(Trail):
         self._is_started = True
         self._record.setdefault("responseStatus", {"metadata": {}})["code"] = code
         if self.is_long_running:
-            self._auditor.emit(self._record, audit_policy.RESPONSE_STARTED, self._outcome)
+            self.emit(audit_policy.RESPONSE_STARTED)
 
     def answered(self, answer: Answer) -> None:
         """A whole response."""
@@ -257,7 +353,7 @@ class RecordedTrail(Trail):
                 "message": "Connection closed early",
                 "code": 200,
             }
-        self._auditor.emit(self._record, audit_policy.RESPONSE_COMPLETE, self._outcome)
+        self.emit(audit_policy.RESPONSE_COMPLETE)
 
     def panicked(self, error: Exception) -> None:
         failure = {
@@ -269,7 +365,7 @@ class RecordedTrail(Trail):
         }
         self._record["responseStatus"] = failure
         self._is_over = True
-        self._auditor.emit(self._record, audit_policy.PANIC, self._outcome)
+        self.emit(audit_policy.PANIC)
 
     def unauthenticated(self, request: web.BaseRequest, error: ApiError) -> None:
         """Nobody knows who asked: one record, of the refusal."""
@@ -279,7 +375,7 @@ class RecordedTrail(Trail):
             "code": error.code,
         }
         self._is_over = True
-        self._auditor.emit(self._record, audit_policy.RESPONSE_STARTED, self._outcome)
+        self.emit(audit_policy.RESPONSE_STARTED)
 
 
 _KEY = web.RequestKey("trail", Trail)  # what streams a response has the request, not the call

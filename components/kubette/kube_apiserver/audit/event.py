@@ -170,6 +170,20 @@ def json_line(event: Mapping[str, Any]) -> bytes:
     return orjson.dumps({key: event[key] for key in _ORDER if key in event}, option=orjson.OPT_APPEND_NEWLINE)
 
 
+def list_item(event: Mapping[str, Any]) -> bytes:
+    """An event as an EventList holds it, without kind and apiVersion."""
+    return orjson.dumps({key: event[key] for key in _ORDER if key in event and key not in ("kind", "apiVersion")})
+
+
+def within(event: Mapping[str, Any], bytes_max: int) -> Mapping[str, Any] | None:
+    """Return the event, without its request and response if it is too large. None means that it still is."""
+    if len(json_line(event)) <= bytes_max:
+        return event
+    shorter = {key: value for key, value in event.items() if key not in ("requestObject", "responseObject")}
+    shorter["annotations"] = event.get("annotations", {}) | {"audit.k8s.io/truncated": "true"}
+    return shorter if len(json_line(shorter)) <= bytes_max else None
+
+
 def legacy_line(event: Mapping[str, Any]) -> bytes:
     """The line of --audit-log-format=legacy."""
     user = event["user"]

@@ -4,24 +4,31 @@ and age.
 Counterparts upstream: plugin/audit/log, plugin/audit/buffered, and the lumberjack library, whose names of old files are
 kept: `audit-2026-01-02T03-04-05.006.log`.
 
-A `blocking` mode writes before the request goes on; `batch` keeps up to BUFFER_EVENTS lines and writes them a moment
-later, in one piece. What does not fit is dropped and counted. A line is written by one write(2), so that nothing gets
-between its parts.
+A `blocking` mode writes before the request goes on. `batch` keeps lines in a buffer and writes them later, as the
+--audit-log-batch-* flags say; what does not fit is dropped and counted. A line is written by one write(2), so that
+nothing gets between its parts.
 """
 
 import asyncio
 import contextlib
 import datetime
+import gzip
+import math
 import os
 import re
+import shutil
 import sys
-from collections import deque
+import threading
 from collections.abc import Callable
 from pathlib import Path
 from typing import Protocol
 
-from kubette.kube_apiserver.audit.options import BATCH
+from kubette.component_base import logs
+from kubette.kube_apiserver.audit.batches import BUFFER_FULL, Batches
+from kubette.kube_apiserver.audit.options import BATCH, Delivery
 from kubette.stdx.clock import Clock
+
+log = logs.logger(__name__)
 
 BUFFER_EVENTS = 10_000  # upstream's --audit-log-batch-buffer-size
 DEFAULT_SIZE_MB = 100  # lumberjack's, for --audit-log-maxsize=0
@@ -46,9 +53,20 @@ class Standard:
 class RotatedFile:
     """One file at a time; a line that would make it too long begins the next."""
 
-    def __init__(self, path: str, size_mb: int, backups: int, age_days: int, clock: Clock) -> None:
+    def __init__(
+        self,
+        path: str,
+        size_mb: int,
+        backups: int,
+        age_days: int,
+        clock: Clock,
+        *,
+        rotates: bool = True,
+        compresses: bool = False,
+    ) -> None:
         self._path = Path(path)
-        self._limit = (size_mb or DEFAULT_SIZE_MB) * MEGABYTE
+        self._limit = (size_mb or DEFAULT_SIZE_MB) * MEGABYTE if rotates else math.inf
+        self._compresses = compresses
         self._backups = backups
         self._age_s = age_days * 86400
         self._clock = clock
@@ -74,9 +92,12 @@ class RotatedFile:
         self._fd = -1
         moment = datetime.datetime.fromtimestamp(self._clock.wall(), datetime.UTC)
         stamp = moment.strftime("%Y-%m-%dT%H-%M-%S.") + f"{moment.microsecond // 1000:03}"
+        rotated = self._path.with_name(f"{self._path.stem}-{stamp}{self._path.suffix}")
         with contextlib.suppress(FileNotFoundError):
-            os.rename(self._path, self._path.with_name(f"{self._path.stem}-{stamp}{self._path.suffix}"))
+            os.rename(self._path, rotated)
         self._remove_old()
+        if self._compresses:  # it takes seconds, in which requests must go on
+            threading.Thread(target=_compress, args=(rotated,), name="audit-log-compress").start()
 
     def _old(self) -> list[tuple[str, Path]]:
         """Rotated files with their times, the newest first."""
@@ -84,8 +105,9 @@ class RotatedFile:
         suffix = self._path.suffix
         found = []
         for path in self._path.parent.iterdir():
-            stamp = path.name.removeprefix(prefix).removesuffix(suffix)
-            if path.name == f"{prefix}{stamp}{suffix}" and _STAMP.fullmatch(stamp):
+            name = path.name.removesuffix(".gz")
+            stamp = name.removeprefix(prefix).removesuffix(suffix)
+            if name == f"{prefix}{stamp}{suffix}" and _STAMP.fullmatch(stamp):
                 found.append((stamp, path))
         return sorted(found, reverse=True)
 
@@ -97,33 +119,56 @@ class RotatedFile:
                 path.unlink(missing_ok=True)
 
 
+def _compress(path: Path) -> None:
+    """Replace a file by `FILE.gz`. After a failure the uncompressed file is still there."""
+    partial = path.with_name(f"{path.name}.gz.partial")
+    try:
+        partial.touch(mode=0o600)
+        with path.open("rb") as plain, gzip.open(partial, "wb", compresslevel=6) as compressed:
+            shutil.copyfileobj(plain, compressed)
+        partial.rename(path.with_name(f"{path.name}.gz"))
+        path.unlink()
+    except OSError as error:
+        log.error("Failed to compress an audit log", path=str(path), err=error)
+        with contextlib.suppress(OSError):
+            partial.unlink()
+
+
 class Backend:
     """`put` answers whether the line is written, or will be. `failed` hears of lines that are lost, and why."""
 
-    def __init__(self, output: Output, mode: str, failed: Callable[[int, str], None]) -> None:
+    def __init__(
+        self, output: Output, mode: str, failed: Callable[[int, str], None], delivery: Delivery | None = None
+    ) -> None:
         self._output = output
-        self._mode = mode
         self._failed = failed
-        self._waiting: deque[bytes] = deque()
+        delivery = delivery or Delivery("log", mode, BUFFER_EVENTS)
+        self._batches = Batches(delivery) if mode == BATCH else None
+        # With the default flags nothing makes a line wait, and all lines of one turn of the loop are written together.
+        self._waits = delivery.batch_size > 1 or delivery.is_throttled
 
     def put(self, line: bytes) -> bool:
-        if self._mode != BATCH:
+        if self._batches is None:
             return self._write(line, 1)
-        if len(self._waiting) >= BUFFER_EVENTS:
-            self._failed(1, "audit buffer queue blocked")
-            return True
-        if not self._waiting:
+        if not self._batches.maybe_put(line):
+            self._failed(1, BUFFER_FULL)
+        elif not self._waits:
             asyncio.get_running_loop().call_soon(self.flush)
-        self._waiting.append(line)
         return True
+
+    async def run(self) -> None:
+        """Write the batches that have to wait, if there are any."""
+        while self._batches is not None and self._waits:
+            batch = await self._batches.wait_batch()
+            self._write(b"".join(batch), len(batch))
 
     def flush(self) -> None:
         """Write what waits."""
-        if self._waiting:
-            count = len(self._waiting)
-            lines = b"".join(self._waiting)
-            self._waiting.clear()
-            self._write(lines, count)
+        lines = []
+        while self._batches is not None and (batch := self._batches.take_nowait()):
+            lines += batch
+        if lines:
+            self._write(b"".join(lines), len(lines))
 
     def _write(self, lines: bytes, count: int) -> bool:
         try:

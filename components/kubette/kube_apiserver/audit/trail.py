@@ -7,6 +7,7 @@ from typing import Any
 
 from aiohttp import web
 
+from kubette.apimachinery import status
 from kubette.apimachinery.status import ApiError
 from kubette.kube_apiserver.auth.interfaces import Decision, UserInfo
 from kubette.kube_apiserver.filters.answer import Answer
@@ -29,6 +30,14 @@ class Trail:
     def answered(self, answer: Answer) -> None: ...
     def completed(self) -> None: ...
     def panicked(self, error: Exception) -> None: ...
+
+    async def wait_sent(self) -> bool:
+        """Wait until a blocking webhook has the events so far. Return whether the request may go on."""
+        return True
+
+    def rejection(self) -> ApiError:
+        """Return the error for a request whose first event could not be stored."""
+        return status.internal("failed to store audit event")
 
 
 UNRECORDED = Trail()

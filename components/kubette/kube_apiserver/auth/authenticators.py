@@ -113,12 +113,14 @@ class RequestHeader:
         users: Sequence[str],
         groups: Sequence[str],
         extras: Sequence[str],
+        uids: Sequence[str] = (),
     ) -> None:
         self._authority = authority
         self._allowed = tuple(allowed)
         self._users = users
         self._groups = groups
         self._extras = extras
+        self._uids = uids
 
     async def authenticate(self, request: Credentials) -> UserInfo | None:
         if not request.peer_certificate:
@@ -135,7 +137,8 @@ class RequestHeader:
             for name in request.headers:
                 if name.lower().startswith(prefix.lower()):
                     extra[extra_keys.unescape(name[len(prefix) :])] = tuple(_all(request, name))
-        return UserInfo(user, groups=groups, extra=extra)
+        uid = next((request.headers[name] for name in self._uids if request.headers.get(name)), "")
+        return UserInfo(user, uid, groups, extra)
 
 
 def _all(request: Credentials, name: str) -> list[str]:

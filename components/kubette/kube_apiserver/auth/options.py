@@ -1,4 +1,4 @@
-"""The flags for OIDC, for the authentication and authorization webhooks, for ABAC and for the configuration files."""
+"""Pure: flags of authentication and authorization, and their checks."""
 
 from kubette.component_base import flags, option
 
@@ -69,11 +69,23 @@ class AuthOptions(flags.Options):
         "A prefix for all user names from ID tokens. The default is the issuer URL and '#', except for the claim "
         "'email'. The value '-' turns the prefix off.",
     )
+    requestheader_uid_headers: list[str] = option.strings((), "List of request headers to inspect for UIDs.")
+    service_account_jwks_uri: str = option.string(
+        "", "The URL of the key set that /.well-known/openid-configuration names, if not this server's own."
+    )
+    service_account_max_token_expiration: float = option.duration(
+        0, "The longest validity of a service account token. A request for more gets this much."
+    )
 
 
 def check(options: AuthOptions) -> list[str]:
     """Return what is wrong with the combination of these flags, in upstream's words."""
-    return _check_oidc(options) + _check_authorization(options)
+    return (
+        _check_oidc(options)
+        + _check_service_accounts(options)
+        + _check_uid_headers(options)
+        + _check_authorization(options)
+    )
 
 
 def _check_oidc(options: AuthOptions) -> list[str]:
@@ -88,6 +100,27 @@ def _check_oidc(options: AuthOptions) -> list[str]:
         for pair in options.oidc_required_claim
         if "=" not in pair
     ]
+
+
+def _check_service_accounts(options: AuthOptions) -> list[str]:
+    faults = []
+    longest_s = options.service_account_max_token_expiration
+    if longest_s and not 3600 <= longest_s <= 1 << 32:
+        faults.append("the service-account-max-token-expiration must be between 1 hour and 2^32 seconds")
+    uri = options.service_account_jwks_uri
+    if uri and not uri.startswith("https://"):
+        faults.append(f"service-account-jwks-uri requires https scheme, parsed as: {uri}")
+    return faults
+
+
+def _check_uid_headers(options: AuthOptions) -> list[str]:
+    headers = [name.lower() for name in options.requestheader_uid_headers]
+    if headers and "x-remote-uid" not in headers:
+        return [
+            "--requestheader-uid-headers is set without specifying the standard X-Remote-Uid header - "
+            "API aggregation will not work"
+        ]
+    return []
 
 
 def _check_authorization(options: AuthOptions) -> list[str]:

@@ -74,7 +74,10 @@ class TokenIssuer:
     Those of pods for the audiences `extended` outlive the expiry that is told.
     """
 
-    def __init__(self, issuer: str, signing_key_file: str, extended: Sequence[str] = ()) -> None:
+    def __init__(
+        self, issuer: str, signing_key_file: str, extended: Sequence[str] = (), lifetime_s_max: int = 0
+    ) -> None:
+        self.lifetime_s_max = lifetime_s_max or MAX_EXPIRATION_S
         self.issuer = issuer
         self._extended = frozenset(extended)
         try:

@@ -40,7 +40,7 @@ async def create(
         raise status.not_found("serviceaccounts", name)
     spec = dict(obj.get("spec") or {})
     spec["audiences"] = spec.get("audiences") or list(api_audiences)
-    spec.setdefault("expirationSeconds", _DEFAULT_EXPIRATION_S)
+    spec["expirationSeconds"] = min(spec.get("expirationSeconds") or _DEFAULT_EXPIRATION_S, issuer.lifetime_s_max)
     bound: dict[str, dict[str, str]] = {}
     reference = spec.get("boundObjectRef")
     if reference:

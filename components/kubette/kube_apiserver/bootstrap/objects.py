@@ -89,6 +89,7 @@ REQUEST_HEADER = {
     "requestheader_allowed_names": "requestheader-allowed-names",
     "requestheader_extra_headers_prefix": "requestheader-extra-headers-prefix",
     "requestheader_group_headers": "requestheader-group-headers",
+    "requestheader_uid_headers": "requestheader-uid-headers",
     "requestheader_username_headers": "requestheader-username-headers",
 }
 _CERTIFICATE_END = "-----END CERTIFICATE-----\n"
@@ -101,7 +102,9 @@ def authentication_info(client_ca: str, proxy_ca: str, flags: dict[str, list[str
     data = {"client-ca-file": client_ca} if client_ca else {}
     if proxy_ca:
         data["requestheader-client-ca-file"] = proxy_ca
-        data.update({key: json.dumps(list(flags[flag]), separators=(",", ":")) for flag, key in REQUEST_HEADER.items()})
+        for flag, key in REQUEST_HEADER.items():
+            if flags.get(flag) or flag != "requestheader_uid_headers":  # this key is left out when it is empty
+                data[key] = json.dumps(list(flags[flag]), separators=(",", ":"))
     return {
         "apiVersion": "v1",
         "kind": "ConfigMap",

@@ -1,5 +1,6 @@
 """Who is asking: the credentials of a request, and whom it asks for (impersonation)."""
 
+import html
 import json
 
 from aiohttp import web
@@ -18,6 +19,7 @@ from kubette.kube_apiserver.auth.interfaces import (
     Unauthorized,
     UserInfo,
 )
+from kubette.kube_apiserver.filters import answer
 
 USER = "Impersonate-User"
 GROUP = "Impersonate-Group"
@@ -111,10 +113,11 @@ async def _check(
         raise forbidden(attrs, decision.reason)
 
 
-def authorizer_failure(request: web.BaseRequest, error: str) -> status.ApiError:
-    """500 for a request that was not allowed while an authorizer was failing."""
+def authorizer_failure(request: web.BaseRequest, error: str) -> answer.Answer:
+    """The response to a request that was not allowed while an authorizer was failing. Upstream's is plain text."""
     log.error("Unable to authorize the request", err=error, uri=request.path_qs)
-    return status.internal(error)
+    uri = html.escape(request.path_qs, quote=False)
+    return answer.text(f"Internal Server Error: {json.dumps(uri)}: {error}\n", 500)
 
 
 def forbidden(attrs: AuthzAttributes, reason: str) -> status.ApiError:

@@ -7,6 +7,7 @@ from kubette.kube_apiserver.auth import reviews, token_request
 from kubette.kube_apiserver.core import Call
 from kubette.kube_apiserver.filters.answer import Answer
 from kubette.kube_apiserver.verbs import body, options, render, write
+from kubette.stdx.mappings import get_in
 
 
 async def _read(call: Call) -> Object:
@@ -55,4 +56,8 @@ async def create_token(call: Call) -> Answer:
     made = await token_request.create(
         obj, call.info.namespace, call.info.name, identity.issuer, call.core.lister, identity.audiences
     )
+    asked_s = get_in(obj, "spec", "expirationSeconds")
+    given_s = made["spec"]["expirationSeconds"]
+    if asked_s and asked_s > given_s:
+        call.warn(f"requested expiration of {asked_s} seconds shortened to {given_s} seconds")
     return render.plain(call, made, 201)

@@ -97,7 +97,7 @@ def _username(claims: Claims, origin: Origin) -> str:
 def _groups(claims: Claims, origin: Origin) -> tuple[str, ...]:
     if origin.expression is not None:
         prefix = "oidc: error evaluating group claim expression: "
-        return _strings_of_result(origin.expression.evaluate({"claims": claims}, prefix), prefix)
+        return _strings_of_result(origin.expression, origin.expression.evaluate({"claims": claims}, prefix), prefix)
     if not origin.claim:
         return ()
     names = string_list(claims.get(origin.claim), f'oidc: parse groups claim "{origin.claim}"')
@@ -123,18 +123,20 @@ def _extra(claims: Claims, mappings: Mapping[str, Expression]) -> dict[str, tupl
         extra[_CREDENTIAL_ID] = (f"JTI={token_id}",)
     for key, expression in mappings.items():
         result = expression.evaluate({"claims": claims}, "")
-        values = _strings_of_result(result, f"oidc: error evaluating extra claim expression: {expression.text}: ")
+        prefix = f"oidc: error evaluating extra claim expression: {expression.text}: "
+        values = _strings_of_result(expression, result, prefix)
         if values:
             extra[key] = values
     return extra
 
 
-def _strings_of_result(result: Any, error_prefix: str) -> tuple[str, ...]:
+def _strings_of_result(expression: Expression, result: Any, error_prefix: str) -> tuple[str, ...]:
     """Null and empty strings count as no value."""
     if result is None:
         return ()
     items = result if isinstance(result, list) else [result]
-    if not all(isinstance(item, str) for item in items):
+    # Upstream does not recognise the kind of list that `split` returns. What works here must work there too.
+    if expression.ends_with_split or not all(isinstance(item, str) for item in items):
         raise Unauthorized(f"{error_prefix}expression must return a string or a list of strings")
     return tuple(item for item in items if item)
 

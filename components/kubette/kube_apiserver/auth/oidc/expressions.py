@@ -31,6 +31,11 @@ class Expression:
             raise Unauthorized(f"{error_prefix}expression '{self.text}' resulted in error: {outcome.error}")
         return outcome.value
 
+    @property
+    def ends_with_split(self) -> bool:
+        tree = self.program.checked.tree
+        return isinstance(tree, nodes.Call) and tree.function == "split"
+
     def uses_claim(self, claim: str) -> bool:
         """Return whether the expression has `claims.NAME` or `claims.?NAME`."""
         return any(
