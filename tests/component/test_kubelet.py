@@ -786,3 +786,65 @@ def test_an_unknown_flag_and_a_broken_file_end_the_start(tmp_path: Path) -> None
         )
         assert done.returncode == 1
         assert message in done.stderr
+
+
+CREDENTIAL_PLUGIN = """#!/bin/sh
+cat >> "$1"
+[ -n "$PASSWORD" ] || { echo no password >&2; exit 3; }
+echo '{"kind": "CredentialProviderResponse", "apiVersion": "credentialprovider.kubelet.k8s.io/v1",
+       "cacheKeyType": "Registry", "auth": {"*.example": {"username": "u", "password": "'$PASSWORD'"}}}'
+"""
+
+
+def test_credential_providers_open_a_private_registry(node: Node) -> None:
+    def provider(name: str, password: str, **more: Any) -> dict[str, Any]:
+        (node.directory / name).write_text(CREDENTIAL_PLUGIN)
+        (node.directory / name).chmod(0o755)
+        return {
+            "name": name,
+            "apiVersion": "credentialprovider.kubelet.k8s.io/v1",
+            "matchImages": [f"{name}.example"],
+            "defaultCacheDuration": "1h",
+            "args": [str(node.directory / f"{name}.requests")],
+            "env": [{"name": "PASSWORD", "value": password}],
+            **more,
+        }
+
+    def requests(name: str) -> list[dict[str, Any]]:
+        return [json.loads(line) for line in (node.directory / f"{name}.requests").read_text().splitlines()]
+
+    token = {
+        "serviceAccountTokenAudience": "registry",
+        "cacheType": "ServiceAccount",
+        "requireServiceAccount": True,
+        "requiredServiceAccountAnnotationKeys": ["example.com/role"],
+    }
+    providers = [
+        provider("broken", "", matchImages=["*.example"]),
+        provider("plain", "open-sesame"),
+        provider("personal", "open-sesame", tokenAttributes=token),
+    ]
+    config = node.directory / "providers.json"
+    head = {"apiVersion": "kubelet.config.k8s.io/v1", "kind": "CredentialProviderConfig"}
+    config.write_text(json.dumps(head | {"providers": providers}))
+    node.stop()
+    node.start(f"--image-credential-provider-config={config}", f"--image-credential-provider-bin-dir={node.directory}")
+    account = {"name": "puller", "annotations": {"example.com/role": "reader", "other": "x"}}
+    node.create(
+        {"apiVersion": "v1", "kind": "ServiceAccount", "metadata": account},
+        pod("pull-a", "true", image="plain.example/private/a:1", restartPolicy="Never"),
+        pod("pull-b", "true", image="plain.example/private/b:1", restartPolicy="Never"),
+        pod("pull-c", "true", image="personal.example/private/c:1", restartPolicy="Never", serviceAccountName="puller"),
+        pod("pull-d", "true", image="personal.example/private/d:1", restartPolicy="Never"),
+    )
+    eventually(lambda: all(node.events(name, "Pulled") for name in ("pull-a", "pull-b", "pull-c")))
+    assert "401 Unauthorized" in eventually(lambda: node.events("pull-d", "Failed"))[0]
+    [plain] = requests("plain")
+    assert plain["image"] in ("plain.example/private/a", "plain.example/private/b")
+    [personal] = requests("personal")
+    assert personal["serviceAccountAnnotations"] == {"example.com/role": "reader"}
+    review = {"spec": {"token": personal["serviceAccountToken"], "audiences": ["registry"]}}
+    assert node.api("POST", "/apis/authentication.k8s.io/v1/tokenreviews", review)["status"]["authenticated"]
+    assert "exit status 3: no password" in (node.directory / "kubelet.log").read_text()
+    for name in "abcd":
+        node.delete(f"pull-{name}", 0)

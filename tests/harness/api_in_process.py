@@ -102,7 +102,7 @@ async def serving(directory: Path, flags: Sequence[str] = ()) -> AsyncIterator[A
         "--advertise-address=192.0.2.10",
         f"--token-auth-file={tokens}",
     ]
-    if not any(flag.startswith("--authorization-config") for flag in flags):
+    if not any(flag.startswith(("--authorization-config", "--authorization-mode")) for flag in flags):
         own.append("--authorization-mode=RBAC")
     options = config.flag_set().parse(
         [*own, "--service-cluster-ip-range=10.96.0.0/16", "--allow-privileged=true", *flags]

@@ -315,6 +315,8 @@ class FakeRuntime:
         name = request.image.image
         if "missing" in name:
             await context.abort(grpc.StatusCode.NOT_FOUND, f'failed to pull and unpack image "{name}": not found')
+        if "private" in name and request.auth.password != "open-sesame":
+            await context.abort(grpc.StatusCode.UNKNOWN, f'failed to pull and unpack image "{name}": 401 Unauthorized')
         self.images[name] = 1
         return api_pb2.PullImageResponse(image_ref=f"sha256:{name}")
 

@@ -114,7 +114,9 @@ def build(
         "LimitPodHardAntiAffinityTopology": optional.LimitPodHardAntiAffinityTopology,
         "LimitRanger": lambda: LimitRanger(lister),
         "ServiceAccount": lambda: ServiceAccount(lister, random.Random()),
-        "NodeRestriction": lambda: NodeRestriction(lister),
+        "NodeRestriction": lambda: NodeRestriction(
+            lister, authorizer if features["ServiceAccountNodeAudienceRestriction"] else None
+        ),
         "TaintNodesByCondition": TaintNodesByCondition,
         "AlwaysPullImages": optional.AlwaysPullImages,
         "ImagePolicyWebhook": lambda: ImagePolicyWebhook(

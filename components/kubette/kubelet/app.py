@@ -17,7 +17,7 @@ from kubette.kubelet.configuration import config
 from kubette.kubelet.containers.backoff import INITIAL_S, MAX_S, REDUCED, KeyedBackoff
 from kubette.kubelet.containers.container_config import NodeFacts
 from kubette.kubelet.containers.container_inputs import ContainerInputs
-from kubette.kubelet.containers.images import ImageManager
+from kubette.kubelet.containers.images import ImageManager, ProvidedCredentials
 from kubette.kubelet.containers.object_cache import ObjectCache
 from kubette.kubelet.containers.pod_groups import PodGroups
 from kubette.kubelet.containers.pod_runner import PodRunner
@@ -87,6 +87,27 @@ async def _client(settings: config.Config, stack: contextlib.AsyncExitStack) -> 
     return client
 
 
+def _provided_credentials(
+    settings: config.Config, client: Client | None, tokens: TokenManager, metrics: Registry
+) -> ProvidedCredentials | None:
+    """Return the lookup of the image credential providers, if there are any. Raises StartupError."""
+    if not settings.credential_provider_config and not settings.credential_provider_bin_dir:
+        return None
+    from kubette.component_base.versioned_config import ConfigError
+    from kubette.kubelet.credential_providers import configuration, keyring
+
+    try:
+        providers = configuration.load(
+            settings.credential_provider_config,
+            settings.credential_provider_bin_dir,
+            version.major_minor()[1],
+            allows_tokens=settings.features["KubeletServiceAccountTokenForCredentialProviders"],
+        )
+    except ConfigError as error:
+        raise StartupError(f"Failed to register CRI auth plugins: {error}") from error
+    return keyring.Keyring(providers, client, tokens, SYSTEM_CLOCK, metrics).lookup
+
+
 async def _run(
     settings: config.Config, client: Client | None, cri: CriClient, scope: Scope, stack: contextlib.AsyncExitStack
 ) -> None:
@@ -107,13 +128,19 @@ async def _run(
 
     # The lambdas below call `agent`, which is created after the parts that it needs. Nothing runs before that.
     objects = ObjectCache(client, scope, lambda uid: agent.changed(uid))
-    volumes = VolumeManager(
-        settings.root_dir, TokenManager(client, clock), objects.of_pod, ClaimReader(client), node, metrics, recorder
-    )
+    tokens = TokenManager(client, clock)
+    volumes = VolumeManager(settings.root_dir, tokens, objects.of_pod, ClaimReader(client), node, metrics, recorder)
     inputs = ContainerInputs(settings, objects, services, recorder, node)
     limit = TokenBucket(settings.pulls_per_s, settings.pulls_burst, clock.monotonic())
     images = ImageManager(
-        cri, recorder, clock, release, settings.pulls_max, limit, lambda pod, name: objects.of_pod(pod, "secrets", name)
+        cri,
+        recorder,
+        clock,
+        release,
+        settings.pulls_max,
+        limit,
+        lambda pod, name: objects.of_pod(pod, "secrets", name),
+        _provided_credentials(settings, client, tokens, metrics),
     )
     cgroups = Tree.of_machine()
     node_facts = NodeFacts(

@@ -89,6 +89,7 @@ def world(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFacto
             "--audit-webhook-batch-max-wait=100ms",
             "--audit-webhook-truncate-enabled",
             "--audit-webhook-truncate-max-event-size=4000",
+            "--enable-admission-plugins=NodeRestriction",
             "--service-account-max-token-expiration=2h",
         ]
         program = apiserver.real() if request.param == "real" else apiserver.ours_of_its_release()
@@ -300,6 +301,31 @@ def test_a_kubelet_reads_only_its_own_node_and_pods(world: World) -> None:
         "/apis/storage.k8s.io/v1/volumeattachments/other": "no relationship found",
     }.items():
         assert reason in refusal(path), path
+
+
+def test_a_kubelet_needs_permission_for_an_audience_that_its_pod_does_not_name(world: World) -> None:
+    core = "/api/v1/namespaces/default"
+    call(world.server, "POST", f"{core}/serviceaccounts", {"metadata": {"name": "puller"}})
+    spec = {"nodeName": "c", "serviceAccountName": "puller", "containers": [{"name": "c", "image": "i"}]}
+    pod = call(world.server, "POST", f"{core}/pods", {"metadata": {"name": "on-c"}, "spec": spec}).body
+    bound = {"apiVersion": "v1", "kind": "Pod", "name": "on-c", "uid": pod["metadata"]["uid"]}
+
+    def refusal(*audiences: str) -> str:
+        kubelet = {"Impersonate-User": "system:node:c", "Impersonate-Group": "system:nodes"}
+        request = {"spec": {"boundObjectRef": bound, "audiences": list(audiences)}}
+        answer = call(world.server, "POST", f"{core}/serviceaccounts/puller/token", request, **kubelet)
+        return str(answer.body.get("message", ""))
+
+    eventually(lambda: not refusal())
+    assert 'audience "registry" not found in pod spec volume, system:node:c is not authorized' in refusal("registry")
+    rule = {"verbs": ["request-serviceaccounts-token-audience"], "apiGroups": [""], "resources": ["registry"]}
+    binding = {
+        "roleRef": {"kind": "ClusterRole", "name": "pull"},
+        "subjects": [{"kind": "Group", "name": "system:nodes"}],
+    }
+    call(world.server, "POST", f"{guarded.RBAC}/clusterroles", {"metadata": {"name": "pull"}, "rules": [rule]})
+    call(world.server, "POST", f"{guarded.RBAC}/clusterrolebindings", {"metadata": {"name": "pull"}, **binding})
+    eventually(lambda: not refusal("registry"))
 
 
 def test_the_audit_webhook_gets_batches_of_truncated_events(world: World) -> None:

@@ -57,6 +57,7 @@ PreferSameTrafficDistribution: 33 alpha off, 34 beta on, 35 ga on locked
 # Upstream has removed this gate in 1.37. It stays, so that the configuration of existing nodes remains valid.
 PreventStaticPodAPIReferences: 34 beta on
 ReduceDefaultCrashLoopBackOffDecay: 33 alpha off
+ServiceAccountNodeAudienceRestriction: 32 beta off, 33 beta on
 StructuredAuthenticationConfiguration: 30 beta on, 34 ga on locked, 37 removed
 StructuredAuthenticationConfigurationJWKSMetrics: 35 beta on
 StructuredAuthorizationConfiguration: 30 beta on, 32 ga on locked, 36 removed
@@ -394,7 +395,6 @@ RotateKubeletServerCertificate: 30 beta on
 SeparateTaintEvictionController: 30 beta on, 34 ga on locked
 ServerSideApply: 30 ga on locked, 32 removed
 ServerSideFieldValidation: 30 ga on locked, 32 removed
-ServiceAccountNodeAudienceRestriction: 32 beta off, 33 beta on
 ServiceAccountTokenJTI: 30 beta on, 32 ga on locked
 ServiceAccountTokenNodeBinding: 30 alpha off, 31 beta on, 33 ga on locked
 ServiceAccountTokenNodeBindingValidation: 30 beta on, 32 ga on locked

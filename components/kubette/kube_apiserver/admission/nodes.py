@@ -5,8 +5,10 @@ plugin/pkg/admission/noderestriction).
 from typing import Any
 
 from kubette.api.pod_references import references
+from kubette.api.volumes import ephemeral_claim
 from kubette.kube_apiserver.admission.interfaces import AdmissionAttributes, Operation, Plugin, forbidden
 from kubette.kube_apiserver.admission.pods import is_mirror
+from kubette.kube_apiserver.auth.interfaces import Authorizer, AuthzAttributes
 from kubette.kube_apiserver.auth.node import node_name
 from kubette.kube_apiserver.lister import Lister
 from kubette.stdx.mappings import get_in
@@ -75,8 +77,10 @@ class NodeRestriction(Plugin):
 
     name = "NodeRestriction"
 
-    def __init__(self, lister: Lister) -> None:
+    def __init__(self, lister: Lister, audience_authorizer: Authorizer | None = None) -> None:
+        """With `audience_authorizer`, a kubelet needs permission for a token audience that the pod does not name."""
         self._lister = lister
+        self._audience_authorizer = audience_authorizer
 
     def handles(self, attrs: AdmissionAttributes) -> bool:
         return bool(node_name(attrs.user))
@@ -194,6 +198,44 @@ class NodeRestriction(Plugin):
             )
         if pod["spec"].get("nodeName") != node:
             raise forbidden(attrs, "node requested token bound to a pod scheduled on a different node")
+        if self._audience_authorizer is not None:
+            await self._token_audience(attrs, request.get("audiences") or [""], pod, self._audience_authorizer)
+
+    async def _token_audience(
+        self, attrs: AdmissionAttributes, audiences: list[str], pod: dict[str, Any], authorizer: Authorizer
+    ) -> None:
+        if len(audiences) > 1:
+            raise forbidden(attrs, "node may only request 0 or 1 audiences")
+        audience = audiences[0]
+        for volume in pod["spec"].get("volumes") or ():
+            if audience in await self._audiences_of(pod, volume):
+                return
+        verb = "request-serviceaccounts-token-audience"
+        question = AuthzAttributes(attrs.user, verb, "", "v1", audience, "", attrs.namespace, attrs.name)
+        if not (await authorizer.authorize(question)).allowed:
+            raise forbidden(
+                attrs,
+                f'audience "{audience}" not found in pod spec volume, {attrs.user.name} is not authorized to request '
+                "tokens for this audience",
+            )
+
+    async def _audiences_of(self, pod: dict[str, Any], volume: dict[str, Any]) -> list[str]:
+        """Return the audiences of a volume's projected tokens, or of the tokens that its CSI driver asks for."""
+        if "projected" in volume:
+            sources = get_in(volume, "projected", "sources") or ()
+            tokens = [source["serviceAccountToken"] for source in sources if source.get("serviceAccountToken")]
+            return [token.get("audience", "") for token in tokens]
+        driver_name = get_in(volume, "csi", "driver")
+        claim_name = get_in(volume, "persistentVolumeClaim", "claimName")
+        if "ephemeral" in volume:
+            claim_name = ephemeral_claim(pod, volume)
+        if claim_name:
+            claim = await self._lister.get("", "persistentvolumeclaims", pod["metadata"]["namespace"], claim_name)
+            volume_name = get_in(claim or {}, "spec", "volumeName") or ""
+            bound = await self._lister.get("", "persistentvolumes", "", volume_name)
+            driver_name = get_in(bound or {}, "spec", "csi", "driver")
+        driver = await self._lister.get("storage.k8s.io", "csidrivers", "", driver_name or "")
+        return [request.get("audience", "") for request in get_in(driver or {}, "spec", "tokenRequests") or ()]
 
     def _lease(self, attrs: AdmissionAttributes, node: str) -> None:
         if attrs.namespace != "kube-node-lease":

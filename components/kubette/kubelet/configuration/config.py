@@ -19,6 +19,7 @@ from kubette.component_base.feature_gates import FeatureGates
 from kubette.component_base.run import StartupError, log_notices
 from kubette.kubelet.configuration import config_fields, config_validation
 from kubette.kubelet.configuration.idle_gates import IDLE_GATES
+from kubette.kubelet.credential_providers.options import CredentialProviderOptions
 from kubette.kubelet.decisions import eviction
 from kubette.stdx import mappings
 from kubette.stdx.mappings import get_in
@@ -41,6 +42,8 @@ class Config:
     node_name: str
     kubeconfig: str = ""
     bootstrap_kubeconfig: str = ""
+    credential_provider_config: str = ""
+    credential_provider_bin_dir: str = ""
     root_dir: str = "/var/lib/kubelet"
     cert_dir: str = "/var/lib/kubelet/pki"
     node_ips: tuple[str, ...] = ()
@@ -129,7 +132,7 @@ class Config:
         return min(self.max_pods, processors * self.pods_per_core) if self.pods_per_core else self.max_pods
 
 
-class Options(flags.Options):
+class Options(CredentialProviderOptions):
     """The command line of the kubelet.
 
     The flags that stand for a field of the configuration file are added and read through `config_fields`.
@@ -528,6 +531,8 @@ def _apply_own_flags(config: Config, options: Options) -> None:
     """The flags that no file has."""
     config.kubeconfig = options.kubeconfig
     config.bootstrap_kubeconfig = options.bootstrap_kubeconfig
+    config.credential_provider_config = options.image_credential_provider_config
+    config.credential_provider_bin_dir = options.image_credential_provider_bin_dir
     config.root_dir = options.root_dir.rstrip("/")
     config.cert_dir = options.cert_dir if "cert-dir" in options.changed else f"{config.root_dir}/pki"
     if "v" in options.changed:

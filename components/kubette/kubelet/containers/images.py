@@ -25,6 +25,8 @@ from kubette.stdx.token_bucket import TokenBucket
 log = logs.logger(__name__)
 PULLS_UNLIMITED = 64  # maxParallelImagePulls unset: still a limit
 
+ProvidedCredentials = Callable[[pod_spec.Pod, str], Awaitable[list[credentials.Credentials]]]
+
 
 @dataclass(frozen=True, slots=True)
 class ImageInfo:
@@ -37,7 +39,7 @@ class ImageInfo:
 
 
 class ImageManager:
-    """`secret` answers a pull secret of a namespace, or None."""
+    """`secret` returns a pull secret of a namespace, or None. `provided` asks the image credential providers."""
 
     def __init__(
         self,
@@ -48,7 +50,9 @@ class ImageManager:
         pulls_max: int,
         limit: TokenBucket,
         secret: Callable[[pod_spec.Pod, str], Awaitable[dict[str, Any] | None]],
+        provided: ProvidedCredentials | None = None,
     ) -> None:
+        self._provided = provided
         self._cri = cri
         self._recorder = recorder
         self._clock = clock
@@ -139,6 +143,9 @@ class ImageManager:
                 log.warning("Image pull secret was not found", pod=pod_spec.key(pod), secrets=names)
                 continue
             fitting.extend(credentials_of(secret, reference.parse(image).repository))
+        if self._provided is not None:
+            provided = await self._provided(pod, reference.parse(image).repository)
+            fitting += [api_pb2.AuthConfig(**asdict(one)) for one in provided]
         failure: CriError | None = None
         for auth in fitting or [None]:
             try:
