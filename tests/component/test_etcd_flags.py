@@ -29,6 +29,7 @@ from harness.eventually import eventually
 from harness.ports import free_ports
 from harness.raw_http2 import RawClient
 from kubette.component_base.flags import FlagError
+from kubette.component_base.upstream import known_flags
 from kubette.etcd.options import config, config_sources, flag_table
 from kubette.etcd.serving import http2
 from kubette.etcd.state import membership
@@ -52,7 +53,8 @@ def test_every_flag_has_a_test_or_is_refused() -> None:
         for names in re.findall(r"^@(?:pytest\.mark\.)?flag\(([^)]*)\)", path.read_text(), re.MULTILINE):
             seen |= set(re.findall(r'"([a-z0-9-]+)"', names))
     assert seen <= known, f"no such flag: {seen - known}"
-    assert known - refused - renamed - seen == set()
+    idle = {row.name for row in known_flags.of_release("etcd") if row.section == "idle"}
+    assert known - refused - idle - renamed - seen == set()
     assert not seen & refused
 
 
@@ -64,8 +66,9 @@ def test_a_refused_flag_says_why_and_may_say_that_it_wants_nothing(name: str) ->
     neutral, reason = flag_table.REFUSED[name]
     for value in neutral:
         config.check(flag_table.flag_set().parse([f"--{name}={value}"]))
-    with pytest.raises(FlagError, match=re.escape(f"not supported: {reason}")):
-        flag_table.flag_set().parse([f"--{name}=7"])
+    other = {"true": "false", "false": "true"}.get(neutral[0], "7")
+    with pytest.raises(FlagError, match=re.escape(f"not supported by kubette: {reason}")):
+        flag_table.flag_set().parse([f"--{name}={other}"])
 
 
 VALUES = {"uint": "7", "int": "7", "duration": "7s", "bool": "true"}
@@ -123,7 +126,7 @@ REFUSED_VALUES = [
     (("--feature-gates=Unheard=true",), "unrecognized feature gate: Unheard"),
     (
         ("--feature-gates=LeaseCheckpoint=true",),
-        "cannot set feature gate LeaseCheckpoint to true, feature is locked to false",
+        "LeaseCheckpoint=true is valid upstream, but not supported by kubette",
     ),
     (("--peer-client-cert-file=x",), "ClientKeyFile and ClientCertFile must both be present or both absent"),
     (

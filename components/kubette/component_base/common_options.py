@@ -28,6 +28,7 @@ class ComponentOptions(flags.Options):
     """The flags of the API server, the controller manager, the scheduler and kube-proxy alike."""
 
     feature_gates: dict[str, bool] = option.added_by(_add_feature_gates)
+    logging_format: str = option.logging_format()
     v: int = option.verbosity()
 
 

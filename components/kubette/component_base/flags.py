@@ -305,13 +305,17 @@ class FlagSet:
         # As in cobra, a mistake anywhere in the flags takes precedence over --help.
         if "help" in requests and _value_of(_HELP, requests["help"]):
             raise HelpRequested
-        if requests.get("version", "false") != "false":
+        if requests.get("version") == "raw":
+            raise VersionRequested("raw")
+        if "version" in requests and _value_of(_VERSION, requests["version"]):
             raise VersionRequested
         if not self.positional and any(options.args):
             raise FlagError(self._no_arguments(options.args))
         return options
 
     def _no_arguments(self, args: list[str]) -> str:
+        if self.program == "kubelet":
+            return f"unknown command {args[0]}"
         if not self.program.startswith("kube-"):
             return f'unknown command "{args[0]}" for "{self.program}"'
         quoted = " ".join(f'"{each}"' for each in args)
@@ -417,6 +421,7 @@ class FlagSet:
 
 
 _HELP = Flag("help", "bool", False, "", parse_bool, "h")
+_VERSION = Flag("version", "bool", False, "", parse_bool)
 
 
 def _value_of(flag: Flag, text: str, is_go_flag: bool = False) -> Any:
@@ -452,7 +457,8 @@ def _default(flag: Flag) -> str:
 
 def _in_gos_words(flag: Flag, value: str, error: ValueError) -> str:
     """What Go's own flag package says of a value: it keeps the cause of its built-in kinds to itself."""
-    if flag.kind == "bool":
+    is_malformed = str(error).startswith(("strconv.", "time: "))
+    if flag.kind == "bool" and is_malformed:
         return f'invalid boolean value "{value}" for -{flag.name}: parse error'
-    cause = "parse error" if flag.kind in ("int", "uint", "float", "duration") else str(error)
+    cause = "parse error" if is_malformed and flag.kind in ("int", "uint", "float", "duration") else str(error)
     return f'invalid value "{value}" for flag -{flag.name}: {cause}'

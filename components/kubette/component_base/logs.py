@@ -33,6 +33,16 @@ def set_sink(sink: Sink | None) -> None:
     _sink = sink
 
 
+def set_format(name: str) -> None:
+    """What `--logging-format` means. Raises ValueError for a format that does not exist."""
+    if name == "json":
+        from kubette.component_base.json_logs import JsonSink
+
+        set_sink(JsonSink())
+    elif name != "text":
+        raise ValueError(f'format: Invalid value: "{name}": Unsupported log format')
+
+
 def set_verbosity(level: int) -> None:
     """What `-v` means: `log.v(n, ...)` is written when n <= level."""
     global _threshold

@@ -111,6 +111,16 @@ def custom(default: T, parse: Callable[[str], T], help: str = "", kind: str = "v
     return cast(T, added_by(lambda flags, name: flags.custom(name, default, parse, help, kind)))
 
 
+def logging_format() -> str:
+    """Declare `--logging-format`, which `run.run` applies."""
+    return string("text", 'The format of the log: "text" or "json".')
+
+
 def verbosity() -> int:
     """Declare klog's `-v`."""
-    return integer(0, "number for the log level verbosity", "v")
+
+    def add(flags: FlagSet, name: str) -> None:
+        flags.uint(name, 0, "number for the log level verbosity")
+        flags.flags[name].shorthand = "v"
+
+    return cast(int, added_by(add))

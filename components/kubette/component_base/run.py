@@ -60,8 +60,8 @@ def run(
     except flags.HelpRequested:
         print(flag_set.usage())
         return 0
-    except flags.VersionRequested:
-        print(version_line or f"Kubernetes {version.git_version()}")
+    except flags.VersionRequested as request:
+        print(version_line or (_raw_version() if request.args == ("raw",) else f"Kubernetes {version.git_version()}"))
         return 0
     except flags.FlagError as error:
         print(f"Error: {error}\nSee '{flag_set.program} --help' for usage.", file=sys.stderr)
@@ -69,6 +69,11 @@ def run(
     for warning in options.warnings:
         print(warning, file=sys.stderr)
     logs.set_verbosity(getattr(options, "v", 0) if "v" in flag_set.flags else 0)
+    try:
+        logs.set_format(getattr(options, "logging_format", "text"))
+    except ValueError as error:
+        print(error, file=sys.stderr)
+        return 1
     log_notices(options.notices)
     try:
         received: signal.Signals | None = run_loop(_serve_until_signal(serve, options))
@@ -84,6 +89,11 @@ def run(
         log.error("command failed", err=error)
         traceback.print_exception(error, file=sys.stderr)
     return 1
+
+
+def _raw_version() -> str:
+    fields = [f'{name[0].upper()}{name[1:]}:"{value}"' for name, value in version.version_info().items()]
+    return f"version.Info{{{', '.join(fields)}}}"
 
 
 def log_notices(notices: Iterable[flags.Notice]) -> None:

@@ -3,12 +3,13 @@
 import os
 import signal
 import sys
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from typing import TYPE_CHECKING
 
 from kubette.component_base import config_file, flags, run
 from kubette.component_base.config_file import ConfigFileError
 from kubette.component_base.flags import FlagError
+from kubette.component_base.upstream import known_flags, support
 from kubette.component_base.version import go_platform
 from kubette.etcd import version
 from kubette.etcd.options import config, config_sources, flag_table, flag_usage
@@ -37,7 +38,18 @@ async def _serve(options: Options) -> None:
     zap_log.install(checked.logging)
     for line in flag_table.deprecations(options.changed):
         log.warning(line)
+    run.log_notices(_notices(options))
     await app.serve(checked, version.server_version(dict(os.environ)))
+
+
+def _notices(options: Options) -> Iterator[flags.Notice]:
+    """The settings without effect, whether they came from the command line, the environment or a file."""
+    for row in known_flags.of_release("etcd"):
+        if row.section == "idle" and row.name in options.changed:
+            yield flags.Notice(support.NO_EFFECT, f"--{row.name}", row.reason)
+    for gate, value in options.feature_gates.items():
+        if gate in config.IDLE_GATES:
+            yield flags.Notice(support.NO_EFFECT, f"{gate}={value}", config.IDLE_GATES[gate])
 
 
 def _completed(options: Options, log: "Logger") -> Options:

@@ -8,6 +8,7 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
 from typing import Any
 
+from kubette.component_base import subcommands
 from kubette.component_base.flags import Flag, FlagError, FlagSet, HelpRequested, VersionRequested, format_duration
 from kubette.etcdctl import golang
 from kubette.etcdctl.options import Options
@@ -129,14 +130,8 @@ class Program:
         """The commands named by `words`, from the root on, and what is left of these."""
         path = [self.root]
         rest = list(words)
-        at = 0
-        while at < len(rest) and path[-1].commands:
+        while path[-1].commands and (at := subcommands.next_word(rest, self.flags(path))) is not None:
             word = rest[at]
-            if word == "--":
-                break
-            if word.startswith("-") and word != "-":
-                at += 1 + (value_flag(word, self.flags(path)) is not None)
-                continue
             matching = [each for each in path[-1].commands if each.name.startswith(word)]
             exact = [each for each in matching if each.name == word] or matching
             if len(exact) != 1:

@@ -156,6 +156,9 @@ def build(
         "AlwaysDeny": optional.AlwaysDeny,
     }
     off = _switched_off(known, options.enable_admission_plugins, options.disable_admission_plugins)
+    if options.admission_control:
+        _switched_off(known, options.admission_control, ())  # This checks the names.
+        off = set(known) - set(options.admission_control)
     if not features["PodTopologyLabelsAdmission"]:
         off.add("PodTopologyLabels")
     if release_minor < pod_resize.SINCE_MINOR:

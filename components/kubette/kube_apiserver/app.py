@@ -43,6 +43,7 @@ from kubette.kube_apiserver.extensions.aggregation.proxy import Proxy
 from kubette.kube_apiserver.extensions.custom_resources import controller, serving
 from kubette.kube_apiserver.extensions.services import Resolver
 from kubette.kube_apiserver.extensions.webhooks.client import WebhookClient
+from kubette.kube_apiserver.filters import browser_headers
 from kubette.kube_apiserver.filters.answer import Answer
 from kubette.kube_apiserver.flow_control import controller as flow_controller
 from kubette.kube_apiserver.flow_control.gate import Gate
@@ -63,7 +64,7 @@ log = logs.logger(__name__)
 
 CERTIFICATES_PERIOD_S = 60.0
 WITHDRAW_TIMEOUT_S = 3.0
-ETCD_CHECK_TIMEOUT_S = 2.0  # upstream's --etcd-healthcheck-timeout
+ETCD_CHECK_TIMEOUT_S = 2.0  # when the flag says 0
 ETCD_START_TIMEOUT_S = 20.0
 
 
@@ -160,7 +161,7 @@ class App:
             addresses, NodePorts(self.client, prefix, cfg.node_ports, self.core.rng)
         )
         self.repair = Repair(self.core, self.allocators)
-        defined = catalogue.current.by_group(serving.GROUP, serving.RESOURCE)
+        defined = catalogue.current.find(serving.GROUP, "v1", serving.RESOURCE)
         custom = (
             serving.Serving(catalogue, defined.store, store_of, self.webhooks) if defined and defined.store else None
         )
@@ -198,11 +199,15 @@ class App:
         async def shutdown() -> str | None:
             return "process is shutting down" if self._stopping else None
 
-        return {"informer-sync": self.post_start.check_informers, "shutdown": shutdown}
+        async def etcd() -> str | None:
+            return await self._check_etcd(self.config.options.etcd_readycheck_timeout or ETCD_CHECK_TIMEOUT_S)
 
-    async def _check_etcd(self) -> str | None:
+        return {"etcd-readiness": etcd, "informer-sync": self.post_start.check_informers, "shutdown": shutdown}
+
+    async def _check_etcd(self, timeout_s: float = 0.0) -> str | None:
+        timeout_s = timeout_s or self.config.options.etcd_healthcheck_timeout or ETCD_CHECK_TIMEOUT_S
         try:
-            async with asyncio.timeout(ETCD_CHECK_TIMEOUT_S):
+            async with asyncio.timeout(timeout_s):
                 await self.feed.probe()
         except TimeoutError:
             return "error getting data from etcd: context deadline exceeded"
@@ -323,8 +328,11 @@ class App:
 
     def _listening(self, context: Any) -> contextlib.AbstractAsyncContextManager[int]:
         options = self.config.options
+        handle = browser_headers.added(
+            self.server.handle, options.cors_allowed_origins, options.strict_transport_security_directives
+        )
         runner = web.ServerRunner(
-            web.Server(self.server.handle, handler_cancellation=True, **http_server.OPTIONS), shutdown_timeout=1.0
+            web.Server(handle, handler_cancellation=True, **http_server.OPTIONS), shutdown_timeout=1.0
         )
         return http_server.running(runner, options.bind_address, options.secure_port, context)
 

@@ -8,9 +8,12 @@ import socket
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from kubette.component_base import common_options, flags, option, run, tls_names
+from kubette.api.kinds import KindTable
+from kubette.component_base import common_options, flags, option, run, tls_names, version
 from kubette.kube_apiserver.audit import options as audit_options
 from kubette.kube_apiserver.auth import options as auth_options
+from kubette.kube_apiserver.catalogue import runtime_config
+from kubette.kube_apiserver.filters import browser_headers
 from kubette.kube_apiserver.options import ADDRESS_TYPES, Options
 
 AUTHORIZATION_MODES = auth_options.MODES
@@ -31,6 +34,11 @@ def flag_set() -> flags.FlagSet:
         "audit-webhook-initial-backoff",
         "Deprecated, use --audit-webhook-initial-backoff instead.",
     )
+    known.deprecate(
+        "admission-control",
+        "Use --enable-admission-plugins or --disable-admission-plugins instead. Will be removed in a future version.",
+    )
+    known.flags["runtime-config"].notices = runtime_config.notices
     _removed(known)
     return common_options.know_upstream_flags(known)
 
@@ -101,6 +109,16 @@ def load(options: Options) -> Config:
     faults += audit_options.check(options)
     service_range = _network(options.service_cluster_ip_range, faults)
     node_ports = _port_range(options.service_node_port_range, faults)
+    if options.kubernetes_service_node_port and options.kubernetes_service_node_port not in node_ports:
+        faults.append(
+            f"kubernetes service node port range {options.service_node_port_range} doesn't contain "
+            f"{options.kubernetes_service_node_port}"
+        )
+    if options.admission_control and (options.enable_admission_plugins or options.disable_admission_plugins):
+        faults.append(
+            "admission-control and enable-admission-plugins/disable-admission-plugins flags are mutually exclusive"
+        )
+    faults += browser_headers.problems(options.cors_allowed_origins, options.strict_transport_security_directives)
     disabled = _runtime_config(options.runtime_config, faults)
     for name in (
         "etcd_cafile",
@@ -145,24 +163,11 @@ def _port_range(text: str, faults: list[str]) -> range:
 
 
 def _runtime_config(given: dict[str, str], faults: list[str]) -> frozenset[str]:
-    """The group-versions that are switched off.
-
-    Only stable ones are served, so `api/all`, `api/beta` … switch nothing on.
-    """
-    disabled: set[str] = set()
-    for name, value in given.items():
-        try:
-            enabled = flags.parse_bool(value) if value else True
-        except ValueError as error:
-            faults.append(f"invalid value of runtime-config {name}={value}: {error}")
-            continue
-        if name in ("api/all", "api/ga") and not enabled:
-            faults.append(f"invalid value {name}={value}")
-        elif name.startswith("api/") and name not in ("api/all", "api/ga", "api/beta", "api/alpha"):
-            faults.append(f"unknown api groups {name}")
-        elif not name.startswith("api/") and not enabled:
-            disabled.add(name)
-    return frozenset(disabled)
+    try:
+        return runtime_config.disabled(given, KindTable(version.major_minor()[1]))
+    except ValueError as error:
+        faults.append(str(error))
+        return frozenset()
 
 
 def _default_address(bind_address: str) -> str:

@@ -11,6 +11,7 @@ ADDRESS_TYPES = ("Hostname", "InternalDNS", "InternalIP", "ExternalDNS", "Extern
 class Options(AuditOptions, AuthOptions, ComponentOptions, ProfilingOptions):
     """The command line of kube-apiserver. `config.load` checks the flags against each other."""
 
+    admission_control: list[str] = option.strings((), "The admission plugins that run. All others are disabled.")
     admission_control_config_file: str = option.string("", "File with admission control configuration.")
     advertise_address: str = option.string(
         "", "The IP address on which to advertise the apiserver to members of the cluster."
@@ -34,6 +35,7 @@ class Options(AuditOptions, AuthOptions, ComponentOptions, ProfilingOptions):
     client_ca_file: str = option.string(
         "", "Any request presenting a client certificate signed by one of these authorities is authenticated by it."
     )
+    cors_allowed_origins: list[str] = option.strings((), "Regular expressions for the origins that CORS allows.")
     default_not_ready_toleration_seconds: int = option.integer(
         300,
         (
@@ -73,6 +75,8 @@ class Options(AuditOptions, AuthOptions, ComponentOptions, ProfilingOptions):
     etcd_compaction_interval: float = option.duration(
         300, "The interval of compaction requests. If 0, the compaction request from apiserver is disabled."
     )
+    etcd_healthcheck_timeout: float = option.duration(2, "How long /healthz and /livez wait for etcd.")
+    etcd_readycheck_timeout: float = option.duration(2, "How long /readyz waits for etcd.")
     etcd_keyfile: str = option.string("", "SSL key file used to secure etcd communication.")
     etcd_prefix: str = option.string("/registry", "The prefix to prepend to all resource paths in etcd.")
     etcd_servers: list[str] = option.strings(
@@ -89,6 +93,9 @@ class Options(AuditOptions, AuthOptions, ComponentOptions, ProfilingOptions):
         ADDRESS_TYPES, "List of the preferred NodeAddressTypes to use for kubelet connections."
     )
     kubelet_timeout: float = option.duration(5, "Timeout for kubelet operations.")
+    kubernetes_service_node_port: int = option.integer(
+        0, "If not 0, the Service `kubernetes` is created with the type NodePort and this port."
+    )
     enable_priority_and_fairness: bool = option.boolean(
         True, "If true, the sum of the two limits of requests in flight is shared out among priority levels."
     )
@@ -152,6 +159,9 @@ class Options(AuditOptions, AuthOptions, ComponentOptions, ProfilingOptions):
         0, "Time to delay the termination. During that time the server keeps serving requests normally."
     )
     storage_backend: str = option.string("etcd3", "The storage backend for persistence. Options: 'etcd3' (default).")
+    strict_transport_security_directives: list[str] = option.strings(
+        (), "The directives of the HSTS header, for example max-age=31536000,includeSubDomains."
+    )
     tls_cert_file: str = option.string("", "File containing the default x509 Certificate for HTTPS.")
     tls_cipher_suites: list[str] = option.strings(
         (), "Comma-separated list of cipher suites for the server. If omitted, those of the TLS library are used."

@@ -6,6 +6,7 @@ from kubette.component_base import common_options, option, version
 from kubette.component_base.flags import FlagSet
 from kubette.component_base.run import StartupError
 from kubette.kube_controller_manager import controllers
+from kubette.kube_controller_manager.certificates import signing_files
 from kubette.kube_controller_manager.options import Options
 
 PORT = 10257
@@ -54,16 +55,21 @@ def validate(options: Options) -> list[controllers.Entry]:
     for name in (
         "root-ca-file",
         "service-account-private-key-file",
-        "cluster-signing-cert-file",
-        "cluster-signing-key-file",
         "client-ca-file",
     ):
         _readable(name, getattr(options, name.replace("-", "_")))
+    try:
+        signers = signing_files.by_signer(options)
+    except ValueError as error:
+        raise StartupError(str(error)) from None
+    for files in signers.values():
+        _readable(f"{files.flag_prefix}-cert-file", files.cert_file)
+        _readable(f"{files.flag_prefix}-key-file", files.key_file)
     minor = version.major_minor()[1]
     chosen = [e for e in chosen if e.since <= minor]
     if not options.enable_garbage_collector:
         chosen = [e for e in chosen if e.name != "garbage-collector-controller"]
-    if not options.cluster_signing_cert_file:
+    if not signers:
         chosen = [e for e in chosen if e.name != "certificatesigningrequest-signing-controller"]
     if not options.service_account_private_key_file:
         chosen = [e for e in chosen if e.name != "serviceaccount-token-controller"]

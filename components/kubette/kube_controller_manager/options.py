@@ -152,6 +152,30 @@ class Options(ElectedOptions):
     cluster_signing_key_file: str = option.string(
         help="Filename containing a PEM-encoded private key used to sign cluster-scoped certificates."
     )
+    cluster_signing_kube_apiserver_client_cert_file: str = option.string(
+        help="The CA certificate of the signer kubernetes.io/kube-apiserver-client."
+    )
+    cluster_signing_kube_apiserver_client_key_file: str = option.string(
+        help="The CA key of the signer kubernetes.io/kube-apiserver-client."
+    )
+    cluster_signing_kubelet_client_cert_file: str = option.string(
+        help="The CA certificate of the signer kubernetes.io/kube-apiserver-client-kubelet."
+    )
+    cluster_signing_kubelet_client_key_file: str = option.string(
+        help="The CA key of the signer kubernetes.io/kube-apiserver-client-kubelet."
+    )
+    cluster_signing_kubelet_serving_cert_file: str = option.string(
+        help="The CA certificate of the signer kubernetes.io/kubelet-serving."
+    )
+    cluster_signing_kubelet_serving_key_file: str = option.string(
+        help="The CA key of the signer kubernetes.io/kubelet-serving."
+    )
+    cluster_signing_legacy_unknown_cert_file: str = option.string(
+        help="The CA certificate of the signer kubernetes.io/legacy-unknown."
+    )
+    cluster_signing_legacy_unknown_key_file: str = option.string(
+        help="The CA key of the signer kubernetes.io/legacy-unknown."
+    )
     cluster_signing_duration: float = option.duration(
         8760 * 3600.0, "The max length of duration signed certificates will be given."
     )

@@ -45,7 +45,7 @@ async def serve(options: config.Options) -> None:
         if not isinstance(backend, Userspace):
             conntrack.apply(settings.conntrack_timeouts_s)
         try:
-            client_config = kubeconfig.load(settings.kubeconfig)
+            client_config = kubeconfig.load(settings.kubeconfig, master=settings.master)
         except kubeconfig.KubeconfigError as error:
             raise StartupError(str(error)) from error
         client = await stack.enter_async_context(
@@ -57,14 +57,14 @@ async def serve(options: config.Options) -> None:
             ("Healthz server failed", settings.healthz_address, _health(proxier, settings, registry)),
             ("Starting metrics server failed", settings.metrics_address, _metrics(registry, mode, backend)),
         ):
-            scope.start(_serve(app, *http_server.split_host_port(address), failure))
+            scope.start(_serve(app, *http_server.split_host_port(address), failure, settings.hard_fail))
         log.info("Using proxier", mode=mode, node=settings.node)
         scope.start(proxier.run(), "proxier")
         scope.start(PolicyAgent(client, settings.node, PolicyFilter()).run(), "network policies")
         await scope.wait()
 
 
-async def _serve(app: web.Application, host: str, port: int, failure: str) -> None:
+async def _serve(app: web.Application, host: str, port: int, failure: str, hard_fail: bool = False) -> None:
     """Serve for ever.
 
     A port that somebody has is waited for, as upstream does: without rules services do not answer, without this port
@@ -76,6 +76,8 @@ async def _serve(app: web.Application, host: str, port: int, failure: str) -> No
                 await asyncio.Event().wait()
         except StartupError as error:
             log.error(failure, err=error)
+            if hard_fail:
+                raise
         await asyncio.sleep(PORT_RETRY_S)
 
 

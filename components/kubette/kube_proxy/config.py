@@ -1,7 +1,7 @@
 """The flags of kube-proxy and its KubeProxyConfiguration (kubeproxy.config.k8s.io/v1alpha1)."""
 
 import os
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
@@ -10,11 +10,15 @@ from kubette.component_base.common_options import ComponentOptions
 from kubette.component_base.config_file import ConfigFileError
 from kubette.component_base.feature_gates import FeatureGates
 from kubette.component_base.flags import FlagSet, parse_duration
-from kubette.component_base.run import StartupError
-from kubette.kube_proxy import conntrack, node_port_addresses
+from kubette.component_base.run import StartupError, log_notices
+from kubette.component_base.upstream import support
+from kubette.kube_proxy import conntrack, field_types, node_port_addresses
 from kubette.stdx.mappings import get_in
 
 _MODES = ("", "iptables", "nftables", "userspace")
+NO_PROFILING = "there is no Go runtime to profile"
+_HEALTHZ_ADDRESS = "0.0.0.0:10256"
+_METRICS_ADDRESS = "127.0.0.1:10249"
 
 log = logs.logger(__name__)
 
@@ -38,7 +42,7 @@ _FIELDS: dict[str, Any] = {
         _ANY,
     ),
     "bindAddress": ("", "0.0.0.0"),
-    "bindAddressHardFail": _NOTHING,
+    "bindAddressHardFail": _ANY,
     "clientConnection": {
         "kubeconfig": _ANY,
         **dict.fromkeys(("acceptContentTypes", "burst", "contentType", "qps"), _NOTHING),
@@ -50,7 +54,7 @@ _FIELDS: dict[str, Any] = {
     },
     "detectLocal": dict.fromkeys(("bridgeInterface", "interfaceNamePrefix"), _NOTHING),
     "detectLocalMode": ("", "ClusterCIDR"),
-    "enableProfiling": _NOTHING,
+    "enableProfiling": _ANY,
     "iptables": {
         **dict.fromkeys(("masqueradeAll", "minSyncPeriod", "syncPeriod"), _ANY),
         "localhostNodePorts": _ANY,
@@ -67,11 +71,11 @@ _FIELDS: dict[str, Any] = {
             "tcpTimeout",
             "udpTimeout",
         ),
-        _ANY,
+        _NOTHING,
     ),
     "logging": {
         "flushFrequency": _ANY,
-        "format": ("", "text"),
+        "format": _ANY,
         "options": _ANY,
         "verbosity": _ANY,
         "vmodule": _NOTHING,
@@ -105,6 +109,8 @@ class Config:
     localhost_node_ports: bool = True
     node_port_addresses: tuple[str, ...] = ()
     conntrack_timeouts_s: Mapping[str, float] = field(default_factory=dict)
+    master: str = ""
+    hard_fail: bool = False
 
 
 class Options(ComponentOptions):
@@ -120,10 +126,10 @@ class Options(ComponentOptions):
     )
     cluster_cidr: str = option.string(help="The CIDR range of the pods in the cluster.")
     healthz_bind_address: str = option.string(
-        "0.0.0.0:10256", "The IP address and port for the health check server to serve on."
+        _HEALTHZ_ADDRESS, "The IP address and port for the health check server to serve on."
     )
     metrics_bind_address: str = option.string(
-        "127.0.0.1:10249", "The IP address and port for the metrics server to serve on."
+        _METRICS_ADDRESS, "The IP address and port for the metrics server to serve on."
     )
     nodeport_addresses: list[str] = option.strings(
         [], "CIDR ranges of the node's addresses on which node ports answer, or 'primary'. If unset: all."
@@ -133,6 +139,13 @@ class Options(ComponentOptions):
     iptables_sync_period: float = option.duration(
         30.0, "How often a failed or waiting sync is reported as unhealthy (twice this)."
     )
+    iptables_localhost_nodeports: bool = option.boolean(
+        True, "Whether node ports respond on localhost in iptables mode."
+    )
+    master: str = option.string(help="The address of the Kubernetes API server (overrides any value in kubeconfig).")
+    bind_address_hard_fail: bool = option.boolean(help="Exit if the health or metrics port cannot be opened.")
+    healthz_port: int = option.integer(10256, "The port of the health check server.")
+    metrics_port: int = option.integer(10249, "The port of the metrics server.")
     cleanup: bool = option.boolean(help="If true cleanup iptables rules and exit.")
 
 
@@ -142,6 +155,12 @@ def flag_set() -> FlagSet:
         flags.duration(
             timeout.flag, timeout.default_s, f"The value of the sysctl {timeout.sysctl}; 0 leaves it as it is."
         )
+    for server in ("healthz", "metrics"):
+        flags.remove(
+            f"{server}-port",
+            "This flag is deprecated and will be removed in a future release. "
+            f"Please use --{server}-bind-address instead.",
+        )
     return common_options.know_upstream_flags(flags)
 
 
@@ -149,6 +168,9 @@ def load(options: Options) -> Config:
     """Raises StartupError in upstream's words. A configuration file wins over flags, as upstream's does."""
     document = _read(options.config) if options.config else {}
     unknown, without_effect = _unused(document, _FIELDS, "")
+    field_types.check(document)
+    if document.get("enableProfiling"):
+        raise StartupError(f"enableProfiling is {support.refusal(NO_PROFILING)}")
     if unknown:
         log.info(
             "Using lenient decoding as strict decoding failed",
@@ -178,25 +200,38 @@ def load(options: Options) -> Config:
     if problem := node_port_addresses.problem(addresses):
         raise StartupError(f"failed validate: {problem}")
     try:
+        logs.set_format(get_in(document, "logging", "format") or "text")
         features = FeatureGates(version.git_version(), document.get("featureGates") or options.feature_gates)
     except ValueError as error:
         raise StartupError(f"failed complete: {error}") from None
+    if document.get("featureGates"):
+        log_notices(features.notices)
+    localhost_node_ports = get_in(document, "iptables", "localhostNodePorts")
     return Config(
         connection.get("kubeconfig") or options.kubeconfig,
         options.hostname_override or document.get("hostnameOverride") or os.uname().nodename.lower(),
         mode,
         document.get("clusterCIDR") or options.cluster_cidr,
-        document.get("healthzBindAddress") or options.healthz_bind_address,
-        document.get("metricsBindAddress") or options.metrics_bind_address,
+        document.get("healthzBindAddress") or _with_port(options.healthz_bind_address, options.healthz_port),
+        document.get("metricsBindAddress") or _with_port(options.metrics_bind_address, options.metrics_port),
         bool(section.get("masqueradeAll", options.masquerade_all)),
         _seconds(section.get("minSyncPeriod"), options.iptables_min_sync_period),
         _seconds(section.get("syncPeriod"), options.iptables_sync_period),
         options.cleanup,
         features,
-        get_in(document, "iptables", "localhostNodePorts") is not False,
+        options.iptables_localhost_nodeports if localhost_node_ports is None else localhost_node_ports,
         tuple(addresses),
         _conntrack_timeouts(document.get("conntrack") or {}, options),
+        options.master,
+        document.get("bindAddressHardFail") or options.bind_address_hard_fail,
     )
+
+
+def _with_port(address: str, port: int) -> str:
+    """An address without a port gets that of the deprecated flag. So does the default address."""
+    if address in (_HEALTHZ_ADDRESS, _METRICS_ADDRESS):
+        address = address.partition(":")[0]
+    return address if ":" in address or not address else f"{address}:{port}"
 
 
 def _conntrack_timeouts(section: dict[str, Any], options: Options) -> dict[str, float]:
@@ -229,6 +264,15 @@ def _unused(document: dict[str, Any], table: dict[str, Any], prefix: str) -> tup
         elif table[name] is not _ANY and value not in table[name]:
             without_effect.append(path)
     return unknown, without_effect
+
+
+def idle_fields(table: dict[str, Any] = _FIELDS, prefix: str = "") -> Iterator[str]:
+    """Yield the paths of the fields that are reported when they ask for something."""
+    for name, entry in table.items():
+        if isinstance(entry, dict):
+            yield from idle_fields(entry, f"{prefix}{name}.")
+        elif entry is not _ANY:
+            yield prefix + name
 
 
 def _seconds(text: Any, default: float) -> float:

@@ -34,6 +34,8 @@ class Options(ElectedOptions):
     """The command line of kube-scheduler."""
 
     config: str = option.string(help="The path to the configuration file.")
+    kube_api_burst: int = option.integer(100, "How many bindings may exceed --kube-api-qps. Ignored with --config.")
+    kube_api_qps: float = option.number(0.0, "The limit of bindings a second; 0 is none. Ignored with --config.")
     master: str = option.string(help="The address of the Kubernetes API server (overrides any value in kubeconfig)")
 
 
@@ -57,8 +59,9 @@ class Config:
 
 def load(options: Options) -> Config:
     """Reads --config, and puts into `options` what it says of the connection and the election. Raises StartupError."""
+    of_flags: Object = {"clientConnection": {"qps": options.kube_api_qps, "burst": options.kube_api_burst}}
     try:
-        document = decode(_read(options.config), config_fields.CONFIGURATION) if options.config else {}
+        document = decode(_read(options.config), config_fields.CONFIGURATION) if options.config else of_flags
         found = _of_document(document, feature_gates.FeatureGates(version.git_version(), options.feature_gates))
     except ShapeError as error:
         raise StartupError(str(error)) from None

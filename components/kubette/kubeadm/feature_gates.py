@@ -9,6 +9,7 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 
 from kubette.component_base import flags
+from kubette.component_base.upstream import support
 
 
 @dataclass(frozen=True, slots=True)
@@ -30,6 +31,7 @@ class Gate:
 ECDSA = "PublicKeysECDSA"
 LOCAL_KUBELET = "ControlPlaneKubeletLocalMode"
 ROOTLESS = "RootlessControlPlane"
+REFUSAL = "this feature cannot be switched"
 _BOTH_WAYS = {ECDSA, LOCAL_KUBELET, ROOTLESS}
 GATES = {
     LOCAL_KUBELET: Gate(((31, "ALPHA", False), (33, "BETA", True), (35, "", True)), until=35),
@@ -44,6 +46,11 @@ _ADVICE = {
     ECDSA: "The PublicKeysECDSA feature gate is deprecated and will be removed when v1beta3 is removed. "
     "v1beta4 supports a new option 'ClusterConfiguration.EncryptionAlgorithm'.",
 }
+
+
+def fixed() -> list[str]:
+    """Return the gates that may be set to their default only."""
+    return sorted(set(GATES) - _BOTH_WAYS)
 
 
 def explained(minor: int) -> str:
@@ -91,7 +98,9 @@ def problems(wanted: Mapping[str, bool], minor: int) -> Iterator[str]:
             shown = " ".join(f"{each}:{str(on).lower()}" for each, on in sorted(wanted.items()))
             yield f'featureGates: Invalid value: "map[string]bool{{{shown}}}": {name} is not a valid feature name.'
         elif value != known[1] and name not in _BOTH_WAYS:
+            # Upstream locks a gate when it becomes stable. Before that, the refusal is ours.
+            ours = f" (it is {support.refusal(REFUSAL)})" if known[0] else ""
             yield (
                 f'featureGates.{name}: Unsupported value: "{str(value).lower()}": supported values: '
-                f'"{str(known[1]).lower()}"'
+                f'"{str(known[1]).lower()}"{ours}'
             )

@@ -43,7 +43,8 @@ def test_every_file_that_upstream_takes_is_taken_and_what_has_no_effect_is_said(
     assert load(tmp_path, mode="ipvs", **changed).mode == ""
     said = capfd.readouterr().err
     assert 'unknown field \\"ipvs.strictArp\\"' in said
-    assert 'fields="conntrack.maxPerCore,bindAddress"' in said or 'fields="bindAddress,conntrack.maxPerCore"' in said
+    named = said.partition('fields="')[2].partition('"')[0]
+    assert sorted(named.split(",")) == ["bindAddress", "conntrack.maxPerCore", "ipvs.strictARP"]
     assert "Can't use the ipvs proxier" in said
 
 

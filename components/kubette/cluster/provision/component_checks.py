@@ -4,11 +4,11 @@ Otherwise a mistake would show only minutes later, as a component that never bec
 """
 
 import importlib
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Mapping
 
 import yaml
 
-from kubette.api import releases
+from kubette.api import kinds, releases
 from kubette.cluster.errors import ConfigError
 from kubette.cluster.provision import component_flags, kubeadm_config, kubeadm_patches
 from kubette.component_base import common_options, feature_gates
@@ -32,6 +32,7 @@ _FLAG_MODULES = {
 def check(cluster: spec.Cluster) -> None:
     """Raise ConfigError for a feature gate, flag or patch that its component would refuse."""
     _check_gates(cluster, "featureGates", dict(cluster.components.feature_gates))
+    _check_runtime_config(cluster, cluster.components.runtime_config)
     for program in cluster.components.extra_args:
         _check_flags(cluster, program, component_flags.of(cluster, program).items())
     for patch in cluster.components.kubeadm_patches:
@@ -87,9 +88,21 @@ def _check_flags(cluster: spec.Cluster, program: str, flags: Flags) -> None:
                 # The flag itself knows the gates of the default release only.
                 feature_gates.FeatureGates(cluster.kubernetes_version, feature_gates.parse(value))
             else:
-                flag_set.parse([f"--{name}={value}"])
+                options = flag_set.parse([f"--{name}={value}"])
+                if name == "runtime-config":
+                    _check_runtime_config(cluster, options.runtime_config)
         except (FlagError, HelpRequested, VersionRequested, ValueError) as error:
             raise ConfigError(f'{program} does not take the extra argument "{name}": {error}') from None
+
+
+def _check_runtime_config(cluster: spec.Cluster, given: Mapping[str, str]) -> None:
+    if not given:
+        return
+    rules = importlib.import_module("kubette.kube_apiserver.catalogue.runtime_config")
+    try:
+        rules.disabled(given, kinds.KindTable(releases.parse(cluster.kubernetes_version)[1]))
+    except ValueError as error:
+        raise ConfigError(f"runtimeConfig: {error}") from None
 
 
 def _check_gates(cluster: spec.Cluster, where: str, gates: object) -> None:

@@ -1,7 +1,7 @@
-"""Pure: every flag of the five components in Kubernetes 1.30 to 1.37. `known_flags.py` reads this table.
+"""Pure: every flag of the components of Kubernetes 1.30 to 1.37, and of etcd 3.4 to 3.7. `known_flags.py` reads it.
 
-A line has the programs (A: API server, C: controller manager, S: scheduler, K: kubelet, P: kube-proxy), the flag's
-name, and its type as `--help` shows it. These words may follow:
+A line has the programs (A: API server, C: controller manager, S: scheduler, K: kubelet, P: kube-proxy, E: etcd), the
+flag's name, and its type. These words may follow:
 
 since=N, until=N  The first and the last minor release that has the flag.
 short=x           Its short form.
@@ -19,6 +19,7 @@ The section says what the flag does here. A program's own declaration takes prec
 TABLE = """
 [works]
 K     address ip
+A     admission-control strings
 A     admission-control-config-file string
 A     advertise-address ip
 A     aggregator-reject-forwarding-redirect bool
@@ -79,6 +80,7 @@ ACSK  authorization-webhook-cache-unauthorized-ttl duration
 A     authorization-webhook-config-file string
 A     authorization-webhook-version string
 ACS   bind-address ip
+P     bind-address-hard-fail bool
 K     bootstrap-kubeconfig string
 AK    cert-dir string
 K     cgroup-driver string
@@ -93,6 +95,14 @@ C     cluster-name string
 C     cluster-signing-cert-file string
 C     cluster-signing-duration duration
 C     cluster-signing-key-file string
+C     cluster-signing-kube-apiserver-client-cert-file string
+C     cluster-signing-kube-apiserver-client-key-file string
+C     cluster-signing-kubelet-client-cert-file string
+C     cluster-signing-kubelet-client-key-file string
+C     cluster-signing-kubelet-serving-cert-file string
+C     cluster-signing-kubelet-serving-key-file string
+C     cluster-signing-legacy-unknown-cert-file string
+C     cluster-signing-legacy-unknown-key-file string
 C     concurrent-cron-job-syncs int32
 C     concurrent-daemonset-syncs int32 since=32
 C     concurrent-deployment-syncs int32
@@ -117,6 +127,7 @@ K     container-log-max-files int32
 K     container-log-max-size string
 K     container-runtime-endpoint string
 C     controllers strings
+A     cors-allowed-origins strings
 K     cpu-cfs-quota bool
 K     cpu-cfs-quota-period duration
 A     default-not-ready-toleration-seconds int
@@ -136,8 +147,10 @@ A     endpoint-reconciler-type string
 A     etcd-cafile string
 A     etcd-certfile string
 A     etcd-compaction-interval duration
+A     etcd-healthcheck-timeout duration
 A     etcd-keyfile string
 A     etcd-prefix string
+A     etcd-readycheck-timeout duration
 A     etcd-servers strings
 A     event-ttl duration
 K     eviction-hard mapStringString
@@ -153,6 +166,7 @@ K     file-check-frequency duration
 K     healthz-bind-address ip
 P     healthz-bind-address ipport
 K     healthz-port int32
+P     healthz-port int32 hidden
 ACSKP help bool short=h
 C     horizontal-pod-autoscaler-cpu-initialization-period duration
 C     horizontal-pod-autoscaler-downscale-stabilization duration
@@ -166,8 +180,11 @@ K     image-credential-provider-config string
 K     image-gc-high-threshold int32
 K     image-gc-low-threshold int32
 K     image-service-endpoint string
+P     iptables-localhost-nodeports bool
 P     iptables-min-sync-period duration
 P     iptables-sync-period duration
+S     kube-api-burst int32
+S     kube-api-qps float32
 K     kube-reserved mapStringString
 CSKP  kubeconfig string
 A     kubelet-certificate-authority string
@@ -175,6 +192,7 @@ A     kubelet-client-certificate string
 A     kubelet-client-key string
 A     kubelet-preferred-address-types strings
 A     kubelet-timeout duration
+A     kubernetes-service-node-port int
 C     large-cluster-size-threshold int32
 CS    leader-elect bool
 CS    leader-elect-lease-duration duration
@@ -185,15 +203,18 @@ CS    leader-elect-resource-namespace string
 CS    leader-elect-retry-period duration
 C     legacy-service-account-token-clean-up-period duration
 K     local-storage-capacity-isolation bool
+ACSKP logging-format string
 K     manifest-url string
 K     manifest-url-header colonSeparatedMultimapStringString
 P     masquerade-all bool
 CS    master string
+P     master string
 C     max-endpoints-per-slice int32
 A     max-mutating-requests-inflight int
 K     max-pods int32
 A     max-requests-inflight int
 P     metrics-bind-address ipport
+P     metrics-port int32 hidden
 A     min-request-timeout int
 K     minimum-image-ttl-duration duration
 C     mirroring-concurrent-service-endpoint-syncs int32
@@ -226,6 +247,7 @@ K     pod-manifest-path string
 K     pod-max-pids int
 K     pods-per-core int32
 K     port int32
+K     protect-kernel-defaults bool
 K     provider-id string
 A     proxy-client-cert-file string
 A     proxy-client-key-file string
@@ -268,6 +290,7 @@ A     service-node-port-range portRange
 A     shutdown-delay-duration duration
 A     storage-backend string
 K     streaming-connection-idle-timeout duration
+A     strict-transport-security-directives strings
 K     sync-frequency duration
 K     system-reserved mapStringString
 C     terminated-pod-gc-threshold int32
@@ -280,6 +303,98 @@ C     unhealthy-zone-threshold float32
 C     use-service-account-credentials bool
 ACSKP v Level short=v
 ACSKP version version
+E     advertise-client-urls string
+E     auth-token string
+E     auth-token-ttl uint
+E     auto-compaction-mode string
+E     auto-compaction-retention string
+E     auto-tls bool
+E     bcrypt-cost uint
+E     cert-file string
+E     cipher-suites string
+E     client-cert-allowed-hostname string
+E     client-cert-auth bool
+E     client-crl-file string
+E     compact-hash-check-time duration
+E     config-file string
+E     corrupt-check-time duration
+E     cors string
+E     data-dir string
+E     election-timeout uint
+E     enable-grpc-gateway bool
+E     enable-pprof bool
+E     enable-v2 bool
+E     experimental-compact-hash-check-enabled bool
+E     experimental-compact-hash-check-time duration
+E     experimental-corrupt-check-time duration
+E     experimental-initial-corrupt-check bool
+E     experimental-max-learners int
+E     experimental-memory-mlock bool
+E     experimental-peer-skip-client-san-verification bool
+E     experimental-snapshot-catchup-entries uint
+E     experimental-warning-apply-duration duration
+E     experimental-warning-unary-request-duration duration
+E     experimental-watch-progress-notify-interval duration
+E     feature-gates mapStringString
+E     force-new-cluster bool
+E     grpc-keepalive-interval duration
+E     grpc-keepalive-min-time duration
+E     grpc-keepalive-timeout duration
+E     heartbeat-interval uint
+E     host-whitelist string
+E     initial-advertise-peer-urls string
+E     initial-cluster string
+E     initial-cluster-state string
+E     initial-cluster-token string
+E     initial-corrupt-check bool
+E     initial-election-tick-advance bool
+E     key-file string
+E     listen-client-http-urls string
+E     listen-client-urls string
+E     listen-metrics-urls string
+E     listen-peer-urls string
+E     log-format string
+E     log-level string
+E     log-outputs string
+E     logger string
+E     max-concurrent-streams string
+E     max-learners int
+E     max-request-bytes uint
+E     max-snapshots uint
+E     max-txn-ops uint
+E     max-wals uint
+E     memory-mlock bool
+E     metrics string
+E     name string
+E     peer-auto-tls bool
+E     peer-cert-allowed-cn string
+E     peer-cert-allowed-hostname string
+E     peer-cert-file string
+E     peer-client-cert-auth bool
+E     peer-client-cert-file string
+E     peer-client-key-file string
+E     peer-crl-file string
+E     peer-key-file string
+E     peer-skip-client-san-verification bool
+E     peer-trusted-ca-file string
+E     pre-vote bool
+E     quota-backend-bytes int
+E     raft-read-timeout duration
+E     raft-write-timeout duration
+E     self-signed-cert-validity uint
+E     snapshot-catchup-entries uint
+E     snapshot-count uint
+E     socket-reuse-address bool
+E     socket-reuse-port bool
+E     strict-reconfig-check bool
+E     tls-max-version string
+E     tls-min-version string
+E     trusted-ca-file string
+E     unsafe-no-fsync bool
+E     wal-dir string
+E     warning-apply-duration duration
+E     warning-unary-request-duration duration
+E     watch-progress-notify-interval duration
 
 [field]
 K     contention-profiling bool
@@ -303,9 +418,7 @@ K     make-iptables-util-chains bool
 K     max-open-files int
 K     memory-manager-policy string
 K     oom-score-adj int32
-K     protect-kernel-defaults bool
 K     qos-reserved mapStringString
-K     reserved-memory reserved-memory
 K     system-cgroups string
 K     system-reserved-cgroup string
 K     topology-manager-policy string
@@ -344,9 +457,9 @@ ACSP  show-hidden-metrics-for-version string
 ACS   contention-profiling bool
 
 [idle] the API client is not rate limited and sends JSON
-CSP   kube-api-burst int32
+CP    kube-api-burst int32
 CSP   kube-api-content-type string
-CSP   kube-api-qps float32
+CP    kube-api-qps float32
 
 [idle] the API server's cache and its access to etcd have one design of their own
 A     delete-collection-workers int
@@ -462,11 +575,78 @@ P     conntrack-tcp-be-liberal bool
 P     oom-score-adj int32
 
 [idle] local traffic is always detected by the cluster CIDR
+P     detect-local-mode LocalMode
 P     pod-bridge-interface string
 P     pod-interface-name-prefix string
 
 [idle] the API server never uses a kubelet's read-only port
 A     kubelet-read-only-port uint hidden
+
+[idle] masquerading always uses bit 14 of the packet mark
+P     iptables-masquerade-bit int32
+
+[idle] kube-proxy takes its address from its Node
+P     bind-address ip
+
+[idle] there are no CPU, memory or topology managers
+K     reserved-memory reserved-memory
+
+[idle] there is no discovery service; name the members with --initial-cluster
+E     discovery-dial-timeout duration
+E     discovery-fallback string
+E     discovery-keepalive-time duration
+E     discovery-keepalive-timeout duration
+E     discovery-request-timeout duration
+
+[idle] the v2 proxy is gone, as upstream since 3.6
+E     proxy-dial-timeout uint
+E     proxy-failure-wait uint
+E     proxy-read-timeout uint
+E     proxy-refresh-interval uint
+E     proxy-write-timeout uint
+
+[idle] the database is written whole, there are no batches of a backend
+E     backend-batch-interval duration
+E     backend-batch-limit int
+E     backend-bbolt-freelist-type string
+E     experimental-backend-bbolt-freelist-type string
+E     experimental-txn-mode-write-with-shared-buffer bool
+
+[idle] a database that is read has no holes afterwards
+E     bootstrap-defrag-threshold-megabytes uint
+E     experimental-bootstrap-defrag-threshold-megabytes uint
+
+[idle] a compaction is one step
+E     compaction-batch-limit int
+E     compaction-sleep-interval duration
+E     experimental-compaction-batch-limit int
+E     experimental-compaction-sleep-interval duration
+
+[idle] the end of a downgrade is noticed when the leader asks its members for their versions
+E     downgrade-check-time duration
+E     experimental-downgrade-check-time duration
+
+[idle] defragmenting takes no time that calls would have to wait for
+E     experimental-stop-grpc-service-on-defrag bool
+
+[idle] there is no distributed tracing
+E     distributed-tracing-address string
+E     distributed-tracing-instance-id string
+E     distributed-tracing-sampling-rate int
+E     distributed-tracing-service-name string
+E     experimental-distributed-tracing-address string
+E     experimental-distributed-tracing-instance-id string
+E     experimental-distributed-tracing-sampling-rate int
+E     experimental-distributed-tracing-service-name string
+
+[idle] log files are not rotated: leave that to logrotate or the journal
+E     log-rotation-config-json string
+
+[idle] there is one level for all: --log-level
+E     log-package-levels string
+
+[idle] members of every release from 3.4 on can join
+E     next-cluster-version-compatible bool
 
 [refused] there is no Go runtime to profile
 A     debug-socket-path string
@@ -474,9 +654,6 @@ ACSP  profiling bool accepts=false
 
 [refused] there is no tracing
 A     tracing-config-file string
-
-[refused] logs are written in klog's text format
-ACSKP logging-format string accepts=text
 
 [refused] no other release can be emulated; choose the release of the cluster instead
 ACS   emulated-version strings since=31
@@ -526,42 +703,77 @@ K     storage-driver-password string accepts=root
 K     storage-driver-secure bool accepts=false
 K     storage-driver-user string accepts=root
 
-[refused] local traffic is always detected by the cluster CIDR
-P     detect-local-mode LocalMode accepts=ClusterCIDR
-
-[refused] masquerading always uses bit 14 of the packet mark
-P     iptables-masquerade-bit int32 accepts=14
-
 [refused] this is not implemented
-A     admission-control strings
-P     bind-address ip accepts=0.0.0.0
-P     bind-address-hard-fail bool accepts=false
-CS    cert-dir string
-C     cluster-signing-kube-apiserver-client-cert-file string
-C     cluster-signing-kube-apiserver-client-key-file string
-C     cluster-signing-kubelet-client-cert-file string
-C     cluster-signing-kubelet-client-key-file string
-C     cluster-signing-kubelet-serving-cert-file string
-C     cluster-signing-kubelet-serving-key-file string
-C     cluster-signing-legacy-unknown-cert-file string
-C     cluster-signing-legacy-unknown-key-file string
-A     cors-allowed-origins strings
-A     enable-garbage-collector bool accepts=true
-A     etcd-healthcheck-timeout duration accepts=2s
-A     etcd-readycheck-timeout duration accepts=2s
-K     exit-on-lock-contention bool accepts=false
-K     experimental-allocatable-ignore-eviction bool accepts=false
-P     healthz-port int32 hidden accepts=10256
-P     init-only bool accepts=false
-P     iptables-localhost-nodeports bool accepts=true
-K     keep-terminated-pod-volumes bool until=30 accepts=false
-A     kubernetes-service-node-port int accepts=0
-K     lock-file string
-P     master string
-P     metrics-port int32 hidden accepts=10249
-K     register-schedulable bool until=33 accepts=true
 A     service-account-jwks-uri string
 A     service-account-max-token-expiration duration accepts=0s
-A     strict-transport-security-directives strings
+
+[refused] the self-signed serving certificate is kept in memory; use --tls-cert-file
+CS    cert-dir string
+
+[refused] the defaulted configuration cannot be written out
 SP    write-config-to string
+
+[refused] deletions always follow their propagation policy
+A     enable-garbage-collector bool accepts=true
+
+[refused] the kubelet takes no lock file
+K     exit-on-lock-contention bool accepts=false
+K     lock-file string
+
+[refused] the hard eviction thresholds always count against allocatable resources
+K     experimental-allocatable-ignore-eviction bool accepts=false
+
+[refused] the volumes of terminated pods are always unmounted
+K     keep-terminated-pod-volumes bool until=30 accepts=false
+
+[refused] use --register-with-taints instead
+K     register-schedulable bool until=33 accepts=true
+
+[refused] kube-proxy has no separate initialization step
+P     init-only bool accepts=false
+
+[refused] there is no discovery service; name the members with --initial-cluster
+E     discovery string
+E     discovery-cacert string
+E     discovery-cert string
+E     discovery-endpoints string
+E     discovery-insecure-skip-tls-verify bool accepts=false
+E     discovery-insecure-transport bool accepts=true
+E     discovery-key string
+E     discovery-password string
+E     discovery-proxy string
+E     discovery-srv string
+E     discovery-srv-name string
+E     discovery-token string
+E     discovery-user string
+
+[refused] the v2 proxy is gone, as upstream since 3.6
+E     proxy string accepts=off
+
+[refused] the JSON gateway calls the server directly: it is no client of the client port
+E     client-cert-file string
+E     client-key-file string
+
+[refused] leases are not checkpointed: a new leader gives them their full time
+E     experimental-enable-lease-checkpoint bool accepts=false
+E     experimental-enable-lease-checkpoint-persist bool accepts=false
+
+[refused] the v2 API has a store of its own
+E     experimental-enable-v2v3 string
+
+[refused] the v2 store is kept
+E     v2-deprecation string accepts=not-yet
+
+[refused] there is no distributed tracing
+E     enable-distributed-tracing bool accepts=false
+E     experimental-enable-distributed-tracing bool accepts=false
+
+[refused] log files are not rotated: leave that to logrotate or the journal
+E     enable-log-rotation bool accepts=false
+
+[refused] use --log-level=debug
+E     debug bool accepts=false
+
+[refused] use --log-outputs
+E     log-output string accepts=default
 """

@@ -16,6 +16,7 @@ PROGRAMS = {
     "S": "kube-scheduler",
     "K": "kubelet",
     "P": "kube-proxy",
+    "E": "etcd",
 }
 _OF_THE_PARSER = ("help", "version")
 
@@ -55,12 +56,12 @@ def rows() -> Iterator[Row]:
         )
 
 
-def of_release(program: str, minor: int) -> list[Row]:
-    """Return the flags that upstream's program has in this minor release."""
+def of_release(program: str, minor: int = 0) -> list[Row]:
+    """Return the flags that upstream's program has in this minor release. etcd's rows name no release."""
     return [row for row in rows() if program in row.programs and row.since <= minor <= row.until]
 
 
-def stand_ins(program: str, minor: int) -> list[Flag]:
+def stand_ins(program: str, minor: int = 0) -> list[Flag]:
     """Return a flag for each row. It checks its value, and then reports or refuses it."""
     return [_stand_in(row) for row in of_release(program, minor) if row.name not in _OF_THE_PARSER]
 

@@ -18,7 +18,7 @@ NO_EFFECT = "This setting has no effect in kubette"
 
 def refusal(reason: str) -> str:
     """Return the message for a setting that is valid upstream, so that nobody looks for a typing mistake."""
-    return f"valid in Kubernetes, but not supported by kubette: {reason}"
+    return f"valid upstream, but not supported by kubette: {reason}"
 
 
 @dataclass(frozen=True, slots=True)

@@ -9,6 +9,7 @@ from typing import Any
 
 from kubette.component_base import tls_names
 from kubette.component_base.flags import FlagError, parse_bool, parse_duration
+from kubette.component_base.upstream import support
 from kubette.etcd.options import flag_table
 from kubette.etcd.options.flag_table import Options
 
@@ -16,13 +17,28 @@ DEFAULT_QUOTA_BYTES = 2 << 30
 MAX_ELECTION_MS = 50000
 MIN_PEER_TIMEOUT_S = 5.0
 _GATES = frozenset({"InitialCorruptCheck", "CompactHashCheck"})
-# Gates whose default is how we are: saying so is not asking for anything.
+# The gates that cannot be switched, with their defaults.
 _FIXED_GATES = {
     "LeaseCheckpoint": False,
     "LeaseCheckpointPersist": False,
     "SetMemberLocalAddr": False,
     "StopGRPCServiceOnDefrag": False,
     "TxnModeWriteWithSharedBuffer": True,
+}
+# These are accepted with a log line.
+IDLE_GATES = {
+    "AllBeta": "the beta gates tune a backend that does not exist here",
+    "FastLeaseKeepAlive": "leases are renewed in one way",
+    "StopGRPCServiceOnDefrag": "defragmenting takes no time that calls would have to wait for",
+    "TxnModeWriteWithSharedBuffer": "the database is written whole, there are no batches of a backend",
+}
+# These may be set to false only.
+REFUSED_GATES = {
+    "AllAlpha": "name the gates that you want",
+    "LeaseCheckpoint": "leases are not checkpointed: a new leader gives them their full time",
+    "LeaseCheckpointPersist": "leases are not checkpointed: a new leader gives them their full time",
+    "PriorityRequest": "all requests have the same priority",
+    "SetMemberLocalAddr": "the kernel chooses the source address of connections to peers",
 }
 
 
@@ -295,16 +311,14 @@ def _check_urls(options: Options) -> None:
 def _gates(options: Options) -> dict[str, bool]:
     gates = dict.fromkeys(_GATES, False)
     for gate, text in options.feature_gates.items():
-        if gate not in _GATES and gate not in _FIXED_GATES:
+        if gate not in (*_GATES, *IDLE_GATES, *REFUSED_GATES):
             raise FlagError(f"unrecognized feature gate: {gate}")
         try:
             value = parse_bool(text)
         except ValueError as error:
             raise FlagError(f"invalid value of {gate}={text}, err: {error}") from None
-        if gate in _FIXED_GATES and value is not _FIXED_GATES[gate]:
-            raise FlagError(
-                f"cannot set feature gate {gate} to {text}, feature is locked to {str(_FIXED_GATES[gate]).lower()}"
-            )
+        if gate in REFUSED_GATES and value:
+            raise FlagError(f"feature gate {gate}=true is {support.refusal(REFUSED_GATES[gate])}")
         if gate in _GATES:
             gates[gate] = value
     for flag, gate in flag_table.GATES_BY_FLAG.items():

@@ -1,16 +1,16 @@
-"""Pure: every flag of etcd 3.4 to 3.6: those that are implemented, and those that are refused with the reason.
+"""Pure: the flags of etcd that are implemented. The others are in `component_base/upstream/flag_table.py`.
 
-A refused flag may be said with the values that ask for nothing (upstream's default), so that a complete configuration
-file is taken as it is. Upstream's `experimental-` names stand beside the ones that replaced them.
+Upstream's `experimental-` names stand beside the ones that replaced them.
 """
 
 import ipaddress
-from collections.abc import Callable
+from dataclasses import replace
 from urllib.parse import urlsplit
 
 from kubette.component_base import option
 from kubette.component_base.flags import Flag, FlagSet
 from kubette.component_base.flags import Options as BaseOptions
+from kubette.component_base.upstream import known_flags
 from kubette.etcd import url_rules
 
 MAX_UINT32 = (1 << 32) - 1
@@ -34,86 +34,9 @@ GATES_BY_FLAG = {
     "experimental-compact-hash-check-enabled": "CompactHashCheck",
 }
 
-_DISCOVERY = "no discovery service is asked: name the members by --initial-cluster"
-_PROXY = "the v2 proxy is gone, as upstream since 3.6"
-_TRACING = "there is no distributed tracing"
-_BACKEND = "the database is written whole, there are no batches of a backend"
-_COMPACTION = "a compaction is one step"
-_ROTATION = "log files are not rotated: leave that to logrotate or the journal"
-_NO_LEASE_CHECKPOINT = "leases are not checkpointed: a new leader gives them their full time"
-
 # Flag -> (values that ask for nothing, why any other is refused).
 REFUSED: dict[str, tuple[tuple[str, ...], str]] = {
-    "discovery": (("",), _DISCOVERY),
-    "discovery-fallback": (("exit", "proxy"), _DISCOVERY),
-    "discovery-proxy": (("",), _DISCOVERY),
-    "discovery-srv": (("",), _DISCOVERY),
-    "discovery-srv-name": (("",), _DISCOVERY),
-    "discovery-endpoints": (("",), _DISCOVERY),
-    "discovery-token": (("",), _DISCOVERY),
-    "discovery-dial-timeout": (("2s",), _DISCOVERY),
-    "discovery-request-timeout": (("5s",), _DISCOVERY),
-    "discovery-keepalive-time": (("2s",), _DISCOVERY),
-    "discovery-keepalive-timeout": (("6s",), _DISCOVERY),
-    "discovery-insecure-transport": (("true",), _DISCOVERY),
-    "discovery-insecure-skip-tls-verify": (("false",), _DISCOVERY),
-    "discovery-cert": (("",), _DISCOVERY),
-    "discovery-key": (("",), _DISCOVERY),
-    "discovery-cacert": (("",), _DISCOVERY),
-    "discovery-user": (("",), _DISCOVERY),
-    "discovery-password": (("",), _DISCOVERY),
-    "proxy": (("off",), _PROXY),
-    "proxy-failure-wait": (("5000",), _PROXY),
-    "proxy-refresh-interval": (("30000",), _PROXY),
-    "proxy-dial-timeout": (("1000",), _PROXY),
-    "proxy-write-timeout": (("5000",), _PROXY),
-    "proxy-read-timeout": (("0",), _PROXY),
-    "backend-batch-interval": (("", "0", "0s"), _BACKEND),
-    "backend-batch-limit": (("0",), _BACKEND),
-    "backend-bbolt-freelist-type": (("",), _BACKEND),
-    "experimental-backend-bbolt-freelist-type": (("",), _BACKEND),
-    "bootstrap-defrag-threshold-megabytes": (("0",), "a database that is read has no holes afterwards"),
-    "experimental-bootstrap-defrag-threshold-megabytes": (("0",), "a database that is read has no holes afterwards"),
-    "compaction-batch-limit": (("1000",), _COMPACTION),
-    "experimental-compaction-batch-limit": (("1000",), _COMPACTION),
-    "compaction-sleep-interval": (("10ms",), _COMPACTION),
-    "experimental-compaction-sleep-interval": (("10ms",), _COMPACTION),
-    "client-cert-file": (("",), "the JSON gateway calls the server directly: it is no client of the client port"),
-    "client-key-file": (("",), "the JSON gateway calls the server directly: it is no client of the client port"),
-    "downgrade-check-time": (
-        ("5s",),
-        "the end of a downgrade is noticed when the leader asks its members for their versions",
-    ),
-    "experimental-downgrade-check-time": (
-        ("5s",),
-        "the end of a downgrade is noticed when the leader asks its members for their versions",
-    ),
-    "experimental-enable-lease-checkpoint": (("false",), _NO_LEASE_CHECKPOINT),
-    "experimental-enable-lease-checkpoint-persist": (("false",), _NO_LEASE_CHECKPOINT),
-    "experimental-stop-grpc-service-on-defrag": (
-        ("false",),
-        "defragmenting takes no time that calls would have to wait for",
-    ),
-    "experimental-txn-mode-write-with-shared-buffer": (("true",), _BACKEND),
-    "experimental-enable-v2v3": (("",), "the v2 API has a store of its own"),
-    "v2-deprecation": (("not-yet",), "the v2 store is kept"),
-    "enable-distributed-tracing": (("false",), _TRACING),
-    "experimental-enable-distributed-tracing": (("false",), _TRACING),
-    "distributed-tracing-address": (("localhost:4317",), _TRACING),
-    "experimental-distributed-tracing-address": (("localhost:4317",), _TRACING),
-    "distributed-tracing-service-name": (("etcd",), _TRACING),
-    "experimental-distributed-tracing-service-name": (("etcd",), _TRACING),
-    "distributed-tracing-instance-id": (("",), _TRACING),
-    "experimental-distributed-tracing-instance-id": (("",), _TRACING),
-    "distributed-tracing-sampling-rate": (("0",), _TRACING),
-    "experimental-distributed-tracing-sampling-rate": (("0",), _TRACING),
-    "enable-log-rotation": (("false",), _ROTATION),
-    "log-rotation-config-json": (
-        ('{"maxsize": 100, "maxage": 0, "maxbackups": 0, "localtime": false, "compress": false}',),
-        _ROTATION,
-    ),
-    "debug": (("false",), "say --log-level=debug"),
-    "log-package-levels": (("",), "there is one level for all: --log-level"),
+    row.name: (row.accepted or ("",), row.reason) for row in known_flags.of_release("etcd") if row.section == "refused"
 }
 
 
@@ -125,8 +48,9 @@ def flag_set() -> FlagSet:
     for name, newer in RENAMED.items():
         known = flags.flags[newer]
         flags.flags[name] = type(known)(name, known.kind, known.default, f"Use --{newer} instead.", known.parse)
-    for name, (neutral, reason) in REFUSED.items():
-        flags.custom(name, neutral[0], _refuser(neutral, reason), f"Not supported: {reason}.")
+    for flag in known_flags.stand_ins("etcd"):
+        # etcd reports them itself, once its log is set up.
+        flags.flags.setdefault(flag.name, replace(flag, notices=None))
     return flags
 
 
@@ -136,15 +60,6 @@ def sections() -> dict[str, list[Flag]]:
     for title, section in _SECTIONS.items():
         found[title] = list(option.flag_set(section, "etcd").flags.values())
     return found
-
-
-def _refuser(neutral: tuple[str, ...], reason: str) -> Callable[[str], str]:
-    def parse(text: str) -> str:
-        if text not in neutral:
-            raise ValueError(f"not supported: {reason}")
-        return text
-
-    return parse
 
 
 def deprecations(changed: set[str]) -> list[str]:
@@ -421,7 +336,7 @@ class _Unsafe(BaseOptions):
 
 
 class Options(_Member, _Clustering, _Security, _Auth, _Monitoring, _Logging, _Features, _Unsafe):
-    """The flags that are implemented. Those of `RENAMED` and `REFUSED` are added and read through these tables."""
+    """The flags that are implemented. Those of `RENAMED` are added and read through that table."""
 
     client_cert_allowed_cn: tuple[str, ...] = ()  # not a flag: only the configuration file can set it
 

@@ -3,6 +3,7 @@
 from typing import Any
 
 from kubette.component_base.flags import Flag, format_duration
+from kubette.component_base.upstream import known_flags
 from kubette.etcd.options import flag_table
 
 COMMANDS = """Usage:
@@ -24,12 +25,14 @@ _DERIVED = {"data-dir": "${name}.etcd", "initial-cluster": "default=http://local
 
 
 def flags() -> str:
-    """Every flag with its default and meaning, by its section; then those that are refused, with the reason."""
+    """Every flag with its default and meaning, by its section; then the others, with the reason."""
     lines = []
     for title, declared in flag_table.sections().items():
         lines += [f"{title}:", *(f"  --{flag.name} '{_default(flag)}'\n    {flag.help}" for flag in declared), ""]
-    lines += ["Not supported:", *(f"  --{name}\n    {reason}" for name, (_, reason) in flag_table.REFUSED.items())]
-    return "\n".join(lines)
+    for title, section in (("Without effect:", "idle"), ("Not supported:", "refused")):
+        rows = [row for row in known_flags.of_release("etcd") if row.section == section]
+        lines += [title, *(f"  --{row.name}\n    {row.reason}" for row in rows), ""]
+    return "\n".join(lines).rstrip()
 
 
 def _default(flag: Flag) -> str:

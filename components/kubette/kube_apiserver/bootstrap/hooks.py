@@ -179,6 +179,11 @@ class PostStart:
         await together(
             self._api_service(group, version) for group in table.groups() for version in table.versions(group)
         )
+        # An earlier start may have registered versions that --runtime-config has since switched off.
+        for api_version in self._config.disabled_group_versions:
+            group, _, version = api_version.rpartition("/")
+            if self._core.resources.is_built_in(group, version):
+                await self._loopback.delete("apiregistration.k8s.io", "apiservices", "", f"{version}.{group}")
 
     async def _api_service(self, group: str, version: str) -> None:
         priority = kinds.GROUP_PRIORITY_MINIMUM.get(group, 16000)

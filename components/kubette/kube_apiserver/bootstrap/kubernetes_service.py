@@ -16,11 +16,16 @@ class KubernetesService:
         self._leases = MasterLeases(client, config.options.etcd_prefix)
         self._address = config.advertise_address
         self._port = port
+        self._node_port = config.options.kubernetes_service_node_port
         self._cluster_ip = str(config.service_range.network_address + 1)
 
     async def reconcile(self) -> None:
         """Renew the own lease and make service, Endpoints and EndpointSlice say what is so."""
-        await self._loopback.ensure("", "services", objects.kubernetes_service(self._cluster_ip, self._port))
+        service = objects.kubernetes_service(self._cluster_ip, self._port)
+        if self._node_port:
+            service["spec"]["type"] = "NodePort"
+            service["spec"]["ports"][0]["nodePort"] = self._node_port
+        await self._loopback.ensure("", "services", service)
         await self._leases.renew(self._address)
         await self._publish(await self._leases.living())
 

@@ -18,8 +18,6 @@ def definitions(
     """`disabled` are the group-versions and resources that --runtime-config switches off."""
     stores: dict[str, Store] = {}
     for kind in table.kinds:
-        if kind.api_version in disabled or f"{kind.api_version}/{kind.resource}" in disabled:
-            continue
         stored = table.by_resource(kind.stored_gv.group, kind.stored_gv.version, kind.resource) or kind
         if kind.stored and stored.storage_prefix not in stores:
             stores[stored.storage_prefix] = store_of(stored)
@@ -33,4 +31,5 @@ def definitions(
             stores.get(stored.storage_prefix),
             table.minor,
             deprecation.warning(kind, table.minor),
+            is_served=disabled.isdisjoint((kind.api_version, f"{kind.api_version}/{kind.resource}")),
         )

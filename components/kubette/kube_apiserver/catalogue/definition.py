@@ -56,6 +56,7 @@ class Definition:
     deprecation: str = ""  # the warning that every request gets
     codec: Codec | None = None
     published: Published | None = None  # where the release's own definitions do not describe it
+    is_served: bool = True  # False if --runtime-config hides it from clients; the server itself still uses it
 
     async def read(self, records: list[Record]) -> list[Record]:
         """Records of the store, as objects of `stored`."""

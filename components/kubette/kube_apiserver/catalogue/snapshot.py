@@ -26,7 +26,7 @@ class Snapshot:
         remote: Sequence[RemoteAPI] = (),
     ) -> None:
         self.schemas = schemas
-        self.table = KindTable(minor, (one.kind for one in definitions))
+        self.table = KindTable(minor, (one.kind for one in definitions if one.is_served))
         self.discovery = Discovery(self.table, address, remote)
         published = {one.kind.gvk: one.published for one in definitions if one.published is not None}
         self.openapi = OpenAPI(self.table, f"v1.{minor}", published, remote)
@@ -40,7 +40,9 @@ class Snapshot:
                 self._by_group[kind.group, kind.resource] = one
 
     def find(self, group: str, version: str, resource: str) -> Definition | None:
-        return self._definitions.get((group, version, resource))
+        """The resource as clients see it."""
+        found = self._definitions.get((group, version, resource))
+        return found if found is not None and found.is_served else None
 
     def by_group(self, group: str, resource: str) -> Definition | None:
         """The resource in the version it is stored in, for the server's own use."""

@@ -21,6 +21,7 @@ from kubette.apimachinery.status import ApiError
 from kubette.kube_apiserver.audit import auditor as audit
 from kubette.kube_apiserver.auth import authenticators
 from kubette.kube_apiserver.core import Call
+from kubette.kube_apiserver.filters import browser_headers
 from kubette.kube_apiserver.filters.answer import Answer, warning_header
 from kubette.kube_apiserver.storage.cacher import Cacher, Event, HistoryGone, LostPlace
 from kubette.kube_apiserver.storage.feed import TooLarge
@@ -126,6 +127,7 @@ async def handle(call: Call) -> Answer | web.StreamResponse:
     response = web.StreamResponse(
         headers={"Content-Type": content_type, "Cache-Control": "no-cache, private", "Audit-Id": call.audit_id}
     )
+    response.headers.update(call.request.get(browser_headers.HEADERS, {}))
     for message in call.warnings:
         response.headers.add("Warning", warning_header(message))
     response.enable_chunked_encoding()

@@ -9,7 +9,7 @@ from kubette.client.controller import DONE, Result
 from kubette.client.informer import Handler
 from kubette.component_base import logs
 from kubette.kube_controller_manager import objects
-from kubette.kube_controller_manager.certificates import requests
+from kubette.kube_controller_manager.certificates import requests, signing_files
 from kubette.kube_controller_manager.context import Context
 
 log = logs.logger(__name__)
@@ -19,6 +19,7 @@ class CSRSigner:
     def __init__(self, context: Context) -> None:
         self._client = context.client_of("certificate-controller")
         self._options = context.options
+        self._files = signing_files.by_signer(context.options)
         self._clock = context.clock
         self._requests = context.informer(resources.CERTIFICATESIGNINGREQUESTS)
         self._controller = context.controller("certificate_signing", self.reconcile, (self._requests,), workers=1)
@@ -30,11 +31,7 @@ class CSRSigner:
 
     async def reconcile(self, name: str) -> Result:
         csr = self._requests.get(name)
-        if (
-            csr is None
-            or csr["spec"].get("signerName") not in requests.SIGNERS
-            or not requests.waits_for_signature(csr)
-        ):
+        if csr is None or csr["spec"].get("signerName") not in self._files or not requests.waits_for_signature(csr):
             return DONE
         try:
             certificate = self._sign(csr)
@@ -56,7 +53,8 @@ class CSRSigner:
         if spec.get("expirationSeconds"):
             # Shorter than ten minutes would be over before it is used; longer than ours is not given.
             duration_s = min(duration_s, max(600.0, float(spec["expirationSeconds"])))
-        authority = Authority(self._options.cluster_signing_cert_file, self._options.cluster_signing_key_file)
+        files = self._files[spec["signerName"]]
+        authority = Authority(files.cert_file, files.key_file)
         return authority.sign(requests.pem_of(csr), usages, duration_s, self._clock.wall())
 
     async def _fail(self, csr: Object, message: str) -> None:

@@ -12,7 +12,7 @@ import traceback
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
-from kubette.component_base import logs
+from kubette.component_base import logs, subcommands
 from kubette.component_base.flags import FlagError, FlagSet, HelpRequested
 from kubette.component_base.version import major_minor
 from kubette.kubeadm import release_words
@@ -114,6 +114,8 @@ _TRACE_HINT = "To see the stack trace of this error execute with --v=5 or higher
 def main(argv: Sequence[str] | None = None) -> int:
     """kubeadm. Exit codes: 0, 1 for a failure, 2 for failed preflight checks."""
     words = sys.argv[1:] if argv is None else list(argv)
+    if words and not words[0].startswith("__"):
+        words = _commands_first(words)
     if not words or words[0] in ("-h", "--help", "help"):
         return _help(words[1:])
     if words[0] in ("__complete", "__completeNoDesc"):
@@ -127,6 +129,28 @@ def main(argv: Sequence[str] | None = None) -> int:
         return 130
     except Exception as error:
         return _failed(error)
+
+
+def _commands_first(words: list[str]) -> list[str]:
+    """Move the subcommands in front of the flags, which may stand anywhere: `kubeadm -v 5 token list`."""
+    command = _find(words)
+    if command is not None and "phase" not in words and not command.endswith("renew"):
+        return words
+    node = _tree()
+    rest = list(words)
+    while node.children and rest:
+        at = subcommands.next_word(rest, _flags_before_subcommand(node)) if rest[0].startswith("-") else 0
+        if at is None or rest[at] not in node.children:
+            break
+        node = node.children[rest.pop(at)]
+    return [*node.path[1:], *rest]
+
+
+def _flags_before_subcommand(node: "command_tree.Node") -> FlagSet:
+    own, _ = _flags(node)
+    if node.path[1:] == ("token",):
+        own.bool("dry-run")  # It hands this switch down to its subcommands.
+    return own
 
 
 def _failed(error: Exception) -> int:
@@ -172,18 +196,28 @@ def _group(words: list[str]) -> int:
     from kubette.kubeadm.cli import command_tree
 
     node, rest = command_tree.find(_tree(), words)
+    if rest and rest[0].startswith("-"):
+        from kubette.kubeadm.cli import command_line
+
+        try:
+            flag_set = FlagSet(" ".join(node.path), positional=True)
+            if node.path[1:] in (("config",), ("token",)):
+                command_line.admin_flags(flag_set)
+            rest = command_line.parse(flag_set, rest, len(rest)).args
+        except HelpRequested:
+            return _help(list(node.path[1:]))
+        if not rest and len(node.path) == 1:
+            return _help([])
     if len(node.path) == 1:
-        meant = "".join(f"\t{name}\n" for name in node.children if command_tree.resembles(words[0], name))
+        meant = "".join(f"\t{name}\n" for name in node.children if command_tree.resembles(rest[0], name))
         hint = f"\n\nDid you mean this?\n{meant}" if meant else ""
-        raise FlagError(f'unknown command "{words[0]}" for "kubeadm"{hint}')
-    if rest and rest[0] not in ("-h", "--help"):
-        if rest[0].startswith("-"):
-            raise FlagError(f"unknown flag: {rest[0]}")
+        raise FlagError(f'unknown command "{rest[0]}" for "kubeadm"{hint}')
+    if rest:
         raise FlagError(
             f"invalid subcommand {json.dumps(' '.join(rest))}\nSee '{' '.join(node.path)} -h' for help and examples"
         )
     print(node.show(*_flags(node)))
-    return 0 if rest else 1
+    return 1
 
 
 def _run(command: str, words: list[str]) -> int:
@@ -194,7 +228,7 @@ def _run(command: str, words: list[str]) -> int:
         node, rest = command_tree.find(_tree(), [*command.split(), *words])
         if node.children and (not rest or rest[0] in ("-h", "--help")):
             return _group([*command.split(), *words])
-    flag_set = FlagSet(f"kubeadm {command}", text, positional=True)
+    flag_set = FlagSet(f"kubeadm {command}", text, positional=True, takes_underscores=True)
     try:
         return int(getattr(importlib.import_module(f"{__name__}.{module}"), function)(flag_set, words))
     except HelpRequested:

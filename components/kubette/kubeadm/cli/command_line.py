@@ -5,13 +5,14 @@ import datetime
 import json
 import os
 from collections.abc import Callable, Coroutine, Sequence
+from dataclasses import replace
 from typing import Any, TypeVar
 
 from kubette.api import releases
 from kubette.api.releases import Release
 from kubette.component_base import config_file, logs, version
 from kubette.component_base.config_file import ConfigFileError
-from kubette.component_base.flags import FlagError, FlagSet
+from kubette.component_base.flags import Flag, FlagError, FlagSet, VersionRequested
 from kubette.kubeadm import config, documents, feature_gates
 from kubette.kubeadm.cli import kyaml, phase_flags
 from kubette.kubeadm.cli.options import Options
@@ -55,11 +56,23 @@ def global_flags(flag_set: FlagSet) -> None:
     )
 
 
+def _klog_flags() -> list[Flag]:
+    from kubette.component_base.upstream import known_flags
+
+    return [replace(flag, is_hidden=True) for flag in known_flags.stand_ins("kubelet") if flag.name == "vmodule"]
+
+
 def parse(flag_set: FlagSet, words: list[str], arguments: int = 0) -> Options:
     """Raises FlagError for an unknown flag or more than `arguments` arguments."""
     global_flags(flag_set)
-    options = flag_set.parse_as(Options, words)
+    flag_set.undeclared = _klog_flags
+    try:
+        options = flag_set.parse_as(Options, words)
+    except VersionRequested:
+        raise FlagError("unknown flag: --version") from None
     logs.set_verbosity(options.v)
+    for notice in options.notices:
+        log.warning(notice.message, setting=notice.setting, reason=notice.reason)
     if len(options.args) > arguments > 0:
         raise FlagError(f"accepts at most {arguments} arg(s), received {len(options.args)}")
     if len(options.args) > arguments:

@@ -1,8 +1,8 @@
 """Flags and KubeletConfiguration (v1beta1), checked once.
 
 The file is decoded as upstream does it: what the release does not know is passed over with a line in the log. A flag
-that stands for a field of the file sets that field. Every valid configuration is accepted: what it asks for that does
-not exist here is named in the log, once (`config_fields`).
+that stands for a field of the file sets that field. A field that tunes something that does not exist here is named in
+the log, once, and a few are refused (`config_fields`).
 """
 
 import os
@@ -17,6 +17,7 @@ from kubette.apimachinery.objects import Object
 from kubette.component_base import common_options, config_file, feature_gates, flags, logs, option, version
 from kubette.component_base.feature_gates import FeatureGates
 from kubette.component_base.run import StartupError, log_notices
+from kubette.component_base.upstream import support
 from kubette.kubelet.configuration import config_fields, config_validation
 from kubette.kubelet.configuration.idle_gates import IDLE_GATES
 from kubette.kubelet.credential_providers.options import CredentialProviderOptions
@@ -118,6 +119,7 @@ class Config:
     unsafe_sysctls: tuple[str, ...] = ()
     shutdown_periods: tuple[tuple[int, int], ...] = ()  # (lowest priority, seconds), highest first
     debugging_handlers: bool = True
+    system_log_handler: bool = True
     verbosity: int = 0
     features: FeatureGates = field(default_factory=lambda: FeatureGates(version.git_version()))
     raw: Object = field(default_factory=dict)
@@ -202,6 +204,8 @@ def _add_field_flag(known: flags.FlagSet, name: str, kind: Any, text: str) -> No
         known.custom(name, [], _parse_taints, text, kind="string")
     elif name == "manifest-url-header":
         known.custom(name, {}, _parse_headers, text, kind="colonSeparatedMultimapStringString")
+    elif name == "logging-format":
+        known.string(name, "text", text)
     elif kind == config_fields.BOOL:
         known.bool(name, False, text)
     elif kind in (config_fields.INT32, config_fields.INT64):
@@ -261,7 +265,10 @@ def load(options: Options) -> Config:
         raise StartupError(
             f"failed to validate kubelet configuration, error: {text}, path: &TypeMeta{{Kind:,APIVersion:,}}"
         )
+    for path, reason in config_fields.refusals(document).items():
+        raise StartupError(f"failed to validate kubelet configuration, error: {path} is {support.refusal(reason)}")
     try:
+        logs.set_format(get_in(document, "logging", "format") or "text")
         _apply(config, document)
     except ValueError as error:
         raise StartupError(f"failed to run Kubelet: {error}") from None
@@ -439,6 +446,7 @@ _PLAIN = {
     "provider_id": "providerID",
     "register_node": "registerNode",
     "debugging_handlers": "enableDebuggingHandlers",
+    "system_log_handler": "enableSystemLogHandler",
     "runtime_endpoint": "containerRuntimeEndpoint",
 }
 # Fields whose 0 says nothing.

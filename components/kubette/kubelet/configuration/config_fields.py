@@ -1,10 +1,10 @@
 """Pure: the fields of KubeletConfiguration (v1beta1): their types, the release that brought them, the flag of each, and
 what has no effect here.
 
-Every valid file is accepted. A field that the release does not know is passed over, as upstream's lenient decoding
+A field that the release does not know is passed over, as upstream's lenient decoding
 does; a value of the wrong type is an error in the words of Go's JSON decoder. A field whose matter does not exist on a
-machine of ours (NUMA, swap, a registry's credentials) is taken, and `without_effect` names it for the log when it asks
-for something.
+machine of ours (NUMA, swap) is taken, and `without_effect` names it for the log when it asks
+for something. If such a field concerns security, `refusals` names it instead.
 """
 
 from collections.abc import Iterator, Mapping
@@ -28,8 +28,10 @@ ANY = "any"
 
 
 class Field(NamedTuple):
-    """`since` is the minor line that brought it; `idle` says why it has no effect here, `default` what it is then when
-    nobody says anything.
+    """`since` is the minor line that brought it, and `default` is upstream's.
+
+    `idle` says why it has no effect here. `refused` says why a value that asks for something is an error; a value in
+    `accepted` asks for what we do anyway.
     """
 
     kind: str | dict[str, Any]
@@ -37,6 +39,8 @@ class Field(NamedTuple):
     since: int = 0
     idle: str = ""
     default: Any = None
+    refused: str = ""
+    accepted: tuple[Any, ...] = ()
 
 
 _NO_NUMA = "pods share the host's processors and memory nodes"
@@ -65,7 +69,7 @@ FIELDS: dict[str, Field] = {
     "tlsCertFile": Field(TEXT, "tls-cert-file"),
     "tlsPrivateKeyFile": Field(TEXT, "tls-private-key-file"),
     "tlsCipherSuites": Field(TEXTS, "tls-cipher-suites"),
-    "tlsCurvePreferences": Field(NUMBERS, since=37, idle="the curves are those of the machine's OpenSSL"),
+    "tlsCurvePreferences": Field(NUMBERS, since=37, refused="the curves are those of the machine's OpenSSL"),
     "tlsMinVersion": Field(TEXT, "tls-min-version"),
     "rotateCertificates": Field(BOOL, "rotate-certificates"),
     "serverTLSBootstrap": Field(BOOL, "rotate-server-certificates"),
@@ -95,9 +99,9 @@ FIELDS: dict[str, Field] = {
     "registryPullQPS": Field(INT32, "registry-qps"),
     "registryBurst": Field(INT32, "registry-burst"),
     "imagePullCredentialsVerificationPolicy": Field(
-        TEXT, since=33, idle=_NO_CREDENTIALS, default="NeverVerifyPreloadedImages"
+        TEXT, since=33, refused=_NO_CREDENTIALS, default="NeverVerifyPreloadedImages", accepted=("NeverVerify",)
     ),
-    "preloadedImagesVerificationAllowlist": Field(TEXTS, since=33, idle=_NO_CREDENTIALS),
+    "preloadedImagesVerificationAllowlist": Field(TEXTS, since=33, refused=_NO_CREDENTIALS),
     "eventRecordQPS": Field(INT32, "event-qps", idle="events are merged before they are sent", default=50),
     "eventBurst": Field(INT32, "event-burst", idle="events are merged before they are sent", default=100),
     "enableDebuggingHandlers": Field(BOOL, "enable-debugging-handlers"),
@@ -162,7 +166,8 @@ FIELDS: dict[str, Field] = {
     "enableControllerAttachDetach": Field(
         BOOL, "enable-controller-attach-detach", idle="volumes are attached by the controller manager", default=True
     ),
-    "protectKernelDefaults": Field(BOOL, "protect-kernel-defaults", idle="the kernel is the host's"),
+    # This kubelet never changes the kernel's tunables and depends on none of them, which is what `true` asks for.
+    "protectKernelDefaults": Field(BOOL, "protect-kernel-defaults"),
     "makeIPTablesUtilChains": Field(BOOL, "make-iptables-util-chains", idle=_IPTABLES, default=True),
     "iptablesMasqueradeBit": Field(INT32, idle=_IPTABLES, default=14),
     "iptablesDropBit": Field(INT32, idle=_IPTABLES, default=15),
@@ -194,22 +199,22 @@ FIELDS: dict[str, Field] = {
     "kernelMemcgNotification": Field(BOOL, "kernel-memcg-notification", idle=_NO_GROUPS),
     "logging": Field(
         {
-            "format": Field(TEXT),
+            "format": Field(TEXT, "logging-format"),
             "flushFrequency": Field(ANY),
             "verbosity": Field(INT64),
             "vmodule": Field(ANY),
             "options": Field(ANY),
         }
     ),
-    "enableSystemLogHandler": Field(BOOL, idle="/logs/ is served with the debugging handlers", default=True),
-    "enableSystemLogQuery": Field(BOOL, idle="the journal is asked with journalctl"),
+    "enableSystemLogHandler": Field(BOOL),
+    "enableSystemLogQuery": Field(BOOL, refused="the journal is read with journalctl only"),
     "shutdownGracePeriod": Field(DURATION),
     "shutdownGracePeriodCriticalPods": Field(DURATION),
     "shutdownGracePeriodByPodPriority": Field(OBJECTS),
     "crashLoopBackOff": Field({"maxContainerRestartPeriod": Field(DURATION)}, since=32),
     "reservedMemory": Field(OBJECTS, idle=_NO_NUMA),
-    "enableProfilingHandler": Field(BOOL, idle=_PROFILE, default=True),
-    "enableDebugFlagsHandler": Field(BOOL, idle=_PROFILE, default=True),
+    "enableProfilingHandler": Field(BOOL, refused=_PROFILE, default=True),
+    "enableDebugFlagsHandler": Field(BOOL, refused=_PROFILE, default=True),
     "seccompDefault": Field(BOOL, "seccomp-default"),
     "memoryThrottlingFactor": Field(FLOAT, idle=_NO_GROUPS, default=0.9),
     "memoryReservationPolicy": Field(TEXT, since=36, idle=_NO_GROUPS, default="None"),
@@ -221,12 +226,12 @@ FIELDS: dict[str, Field] = {
     "imageServiceEndpoint": Field(TEXT, "image-service-endpoint"),
     "failCgroupV1": Field(BOOL, "fail-cgroupv1", since=31, idle=_NO_GROUPS, default=False),
     "userNamespaces": Field(
-        {"idsPerPod": Field(INT64, idle="the container runtime maps no users", default=65536)}, since=33
+        {"idsPerPod": Field(INT64, refused="the container runtime maps no users", default=65536)}, since=33
     ),
     "podHousekeepingPeriod": Field(DURATION, since=37, idle="pods are tidied up as they end", default="2s"),
-    "clientCertificateKeyAlgorithm": Field(TEXT, since=37, idle="keys are ECDSA P-256"),
-    "serverCertificateKeyAlgorithm": Field(TEXT, since=37, idle="keys are ECDSA P-256"),
-    "defaultPodSysctls": Field(MAP, since=37, idle="its feature gate is off"),
+    "clientCertificateKeyAlgorithm": Field(TEXT, since=37, refused="keys are ECDSA P-256", accepted=("ECDSA-P256",)),
+    "serverCertificateKeyAlgorithm": Field(TEXT, since=37, refused="keys are ECDSA P-256", accepted=("ECDSA-P256",)),
+    "defaultPodSysctls": Field(MAP, since=37, refused="pods have only the sysctls that they ask for"),
 }
 
 
@@ -315,8 +320,21 @@ def without_effect(document: Mapping[str, Any]) -> dict[str, str]:
     return {
         path: field.idle
         for path, field, value in _leaves(document, FIELDS, "")
-        if field.idle and value not in ("", "0s", 0, False, [], {}) and not _is_default(value, field)
+        if field.idle and (_asks_for_something(value, field) or (value is False and field.default is True))
     }
+
+
+def refusals(document: Mapping[str, Any]) -> dict[str, str]:
+    """Path -> why, of the fields that ask for a behaviour that this kubelet lacks."""
+    return {
+        path: field.refused
+        for path, field, value in _leaves(document, FIELDS, "")
+        if field.refused and _asks_for_something(value, field) and value not in field.accepted
+    }
+
+
+def _asks_for_something(value: Any, field: Field) -> bool:
+    return value not in ("", "0s", 0, False, [], {}) and not _is_default(value, field)
 
 
 def _is_default(value: Any, field: Field) -> bool:

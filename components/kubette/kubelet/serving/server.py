@@ -89,7 +89,8 @@ class KubeletServer:
         if not self._config.debugging_handlers:
             return
         routes.add_get("/containerLogs/{namespace}/{pod}/{container}", self._counted(self.container_logs))
-        routes.add_get("/logs/{path:.*}", self.node_logs)
+        if self._config.system_log_handler:
+            routes.add_get("/logs/{path:.*}", self.node_logs)
         for verb, handler in (("exec", self.exec), ("attach", self.attach), ("run", self.run)):
             for path in (
                 f"/{verb}/{{namespace}}/{{pod}}/{{container}}",

@@ -1,0 +1,151 @@
+"""The tables of upstream's flags and feature gates agree with the real programs, with ours, and with the manual."""
+
+import re
+import subprocess
+from pathlib import Path
+
+import pytest
+
+from harness import flags_page, judges
+from kubette.component_base import feature_gates, run, version
+from kubette.component_base.feature_gates import FeatureGates
+from kubette.component_base.flags import FlagError, FlagSet
+from kubette.component_base.upstream import known_flags
+from kubette.component_base.upstream.support import Support
+from kubette.etcd.options import flag_table as etcd
+from kubette.kube_apiserver import config as apiserver
+from kubette.kube_controller_manager import config as controller_manager
+from kubette.kube_proxy import config as proxy
+from kubette.kube_scheduler import config as scheduler
+from kubette.kubeadm import feature_gates as kubeadm_gates
+from kubette.kubelet.configuration import config as kubelet
+
+FLAG_SETS = {
+    "kube-apiserver": apiserver.flag_set,
+    "kube-controller-manager": controller_manager.flag_set,
+    "kube-scheduler": scheduler.flag_set,
+    "kubelet": lambda: kubelet.flag_set(version.major_minor()),
+    "kube-proxy": proxy.flag_set,
+}
+_HELP_LINE = re.compile(r"^ {2,6}(?:-(\w), )?--([\w-]+)(?: (\S+?))?(?:\[=true\])?(?:  |$)", re.MULTILINE)
+_SHOWN_TYPES = {"": "bool", "RuntimeDefault": "bool", "pattern=N,...": "vmodule"}
+_SECURITY = re.compile(
+    r"auth|tls|cert(?!ain)|(^|[-.])ca-|key-?file|secur|token(?!-syncs)|oidc|audit|encrypt|kms|admission(?!-policy-status)"
+    r"|cors|password|credential|secret(?!ChangeDetection)|privileg|seccomp|apparmor|selinux|user-?namespace|imperson"
+    r"|anonym|signing|protect|sysctl|(?<!contention)(?<!contention-)profiling|procmount|egress|rbac",
+    re.IGNORECASE,
+)
+
+
+def output_of(program: str, *arguments: str) -> str:
+    path = judges.find(program)
+    if path is None:
+        judges.skip_outside_ci(judges.missing(program))
+    done = subprocess.run([path, *arguments], capture_output=True, text=True, check=True, timeout=120)
+    return done.stdout + done.stderr
+
+
+def release_of(program: str) -> str:
+    return output_of(program, "--version").split()[-1]
+
+
+@pytest.mark.parametrize("program", FLAG_SETS)
+def test_the_tables_have_what_the_real_program_shows_in_its_help(program: str) -> None:
+    release = release_of(program)
+    shown = output_of(program, "--help")
+    real = {(name, short, _SHOWN_TYPES.get(kind, kind)) for short, name, kind in _HELP_LINE.findall(shown)}
+    rows = known_flags.of_release(program, int(release.split(".")[1]))
+    assert {(row.name, row.shorthand, row.kind) for row in rows if not row.is_hidden} == real
+
+    real_gates = set(re.findall(r"(\w+)=true\|false \((\w+) - default=(\w+)\)", shown))
+    stages = feature_gates.reached(release).items()
+    ours = {(name, stage.maturity, str(stage.is_on).lower()) for name, stage in stages}
+    assert {gate for gate in ours if gate[1] in ("ALPHA", "BETA")} == real_gates
+
+
+def test_the_flags_of_the_real_etcd_are_known() -> None:
+    real = set(re.findall(r"^  --([\w-]+)", output_of("etcd", "--help"), re.MULTILINE))
+    assert len(real) > 50
+    assert real <= {row.name for row in known_flags.of_release("etcd")} == set(etcd.flag_set().flags)
+
+
+def test_the_gates_of_the_real_kubeadm_are_known() -> None:
+    minor = int(output_of("kubeadm", "version", "-o", "short").split(".")[1])
+    gate = r"\w+=true\|false \(.*\)"
+    assert re.findall(gate, kubeadm_gates.explained(minor)) == re.findall(gate, output_of("kubeadm", "init", "--help"))
+
+
+@pytest.mark.parametrize("minor", range(30, 38))
+def test_each_flag_is_in_one_class_and_its_program_agrees(minor: int, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv(version.VARIABLE, f"v1.{minor}.0")
+    for program, make in FLAG_SETS.items():
+        rows = known_flags.of_release(program, minor)
+        assert len({row.name for row in rows}) == len(rows)
+        declared = {row.name for row in rows if row.section in ("works", "field")} - {"help", "version"}
+        flags = make().flags
+        # --profiling is declared, so that it can be false.
+        assert {row.name for row in rows if row.name in flags} - {"profiling"} <= declared
+
+
+def test_nothing_that_concerns_security_is_accepted_without_effect() -> None:
+    idle = {entry.name for entry in flags_page.entries() if entry.support is Support.IDLE}
+    # The scheduler's enableProfiling is true in the defaults that upstream writes out. Nothing is exposed by it here.
+    assert {name for name in idle if _SECURITY.search(name)} == {"enableProfiling"}
+
+
+def test_the_code_asks_for_every_gate_that_is_said_to_work() -> None:
+    root = Path(feature_gates.__file__).parents[1]
+    paths = [path for path in root.rglob("*.py") if path.name not in ("gate_table.py", "idle_gates.py")]
+    words = set(re.findall(r'"([A-Z]\w+)"', "".join(path.read_text() for path in paths)))
+    assert set(feature_gates.GATES) - words == set()
+
+
+def test_the_page_is_current() -> None:
+    assert flags_page.PAGE.read_text() == flags_page.render(), "run tests/harness/flags_page.py"
+
+
+@pytest.mark.parametrize("minor", range(30, 38))
+def test_every_gate_may_be_set_to_its_default(minor: int) -> None:
+    release = f"v1.{minor}.0"
+    FeatureGates(release, {name: stage.is_on for name, stage in feature_gates.reached(release).items()})
+
+
+def test_a_gate_that_cannot_be_switched_is_refused_and_a_missing_feature_is_reported() -> None:
+    with pytest.raises(ValueError, match="SidecarContainers=false is valid upstream, but not supported by kubette"):
+        FeatureGates("v1.32.0", {"SidecarContainers": False})
+    with pytest.raises(ValueError, match="SidecarContainers to false, feature is locked to true"):
+        FeatureGates("v1.33.0", {"SidecarContainers": False})
+    assert not FeatureGates("v1.34.0", {"UserNamespacesSupport": False}).notices
+    (notice,) = FeatureGates("v1.34.0", {"UserNamespacesSupport": True}).notices
+    assert notice.reason == "pods cannot have a user namespace of their own"
+    assert FeatureGates("v1.37.0")["AuthorizeNodeWithSelectors"]  # The gate is gone, and the feature has stayed.
+
+
+def started(flag_set: FlagSet, *arguments: str, monkeypatch: pytest.MonkeyPatch) -> int:
+    async def serve(options: object) -> None:
+        pass
+
+    monkeypatch.setattr(run, "set_title", lambda *_: None)
+    return run.run(flag_set, arguments, serve)
+
+
+def test_a_flag_without_effect_is_checked_and_gets_one_log_line(
+    monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
+    assert started(apiserver.flag_set(), "--goaway-chance=0.01", "--goaway_chance", "0", monkeypatch=monkeypatch) == 0
+    (line,) = capsys.readouterr().err.splitlines()
+    assert '"This setting has no effect in kubette" setting="--goaway-chance"' in line
+    with pytest.raises(FlagError, match='invalid argument "x" for "--goaway-chance" flag: strconv.ParseFloat'):
+        apiserver.flag_set().parse(["--goaway-chance=x"])
+
+
+def test_a_refused_flag_may_ask_for_what_is_done_anyway() -> None:
+    apiserver.flag_set().parse(["--enable-garbage-collector", "--egress-selector-config-file="])
+    with pytest.raises(FlagError, match="not supported by kubette: .*accepts only true"):
+        apiserver.flag_set().parse(["--enable-garbage-collector=false"])
+
+
+def test_a_flag_of_another_release_is_unknown(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv(version.VARIABLE, "v1.30.0")
+    with pytest.raises(FlagError, match="unknown flag: --disable-http2-serving"):
+        scheduler.flag_set().parse(["--disable-http2-serving"])
