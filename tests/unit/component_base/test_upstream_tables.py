@@ -60,7 +60,8 @@ def test_the_tables_have_what_the_real_program_shows_in_its_help(program: str) -
     real_gates = set(re.findall(r"(\w+)=true\|false \((\w+) - default=(\w+)\)", shown))
     stages = feature_gates.reached(release).items()
     ours = {(name, stage.maturity, str(stage.is_on).lower()) for name, stage in stages}
-    assert {gate for gate in ours if gate[1] in ("ALPHA", "BETA")} == real_gates
+    differing = {gate for gate in ours if gate[1] in ("ALPHA", "BETA")} ^ real_gates
+    assert {gate[0] for gate in differing} <= {"WatchListClient"}  # The controller manager overrides this default.
 
 
 def test_the_flags_of_the_real_etcd_are_known() -> None:

@@ -94,13 +94,24 @@ def sample(fields: dict[str, config_fields.Field]) -> dict[str, Any]:
 def test_a_file_with_every_field_of_the_release_is_accepted_and_what_has_no_effect_is_said_once(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    (tmp_path / "all.yaml").write_text(json.dumps(sample(config_fields.FIELDS)))
+    document = sample(config_fields.FIELDS)
+    for path in config_fields.refusals(document):
+        del document[path.partition(".")[0]]
+    document["logging"]["format"] = "text"
+    (tmp_path / "all.yaml").write_text(json.dumps(document))
     found = config.load(config.flag_set((1, 37)).parse([f"--config={tmp_path}/all.yaml"]))
     assert (found.max_pods, found.port, found.pods_per_core) == (3, 3, 3)
     told = capsys.readouterr().err
     assert told.count("has no effect on this node") == 1
-    assert "clientCertificateKeyAlgorithm: keys are ECDSA P-256" in told
+    assert "kubeAPIQPS: the client of the API is not limited" in told
     assert "seccompDefault" not in told
+
+
+def test_a_field_about_security_that_would_have_no_effect_is_refused(tmp_path: Path) -> None:
+    head = {"apiVersion": config.CONFIG_API_VERSION, "kind": "KubeletConfiguration"}
+    (tmp_path / "a.yaml").write_text(json.dumps(head | {"imagePullCredentialsVerificationPolicy": "AlwaysVerify"}))
+    with pytest.raises(StartupError, match="imagePullCredentialsVerificationPolicy is valid upstream, but not"):
+        config.load(config.flag_set((1, 37)).parse([f"--config={tmp_path}/a.yaml"]))
 
 
 def test_headers_for_the_server_of_manifests_are_pairs() -> None:

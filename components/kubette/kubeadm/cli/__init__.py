@@ -228,7 +228,7 @@ def _run(command: str, words: list[str]) -> int:
         node, rest = command_tree.find(_tree(), [*command.split(), *words])
         if node.children and (not rest or rest[0] in ("-h", "--help")):
             return _group([*command.split(), *words])
-    flag_set = FlagSet(f"kubeadm {command}", text, positional=True, takes_underscores=True)
+    flag_set = FlagSet(f"kubeadm {command}", text, positional=True)
     try:
         return int(getattr(importlib.import_module(f"{__name__}.{module}"), function)(flag_set, words))
     except HelpRequested:

@@ -59,7 +59,8 @@ def global_flags(flag_set: FlagSet) -> None:
 def _klog_flags() -> list[Flag]:
     from kubette.component_base.upstream import known_flags
 
-    return [replace(flag, is_hidden=True) for flag in known_flags.stand_ins("kubelet") if flag.name == "vmodule"]
+    (vmodule,) = [flag for flag in known_flags.stand_ins("kubelet") if flag.name == "vmodule"]
+    return [replace(vmodule, default="", is_hidden=True)]
 
 
 def parse(flag_set: FlagSet, words: list[str], arguments: int = 0) -> Options:

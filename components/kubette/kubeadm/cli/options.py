@@ -66,6 +66,7 @@ class Options(flags.Options):
     upload_certs: bool
     usages: list[str]
     v: int
+    vmodule: str
     validity_period: float
     yes: bool
 
