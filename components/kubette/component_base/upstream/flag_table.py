@@ -68,7 +68,6 @@ K     authentication-token-webhook bool
 ACSK  authentication-token-webhook-cache-ttl duration
 A     authentication-token-webhook-config-file string
 A     authentication-token-webhook-version string
-CS    authentication-tolerate-lookup-failure bool
 CS    authorization-always-allow-paths strings
 A     authorization-config string
 CS    authorization-kubeconfig string
@@ -281,9 +280,11 @@ ACS   secure-port int
 K     serialize-image-pulls bool
 A     service-account-extend-token-expiration bool
 A     service-account-issuer stringArray
+A     service-account-jwks-uri string
 A     service-account-key-file stringArray
 A     service-account-lookup bool
 C     service-account-private-key-file string
+A     service-account-max-token-expiration duration
 A     service-account-signing-key-file string
 AC    service-cluster-ip-range string
 A     service-node-port-range portRange
@@ -677,8 +678,11 @@ A     enable-logs-handler bool since=33 accepts=false
 [refused] the API server uses the port that each node reports
 A     kubelet-port uint hidden accepts=10250
 
-[refused] the key exchange groups are those of the machine's OpenSSL
+[refused] the key exchange groups are fixed to Go's defaults
 ACS   tls-curve-preferences int32Slice since=36
+
+[refused] the component starts even if it cannot look up the cluster's client CAs
+CS    authentication-tolerate-lookup-failure bool accepts=true
 
 [refused] each port has one serving certificate
 ACS   tls-sni-cert-key namedCertKey
@@ -702,10 +706,6 @@ C     enable-hostpath-provisioner bool accepts=false
 K     storage-driver-password string accepts=root
 K     storage-driver-secure bool accepts=false
 K     storage-driver-user string accepts=root
-
-[refused] this is not implemented
-A     service-account-jwks-uri string
-A     service-account-max-token-expiration duration accepts=0s
 
 [refused] the self-signed serving certificate is kept in memory; use --tls-cert-file
 CS    cert-dir string

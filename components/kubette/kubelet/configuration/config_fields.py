@@ -69,7 +69,7 @@ FIELDS: dict[str, Field] = {
     "tlsCertFile": Field(TEXT, "tls-cert-file"),
     "tlsPrivateKeyFile": Field(TEXT, "tls-private-key-file"),
     "tlsCipherSuites": Field(TEXTS, "tls-cipher-suites"),
-    "tlsCurvePreferences": Field(NUMBERS, since=37, refused="the curves are those of the machine's OpenSSL"),
+    "tlsCurvePreferences": Field(NUMBERS, since=37, refused="the key exchange groups are fixed to Go's defaults"),
     "tlsMinVersion": Field(TEXT, "tls-min-version"),
     "rotateCertificates": Field(BOOL, "rotate-certificates"),
     "serverTLSBootstrap": Field(BOOL, "rotate-server-certificates"),
