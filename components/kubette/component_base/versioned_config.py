@@ -51,7 +51,7 @@ class Source:
 
         try:
             documents = yaml.compose_all(saved_text.decode(self.content), yaml.SafeLoader)
-            node = next((one for one in documents if one.id == "mapping"), None)
+            node: Any = next((one for one in documents if isinstance(one, yaml.MappingNode)), None)
         except (yaml.YAMLError, saved_text.TextError):
             return 0
         line = 0
@@ -110,7 +110,7 @@ class _Decoder:
         self.unknown: list[str] = []
 
     def decode(self, value: Any, shape: Any, path: str, parent: Struct) -> Any:
-        expected = _python_type(shape)
+        expected: Any = _python_type(shape)
         if value is None:  # Go decodes null in a list to the zero value
             value = expected()
         if type(value) is not expected:

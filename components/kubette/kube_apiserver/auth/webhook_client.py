@@ -4,7 +4,7 @@ import asyncio
 import base64
 import random
 import urllib.parse
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
@@ -105,7 +105,7 @@ class Webhook:
         return reply
 
 
-def review_status(reply: Reply, field_types: dict[str, type]) -> Object:
+def review_status(reply: Reply, field_types: Mapping[str, type]) -> Object:
     """Return the status of the review in a response, without null values. Raises WebhookError."""
     try:
         review = orjson.loads(reply.body)
@@ -114,7 +114,7 @@ def review_status(reply: Reply, field_types: dict[str, type]) -> Object:
     return typed_fields(typed_fields(review, {"status": dict}).get("status", {}), field_types)
 
 
-def typed_fields(value: Any, field_types: dict[str, type]) -> Object:
+def typed_fields(value: Any, field_types: Mapping[str, type]) -> Object:
     """Return the named fields of a JSON object. A list must hold strings. Raises WebhookError."""
     if not isinstance(value, dict):
         raise WebhookError("json: cannot unmarshal the response: it is not an object")
