@@ -510,7 +510,7 @@ def crictl_shows_and_runs(node: Node) -> None:
 
     def crictl(*words: str) -> str:
         command = [sys.executable, "-m", "kubette.runtime.crictl", "--timeout=60s", *words]  # its own default is 2 s
-        return subprocess.run(command, capture_output=True, text=True, check=True).stdout
+        return subprocess.run(command, input="", capture_output=True, text=True, check=True).stdout
 
     (line,) = [x for x in crictl("ps").splitlines() if container[:13] in x]
     assert [word for word in line.split() if word in ("Running", "main", "shown", "default")] == [
@@ -523,6 +523,9 @@ def crictl_shows_and_runs(node: Node) -> None:
     assert crictl("exec", container[:13], "sh", "-c", "echo $HOSTNAME") == "shown\n"
     assert eventually(lambda: crictl("logs", container[:13])) == "logged\n"
     assert json.loads(crictl("inspect", container[:13]))["info"]["pid"] == _pid(node, container)
+    assert crictl("ps", "-aq", "--name", "^ma.n$", "-pod", sandbox[0][:13]) == f"{container}\n"
+    assert crictl("inspect", "-o=go-template", "--template={{.status.state}}", container) == "CONTAINER_RUNNING\n"
+    assert crictl("exec", "-it", container, "tty").startswith("/dev/pts/")
     crictl("stopp", sandbox[0][:13])
     assert "NotReady" in next(x for x in crictl("pods").splitlines() if sandbox[0][:13] in x)
 

@@ -2,25 +2,88 @@
 
 from kubette.component_base import flags, option
 
+Texts = list[str]  # In the class, `list` is the name of a flag.
+
 
 class Options(flags.Options):
-    """The flags of all commands. `crictl.COMMANDS` says which of them each command takes."""
+    """The flags of all commands. `crictl.COMMANDS` says which of them each command takes, and their short forms."""
 
-    all: bool = option.boolean(help="Remove all", shorthand="a")
-    prune: bool = option.boolean(help="Remove all unused images", shorthand="q")
-    quiet: bool = option.boolean(help="Only display IDs", shorthand="q")
-    name: str = option.string(help="Filter by name")
-    namespace: str = option.string(help="Filter by pod namespace")
-    state: str = option.string(help="Filter by state", shorthand="s")
-    pod: str = option.string(help="Filter by pod id", shorthand="p")
-    last: int = option.integer(help="Show last n recently created", shorthand="n")
-    latest: bool = option.boolean(help="Show the most recently created", shorthand="l")
-    output: str = option.string("table", "Output format: json, yaml, table", shorthand="o")
+    # Selection
+    all: bool = option.boolean(help="Select all, whatever their state")
+    filter: Texts = option.strings(help="Filter by dangling=BOOL, reference=REGEX, before=IMAGE or since=IMAGE")
+    id: str = option.string(help="Filter by id")
+    image: str = option.string(help="Filter by container image")
+    label: Texts = option.strings(help="Filter by key=value label")
+    last: int = option.integer(help="Select the n most recently created, whatever their state")
+    latest: bool = option.boolean(help="Select the most recently created, whatever its state")
+    name: str = option.string(help="Filter by name; a regular expression for containers and pods")
+    namespace: str = option.string(help="Filter by a regular expression for the pod's namespace")
+    pod: str = option.string(help="Filter by pod id")
+    prune: bool = option.boolean(help="Remove all unused images")
+    state: str = option.string(help="Filter by state")
+
+    # Output
     digests: bool = option.boolean(help="Show digests")
+    no_trunc: bool = option.boolean(help="Show whole ids")
+    output: str = option.string("table", "Output format: json, yaml, table or go-template")
+    pinned: bool = option.boolean(help="Show whether each image is pinned")
+    quiet: bool = option.boolean(help="Print less: only the ids, or no verbose information")
+    resolve_image_path: bool = option.boolean(help="Show the image's name instead of its id")
+    seconds: int = option.integer(1, "Seconds between the two samples of CPU usage")
+    template: str = option.string(help="The template for --output go-template")
+    verbose: bool = option.boolean(help="Show details instead of a table")
+    watch: bool = option.boolean(help="Keep updating the output")
+
+    # Logs
+    follow: bool = option.boolean(help="Follow the log until the container ends")
+    limit_bytes: int = option.integer(-1, "Print at most this many bytes")
+    previous: bool = option.boolean(help="Show the log of the container's previous instance")
+    reopen: bool = option.boolean(help="Make the runtime reopen the log file")
+    since: str = option.string(help="Show lines since a time (2013-01-02T13:23:37) or of a period (42m)")
+    stream: str = option.string(help="Show only stdout or stderr")
     tail: int = option.integer(-1, "Number of lines to show from the end of the logs")
-    timestamps: bool = option.boolean(help="Show timestamps", shorthand="t")
-    sync: bool = option.boolean(True, "Run the command synchronously: the only way here", shorthand="s")
-    timeout: int = option.integer(0, "Seconds until the command or container is killed", shorthand="t")
+    timestamps: bool = option.boolean(help="Show timestamps")
+
+    # Streams
+    ignore_errors: bool = option.boolean(help="Ignore a command that fails")
+    interactive: bool = option.boolean(help="Pass standard input to the command")
+    parallel: bool = option.boolean(help="Run the command in all selected containers at once")
+    stdin: bool = option.boolean(help="Pass standard input to the container")
+    sync: bool = option.boolean(help="Print the output when the command has ended")
+    timeout: int = option.integer(0, "Seconds until the command or container is killed")
+    tls_ca: str = option.string(help="Not supported")
+    tls_cert: str = option.string(help="Not supported")
+    tls_key: str = option.string(help="Not supported")
+    tls_sni: str = option.string(help="Not supported")
+    transport: str = option.string("websocket", "spdy or websocket; this crictl uses a WebSocket for both")
+    tty: bool = option.boolean(help="Allocate a terminal")
+
+    # Creation and removal
+    annotation: Texts = option.strings(help="A key=value annotation for the pulled image")
+    auth: str = option.string(help="Use the base64 of USERNAME:PASSWORD for accessing the registry")
+    cancel_timeout: float = option.duration(0.0, "How long to wait for the runtime")
     creds: str = option.string(help="Use USERNAME:PASSWORD for accessing the registry")
+    export: str = option.string(help="The archive for the checkpoint")
+    force: bool = option.boolean(help="Remove it even if it is running")
+    keep_logs: bool = option.boolean(help="Keep the container's log files")
+    no_pull: bool = option.boolean(help="Do not pull the image")
+    pod_config: str = option.string(help="The pod for which the image is pulled")
     pull_timeout: float = option.duration(0.0, "Maximum time to be used for pulling the image, a day if set to 0s")
-    force: bool = option.boolean(help="Force removal", shorthand="f")
+    runtime: str = option.string(help="The runtime handler")
+    username: str = option.string(help="Use this user for accessing the registry, and ask for the password")
+    with_pull: bool = option.boolean(help="Pull the image")
+
+    # Updates
+    cpu_period: int = option.integer(help="The CFS period in microseconds")
+    cpu_quota: int = option.integer(help="The CPU time of one period in microseconds")
+    cpu_share: int = option.integer(help="The CPU weight relative to other containers")
+    cpuset_cpus: str = option.string(help="The CPUs to use")
+    cpuset_mems: str = option.string(help="The memory nodes to use")
+    memory: int = option.integer(help="The memory limit in bytes")
+    oom_score_adj: int = option.integer(help="The score for the OOM killer")
+    pod_cidr: str = option.string(help="The CIDR for the addresses of pods")
+
+    # crictl config
+    get: str = option.string(help="Show the value of one setting")
+    list: bool = option.boolean(help="Show all settings")
+    set: Texts = option.strings(help="Change settings: key=value,...")

@@ -185,7 +185,7 @@ def _remove_ended(arguments: Sequence[str]) -> int:
             if (each["labels"].get("io.kubernetes.pod.uid"), each["metadata"]["name"], each["state"])
             == (pod_uid, container, "CONTAINER_EXITED")
         ]
-        return programs.call(["crictl", "rm", *ended]) if ended else 0
+        return programs.call(["crictl", "rm", "--keep-logs", *ended]) if ended else 0
 
     return enter.run(int(init_pid), on_machine, terminal=False)
 

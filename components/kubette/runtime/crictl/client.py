@@ -1,0 +1,119 @@
+"""crictl's connection to the two CRI services, and the errors that it shows."""
+
+import sys
+from collections.abc import Callable, Iterator, Sequence
+from typing import Any
+
+from kubette.cri import api_pb2, services
+
+_IMAGE_METHODS = frozenset(method.name for method in services.methods(services.IMAGE_SERVICE))
+
+
+class Failure(Exception):
+    """What is printed after FATA."""
+
+    def __init__(self, message: str, exit_code: int = 1) -> None:
+        super().__init__(message)
+        self.exit_code = exit_code
+
+
+def log(level: str, message: str) -> None:
+    """Write a line in the form of logrus: `level` is DEBU, INFO, WARN, ERRO or FATA."""
+    print(f"{level}[0000] {message}", file=sys.stderr)
+
+
+def for_each(names: Sequence[str], act: Callable[[str], str], summary: str) -> str:
+    """Act on each name and print the result. A failure does not stop the others; `summary` is raised at the end."""
+    if len(names) == 1:
+        return act(names[0])
+    has_failed = False
+    for name in names:
+        try:
+            if text := act(name):
+                print(text, flush=True)
+        except Failure as error:
+            log("ERRO", str(error))
+            has_failed = True
+    if has_failed:
+        raise Failure(summary)
+    return ""
+
+
+class Client:
+    """The two services, with a timeout on every call."""
+
+    def __init__(self, endpoint: str, timeout_s: float, image_endpoint: str = "", debug: bool = False) -> None:
+        import grpc
+
+        self._errors = grpc.RpcError
+        self._timeout_s = timeout_s
+        self._debug = debug
+        channel = grpc.insecure_channel(_target(endpoint))
+        image_channel = grpc.insecure_channel(_target(image_endpoint)) if image_endpoint else channel
+        self._runtime = services.Stub(channel, services.RUNTIME_SERVICE)
+        self._images = services.Stub(image_channel, services.IMAGE_SERVICE)
+
+    def call(self, method: str, request: Any, timeout_s: float = 0.0) -> Any:
+        stub = self._images if method in _IMAGE_METHODS else self._runtime
+        if self._debug:
+            # The request of a pull may hold a password.
+            log("DEBU", f"{method}Request: {_one_line(request.image if method == 'PullImage' else request)}")
+        try:
+            response = getattr(stub, method)(request, timeout=max(timeout_s, self._timeout_s))
+        except self._errors as error:
+            raise _failure(error) from error
+        if self._debug:
+            log("DEBU", f"{method}Response: {_one_line(response)}")
+        return response
+
+    def events(self) -> Iterator[api_pb2.ContainerEventResponse]:
+        try:
+            yield from self._runtime.GetContainerEvents(api_pb2.GetEventsRequest())
+        except self._errors as error:
+            raise _failure(error) from error
+
+    def containers(self) -> list[api_pb2.Container]:
+        return list(self.call("ListContainers", api_pb2.ListContainersRequest()).containers)
+
+    def sandboxes(self) -> list[api_pb2.PodSandbox]:
+        return list(self.call("ListPodSandbox", api_pb2.ListPodSandboxRequest()).items)
+
+    def container(self, prefix: str) -> api_pb2.Container:
+        found: api_pb2.Container = _one(self.containers(), prefix, "container")
+        return found
+
+    def sandbox(self, prefix: str) -> api_pb2.PodSandbox:
+        found: api_pb2.PodSandbox = _one(self.sandboxes(), prefix, "pod sandbox")
+        return found
+
+    def container_status(self, prefix: str) -> api_pb2.ContainerStatus:
+        request = api_pb2.ContainerStatusRequest(container_id=self.container(prefix).id)
+        status: api_pb2.ContainerStatus = self.call("ContainerStatus", request).status
+        return status
+
+    def image(self, name: str) -> api_pb2.Image:
+        """Return the image, whose id is empty if the node does not have it."""
+        request = api_pb2.ImageStatusRequest(image=api_pb2.ImageSpec(image=name))
+        found: api_pb2.Image = self.call("ImageStatus", request).image
+        return found
+
+
+def _target(endpoint: str) -> str:
+    return endpoint if "://" in endpoint else f"unix://{endpoint}"
+
+
+def _one_line(message: Any) -> str:
+    return " ".join(str(message).split())
+
+
+def _failure(error: Any) -> Failure:
+    return Failure(f"rpc error: code = {error.code().name.title().replace('_', '')} desc = {error.details()}")
+
+
+def _one(items: Sequence[Any], prefix: str, what: str) -> Any:
+    if not prefix:
+        raise Failure("ID cannot be empty")
+    found = [item for item in items if item.id.startswith(prefix)]
+    if len(found) != 1:
+        raise Failure(f'could not find {what} "{prefix}": ' + ("ID is not unique" if found else "not found"))
+    return found[0]

@@ -1,0 +1,141 @@
+"""How crictl prints: tables, ages and sizes, and messages as JSON, YAML or a Go template."""
+
+import datetime
+import json
+from collections.abc import Callable, Mapping, Sequence
+from typing import Any
+
+from google.protobuf import json_format
+
+from kubette.runtime.crictl.client import Failure
+from kubette.runtime.crictl_options import Options
+from kubette.stdx.clock import SYSTEM_CLOCK
+
+ID_DIGITS = 13
+
+
+def age(created_ns: int, now_ns: int) -> str:
+    """units.HumanDuration's words: `About a minute ago`."""
+    seconds = max(0, (now_ns - created_ns) // 10**9)
+    if seconds < 1:
+        text = "Less than a second"
+    elif seconds == 1:
+        text = "1 second"
+    elif seconds < 60:
+        text = f"{seconds} seconds"
+    elif seconds < 120:
+        text = "About a minute"
+    elif seconds < 3600:
+        text = f"{seconds // 60} minutes"
+    elif seconds < 7200:
+        text = "About an hour"
+    elif seconds < 48 * 3600:
+        text = f"{seconds // 3600} hours"
+    elif seconds < 14 * 86400:
+        text = f"{seconds // 86400} days"
+    elif seconds < 60 * 86400:
+        text = f"{seconds // 604800} weeks"
+    else:
+        text = f"{seconds // (30 * 86400)} months"
+    return text + " ago"
+
+
+def size(number: int, digits: int = 3) -> str:
+    """units.HumanSizeWithPrecision: decimal units."""
+    value = float(number)
+    units = ["B", "kB", "MB", "GB", "TB"]
+    while value >= 1000 and len(units) > 1:
+        value /= 1000
+        units.pop(0)
+    return f"{value:.{digits}g}{units[0]}"
+
+
+def table(header: Sequence[str], rows: Sequence[Sequence[str]]) -> str:
+    """Go's tabwriter as crictl sets it: columns as wide as their widest cell, and at least 20."""
+    widths = [max(len(row[i]) for row in (header, *rows)) for i in range(len(header))]
+    widths = [max(width + 3, 20) for width in widths]
+    return "\n".join(
+        "".join(cell.ljust(width) for cell, width in zip(row[:-1], widths[:-1], strict=True)) + row[-1]
+        for row in (header, *rows)
+    )
+
+
+def now_ns() -> int:
+    return int(SYSTEM_CLOCK.wall() * 1e9)
+
+
+def timestamp(nanoseconds: int) -> str:
+    """Go's RFC3339Nano. A time that is not set is Go's zero time."""
+    if not nanoseconds:
+        return "0001-01-01T00:00:00Z"
+    seconds, fraction = divmod(nanoseconds, 10**9)
+    moment = datetime.datetime.fromtimestamp(seconds, datetime.UTC)
+    return f"{moment:%Y-%m-%dT%H:%M:%S}" + f".{fraction:09d}".rstrip("0").rstrip(".") + "Z"
+
+
+def short(identifier: str, is_whole: bool = False) -> str:
+    return identifier if is_whole else identifier.removeprefix("sha256:")[:ID_DIGITS]
+
+
+def metadata_lines(item: Any) -> list[str]:
+    """The labels and annotations in a verbose listing."""
+    lines = []
+    for title, pairs in (("Labels:", item.labels), ("Annotations:", item.annotations)):
+        if pairs:
+            lines += [title, *(f"\t{key} -> {pairs[key]}" for key in sorted(pairs))]
+    return lines
+
+
+def document(message: Any) -> dict[str, Any]:
+    return json_format.MessageToDict(message, always_print_fields_with_no_presence=True)
+
+
+def verbose_info(info: Mapping[str, str]) -> dict[str, Any]:
+    """A runtime's verbose information is a map of strings, most of which hold JSON."""
+    parsed = {}
+    for key in sorted(info):
+        try:
+            parsed[key] = json.loads(info[key])
+        except ValueError:
+            parsed[key] = info[key]
+    return parsed
+
+
+def listed(options: Options, message: Any, as_table: Callable[[], str]) -> str:
+    """The output of a command that prints a table by default."""
+    return as_table() if options.output == "table" else formatted(options, document(message))
+
+
+def wants_table(options: Options) -> bool:
+    """Whether a command that prints JSON by default was asked for a table."""
+    return "output" in options.changed and options.output == "table"
+
+
+def formatted(options: Options, data: Any, sort_keys: bool = False) -> str:
+    """The data as JSON, or as `--output` wants it."""
+    form = options.output if "output" in options.changed else "json"
+    if form == "json":
+        return json.dumps(data, indent=2, sort_keys=sort_keys)
+    if form == "yaml":
+        import yaml
+
+        return yaml.safe_dump(data).rstrip()
+    if form == "go-template":
+        return _filled(options.template, data)
+    raise Failure(f'unsupported output format "{form}"')
+
+
+def _filled(template: str, data: Any) -> str:
+    from kubette.apimachinery import go_template
+
+    functions: dict[str, Callable[..., Any]] = {
+        **go_template.FUNCTIONS,
+        "json": lambda value: json.dumps(value, separators=(",", ":"), sort_keys=True),
+        "lower": lambda value: str(value).lower(),
+        "title": lambda value: " ".join(word[:1].upper() + word[1:] for word in str(value).split(" ")),
+        "upper": lambda value: str(value).upper(),
+    }
+    try:
+        return go_template.parse(template, functions)(data)
+    except go_template.GoTemplateError as error:
+        raise Failure(f"failed to template data: {error}") from None
