@@ -91,6 +91,7 @@ def load(text: str, newest: str = schemas.LATEST, path: str = "") -> Documents:
             if version not in schemas.versions_of(kind):
                 raise ConfigError(f'no kind "{kind}" is registered for version "{group}/{version}"')
             found[kind] = _decode(part, kind, version)
+            warnings += _validity_warnings(part)
             wait = wait or get_in(part, "apiServer", "timeoutForControlPlane", default="")
         elif _COMPONENT_GROUPS.get(kind) == group:
             found[kind] = part
@@ -140,11 +141,37 @@ def _decode(part: dict[str, Any], kind: str, version: str) -> dict[str, Any]:
     return schemas.to_latest(part, version)
 
 
+_ARGUMENT_PATHS = (
+    "apiServer.extraArgs",
+    "controllerManager.extraArgs",
+    "scheduler.extraArgs",
+    "etcd.local.extraArgs",
+    "nodeRegistration.kubeletExtraArgs",
+)
+
+
+def _validity_warnings(part: dict[str, Any]) -> Iterator[str]:
+    leaf = part.get("certificateValidityPeriod") or ""
+    authority = part.get("caCertificateValidityPeriod") or ""
+    for warning in validation.validity_warnings(leaf, authority):
+        yield f"WARNING: {warning}"
+
+
 def _problems(part: dict[str, Any]) -> Iterator[str]:
     for owner in ("nodeRegistration", "apply", "node"):
         policy = get_in(part, owner, "imagePullPolicy")
         if policy and policy not in PULL_POLICIES:
             yield validation.invalid(f"{owner}.imagePullPolicy", policy, "invalid pull policy")
+    for path in _ARGUMENT_PATHS:
+        yield from validation.extra_args(path, get_in(part, *path.split(".")))
+    for path in ("dns.imageRepository", "etcd.local.imageRepository"):
+        if repository := get_in(part, *path.split(".")):
+            yield from validation.repository(path, repository)
+    yield from validation.certificate_key("certificateKey", part.get("certificateKey") or "")
+    joining_key = get_in(part, "controlPlane", "certificateKey", default="")
+    yield from validation.certificate_key("controlPlane.certificateKey", joining_key)
+    for index, token in enumerate(part.get("bootstrapTokens") or ()):
+        yield from validation.token_settings(f"bootstrapTokens[{index}]", token or {})
     authority = part.get("caCertPath")
     if authority and not (authority.startswith("/") and authority.endswith(".crt")):
         yield validation.invalid("caCertPath", authority, "the ca certificate path must be an absolute path")

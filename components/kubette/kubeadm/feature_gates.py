@@ -98,9 +98,7 @@ def problems(wanted: Mapping[str, bool], minor: int) -> Iterator[str]:
             shown = " ".join(f"{each}:{str(on).lower()}" for each, on in sorted(wanted.items()))
             yield f'featureGates: Invalid value: "map[string]bool{{{shown}}}": {name} is not a valid feature name.'
         elif value != known[1] and name not in _BOTH_WAYS:
-            # Upstream locks a gate when it becomes stable. Before that, the refusal is ours.
-            ours = f" (it is {support.refusal(REFUSAL)})" if known[0] else ""
             yield (
                 f'featureGates.{name}: Unsupported value: "{str(value).lower()}": supported values: '
-                f'"{str(known[1]).lower()}"{ours}'
+                f'"{str(known[1]).lower()}" (it is {support.refusal(REFUSAL)})'
             )

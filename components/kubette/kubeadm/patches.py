@@ -6,7 +6,7 @@ Files apply in the order of their names.
 """
 
 import re
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
@@ -24,7 +24,8 @@ TARGETS = (
     "kubeletconfiguration",
     "corednsdeployment",
 )
-_NAME = re.compile(rf"({'|'.join(TARGETS)})([^+]*)(?:\+(\w*))?\.(json|yaml|yml)")
+_NAME = re.compile(rf"({'|'.join(TARGETS)})[^.+]*(\+)?(strategic|merge|json)?")
+_EXTENSIONS = (".json", ".yaml", ".yml")
 _CONTENT_TYPES = {
     "strategic": "application/strategic-merge-patch+json",
     "merge": "application/merge-patch+json",
@@ -82,31 +83,62 @@ def _schema(target: str) -> Schema | None:
 
 
 def load(directory: str, say: Callable[[str], None]) -> Patches:
-    """Raises ConfigError for a file that is no patch."""
+    """Read the patches in a directory and below it. Other files are named and skipped, as upstream does.
+
+    Raises ConfigError for a patch that cannot be read.
+    """
     if not directory:
         return Patches()
     say(f'[patches] Reading patches from path "{directory}"')
+    found = []
+    used = []
+    ignored = []
     try:
-        paths = sorted(path for path in Path(directory).iterdir() if path.suffix in (".json", ".yaml", ".yml"))
-        texts = {path: path.read_bytes() for path in paths}
+        for path in _files(Path(directory)):
+            if reason := _reason_to_ignore(path.name):
+                say(f'[patches] Ignoring file "{path.name}": {reason}')
+                ignored.append(path.name)
+            elif not (text := path.read_bytes()):
+                say(f'[patches] Ignoring empty file: "{path.name}"')
+                ignored.append(path.name)
+            else:
+                found += _read(path.name, text)
+                used.append(path.name)
     except OSError as error:
         raise ConfigError(f"could not read patches from path {directory!r}: {error.strerror}") from error
-    found = [one for path, text in texts.items() for one in _read(path.name, text)]
-    if found:
-        say(f"[patches] Found the following patch files: [{' '.join(path.name for path in paths)}]")
+    if used:
+        say(f"[patches] Found the following patch files: [{' '.join(used)}]")
+    if ignored:
+        say(f"[patches] Ignored the following files: [{' '.join(ignored)}]")
     return Patches(found)
 
 
+def _files(directory: Path) -> Iterator[Path]:
+    for path in sorted(directory.iterdir()):
+        if not path.is_dir():
+            yield path
+        elif not path.is_symlink():
+            yield from _files(path)
+
+
+def _reason_to_ignore(name: str) -> str:
+    if not name.endswith(_EXTENSIONS):
+        return "the file extension must be one of [json yaml]"
+    if not _NAME.match(name):
+        return f"unknown target, must be one of [{' '.join(TARGETS)}]"
+    return ""
+
+
 def _read(name: str, text: bytes) -> list[Patch]:
-    matched = _NAME.fullmatch(name)
-    target = matched[1] if matched else re.split(r"[+.]", name)[0]
-    if matched is None:
-        raise ConfigError(f'unknown target "{target}", must be one of [{" ".join(TARGETS)}]')
-    kind = matched[3] if matched[3] is not None else "strategic"
-    if kind not in _CONTENT_TYPES:
-        raise ConfigError(f'unknown patch type "{kind}" from filename "{name}"')
+    matched = _NAME.match(name)
+    assert matched is not None, name
+    target, plus, kind = matched.groups()
+    if plus and not kind:
+        raise ConfigError(
+            f"""unknown or missing patch type after '+' in "{name}", must be one of [{" ".join(_CONTENT_TYPES)}]"""
+        )
     try:
         documents = go_yaml.load_all(text)
     except go_yaml.YamlError as error:
         raise ConfigError(f'could not parse patch file "{name}": {error}') from error
-    return [Patch(target, kind, content) for content in documents]
+    return [Patch(target, kind or "strategic", content) for content in documents]

@@ -18,6 +18,9 @@ _MIN_PODS = 14
 _SERVICE_BITS_MAX = 20
 _NODE_MASK_DIFFERENCE_MAX = 16
 _TOKEN = re.compile(r"[a-z0-9]{6}\.[a-z0-9]{16}")
+_USAGES = ("signing", "authentication")
+_GROUP = r"\Asystem:bootstrappers:[a-z0-9:-]{0,255}[a-z0-9]\Z"
+_YEAR_S = 365 * 86400.0
 _REPOSITORY = re.compile(r"[a-zA-Z0-9][\w.-]*(:\d+)?(/[a-z0-9]+([._-]+[a-z0-9]+)*)*")
 
 
@@ -207,6 +210,50 @@ def external_etcd(wanted: Mapping[str, Any]) -> Iterator[str]:
     for name, path in (("caFile", ca), ("certFile", cert), ("keyFile", key)):
         if path:
             yield from absolute(f"etcd.external.{name}", path)
+
+
+def extra_args(field: str, arguments: object) -> Iterator[str]:
+    """The list form of `extraArgs`. In the older mapping form every argument has a name."""
+    for index, argument in enumerate(arguments if isinstance(arguments, list) else ()):
+        if not (argument or {}).get("name"):
+            yield invalid(field, f"index {index}", "argument has no name")
+
+
+def token_settings(field: str, token: Mapping[str, Any]) -> Iterator[str]:
+    """An entry of `bootstrapTokens`."""
+    usages = token.get("usages") or _USAGES
+    groups = token.get("groups") or ()
+    shown_groups = ",".join(groups)
+    if unknown := sorted(set(usages) - set(_USAGES)):
+        reason = f"invalid bootstrap token usage string: {','.join(unknown)}, valid usage options: {','.join(_USAGES)}"
+        yield invalid(f"{field}.usages", ",".join(usages), reason)
+    if groups and "authentication" not in usages:
+        reason = 'token groups cannot be specified unless --usages includes "authentication"'
+        yield invalid(f"{field}.groups", shown_groups, reason)
+    for group in groups:
+        if not re.match(_GROUP, group):
+            yield invalid(
+                f"{field}.groups", shown_groups, f'bootstrap group "{group}" is invalid (must match {_GROUP})'
+            )
+    if token.get("ttl") and token.get("expires"):
+        yield invalid(field, "", "the BootstrapToken .TTL and .Expires fields are mutually exclusive")
+
+
+def validity_warnings(leaf: str, authority: str) -> Iterator[str]:
+    """What is unusual about the validity periods of certificates. An empty period is the default."""
+    try:
+        leaf_s = flags.parse_duration(leaf) if leaf else _YEAR_S
+        authority_s = flags.parse_duration(authority) if authority else 10 * _YEAR_S
+    except ValueError:
+        return  # `positive` reports it.
+    for field, seconds, limit_s, limit_name in (
+        ("certificateValidityPeriod", leaf_s, _YEAR_S, "recommended default for certificate expiration"),
+        ("caCertificateValidityPeriod", authority_s, 10 * _YEAR_S, "recommended default for CA certificate expiration"),
+        ("certificateValidityPeriod", leaf_s, authority_s, "caCertificateValidityPeriod"),
+    ):
+        if seconds > limit_s:
+            value = flags.format_duration(seconds)
+            yield f"{field}: the value {value} is more than the {limit_name}: {flags.format_duration(limit_s)}"
 
 
 def bootstrap_token(field: str, token: str) -> Iterator[str]:

@@ -13,6 +13,7 @@ from kubette.cluster.errors import ConfigError
 from kubette.cluster.provision import component_flags, kubeadm_config, kubeadm_patches
 from kubette.component_base import common_options, feature_gates
 from kubette.component_base.flags import FlagError, FlagSet, HelpRequested, VersionRequested
+from kubette.component_base.upstream import support
 from kubette.kubeadm import config, documents
 from kubette.machines import spec
 from kubette.stdx.mappings import get_in
@@ -63,8 +64,20 @@ def _check_documents(cluster: spec.Cluster, machine: spec.Machine) -> None:
     for kind, document in loaded.by_kind.items():
         if kind.startswith("Kube"):
             _check_gates(cluster, f"{kind}.featureGates", document.get("featureGates") or {})
+        if kind == "KubeletConfiguration":
+            _check_kubelet_fields(cluster, document)
         for program, flags in _flags_in(document):
             _check_flags(cluster, program, flags)
+
+
+def _check_kubelet_fields(cluster: spec.Cluster, document: kubeadm_patches.Document) -> None:
+    fields = importlib.import_module("kubette.kubelet.configuration.config_fields")
+    try:
+        decoded, _ = fields.decode(document, releases.parse(cluster.kubernetes_version)[1])
+    except ValueError as error:
+        raise ConfigError(f"KubeletConfiguration: {error}") from None
+    for path, reason in fields.refusals(decoded).items():
+        raise ConfigError(f"KubeletConfiguration.{path} is {support.refusal(reason)}")
 
 
 def _flags_in(document: kubeadm_patches.Document) -> Iterator[tuple[str, Flags]]:

@@ -11,7 +11,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from kubette.api import releases
-from kubette.component_base import logs, version
+from kubette.component_base import logs, machine_size, version
 from kubette.kubeadm import config, container_runtime
 from kubette.kubeadm.phases import external_etcd
 from kubette.kubeadm.phases.context import Context, PhaseError
@@ -20,6 +20,9 @@ _SCHEDULER_PORT = 10259
 _CONTROLLER_MANAGER_PORT = 10257
 _KUBELET_PORT = 10250
 _ETCD_PORTS = (2379, 2380)
+_CPUS_MIN = 2
+_MEMORY_MB_MIN = 1700
+_CONNECT_TIMEOUT_S = 10.0
 _KUBELET_ENABLED = "/etc/systemd/system/multi-user.target.wants/kubelet.service"
 _IP_FORWARD = "/proc/sys/net/ipv4/ip_forward"
 _MANIFESTS = ("kube-apiserver", "kube-controller-manager", "kube-scheduler", "etcd")
@@ -54,17 +57,37 @@ def root() -> list[tuple[str, str]]:
     return [("IsPrivilegedUser", "user is not running as root")] if os.geteuid() != 0 else []
 
 
+def _connection_failure(path: Path) -> str:
+    """A runtime that was killed leaves its socket behind, so only a connection shows that it runs."""
+    with socket.socket(socket.AF_UNIX) as probe:
+        probe.settimeout(_CONNECT_TIMEOUT_S)
+        try:
+            probe.connect(os.fspath(path))
+        except OSError as error:
+            return (error.strerror or str(error)).lower()
+    return ""
+
+
+def _size_warnings() -> Iterator[tuple[str, str]]:
+    """Upstream fails these checks. Our control plane needs less, so a small machine only gets the warning."""
+    size = machine_size.read() or machine_size.Size()
+    if 0 < size.cpus < _CPUS_MIN:
+        yield "NumCPU", f"the number of available CPUs {size.cpus} is less than the required {_CPUS_MIN}"
+    if 0 < size.memory_bytes < _MEMORY_MB_MIN << 20:
+        yield "Mem", f"the system RAM ({size.memory_bytes >> 20} MB) is less than the minimum {_MEMORY_MB_MIN} MB"
+
+
 def _machine_checks(context: Context) -> Iterator[tuple[str, str]]:
     """What every machine of a cluster needs."""
     log.line("I", "validating the container runtime", level=1)
     socket_path = Path(context.local.cri_socket.removeprefix("unix://"))
-    if not socket_path.is_socket():
+    if cause := _connection_failure(socket_path):
         yield (
             "CRI",
             "could not connect to the container runtime: failed to create new CRI runtime service: validate "
             "service connection: "
             f'validate CRI v1 runtime API for endpoint "{context.local.cri_socket}": dial unix {socket_path}: connect: '
-            "no such file or directory",
+            f"{cause}",
         )
     # kubeadm deploys no kubelet: it has to be there.
     if shutil.which("kubelet") is None:
@@ -114,6 +137,8 @@ def _kubernetes_version(context: Context) -> Iterator[str]:
 
 
 def _component_checks(context: Context) -> Iterator[tuple[str, str]]:
+    for name, text in _size_warnings():
+        _warn(name, text)
     yield from _port_checks((context.local.bind_port, _SCHEDULER_PORT, _CONTROLLER_MANAGER_PORT))
     for name in _MANIFESTS:
         yield from _file_check(f"{config.MANIFESTS_DIR}/{name}.yaml")
