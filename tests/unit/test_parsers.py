@@ -36,13 +36,16 @@ from kubette.apimachinery import (
 )
 from kubette.apimachinery.status import ApiError
 from kubette.cluster_dns import corefile
-from kubette.component_base import feature_gates, flags, http1
+from kubette.component_base import feature_gates, flags, http1, versioned_config
 from kubette.etcd.state import membership
 from kubette.etcd.storage import bbolt, wal
 from kubette.etcdctl import golang, txn
 from kubette.etcdctl.errors import CommandError
 from kubette.init import calendar_events, journal_text, unit_file
 from kubette.kube_apiserver import request_info
+from kubette.kube_apiserver.auth import authorization_config
+from kubette.kube_apiserver.auth.oidc import configuration as oidc_configuration
+from kubette.kube_apiserver.auth.oidc import id_token
 from kubette.kube_apiserver.filters import negotiation
 from kubette.kube_apiserver.kinds.admissionregistration import field_reference
 from kubette.kube_apiserver.kinds.batch import cron_schedule
@@ -148,7 +151,38 @@ def spdy_stream(block: bytes) -> list[spdy.Event]:
     return spdy.Connection().feed(struct.pack("!HHI", 0x8003, 1, len(payload)) + payload)
 
 
+def authentication_issuers(text: str) -> Any:
+    source = versioned_config.Source("file", text.encode(errors="replace"))
+    document = oidc_configuration.decode(source, 34)
+    return oidc_configuration.issuers_of(document, source, (), feature_gates.FeatureGates("v1.34.0"))
+
+
+def authorization_modes(text: str) -> Any:
+    return authorization_config.load(versioned_config.Source("file", text.encode(errors="replace")), 34, True)
+
+
 PARSERS: dict[str, Parser] = {
+    "authentication configuration": Parser(
+        authentication_issuers,
+        versioned_config.ConfigError,
+        [
+            "apiVersion: apiserver.config.k8s.io/v1\nkind: AuthenticationConfiguration\n"
+            "anonymous: {enabled: true, conditions: [{path: /a}]}\n"
+            "jwt:\n- issuer: {url: 'https://a:1/b', audiences: [c]}\n  claimMappings:\n"
+            "    username: {claim: sub, prefix: ''}\n  claimValidationRules: [{claim: a, requiredValue: b}]\n"
+        ],
+    ),
+    "authorization configuration": Parser(
+        authorization_modes,
+        versioned_config.ConfigError,
+        [
+            "apiVersion: apiserver.config.k8s.io/v1\nkind: AuthorizationConfiguration\nauthorizers:\n"
+            "- {type: RBAC, name: rbac}\n- type: Webhook\n  name: a\n  webhook:\n    timeout: 3s\n"
+            f"    connectionInfo: {{type: KubeConfigFile, kubeConfigFile: {__file__}}}\n"
+            "    subjectAccessReviewVersion: v1\n    failurePolicy: Deny\n"
+        ],
+    ),
+    "ID token": Parser(id_token.parse, (), ["e30.eyJpc3MiOiJodHRwczovL2EiLCJleHAiOjF9.c2ln"]),
     "label selector": Parser(
         lambda text: str(selectors.parse_label_selector(text)),
         selectors.SelectorError,

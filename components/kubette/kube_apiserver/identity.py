@@ -17,7 +17,7 @@ from kubette.kube_apiserver.auth.modes import Chain
 from kubette.kube_apiserver.auth.modes import UnionAuthorizer as UnionAuthorizer
 from kubette.kube_apiserver.auth.service_account_tokens import ServiceAccountToken, TokenIssuer
 from kubette.kube_apiserver.auth.token_webhook import TokenWebhook
-from kubette.kube_apiserver.extensions.connections import Connections
+from kubette.kube_apiserver.connections import Connections
 from kubette.kube_apiserver.filters.answer import Answer
 from kubette.kube_apiserver.lister import Lister
 from kubette.kube_apiserver.options import Options

@@ -2,8 +2,8 @@
 
 from kubette.component_base import option, tls_names
 from kubette.component_base.common_options import ComponentOptions, ProfilingOptions
-from kubette.kube_apiserver.audit.options import AuditOptions
-from kubette.kube_apiserver.auth.options import AuthOptions
+from kubette.kube_apiserver.audit_options import AuditOptions
+from kubette.kube_apiserver.auth_options import AuthOptions
 
 ADDRESS_TYPES = ("Hostname", "InternalDNS", "InternalIP", "ExternalDNS", "ExternalIP")
 

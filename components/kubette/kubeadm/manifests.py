@@ -78,6 +78,8 @@ def apiserver_flags(cluster: Cluster, local: Local) -> dict[str, str]:
         "tls-cert-file": f"{pki}/apiserver.crt",
         "tls-private-key-file": f"{pki}/apiserver.key",
     }
+    if "authorization-config" in dict(cluster.extra_args("apiServer")):
+        del flags["authorization-mode"]  # the API server refuses the two together
     if external := cluster.etcd_external:
         flags |= {"etcd-servers": ",".join(external["endpoints"])}
         flags |= {name: str(external.get(key) or "") for name, key in _EXTERNAL_ETCD_FILES.items()}

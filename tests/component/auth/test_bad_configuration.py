@@ -152,6 +152,18 @@ MISTAKES = [
         "--audit-webhook-config-file=DIR/none --audit-policy-file=DIR/audit.yaml",
         "initializing audit webhook: stat DIR/none: no such file or directory",
     ),
+    Mistake(
+        "--audit-policy-file=DIR/file",
+        'loading audit policy file: rules[1].level: Unsupported value: "Much"',
+        "apiVersion: audit.k8s.io/v1\nkind: Policy\nrules:\n- level: None\n- level: Much",
+        5,
+    ),
+    Mistake(
+        "--audit-policy-file=DIR/file",
+        "json: cannot unmarshal string into Go struct field GroupResources.",
+        "apiVersion: audit.k8s.io/v1\nkind: Policy\nrules:\n- level: None\n  resources:\n  - resources: pods",
+        6,
+    ),
     Mistake("--tls-cipher-suites=AES", "Cipher suite AES not supported or doesn't exist"),
     Mistake("--tls-min-version=TLS1.3", 'unknown tls version "TLS1.3"'),
 ]

@@ -2,6 +2,7 @@
 
 import asyncio
 import json
+import ssl
 from pathlib import Path
 
 import aiohttp
@@ -9,9 +10,15 @@ import pytest
 from aiohttp import web
 
 from harness.pki import Authority
+from harness.ports import free_port
+from kubette.client import secure_port
 from kubette.client.client_certificates import ClientCertificates
 from kubette.client.delegated_auth import DelegatedAuth
 from kubette.component_base import http_server, self_signed, tls
+from kubette.component_base.metrics import Registry
+from kubette.component_base.run import StartupError
+from kubette.kube_controller_manager import config as controller_manager_config
+from kubette.kube_scheduler import config as scheduler_config
 
 
 def serving(certificates):
@@ -88,3 +95,28 @@ async def test_plain_http_is_told_that_the_port_speaks_tls():
         async with aiohttp.request("GET", f"http://127.0.0.1:{port}/") as answer:
             assert (answer.status, await answer.text()) == (400, "Client sent an HTTP request to an HTTPS server.\n")
         silent.close()
+
+
+@pytest.mark.parametrize("program", [controller_manager_config, scheduler_config])
+async def test_the_tls_flags_limit_the_port(program):
+    async def agreed_cipher(flag, offered):
+        port = free_port()
+        options = program.flag_set().parse([f"--secure-port={port}", "--bind-address=127.0.0.1", flag])
+        client = tls.client_context(verify=False)
+        client.maximum_version = ssl.TLSVersion.TLSv1_2
+        client.set_ciphers(offered)
+        async with secure_port.serving(options, Registry(), {}, None):
+            try:
+                _, writer = await asyncio.open_connection("127.0.0.1", port, ssl=client)
+            except OSError:
+                return None
+            cipher = writer.get_extra_info("cipher")[0]
+            writer.transport.abort()
+            return cipher
+
+    suites = "--tls-cipher-suites=TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256,TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256"
+    assert (await agreed_cipher(suites, "ECDHE")).endswith("AES128-GCM-SHA256")
+    assert await agreed_cipher(suites, "ECDHE+AES256") is None
+    assert await agreed_cipher("--tls-min-version=VersionTLS13", "ECDHE") is None
+    with pytest.raises(StartupError, match='unknown tls version "1\\.3"'):
+        await agreed_cipher("--tls-min-version=1.3", "ECDHE")

@@ -20,14 +20,15 @@ from kubette.component_base.config_file import ConfigFileError
 from kubette.component_base.metrics import Registry
 from kubette.component_base.run import StartupError
 from kubette.component_base.versioned_config import ConfigError
+from kubette.kube_apiserver import audit_options
 from kubette.kube_apiserver.audit import event, log_backend
-from kubette.kube_apiserver.audit import options as audit_options
 from kubette.kube_apiserver.audit import policy as audit_policy
 from kubette.kube_apiserver.audit.log_backend import Backend, RotatedFile, Standard
-from kubette.kube_apiserver.audit.options import BLOCKING_STRICT, AuditOptions, Delivery
 from kubette.kube_apiserver.audit.policy import Level, Policy
 from kubette.kube_apiserver.audit.trail import UNRECORDED, Trail
 from kubette.kube_apiserver.audit.webhook_backend import WebhookBackend
+from kubette.kube_apiserver.audit_options import BLOCKING_STRICT, AuditOptions, Delivery
+from kubette.kube_apiserver.auth import config_reload
 from kubette.kube_apiserver.auth.interfaces import AuthzAttributes, Decision, UserInfo
 from kubette.kube_apiserver.filters.answer import Answer
 from kubette.kube_apiserver.options import Options
@@ -54,7 +55,10 @@ def read_policy(path: str) -> Policy:
         )
         raise StartupError(f"loading audit policy file: {why}") from error
     except audit_policy.PolicyError as error:
-        raise StartupError(f"loading audit policy file: {error}: from file {path}") from error
+        message = f"loading audit policy file: {error}: from file {path}"
+        if error.fields:
+            message = str(config_reload.read(path).error(message, error.fields))
+        raise StartupError(message) from error
     if unknown:
         log.warning(audit_policy.lenient_warning(unknown))
     return policy

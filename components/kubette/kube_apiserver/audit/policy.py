@@ -45,7 +45,11 @@ _RESOURCE_FIELDS = ("group", "resources", "resourceNames")
 
 
 class PolicyError(ValueError):
-    """The policy cannot be used; the text is upstream's."""
+    """The policy cannot be used; the text is upstream's. `fields` are the paths of the fields at fault."""
+
+    def __init__(self, message: str, fields: Sequence[str] = ()) -> None:
+        super().__init__(message)
+        self.fields = fields
 
 
 @dataclass(frozen=True, slots=True)
@@ -138,7 +142,8 @@ def load(document: Any) -> tuple[Policy, list[str]]:
     if api_version != API_VERSION or kind != "Policy":
         raise PolicyError(
             f'failed decoding: no kind "{kind}" is registered for version "{api_version}" in scheme '
-            '"k8s.io/apiserver/pkg/audit/scheme.go"'
+            '"k8s.io/apiserver/pkg/audit/scheme.go"',
+            ["kind" if kind != "Policy" else "apiVersion"],
         )
     unknown = _check_types(document)
     errors = [
@@ -148,7 +153,7 @@ def load(document: Any) -> tuple[Policy, list[str]]:
     ]
     if errors:
         texts = [str(error) for error in errors]
-        raise PolicyError(texts[0] if len(texts) == 1 else f"[{', '.join(texts)}]")
+        raise PolicyError(texts[0] if len(texts) == 1 else f"[{', '.join(texts)}]", [error.field for error in errors])
     if not document.get("rules"):
         raise PolicyError("loaded illegal policy with 0 rules")
     omitted = frozenset(document.get("omitStages") or ())
@@ -180,13 +185,25 @@ def _check_types(document: dict[str, Any]) -> list[str]:
     _expect_strings(document, "Policy", ("omitStages",))
     for number, rule in enumerate(_objects(document, "rules", "Policy")):
         unknown += [f"rules[{number}].{name}" for name in rule if name not in _RULE_FIELDS]
-        _expect(rule, "PolicyRule", ("omitManagedFields",), bool)
-        _expect(rule, "PolicyRule", ("level",), str)
-        _expect_strings(rule, "PolicyRule", _LISTS)
-        for position, one in enumerate(_objects(rule, "resources", "PolicyRule")):
-            unknown += [f"rules[{number}].resources[{position}].{name}" for name in one if name not in _RESOURCE_FIELDS]
+        try:
+            unknown += _check_rule_types(rule, f"rules[{number}]")
+        except PolicyError as error:
+            raise PolicyError(str(error), [f"rules[{number}].{field}" for field in error.fields]) from None
+    return unknown
+
+
+def _check_rule_types(rule: dict[str, Any], path: str) -> list[str]:
+    unknown = []
+    _expect(rule, "PolicyRule", ("omitManagedFields",), bool)
+    _expect(rule, "PolicyRule", ("level",), str)
+    _expect_strings(rule, "PolicyRule", _LISTS)
+    for position, one in enumerate(_objects(rule, "resources", "PolicyRule")):
+        unknown += [f"{path}.resources[{position}].{name}" for name in one if name not in _RESOURCE_FIELDS]
+        try:
             _expect(one, "GroupResources", ("group",), str)
             _expect_strings(one, "GroupResources", _RESOURCE_FIELDS[1:])
+        except PolicyError as error:
+            raise PolicyError(str(error), [f"resources[{position}].{field}" for field in error.fields]) from None
     return unknown
 
 
@@ -195,7 +212,7 @@ def _cannot(value: Any, owner: str, name: str, wanted: str) -> PolicyError:
         type(value).__name__, "bool"
     )
     return PolicyError(
-        f"failed decoding: json: cannot unmarshal {found} into Go struct field {owner}.{name} of type {wanted}"
+        f"failed decoding: json: cannot unmarshal {found} into Go struct field {owner}.{name} of type {wanted}", [name]
     )
 
 

@@ -13,8 +13,8 @@ from kubette.component_base import flags, versioned_config
 from kubette.component_base.versioned_config import DURATION, ConfigError, Source, Struct, aggregate
 from kubette.kube_apiserver.auth import match_conditions
 from kubette.kube_apiserver.auth.match_conditions import Condition
-from kubette.kube_apiserver.auth.modes import Mode, WebhookSettings
-from kubette.kube_apiserver.auth.options import MODES
+from kubette.kube_apiserver.auth.mode_settings import Mode, WebhookSettings
+from kubette.kube_apiserver.auth_options import MODES
 
 _V1_SINCE = 32
 _CACHE_SWITCHES_SINCE = 34

@@ -9,7 +9,7 @@ from kubette.component_base import config_file, logs
 from kubette.component_base.config_file import ConfigFileError
 from kubette.component_base.metrics import Registry
 from kubette.component_base.versioned_config import ConfigError, Source
-from kubette.kube_apiserver.encryption.metrics import api_server_id, hashed
+from kubette.kube_apiserver.server_id import api_server_id, hashed
 from kubette.stdx.clock import SYSTEM_CLOCK
 
 log = logs.logger(__name__)
@@ -80,7 +80,7 @@ class Reloader:
         self._retry_at = None
         try:
             await self._apply(source)
-        except ConfigError as error:
+        except Exception as error:  # no edit may end a running server, not even one that meets a bug
             if isinstance(error, TryAgain):
                 self._retry_at = SYSTEM_CLOCK.monotonic() + RETRY_PERIOD_S
             self._failed(error)
@@ -89,7 +89,7 @@ class Reloader:
         self._show_hash(source)
         self._count("success")
 
-    def _failed(self, error: ConfigError) -> None:
+    def _failed(self, error: Exception) -> None:
         log.error(f"failed to load {self._topic} config", err=error)
         self._count("failure")
 

@@ -10,36 +10,18 @@ from kubette.component_base.metrics import Counter, Registry
 from kubette.component_base.versioned_config import ConfigError, Source, aggregate
 from kubette.kube_apiserver.auth import abac, config_reload, node, rbac
 from kubette.kube_apiserver.auth.interfaces import NO_OPINION, Authorizer, AuthzAttributes, Decision, UserInfo, Verdict
-from kubette.kube_apiserver.auth.options import AuthOptions
-from kubette.kube_apiserver.extensions.connections import Connections
+from kubette.kube_apiserver.auth.mode_settings import Mode, WebhookSettings
+from kubette.kube_apiserver.auth_options import AuthOptions
+from kubette.kube_apiserver.connections import Connections
 from kubette.kube_apiserver.lister import Lister
 
 if TYPE_CHECKING:
-    from kubette.kube_apiserver.auth.match_conditions import Condition
     from kubette.kube_apiserver.auth.webhook_authorizer import WebhookMetrics
 
 _EVERYTHING: list[Rule] = [
     {"verbs": ["*"], "apiGroups": ["*"], "resources": ["*"]},
     {"verbs": ["*"], "nonResourceURLs": ["*"]},
 ]
-
-
-@dataclass(frozen=True, slots=True)
-class WebhookSettings:
-    kubeconfig: str
-    version: str
-    authorized_ttl_s: float
-    unauthorized_ttl_s: float
-    timeout_s: float = 30.0
-    denies_on_error: bool = False
-    conditions: Sequence["Condition"] = ()
-
-
-@dataclass(frozen=True, slots=True)
-class Mode:
-    type: str
-    name: str
-    webhook: WebhookSettings | None = None
 
 
 @dataclass(frozen=True, slots=True)

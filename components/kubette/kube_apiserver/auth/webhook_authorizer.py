@@ -11,9 +11,9 @@ from kubette.component_base.versioned_config import ConfigError
 from kubette.kube_apiserver.auth import match_conditions, webhook_client
 from kubette.kube_apiserver.auth.interfaces import NO_OPINION, AuthzAttributes, Decision, SelectorRequirement, Verdict
 from kubette.kube_apiserver.auth.match_conditions import ConditionError
-from kubette.kube_apiserver.auth.modes import WebhookSettings
+from kubette.kube_apiserver.auth.mode_settings import WebhookSettings
 from kubette.kube_apiserver.auth.webhook_client import Webhook, WebhookError
-from kubette.kube_apiserver.extensions.connections import Connections
+from kubette.kube_apiserver.connections import Connections
 from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.stdx.expiring_cache import ExpiringCache
 

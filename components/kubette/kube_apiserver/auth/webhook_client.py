@@ -16,8 +16,7 @@ from kubette.client import kubeconfig
 from kubette.client.kubeconfig import ClientConfig, KubeconfigError
 from kubette.component_base import flags, version
 from kubette.component_base.versioned_config import ConfigError
-from kubette.kube_apiserver.extensions.connections import BadCredentials, Connections, Reply, Unreachable
-from kubette.kube_apiserver.extensions.webhooks import client as admission_client
+from kubette.kube_apiserver.connections import BadCredentials, Connections, Reply, Unreachable, refusal
 from kubette.stdx.clock import SYSTEM_CLOCK
 
 TIMEOUT_S = 30.0
@@ -51,7 +50,7 @@ class Webhook:
             url = urllib.parse.urlsplit(config.server)
             self._server = replace(config, server=f"{url.scheme}://{url.netloc}")
             connections.context(self._server)
-        except (KubeconfigError, BadCredentials, ValueError) as error:
+        except (KubeconfigError, BadCredentials, ValueError, TypeError) as error:
             is_located = kubeconfig_path in str(error)
             raise ConfigError(str(error) if is_located else f"{error} ({kubeconfig_path})") from error
         self._target = f"{url.path or '/'}?timeout={flags.format_duration(timeout_s)}"
@@ -98,7 +97,7 @@ class Webhook:
             ) from error
         if not 200 <= reply.code <= 206:
             raise WebhookError(
-                admission_client.refusal(reply),
+                refusal(reply),
                 is_transient=reply.code in (429, 500, 504) or "Retry-After" in reply.headers,
                 is_timeout=reply.code == 504,
             )

@@ -1,24 +1,12 @@
 """The metrics of encryption at rest, by upstream's names. Identities of keys and servers are shown as hashes."""
 
-import base64
-import hashlib
-
 from kubette.component_base.metrics import Registry
+from kubette.kube_apiserver.server_id import api_server_id as api_server_id
+from kubette.kube_apiserver.server_id import hashed as hashed
 from kubette.stdx.clock import Clock
 
 FAST_BUCKETS = tuple(5e-6 * 2**power for power in range(25))  # from what a cipher takes to what a plugin may
 CALL_BUCKETS = tuple(1e-4 * 2**power for power in range(20))
-
-
-def api_server_id(hostname: str) -> str:
-    """`apiserver-…`, by which upstream tells its API servers apart."""
-    parts = (hostname.encode(), b"kube-apiserver")
-    digest = hashlib.sha256(b"".join(len(part).to_bytes(2, "big") + part for part in parts)).digest()
-    return "apiserver-" + base64.b32encode(digest[:16]).decode().rstrip("=").lower()
-
-
-def hashed(identity: str) -> str:
-    return f"sha256:{hashlib.sha256(identity.encode()).hexdigest()}" if identity else ""
 
 
 class Metrics:

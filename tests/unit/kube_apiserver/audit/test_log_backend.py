@@ -1,12 +1,16 @@
 """Files that are rotated, and lines that wait."""
 
 import asyncio
+import gzip
 from pathlib import Path
 
 import pytest
 
-from kubette.kube_apiserver.audit import log_backend, options
+from harness.eventually import eventually
+from kubette.kube_apiserver import audit_options as options
+from kubette.kube_apiserver.audit import log_backend
 from kubette.kube_apiserver.audit.log_backend import Backend, RotatedFile
+from kubette.stdx.clock import SYSTEM_CLOCK
 
 
 class Stopped:
@@ -97,3 +101,15 @@ async def test_batch_drops_what_does_not_fit(monkeypatch: pytest.MonkeyPatch) ->
     backend.flush()
     assert output.writes == [b"x\nx\n"]
     assert lost == ["1 audit buffer queue blocked"]
+
+
+def test_rotated_files_are_compressed_and_still_counted(tmp_path: Path) -> None:
+    ancient = tmp_path / "audit-2001-01-01T00-00-00.000.log.gz"
+    ancient.touch()
+    output = log_backend.RotatedFile(str(tmp_path / "audit.log"), 1, 1, 0, SYSTEM_CLOCK, compresses=True)
+    full = b"x" * log_backend.MEGABYTE
+    output.write(full)
+    output.write(b"next\n")
+    assert not ancient.exists()
+    eventually(lambda: [path.suffix for path in tmp_path.glob("audit-*")] == [".gz"])
+    assert gzip.decompress(next(tmp_path.glob("*.gz")).read_bytes()) == full

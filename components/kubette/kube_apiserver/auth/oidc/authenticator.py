@@ -17,9 +17,9 @@ from kubette.kube_apiserver.auth.oidc import claims, configuration, id_token
 from kubette.kube_apiserver.auth.oidc.configuration import Issuer
 from kubette.kube_apiserver.auth.oidc.id_token import IdToken
 from kubette.kube_apiserver.auth.oidc.provider import ALGORITHMS, Fetcher, KeyMetrics, Provider, ProviderError
-from kubette.kube_apiserver.encryption.metrics import hashed
-from kubette.kube_apiserver.extensions.connections import Connections
+from kubette.kube_apiserver.connections import Connections
 from kubette.kube_apiserver.options import Options
+from kubette.kube_apiserver.server_id import hashed
 from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.stdx.expiring_cache import ExpiringCache
 from kubette.stdx.tasks import Scope

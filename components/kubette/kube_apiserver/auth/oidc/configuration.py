@@ -11,14 +11,14 @@ from kubette.api.cel.program import Unusable, field_error
 from kubette.apimachinery import field_errors
 from kubette.apimachinery.field_errors import FieldError, duplicate, forbidden, invalid, required, too_many
 from kubette.apimachinery.objects import Object
+from kubette.apimachinery.prefixed_paths import domain_prefixed_path
 from kubette.component_base import versioned_config
 from kubette.component_base.feature_gates import FeatureGates
 from kubette.component_base.versioned_config import Source, Struct
 from kubette.kube_apiserver.auth.oidc import expressions
 from kubette.kube_apiserver.auth.oidc.claims import ClaimRules, Origin
 from kubette.kube_apiserver.auth.oidc.expressions import Expression
-from kubette.kube_apiserver.auth.options import AuthOptions
-from kubette.kube_apiserver.kinds.shared import field_checks
+from kubette.kube_apiserver.auth_options import AuthOptions
 
 _ISSUERS_MAX = 64
 _V1_SINCE = 34
@@ -314,7 +314,7 @@ class _Validation:
 
 
 def _extra_key_errors(key: str, path: str) -> list[FieldError]:
-    errors = list(field_checks.domain_prefixed_path(key, path)) if key else [required(path)]
+    errors = domain_prefixed_path(key, path)
     domain, slash, _ = key.partition("/")
     if key != key.lower():
         errors.append(invalid(path, key, "must be lowercase"))

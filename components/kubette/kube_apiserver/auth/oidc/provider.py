@@ -18,8 +18,8 @@ from kubette.component_base.metrics import Registry, Table
 from kubette.kube_apiserver.auth.interfaces import Unauthorized
 from kubette.kube_apiserver.auth.oidc import id_token
 from kubette.kube_apiserver.auth.oidc.id_token import IdToken
-from kubette.kube_apiserver.encryption.metrics import api_server_id, hashed
-from kubette.kube_apiserver.extensions.connections import BadCredentials, Connections, Reply, Unreachable
+from kubette.kube_apiserver.connections import BadCredentials, Connections, Reply, Unreachable
+from kubette.kube_apiserver.server_id import api_server_id, hashed
 from kubette.stdx.clock import SYSTEM_CLOCK
 
 ALGORITHMS = ("ES256", "ES384", "ES512", "PS256", "PS384", "PS512", "RS256", "RS384", "RS512")

@@ -11,9 +11,10 @@ from kubette.apimachinery import codec
 from kubette.apimachinery.objects import Object
 from kubette.client.kubeconfig import ClientConfig
 from kubette.component_base import logs
+from kubette.kube_apiserver import connections
 from kubette.kube_apiserver.auth.interfaces import PRIVILEGED_GROUP
-from kubette.kube_apiserver.extensions import connections, services
-from kubette.kube_apiserver.extensions.connections import BadCredentials, Connections, Unreachable
+from kubette.kube_apiserver.connections import BadCredentials, Connections, Unreachable
+from kubette.kube_apiserver.extensions import services
 from kubette.kube_apiserver.extensions.services import Address, Resolver
 from kubette.kube_apiserver.kinds.apiregistration.conditions import Availability
 

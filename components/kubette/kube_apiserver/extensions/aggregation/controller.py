@@ -15,11 +15,11 @@ from kubette.apimachinery import meta, status
 from kubette.component_base import logs
 from kubette.kube_apiserver.catalogue import openapi_protobuf
 from kubette.kube_apiserver.catalogue.remote import RemoteAPI
+from kubette.kube_apiserver.connections import Unreachable
 from kubette.kube_apiserver.core import Core
 from kubette.kube_apiserver.extensions.aggregation import descriptions, registration
 from kubette.kube_apiserver.extensions.aggregation.backends import Backends, Route
 from kubette.kube_apiserver.extensions.aggregation.registration import API_SERVICES, DEFINITIONS
-from kubette.kube_apiserver.extensions.connections import Unreachable
 from kubette.kube_apiserver.extensions.services import Address
 from kubette.kube_apiserver.kinds.apiregistration import conditions
 from kubette.kube_apiserver.kinds.apiregistration.conditions import Availability

@@ -9,10 +9,10 @@ from aiohttp import web
 
 from kubette.kube_apiserver.auth import extra_keys
 from kubette.kube_apiserver.auth.interfaces import UserInfo
+from kubette.kube_apiserver.connections import BadCredentials
 from kubette.kube_apiserver.extensions import services
 from kubette.kube_apiserver.extensions.aggregation.backends import Backends
 from kubette.kube_apiserver.extensions.aggregation.controller import Aggregator
-from kubette.kube_apiserver.extensions.connections import BadCredentials
 from kubette.kube_apiserver.filters import answer
 from kubette.kube_apiserver.filters.answer import Answer
 from kubette.kube_apiserver.proxying import node_proxy

@@ -9,27 +9,16 @@ from dataclasses import replace
 
 import orjson
 
-from kubette.apimachinery import codec, field_errors
+from kubette.apimachinery import codec
 from kubette.apimachinery.objects import Object
-from kubette.kube_apiserver.extensions import connections, services
-from kubette.kube_apiserver.extensions.connections import BadCredentials, Connections, Reply, Unreachable
+from kubette.kube_apiserver import connections
+from kubette.kube_apiserver.connections import SHOWN_BYTES_MAX as SHOWN_BYTES_MAX
+from kubette.kube_apiserver.connections import BadCredentials, Connections, Reply, Unreachable, refusal
+from kubette.kube_apiserver.extensions import services
 from kubette.kube_apiserver.extensions.services import Address, Resolver, Unresolved
 from kubette.kube_apiserver.extensions.webhooks.credentials import ANONYMOUS, Credentials
 
 HEADERS = {"Content-Type": "application/json", "Accept": "application/json, */*"}
-SHOWN_BYTES_MAX = 2048
-# What client-go makes of a code that comes without a Status.
-_REFUSALS = {
-    400: "the server rejected our request for an unknown reason",
-    401: "the server has asked for the client to provide credentials",
-    404: "the server could not find the requested resource",
-    405: "the server does not allow this method on the requested resource",
-    409: "the server reported a conflict",
-    422: "the server rejected our request due to an error in our request",
-    429: "the server has received too many requests and has asked us to try again later",
-    503: "the server is currently unable to handle the request",
-    504: "the server was unable to return a response in the time allotted, but may still be processing the request",
-}
 
 
 class WebhookError(Exception):
@@ -106,15 +95,3 @@ def decode(reply: Reply) -> Object:
         return codec.decode_object(reply.body).obj
     except codec.CodecError as error:
         raise WebhookError(f"couldn't get version/kind; json parse error: {error}") from error
-
-
-def refusal(reply: Reply) -> str:
-    is_text = not reply.content_type or reply.content_type.startswith("text/")
-    said = reply.body[:SHOWN_BYTES_MAX].decode(errors="replace").strip() if is_text else "unknown"
-    if reply.code in _REFUSALS:
-        return _REFUSALS[reply.code]
-    if reply.code in (403, 406, 415):
-        return said
-    if reply.code >= 500:
-        return f"an error on the server ({field_errors.show(said)}) has prevented the request from succeeding"
-    return f"the server responded with the status code {reply.code} but did not return more information"

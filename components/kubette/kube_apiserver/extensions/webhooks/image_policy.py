@@ -19,7 +19,7 @@ from kubette.component_base.flags import format_duration
 from kubette.kube_apiserver.admission import configuration
 from kubette.kube_apiserver.admission.configuration import TEXT, ConfigurationError
 from kubette.kube_apiserver.admission.interfaces import AdmissionAttributes, Operation, Plugin, forbidden
-from kubette.kube_apiserver.extensions.connections import BadCredentials, Connections, Unreachable
+from kubette.kube_apiserver.connections import BadCredentials, Connections, Unreachable
 from kubette.kube_apiserver.extensions.webhooks import client
 from kubette.kube_apiserver.extensions.webhooks.client import WebhookError
 from kubette.stdx.clock import Clock

@@ -7,6 +7,7 @@ from typing import Any
 
 from kubette.apimachinery import field_errors, names, quantity
 from kubette.apimachinery.field_errors import FieldError
+from kubette.apimachinery.prefixed_paths import domain_prefixed_path as domain_prefixed_path
 from kubette.kube_apiserver.kinds.shared.walk import Field
 
 Errors = list[FieldError]
@@ -82,22 +83,6 @@ def fractional_bytes(amount: Field) -> list[str]:
     if amount.is_set and quantity.parse(amount.value).milli_value % 1000:
         return amount.warning(f'fractional byte value "{amount.value}" is invalid, must be an integer')
     return []
-
-
-_HTTP_PATH = r"[A-Za-z0-9/\-._~%!$&'()*+,;=:]+"
-
-
-def domain_prefixed_path(value: str, path: str) -> Errors:
-    """`acme.io/foo`: whose it is, and a name that he chose."""
-    if not value:
-        return [field_errors.required(path)]
-    host, _, rest = value.partition("/")
-    if not host or not rest:
-        return [field_errors.invalid(path, value, 'must be a domain-prefixed path (such as "acme.io/foo")')]
-    errors = [field_errors.invalid(path, host, text) for text in names.dns1123_subdomain(host)]
-    if not re.fullmatch(_HTTP_PATH, rest):
-        errors.append(field_errors.invalid(path, rest, names.regex_error("Invalid path", _HTTP_PATH)))
-    return errors
 
 
 def segment(value: str | None, path: str) -> Errors:

@@ -1,4 +1,4 @@
-"""Pure: the --audit-* flags, and their checks."""
+"""The --audit-* flags, and their checks."""
 
 from dataclasses import dataclass
 

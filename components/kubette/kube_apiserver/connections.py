@@ -1,5 +1,6 @@
-"""Whole exchanges with the servers that extend this one, over connections that are kept; failures in the words of Go's
-net/http.
+"""Whole exchanges with webhooks, aggregated servers and OpenID providers, over connections that are kept.
+
+Failures are told in the words of Go's net/http.
 """
 
 import asyncio
@@ -14,6 +15,7 @@ from typing import NamedTuple
 
 import aiohttp
 
+from kubette.apimachinery import field_errors
 from kubette.client.kubeconfig import ClientConfig
 from kubette.client.transport import Transport, TransportError
 from kubette.component_base import tls, tls_words
@@ -25,6 +27,19 @@ NOT_PEM = "unable to load root certificates: unable to parse bytes as PEM block"
 # X509_V_ERR_HOSTNAME_MISMATCH, X509_V_ERR_IP_ADDRESS_MISMATCH
 _NAME_MISMATCH = 62
 _ADDRESS_MISMATCH = 64
+SHOWN_BYTES_MAX = 2048
+# What client-go makes of a code that comes without a Status.
+_REFUSALS = {
+    400: "the server rejected our request for an unknown reason",
+    401: "the server has asked for the client to provide credentials",
+    404: "the server could not find the requested resource",
+    405: "the server does not allow this method on the requested resource",
+    409: "the server reported a conflict",
+    422: "the server rejected our request due to an error in our request",
+    429: "the server has received too many requests and has asked us to try again later",
+    503: "the server is currently unable to handle the request",
+    504: "the server was unable to return a response in the time allotted, but may still be processing the request",
+}
 
 
 class Unreachable(Exception):
@@ -177,3 +192,16 @@ async def _wrong_name(server: ClientConfig, *, is_address: bool) -> str:
     ):
         return "certificate relies on legacy Common Name field, use SANs instead"
     return f"certificate is not valid for any names, but wanted to match {wanted}"
+
+
+def refusal(reply: Reply) -> str:
+    """Return what client-go says about a response with an error code."""
+    is_text = not reply.content_type or reply.content_type.startswith("text/")
+    said = reply.body[:SHOWN_BYTES_MAX].decode(errors="replace").strip() if is_text else "unknown"
+    if reply.code in _REFUSALS:
+        return _REFUSALS[reply.code]
+    if reply.code in (403, 406, 415):
+        return said
+    if reply.code >= 500:
+        return f"an error on the server ({field_errors.show(said)}) has prevented the request from succeeding"
+    return f"the server responded with the status code {reply.code} but did not return more information"
