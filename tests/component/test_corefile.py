@@ -157,7 +157,8 @@ class Server:
         reply = self.send(dnslib.DNSRecord.question(*question.split()), host)
         parts = [dnslib.RCODE[reply.header.rcode]]
         for section in (reply.rr, reply.auth, [r for r in reply.ar if r.rtype != dnslib.QTYPE.OPT]):
-            parts.append(", ".join(f"{r.rname} {r.ttl} {dnslib.QTYPE[r.rtype]} {r.rdata.toZone()}" for r in section))
+            records = [f"{r.rname} {r.ttl} {dnslib.QTYPE[r.rtype]} {r.rdata.toZone()}" for r in section]
+            parts.append(", ".join(records))
         return " | ".join(parts).rstrip(" |")
 
     def write(self, name: str, text: str) -> None:

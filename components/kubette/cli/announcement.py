@@ -40,6 +40,8 @@ def announce(cluster_dir: layout.Layout, cluster: spec.Cluster, progress: Progre
         )
     if notice := network.notice(cluster.offline):
         progress.say(notice)
+    if not cluster.has_default_cni:
+        progress.say(f"Nodes are NotReady until they have a CNI plugin. The pod network is {cluster.pod_network}.")
     progress.say("Try next:\n")
     print(*next_steps.of_cluster(cluster, typed), sep="\n")
     for complaint in surroundings.complaints(status.read(cluster_dir)):

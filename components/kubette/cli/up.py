@@ -55,6 +55,7 @@ class Options(common_flags.ClusterOptions):
     mount: list[str] = option.array(_help("mounts") + " May be repeated.")
     port: list[str] = option.array(_help("ports") + " May be repeated.")
     listen_address: str = option.string(_DEFAULT.listen_address, _help("listen_address"))
+    disable_default_cni: bool = option.boolean(False, _help("disable_default_cni"))
     retain: bool = option.boolean(False, "Keep a new cluster that failed to start, for inspection.")
 
     def settings(self) -> dict[str, Any]:

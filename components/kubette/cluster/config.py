@@ -98,6 +98,9 @@ class ClusterConfig:
     kubeadm_patches: Sequence[Mapping[str, Any]] = setting(
         (), "Patches of kubeadm's configuration and of the static pods.", is_fixed=True
     )
+    disable_default_cni: bool = setting(
+        False, "Leave the pod network to you: nodes are NotReady until you install a CNI plugin.", is_fixed=True
+    )
 
     def __post_init__(self) -> None:
         given = {name: getattr(self, name) for name in FIELDS}
@@ -174,6 +177,7 @@ class Settings(TypedDict, total=False):
     runtime_config: Mapping[str, Text]
     extra_args: Mapping[Component, Mapping[str, Text]]
     kubeadm_patches: Sequence[Mapping[str, Any]]
+    disable_default_cni: bool
 
 
 def _normalized(given: dict[str, Any]) -> dict[str, Any]:
@@ -244,6 +248,7 @@ def plan(config: ClusterConfig) -> spec.Cluster:
         dns_domain=config.dns_domain,
         dns_search=tuple(config.dns_search),
         components=components,
+        has_default_cni=not config.disable_default_cni,
     )
     cluster = _with_changeable(cluster, {name: getattr(config, name) for name in FIELDS})
     if config.pod_network not in (spec.POD_NETWORK, cluster.pod_network):
@@ -312,6 +317,7 @@ def stored_settings(cluster: spec.Cluster) -> dict[str, Any]:
         "service_network": cluster.service_network,
         "dns_domain": cluster.dns_domain,
         "dns_search": cluster.dns_search,
+        "disable_default_cni": not cluster.has_default_cni,
         **dataclasses.asdict(cluster.components),
         "kubeadm_patches": tuple(cluster.components.kubeadm_patches),
     }

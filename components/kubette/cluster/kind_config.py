@@ -93,7 +93,7 @@ class _Cluster:
 
 
 def _spell(name: str) -> str:
-    return setting_types.camel_case(name).replace("Json6902", "JSON6902").replace("Cni", "CNI")
+    return setting_types.camel_case(name).replace("Json6902", "JSON6902")
 
 
 def settings(document: Mapping[str, Any], name: str) -> dict[str, Any]:
@@ -161,8 +161,6 @@ def _release(nodes: Sequence[Mapping[str, Any]]) -> dict[str, str]:
 def _networking(given: Mapping[str, Any]) -> dict[str, Any]:
     if given.get("ip_family", "ipv4") != "ipv4":
         _refuse("networking.ipFamily", given["ip_family"], "kubette's clusters have IPv4 only")
-    if given.get("disable_default_cni"):
-        _refuse("networking.disableDefaultCNI", True, "kubette's own network is built in, and enforces NetworkPolicy")
     if given.get("kube_proxy_mode") in ("ipvs", "none"):
         _refuse("networking.kubeProxyMode", given["kube_proxy_mode"], "the modes are iptables and nftables")
     if given.get("api_server_address") not in (None, "", LOOPBACK, "0.0.0.0"):
@@ -174,6 +172,7 @@ def _networking(given: Mapping[str, Any]) -> dict[str, Any]:
         "service_network": given.get("service_subnet"),
         "proxy_mode": given.get("kube_proxy_mode"),
         "dns_search": given.get("dns_search"),
+        "disable_default_cni": given.get("disable_default_cni"),
     }
     return {name: value for name, value in values.items() if value}
 

@@ -29,7 +29,7 @@ def setting(default: T, description: str, *, is_fixed: bool = False) -> T:
 def camel_case(name: str) -> str:
     """Return the key of a field in a configuration file."""
     first, *others = name.split("_")
-    return first + "".join(word.capitalize() for word in others)
+    return first + "".join(word.capitalize() for word in others).replace("Cni", "CNI")
 
 
 def text(value: Text) -> str:

@@ -36,7 +36,7 @@ _CONFIG = """version = 2
 
 [plugins."io.containerd.grpc.v1.cri".cni]
   bin_dir = "/opt/cni/bin"
-  conf_template = "/etc/containerd/cni.template"
+  conf_template = "{template}"
 
 [plugins."io.containerd.grpc.v1.cri".registry]
   config_path = "/etc/containerd/certs.d"
@@ -90,8 +90,9 @@ def files(cluster: spec.Cluster, snapshotter: str) -> dict[str, tuple[str, int]]
     pause = releases.companions(releases.parse(cluster.kubernetes_version).minor).pause
     hosts = {name: _HOSTS.format(port=CATALOGUE_PORT, registry=registry) for name, registry in REGISTRIES.items()}
     hosts |= {f"localhost:{port}": f'[host."http://{spec.HOST_NAME}:{port}"]\n' for port in cluster.host_ports}
+    template = "/etc/containerd/cni.template" if cluster.has_default_cni else ""
     texts = {
-        "etc/containerd/config.toml": _CONFIG.format(pause=pause, snapshotter=snapshotter),
+        "etc/containerd/config.toml": _CONFIG.format(pause=pause, snapshotter=snapshotter, template=template),
         "etc/containerd/cni.template": json.dumps(_NETWORK, indent=2) + "\n",
         **{f"etc/containerd/certs.d/{name}/hosts.toml": text for name, text in hosts.items()},
         "etc/systemd/system/kubette-catalogue.service": _CATALOGUE_UNIT,

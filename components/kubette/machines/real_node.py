@@ -71,13 +71,16 @@ def snapshotter(root: Path) -> str:
     return "native" if is_overlay else "overlayfs"
 
 
-def install_plugins(root: Path) -> None:
-    """Into the machine's own /opt/cni/bin, where a network add-on puts its plugins too."""
+def install_plugins(root: Path, is_complete: bool = False) -> None:
+    """Into the machine's own /opt/cni/bin, where a network add-on puts its plugins too.
+
+    An add-on may rely on any of the reference plugins. The default network needs only a few.
+    """
     source = _cni_folder()
     target = root / "opt/cni/bin"
     if source is not None and not target.exists():
         target.mkdir(parents=True)
-        for name in containerd_files.CNI_PLUGINS:
+        for name in os.listdir(source) if is_complete else containerd_files.CNI_PLUGINS:
             shutil.copy(source / name, target)
 
 

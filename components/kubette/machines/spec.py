@@ -145,6 +145,7 @@ class Cluster:
     # Machines keep using the load balancer when control planes are removed.
     keeps_load_balancer: bool = False
     leaving: tuple[str, ...] = ()  # machines whose removal has begun
+    has_default_cni: bool = True
 
     @property
     def service_address(self) -> str:
@@ -267,6 +268,7 @@ class Cluster:
             "components": asdict(self.components),
             "keepsLoadBalancer": self.keeps_load_balancer,
             "leaving": list(self.leaving),
+            "hasDefaultCNI": self.has_default_cni,
             "machines": [machine.to_json() for machine in self.machines],
         }
 
@@ -301,6 +303,7 @@ def from_json(data: dict[str, Any]) -> Cluster:
             components=Components(**data.get("components", {})),
             keeps_load_balancer=data.get("keepsLoadBalancer", False),
             leaving=tuple(data.get("leaving", ())),
+            has_default_cni=data.get("hasDefaultCNI", True),
         )
     except (KeyError, TypeError, ValueError) as error:
         raise SpecError(f"cluster.json is not readable: missing or wrong {error}") from error

@@ -21,6 +21,8 @@ class Options(flags.Options):
     )
     init_socket: str = option.string(init_client.SOCKET_PATH, "Control socket of the machine's init")
     cni_conf_dir: str = option.string("/etc/cni/net.d", "Directory of CNI network configurations")
+    cni_bin_dir: str = option.string("/opt/cni/bin", "Directory of CNI plugins")
+    default_cni: bool = option.boolean(True, "Configure the built-in pod network when the node gets its pod CIDR")
     cni_state_dir: str = option.string("/var/lib/cni/networks", "Directory of address reservations")
     netns_dir: str = option.string("/run/netns", "Directory where network namespaces are pinned")
     v: int = option.verbosity()
@@ -50,6 +52,8 @@ async def serve(options: Options) -> None:
             cni_configuration=Path(options.cni_conf_dir),
             cni_state=Path(options.cni_state_dir),
             network_namespaces=Path(options.netns_dir),
+            cni_programs=(Path(options.cni_bin_dir), *config.Settings().cni_programs[1:]),
+            has_default_cni=options.default_cni,
         )
     )
 

@@ -153,7 +153,9 @@ async def serve(settings: settings_module.Settings) -> None:
         except OSError as error:
             raise StartupError(f"mkdir {directory}: {(error.strerror or str(error)).lower()}") from error
     _bind_socket(settings.address)
-    network = pod_network.PodNetwork(settings.cni_configuration, settings.cni_state, settings.network_namespaces)
+    network = pod_network.PodNetwork(
+        settings.cni_configuration, settings.cni_state, settings.network_namespaces, settings.has_default_cni
+    )
     catalogue = image_catalogue.entries(image_catalogue.Host(has=lambda program: shutil.which(program) is not None))
     store = images.Images(settings.cri_root / "images.json", catalogue, host_store.HostStore(now))
     broadcast = events.Broadcast()

@@ -26,6 +26,9 @@ class Settings:
     cni_configuration: Path = Path("/etc/cni/net.d")
     cni_state: Path = Path("/var/lib/cni/networks")
     network_namespaces: Path = Path("/run/netns")
+    # The machine's own directory, and those where the host's packages put the reference plugins.
+    cni_programs: tuple[Path, ...] = (Path("/opt/cni/bin"), Path("/usr/lib/cni"), Path("/usr/libexec/cni"))
+    has_default_cni: bool = True
 
     @property
     def cri_root(self) -> Path:

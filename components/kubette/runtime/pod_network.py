@@ -1,4 +1,4 @@
-"""The network of pods on this machine: what upstream does by CNI with the plugins bridge, host-local and portmap.
+"""The built-in network of pods: what upstream does by CNI with the plugins bridge, host-local and portmap.
 
 The configuration is a real conflist, `/etc/cni/net.d/10-kubette.conflist`, written when the kubelet tells the pod CIDR
 (as containerd does with `conf_template`); without one the network is not ready, in containerd's words. Each pod has a
@@ -23,6 +23,7 @@ log = logs.logger(__name__)
 BRIDGE = "cni0"
 INTERFACE = "eth0"
 NAME = "kubette"
+FILE_NAME = "10-kubette.conflist"
 NOT_READY = "Network plugin returns error: cni plugin not initialized"
 
 
@@ -45,6 +46,12 @@ def conflist(pod_cidr: str) -> dict[str, Any]:
     }
 
 
+def first_configuration(directory: Path) -> Path | None:
+    """Return the file that decides the network of new pods."""
+    paths = [path for path in directory.glob("*") if path.suffix in (".conf", ".conflist", ".json")]
+    return min(filter(Path.is_file, paths), default=None)
+
+
 def _route_load_balancers(link: netlink.Netlink, index: int, gateway: str) -> None:
     """Send a pod's traffic for LoadBalancer Services to the machine, although their addresses are in 127.0.0.0/8."""
     # The responses need route_localnet, which alone would open the pod's loopback to its neighbours.
@@ -62,8 +69,10 @@ class PodNetwork:
         configuration: Path = Path("/etc/cni/net.d"),
         state: Path = Path("/var/lib/cni/networks"),
         namespaces: Path = Path("/run/netns"),
+        is_enabled: bool = True,
     ) -> None:
-        self._configuration = configuration / "10-kubette.conflist"
+        self._configuration = configuration / FILE_NAME
+        self._is_enabled = is_enabled
         self._state = state
         self._namespaces = namespaces
 
@@ -72,8 +81,10 @@ class PodNetwork:
     def set_pod_cidr(self, pod_cidr: str) -> None:
         """Write the configuration for a CIDR (the first of a dual-stack pair: pods are IPv4 here)."""
         first = pod_cidr.split(",")[0].strip()
-        if not first or first == self.pod_cidr():
+        if not first or first == self.pod_cidr() or not self._is_enabled:
             return
+        if not self._configuration.exists() and first_configuration(self._configuration.parent):
+            return  # The node has the network of a plugin.
         self._configuration.parent.mkdir(parents=True, exist_ok=True)
         files.write_atomic(self._configuration, json.dumps(conflist(first), indent=2) + "\n", 0o600)
         log.info("Wrote CNI configuration", path=str(self._configuration), podCIDR=first)
@@ -140,6 +151,14 @@ class PodNetwork:
             self.detach(sandbox_id, ports)
             raise
         return address
+
+    def result(self, sandbox_id: str, namespace: str, address: str) -> dict[str, Any]:
+        """Describe an attachment as a CNI plugin does for the next one in its chain."""
+        return {
+            "cniVersion": "1.0.0",
+            "interfaces": [{"name": self._host_end(sandbox_id)}, {"name": INTERFACE, "sandbox": namespace}],
+            "ips": [{"address": f"{address}/32", "gateway": self._addresses().gateway, "interface": 1}],
+        }
 
     def _connect(self, sandbox_id: str, namespace: str, address: str, addresses: ipam.HostLocal) -> None:
         host_end = self._host_end(sandbox_id)

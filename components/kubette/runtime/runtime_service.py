@@ -72,10 +72,11 @@ class RuntimeService:
         if not runtime.status:
             runtime.reason = "InitNotReady"
             runtime.message = "the machine's init does not answer"
-        network = api_pb2.RuntimeCondition(type="NetworkReady", status=bool(self._network.pod_cidr()))
-        if not network.status:
+        refusal = self._sandboxes.networks.refusal()
+        network = api_pb2.RuntimeCondition(type="NetworkReady", status=not refusal)
+        if refusal:
             network.reason = "NetworkPluginNotReady"
-            network.message = pod_network.NOT_READY
+            network.message = refusal
         response = api_pb2.StatusResponse(
             status=api_pb2.RuntimeStatus(conditions=[runtime, network]),
             runtime_handlers=[

@@ -11,13 +11,13 @@ import os
 import secrets
 import socket
 from pathlib import Path
-from typing import Any
 
 from kubette.component_base import logs, pod_announcement
 from kubette.cri import api_pb2
 from kubette.runtime import config as settings_module
 from kubette.runtime import launch_spec, pause_executable, records, syscalls, sysctls, units
 from kubette.runtime.errors import CriError
+from kubette.runtime.network_choice import Networks
 from kubette.runtime.pod_network import PodNetwork
 from kubette.stdx import clock, files
 
@@ -50,6 +50,7 @@ class Sandboxes:
         )
         self._settings = settings
         self._network = network
+        self.networks = Networks(network, settings)
         self._init = init
         self._clock = now
 
@@ -135,8 +136,9 @@ class Sandboxes:
         bundle.mkdir(parents=True, mode=0o711)
         if options.network != api_pb2.NODE:
             status.network_namespace = self._network.make_namespace(sandbox.id)
+            self.store.save(sandbox)  # A plugin may take long, and the runtime may be killed meanwhile.
             try:
-                status.ip = self._network.attach(sandbox.id, status.network_namespace, _ports(config))
+                status.ip = await self.networks.attach(sandbox)
             except (CriError, OSError) as error:
                 raise CriError("UNKNOWN", f'failed to setup network for sandbox "{sandbox.id}": {error}') from error
             await pod_announcement.announce(f"{config.metadata.namespace}/{config.metadata.name}", status.ip)
@@ -183,7 +185,7 @@ class Sandboxes:
         await self._init.end(sandbox.unit)
         sandbox.status.pid = 0
         if sandbox.status.network_namespace:
-            self._network.detach(sandbox.id, _ports(sandbox.config))
+            await self.networks.detach(sandbox)
             self._network.remove_namespace(sandbox.status.network_namespace)
             sandbox.status.network_namespace = ""
         state = self.state_directory(sandbox.id)
@@ -285,19 +287,6 @@ def _remove_bundle(bundle: Path) -> None:
 
 def _name(meta: api_pb2.PodSandboxMetadata) -> str:
     return f"{meta.name}_{meta.namespace}_{meta.uid}_{meta.attempt}"
-
-
-def _ports(config: api_pb2.PodSandboxConfig) -> list[dict[str, Any]]:
-    return [
-        {
-            "protocol": api_pb2.Protocol.Name(p.protocol),
-            "host_port": p.host_port,
-            "container_port": p.container_port,
-            "host_ip": p.host_ip,
-        }
-        for p in config.port_mappings
-        if p.host_port
-    ]
 
 
 def _text(path: str) -> str:

@@ -168,7 +168,7 @@ def test_flags_win_and_paths_start_at_the_file_however_it_was_saved(saved, tmp_p
         (KIND + "nodes: [{extraPortMappings: [{containerPort: 1, protocol: SCTP}]}]", "[0].protocol: SCTP"),
         (KIND + "nodes: [{extraMounts: [{hostPath: /a, containerPath: /a, propagation: Bidirectional}]}]", "propagat"),
         (KIND + "networking: {ipFamily: dual}", "networking.ipFamily: dual is not supported"),
-        (KIND + "networking: {disableDefaultCNI: true}", "networking.disableDefaultCNI: true is not supported"),
+        (KIND + "networking: {kubeProxyMode: none}", "networking.kubeProxyMode: "),
         (KIND + "networking: {kubeProxyMode: ipvs}", "networking.kubeProxyMode"),
         (KIND + "containerdConfigPatches: ['debug.level = 1']", "containerdConfigPatches[0]: debug.level"),
         (KIND + "kubeadmConfigPatches: ['a: [']", "kubeadmConfigPatches[0]"),

@@ -339,9 +339,12 @@ class BringUp:
         batch.wait_all()
 
     def _wait_ready(self, machines: Sequence[spec.Machine]) -> None:
-        with self._progress.phase("Waiting for the nodes to be Ready"):
+        needs_network = self.cluster.has_default_cni
+        with self._progress.phase(f"Waiting for the nodes to {'be Ready' if needs_network else 'register'}"):
             started = {m.name: self._started[m.name] for m in machines}
-            missing = readiness.wait_nodes(self._cluster_dir.kubeconfig, started, READY_TIMEOUT_S, self._processes)
+            missing = readiness.wait_nodes(
+                self._cluster_dir.kubeconfig, started, READY_TIMEOUT_S, self._processes, needs_network
+            )
             if missing:
                 raise PhaseError(
                     f"kubelet on {missing[0]}",

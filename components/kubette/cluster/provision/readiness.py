@@ -37,24 +37,35 @@ class _Mirror:
         self._changed()
 
 
-def is_ready(node: dict[str, Any] | None, lease: dict[str, Any] | None, since: float) -> bool:
-    """Ready, and alive after `since` (Unix time): the kubelet renewed its lease since the machine started."""
+def is_ready(
+    node: dict[str, Any] | None, lease: dict[str, Any] | None, since: float, needs_network: bool = True
+) -> bool:
+    """Ready, and alive after `since` (Unix time): the kubelet renewed its lease since the machine started.
+
+    Without `needs_network`, a node also counts that waits for a network plugin.
+    """
     conditions = get_in(node or {}, "status", "conditions") or []
-    if not any(c.get("type") == "Ready" and c.get("status") == "True" for c in conditions):
+    ready: dict[str, Any] = next((c for c in conditions if c.get("type") == "Ready"), {})
+    lacks_network = "NetworkPluginNotReady" in ready.get("message", "")
+    if ready.get("status") != "True" and (needs_network or not lacks_network):
         return False
     renewed = get_in(lease or {}, "spec", "renewTime")
     return bool(renewed) and datetime.datetime.fromisoformat(str(renewed)).timestamp() >= since
 
 
 async def _wait_nodes(
-    kubeconfig: Path, since: dict[str, float], timeout_s: float, processes: patience.Processes
+    kubeconfig: Path, since: dict[str, float], timeout_s: float, processes: patience.Processes, needs_network: bool
 ) -> list[str]:
     changed = asyncio.Event()
     nodes = _Mirror(changed.set)
     leases = _Mirror(changed.set)
 
     def waiting() -> list[str]:
-        return [n for n, start in since.items() if not is_ready(nodes.objects.get(n), leases.objects.get(n), start)]
+        return [
+            name
+            for name, start in since.items()
+            if not is_ready(nodes.objects.get(name), leases.objects.get(name), start, needs_network)
+        ]
 
     async with rest.Client(from_file(str(kubeconfig)), user_agent="kubette") as api, tasks.Scope() as scope:
         scope.start(reflector.Reflector(api, resources.NODES, nodes).run())
@@ -70,12 +81,16 @@ async def _wait_nodes(
 
 
 def wait_nodes(
-    kubeconfig: Path, since: dict[str, float], timeout_s: float, processes: patience.Processes = tuple
+    kubeconfig: Path,
+    since: dict[str, float],
+    timeout_s: float,
+    processes: patience.Processes = tuple,
+    needs_network: bool = True,
 ) -> list[str]:
     """Wait until every node named in `since` is Ready and has been alive since then; returns those that are not in
     time.
     """
-    return asyncio.run(_wait_nodes(kubeconfig, since, timeout_s, processes))
+    return asyncio.run(_wait_nodes(kubeconfig, since, timeout_s, processes, needs_network))
 
 
 async def _wait_api(kubeconfig: Path, timeout_s: float, processes: patience.Processes) -> str:

@@ -12,11 +12,9 @@ FILE_BYTES_MAX = 1 << 20
 PATTERNS = (
     *(
         "etc/kubernetes/*",
-        "etc/kubernetes/manifests/*",
-        "etc/kubernetes/kubette-restore/*",
-        "etc/kubernetes/pki/*",
+        "etc/kubernetes/*/*",
         "etc/kubernetes/pki/etcd/*",
-        "etc/kubernetes/config/*",
+        "etc/cni/net.d/*",
     ),
     *(
         "var/lib/kubelet/*.yaml",

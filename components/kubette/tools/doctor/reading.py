@@ -13,6 +13,7 @@ from kubette.apimachinery.objects import Object
 from kubette.stdx.mappings import get_in
 
 _ERR = re.compile(r'\berr="((?:[^"\\]|\\.)*)"')
+_RECENT_S = 30
 _KLOG = re.compile(r'^[IWEF]\d{4} \S+ +\d+ \S+\] "?')
 
 
@@ -72,6 +73,14 @@ def near(wrong: str, known: Iterable[str]) -> str:
 def matches(labels: dict[str, str] | None, selector: dict[str, str]) -> bool:
     """A Service's selector: equality of each."""
     return all((labels or {}).get(key) == value for key, value in selector.items())
+
+
+def is_recent(line: str, now: float) -> bool:
+    """Whether a klog line was written in the last half minute. Its time is compared within the quarter of an hour,
+    because the line names no time zone.
+    """
+    stamp = re.match(r"[IWEF]\d{4} \d\d:(\d\d):(\d\d)", line)
+    return stamp is not None and (now + _RECENT_S - int(stamp[1]) * 60 - int(stamp[2])) % 900 < 2 * _RECENT_S
 
 
 def last_error(lines: Iterable[str]) -> str:

@@ -70,3 +70,36 @@ etcd_home() {
   rm -rf /var/lib/etcd-from-backup "$1"
   api_answers
 }
+
+# restart_api: stop the API server's container, so that the kubelet starts it with the files as they are now.
+restart_api() {
+  crictl ps --name kube-apiserver -q | xargs -r crictl stop --timeout 1
+  systemctl restart kubelet  # It would wait longer after each crash.
+}
+
+# local_etcd ARGUMENTS…: ask the member of this control plane.
+local_etcd() {
+  local pki=/etc/kubernetes/pki/etcd
+  ETCDCTL_API=3 etcdctl --endpoints=https://127.0.0.1:2379 --cacert=$pki/ca.crt --cert=$pki/server.crt --key=$pki/server.key "$@"
+}
+
+# save_secrets: write all Secrets to $SECRETS. The file stays as it is if they cannot be read.
+SECRETS=/var/lib/kubette-lab-secrets.json
+save_secrets() {
+  (umask 077 && timeout 20 kubectl get secrets -A -o json >$SECRETS.next) && mv $SECRETS.next $SECRETS
+}
+
+# end_encryption: put the API server's manifest back, and store all Secrets in the clear again.
+# The learner's keys can be anywhere, so the Secrets are read through the API and created again.
+end_encryption() {
+  local key
+  save_secrets || rm -f $SECRETS.next
+  put_back
+  [ -s $SECRETS ] || return 0
+  while pgrep -f -- '^\S*kube-apiserver .*--encryption-provider-config'; do sleep 0.3; done
+  for key in $(local_etcd get /registry/secrets/ --prefix --keys-only); do
+    if local_etcd get "$key" --print-value-only | head -c 8 | grep -aq k8s:enc:; then local_etcd del "$key"; fi
+  done
+  api_answers && kubectl create -f $SECRETS 2>&1 | grep -v AlreadyExists | grep -i '^error from server' && return 1
+  api_answers && rm $SECRETS
+}

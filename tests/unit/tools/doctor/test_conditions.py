@@ -122,6 +122,23 @@ def manifest(component: str, **changes: Any) -> Break:
     return on(0, manifests=manifests)
 
 
+def egress(*rules: dict[str, Any]) -> Break:
+    limited = {"podSelector": {}, "policyTypes": ["Egress"], "egress": list(rules)}
+    return listed("networkpolicies", obj("out", "default", spec=limited))
+
+
+def oidc_failed(seconds_ago: float) -> Break:
+    line = f"E0101 {stamp(seconds_ago)[11:19]}.0 1 oidc.py] oidc authenticator: initializing plugin: connection refused"
+    issuer = flag("kube-apiserver", "oidc-issuer-url", "https://127.0.0.1:5556")
+    return both(issuer, container("kube-apiserver", "CONTAINER_RUNNING", 0, line))
+
+
+BAD_COREFILE = "/etc/coredns/Corefile:7 - Error during parsing: Unknown directive 'foward'"
+RELOAD_FAILED = f"[ERROR] plugin/reload: Corefile changed but reload failed: {BAD_COREFILE}"
+NO_NETWORK = {"type": "Ready", "status": "False", "message": "Network plugin returns error: cni plugin not initialized"}
+IDENTITY_FIRST = "resources: [{resources: [secrets], providers: [{identity: {}}, {aescbc: {}}]}]"
+
+
 def image_of(component: str, image: str) -> Break:
     made = healthy.manifest(component, healthy.FLAGS[component])
     assert made.document is not None
@@ -515,6 +532,46 @@ STORIES: list[tuple[str, Break, str]] = [
     ("dns-down", spec("deployments", "coredns", replicas=0), "scaled to 0"),
     ("dns-down", listed("deployments", keep=False), 'deployments.apps "coredns" not found'),
     ("dns-down", status("deployments", "coredns", availableReplicas=0), "do not become Ready"),
+    ("corefile-invalid", container("coredns", "CONTAINER_EXITED", 2, BAD_COREFILE), "Corefile:7"),
+    ("corefile-invalid", container("coredns", "CONTAINER_EXITED", 2, "[FATAL] plugin/loop: Loop"), "forwards back"),
+    ("corefile-invalid", container("coredns", "CONTAINER_RUNNING", 0, RELOAD_FAILED), "before the edit"),
+    ("cni-broken", status("nodes", "node01", conditions=[NO_NETWORK]), "/etc/cni/net.d has no configuration"),
+    (
+        "cni-broken",
+        both(status("nodes", "node01", conditions=[NO_NETWORK]), file(1, "/etc/cni/net.d/05-a.conflist")),
+        "uses /etc/cni/net.d/05-a.conflist",
+    ),
+    ("network-policy-blocks-dns", egress({"ports": [{"port": 53, "protocol": "TCP"}]}), "port 53"),
+    ("network-policy-blocks-dns", egress({"to": [{"podSelector": {}}]}), "networkpolicy/out"),
+    (
+        "manifest-duplicate",
+        on(0, manifests=lambda m: (*m.manifests, replace(m.manifests[0], path=f"{m.manifests[0].path}.bak"))),
+        ".yaml.bak /root/",
+    ),
+    (
+        "component-config-invalid",
+        both(
+            flag("kube-apiserver", "authentication-config", "/etc/kubernetes/a.yaml"),
+            container("kube-apiserver", "CONTAINER_EXITED", 1, "Error: invalid authentication configuration: jwt[0]"),
+        ),
+        "vi /etc/kubernetes/a.yaml",
+    ),
+    ("objects-undecryptable", lambda facts: replace(facts, api_error="unable to transform key"), "has no --encryption"),
+    (
+        "encryption-without-effect",
+        both(flag("kube-apiserver", "encryption-provider-config", "/e.yaml"), file(0, "/e.yaml", IDENTITY_FIRST)),
+        "secrets are stored in the clear",
+    ),
+    ("audit-without-effect", flag("kube-apiserver", "audit-policy-file", "/p.yaml"), "without --audit-log-path"),
+    ("audit-without-effect", flag("kube-apiserver", "audit-log-path", "/a.log"), "no --audit-policy-file"),
+    (
+        "audit-without-effect",
+        both(
+            flag("kube-apiserver", "audit-policy-file", "/p.yaml"), flag("kube-apiserver", "audit-log-path", "/a.log")
+        ),
+        "inside the container",
+    ),
+    ("oidc-provider-unreachable", oidc_failed(10), "connection refused"),
     ("kube-proxy-missing", listed("daemonsets", keep=False), 'daemonsets.apps "kube-proxy" not found'),
     (
         "kube-proxy-missing",
@@ -727,6 +784,19 @@ def test_every_condition_has_a_story_and_a_name_of_its_own() -> None:
     known = [condition.id for condition in conditions.TABLE]
     assert len(known) == len(set(known))
     assert {story[0] for story in STORIES} == set(known)
+
+
+@pytest.mark.parametrize(
+    "harmless",
+    [
+        container("coredns", "CONTAINER_RUNNING", 0, RELOAD_FAILED, "[INFO] Reloading complete"),
+        oidc_failed(120),
+        egress(),
+        egress({"to": [{"podSelector": {}}]}, {"ports": [{"port": 53, "protocol": "UDP"}]}),
+    ],
+)
+def test_what_is_over_or_meant_so_is_no_fault(harmless: Break) -> None:
+    assert found(harmless(healthy.facts())) == []
 
 
 def test_a_stand_in_is_a_note_and_no_fault() -> None:

@@ -4,10 +4,12 @@ Its order goes from causes to effects: what a stopped machine brings about stand
 """
 
 from kubette.tools.doctor.conditions import (
+    api_configuration,
     certificates,
     control_plane,
     etcd,
     machines,
+    network,
     nodes,
     pods,
     stand_ins,
@@ -20,9 +22,11 @@ from kubette.tools.doctor.finding import Condition
 TABLE: tuple[Condition, ...] = (
     *machines.CONDITIONS,
     *static_pods.CONDITIONS,
+    *api_configuration.CONDITIONS,
     *certificates.CONDITIONS,
     *etcd.CONDITIONS,
     *control_plane.CONDITIONS,
+    *network.CONDITIONS,
     *nodes.CONDITIONS,
     *workloads.CONDITIONS,
     *surroundings.CONDITIONS,

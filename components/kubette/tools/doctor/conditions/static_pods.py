@@ -7,6 +7,7 @@ from collections.abc import Iterator
 
 from kubette.stdx.mappings import get_in
 from kubette.tools.doctor import reading
+from kubette.tools.doctor.conditions import api_configuration
 from kubette.tools.doctor.facts import CONTROL_PLANE, MANIFESTS, Container, Facts, Machine
 from kubette.tools.doctor.finding import ERROR, WARNING, Condition, Seen
 
@@ -62,6 +63,25 @@ def unknown_field(facts: Facts) -> Iterator[Seen]:
                 )
 
 
+def duplicate(facts: Facts) -> Iterator[Seen]:
+    """The kubelet reads backups too. Of the files that describe one pod, the last by name counts."""
+    for machine in facts.machines:
+        paths_by_pod: dict[tuple[str, str], list[str]] = {}
+        for manifest in machine.manifests:
+            if manifest.name and not manifest.error:
+                namespace = get_in(manifest.document or {}, "metadata", "namespace") or "default"
+                paths_by_pod.setdefault((str(namespace), manifest.name), []).append(manifest.path)
+        for (_, name), paths in paths_by_pod.items():
+            *hidden, used = sorted(paths)
+            if hidden:
+                why = (
+                    "the kubelet reads every file of the directory whose name does not begin with a dot, so edits of "
+                    f"{', '.join(hidden)} have no effect"
+                )
+                extra = " ".join(sorted(paths, key=len)[1:])
+                yield Seen(machine.name, f"the static pod {name} runs as {used} says", why, f"mv {extra} /root/")
+
+
 def missing(facts: Facts) -> Iterator[Seen]:
     for machine in _kubeadm_control_planes(facts):
         external = "etcd" not in machine.commands and "127.0.0.1" not in machine.flags("kube-apiserver").get(
@@ -115,6 +135,7 @@ def wrong_flag(facts: Facts) -> Iterator[Seen]:
 
 def crash_loop(facts: Facts) -> Iterator[Seen]:
     flags = {(seen.where, seen.why.split(" ")[0]) for find in (wrong_flag, file_missing) for seen in find(facts)}
+    flags |= {(refusal.machine.name, "kube-apiserver") for refusal in api_configuration.refusals(facts)}
     for machine in facts.machines:
         for container in _broken(machine):
             if (machine.name, container.name) not in flags and container.state == "CONTAINER_EXITED":
@@ -290,6 +311,7 @@ def controllers_disabled(facts: Facts) -> Iterator[Seen]:
 CONDITIONS = (
     Condition("manifest-unparsable", ERROR, "a static pod's manifest is no valid YAML, or no Pod", unparsable),
     Condition("manifest-unknown-field", ERROR, "a static pod's manifest has a misspelt field", unknown_field),
+    Condition("manifest-duplicate", WARNING, "a copy of a static pod's manifest hides the manifest", duplicate),
     Condition("manifest-missing", ERROR, "a control plane component has no manifest", missing),
     Condition("static-pod-image-not-found", ERROR, "a static pod's image cannot be pulled", image),
     Condition("component-flag-invalid", ERROR, "a component refuses a flag", wrong_flag),

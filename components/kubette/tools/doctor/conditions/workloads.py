@@ -100,6 +100,15 @@ def create_refused(facts: Facts) -> Iterator[Seen]:
             elif "must specify" in message:
                 why = "the ResourceQuota demands requests and limits that the pod does not state"
                 remedy = "state them, or give the namespace a LimitRange"
+            elif "violates PodSecurity" in message:
+                why = "the namespace enforces a Pod Security Standard that the pod does not meet"
+                remedy = "set what the message lists in the securityContext of the pod's template"
+            elif "ValidatingAdmissionPolicy" in message:
+                why = "an admission policy refuses its pods"
+                remedy = "kubectl get validatingadmissionpolicies,validatingadmissionpolicybindings"
+            elif "admission webhook" in message:
+                why = "an admission webhook refuses its pods"
+                remedy = "kubectl get validatingwebhookconfigurations,mutatingwebhookconfigurations"
             elif "serviceaccount" in message.lower():
                 why = "the service account that its pods name does not exist"
                 remedy = f"kubectl get serviceaccounts{reading.in_namespace(owner)}"

@@ -1,0 +1,143 @@
+"""Pure: the API server's configuration files and their effects: auditing, encryption at rest, OIDC and admission."""
+
+import re
+from collections.abc import Iterator
+from dataclasses import dataclass
+
+from kubette.stdx import go_yaml
+from kubette.stdx.mappings import get_in
+from kubette.tools.doctor import reading
+from kubette.tools.doctor.facts import Facts, Machine
+from kubette.tools.doctor.finding import ERROR, WARNING, Condition, Seen
+
+_SERVER = "kube-apiserver"
+# Each flag that names a configuration file, and how the API server's errors speak of that file.
+_WORDS_BY_FLAG = {
+    "audit-policy-file": "audit policy",
+    "audit-webhook-config-file": "audit webhook",
+    "encryption-provider-config": "encryption (provider )?config",
+    "admission-control-config-file": "admission (plugin )?config|plugin config",
+    "authentication-config": "authentication config",
+    "authorization-config": "authorization config",
+    "authorization-policy-file": "abac|policy file",
+}
+_UNDECRYPTABLE = re.compile(r"unable to transform|no matching (prefix|key)|identity transformer tried|decrypt")
+_OIDC_FAILURE = "oidc authenticator: initializing plugin"
+
+
+@dataclass(frozen=True, slots=True)
+class Refusal:
+    """The API server of a machine has ended because of the file that a flag names."""
+
+    machine: Machine
+    flag: str
+    error: str
+
+
+def _log(machine: Machine) -> tuple[str, ...]:
+    container = machine.container(_SERVER)
+    return container.log if container else machine.journals.get(_SERVER, ())
+
+
+def _has_ended(machine: Machine) -> bool:
+    container = machine.container(_SERVER)
+    if container:
+        return container.state == "CONTAINER_EXITED"
+    return get_in(machine.units, _SERVER, "SubState") in ("auto-restart", "failed")
+
+
+def refusals(facts: Facts) -> Iterator[Refusal]:
+    for machine in filter(_has_ended, facts.control_planes):
+        error = reading.last_error(_log(machine))
+        if "no such file" in error:
+            continue  # Other conditions tell a missing file from a missing volume.
+        for flag, words in _WORDS_BY_FLAG.items():
+            path = machine.flags(_SERVER).get(flag)
+            if path and (path in error or re.search(words, error, re.IGNORECASE)):
+                yield Refusal(machine, flag, error)
+
+
+def invalid(facts: Facts) -> Iterator[Seen]:
+    for refusal in refusals(facts):
+        path = refusal.machine.flags(_SERVER)[refusal.flag]
+        why = f"{_SERVER} ends at each start, because it refuses the file of --{refusal.flag}"
+        yield Seen(refusal.machine.name, refusal.error, why, f"vi {path}; the next start reads it again")
+
+
+def audit_without_effect(facts: Facts) -> Iterator[Seen]:
+    for machine in facts.control_planes:
+        flags = machine.flags(_SERVER)
+        has_backend = flags.get("audit-log-path") or flags.get("audit-webhook-config-file")
+        remedy = f"vi {machine.file_to_edit(_SERVER, '--audit-')}"
+        if flags.get("audit-policy-file") and not has_backend:
+            why = "no event is recorded without --audit-log-path or --audit-webhook-config-file"
+            yield Seen(machine.name, f"{_SERVER}: --audit-policy-file={flags['audit-policy-file']}", why, remedy)
+        elif has_backend and not flags.get("audit-policy-file"):
+            what = "No audit policy file provided, no events will be recorded"
+            yield Seen(machine.name, what, f"{_SERVER} has no --audit-policy-file", remedy)
+        elif _is_lost_with_container(machine, flags.get("audit-log-path", "")):
+            why = "no volume is mounted there, so the log stays inside the container and is lost at its next start"
+            yield Seen(machine.name, f"{_SERVER}: --audit-log-path={flags['audit-log-path']}", why, remedy)
+
+
+def _is_lost_with_container(machine: Machine, path: str) -> bool:
+    manifest = machine.manifest(_SERVER)
+    if manifest is None or manifest.error or not path.startswith("/") or path.startswith("/dev/"):
+        return False
+    mounted = [str(mount.get("mountPath", "")).rstrip("/") for mount in manifest.container.get("volumeMounts") or []]
+    return not any(f"{path}/".startswith(f"{directory}/") for directory in mounted)
+
+
+def undecryptable(facts: Facts) -> Iterator[Seen]:
+    for machine in facts.control_planes:
+        told = next((line for line in (facts.api_error, *reversed(_log(machine))) if _UNDECRYPTABLE.search(line)), "")
+        # An old line of the log proves nothing once everything can be listed again.
+        if not told or not facts.api_error:
+            continue
+        path = machine.flags(_SERVER).get("encryption-provider-config")
+        if path:
+            why = f"objects in etcd were written with a provider or a key that {path} does not have"
+            remedy = f"add the old key, or the provider identity, after the first one in {path}; restart {_SERVER}"
+        else:
+            why = f"objects in etcd are encrypted, and {_SERVER} has no --encryption-provider-config"
+            remedy = f"vi {machine.file_to_edit(_SERVER, '')}"
+        yield Seen(machine.name, reading.last_error([told]) or told, why, remedy)
+
+
+def identity_first(facts: Facts) -> Iterator[Seen]:
+    for machine in facts.control_planes:
+        path = machine.flags(_SERVER).get("encryption-provider-config", "")
+        for names in _written_in_the_clear(machine.files[path].text if path in machine.files else ""):
+            why = "the first provider writes, and identity does not encrypt"
+            remedy = f"move identity to the end in {path}, restart {_SERVER}, and write the objects again"
+            yield Seen(machine.name, f"{names} are stored in the clear", why, remedy)
+
+
+def _written_in_the_clear(text: str) -> list[str]:
+    """Return the resources of each entry that has a key, but begins with the provider identity."""
+    try:
+        entries = go_yaml.load(text)["resources"]
+        unused = [entry for entry in entries if len(entry["providers"]) > 1 and "identity" in entry["providers"][0]]
+        return [", ".join(entry["resources"]) for entry in unused]
+    except (go_yaml.YamlError, LookupError, TypeError):
+        return []  # The API server refuses such a file, and says why.
+
+
+def oidc_unreachable(facts: Facts) -> Iterator[Seen]:
+    for machine in facts.control_planes:
+        flags = machine.flags(_SERVER)
+        told = [line for line in _log(machine) if _OIDC_FAILURE in line and reading.is_recent(line, facts.now)]
+        if told and ("oidc-issuer-url" in flags or "authentication-config" in flags):
+            path = flags.get("authentication-config") or machine.file_to_edit(_SERVER, "--oidc-")
+            why = "the API server cannot read the issuer's discovery document, so it refuses all of its tokens"
+            remedy = f"compare the issuer's URL and CA in {path} with ISSUER/.well-known/openid-configuration"
+            yield Seen(machine.name, reading.last_error(told) or told[-1], why, remedy)
+
+
+CONDITIONS = (
+    Condition("component-config-invalid", ERROR, "the API server refuses one of its configuration files", invalid),
+    Condition("objects-undecryptable", ERROR, "the API server lacks the key of objects in etcd", undecryptable),
+    Condition("oidc-provider-unreachable", ERROR, "the API server cannot reach an OIDC issuer", oidc_unreachable),
+    Condition("audit-without-effect", WARNING, "auditing is set up, but no log is kept", audit_without_effect),
+    Condition("encryption-without-effect", WARNING, "encryption at rest is set up, but not used", identity_first),
+)

@@ -1,0 +1,108 @@
+"""Pure: what breaks the pods' network from within the cluster: the Corefile, CNI plugins and network policies."""
+
+import re
+from collections.abc import Iterator
+
+from kubette.apimachinery import selectors
+from kubette.apimachinery.objects import Object
+from kubette.stdx.mappings import get_in
+from kubette.tools.doctor import reading
+from kubette.tools.doctor.facts import Container, Facts
+from kubette.tools.doctor.finding import ERROR, WARNING, Condition, Seen
+
+_DNS_PORT = 53
+_EDIT_COREFILE = "kubectl -n kube-system edit configmap coredns"
+_COREFILE_ERROR = re.compile(r"Error during parsing|Syntax error|plugin/\w+: ")
+_RELOAD = re.compile(r"reload failed|Corefile parse failed|Reloading complete")
+_CNI_FAILURE = re.compile(r"failed to setup network for sandbox|cni plugin not initialized|cni config")
+
+
+def corefile_invalid(facts: Facts) -> Iterator[Seen]:
+    for machine in facts.powered:
+        for container in machine.containers:
+            if container.name == "coredns" and container.namespace == "kube-system":
+                yield from _corefile_fault(container)
+
+
+def _corefile_fault(container: Container) -> Iterator[Seen]:
+    where = "configmap/coredns -n kube-system"
+    if container.state == "CONTAINER_EXITED":
+        told = reading.last_error(container.log) or "".join(container.log[-1:])
+        if "plugin/loop" in told:
+            why = "the Corefile forwards to a server that forwards back to CoreDNS, which ends at each start"
+            yield Seen(where, "plugin/loop: Loop detected", why, _EDIT_COREFILE)
+        elif _COREFILE_ERROR.search(told):
+            remedy = f"{_EDIT_COREFILE}; kubectl -n kube-system rollout restart deployment coredns"
+            yield Seen(where, told, "CoreDNS refuses the Corefile, and ends at each start", remedy)
+        return
+    reloads = [line for line in container.log if _RELOAD.search(line)]
+    if reloads and "failed" in reloads[-1]:
+        why = "CoreDNS still serves the Corefile from before the edit, and will not start again with this one"
+        yield Seen(where, reloads[-1].removeprefix("[ERROR] "), why, _EDIT_COREFILE)
+
+
+def cni_broken(facts: Facts) -> Iterator[Seen]:
+    failures = {}
+    for node in facts.listed("nodes"):
+        message = str(reading.condition(node, "Ready").get("message") or "")
+        if _CNI_FAILURE.search(message) and get_in(node, "spec", "podCIDR"):
+            failures[reading.name(node)] = message
+    without_address = {p["metadata"].get("uid"): p for p in facts.listed("pods") if not get_in(p, "status", "podIP")}
+    for event in facts.listed("events"):
+        pod = without_address.get(get_in(event, "involvedObject", "uid"))
+        message = str(event.get("message") or "")
+        if pod and event.get("reason") == "FailedCreatePodSandBox" and _CNI_FAILURE.search(message):
+            failures[str(get_in(pod, "spec", "nodeName"))] = message
+    for name, message in failures.items():
+        first = _first_cni_file(facts, name)
+        why = f"the runtime uses {first}, the first file by name" if first else "/etc/cni/net.d has no configuration"
+        remedy = f"kubette ssh {name} -- ls /etc/cni/net.d /opt/cni/bin"
+        yield Seen(f"node/{name}", message, f"no pod of this node gets an address; {why}", remedy)
+
+
+def _first_cni_file(facts: Facts, name: str) -> str:
+    files = next((machine.files for machine in facts.machines if machine.name == name), {})
+    return min((path for path in files if re.fullmatch(r"/etc/cni/net\.d/.*\.(conf|conflist|json)", path)), default="")
+
+
+def policy_blocks_dns(facts: Facts) -> Iterator[Seen]:
+    """A policy that allows no egress at all is meant so. One that allows some has usually forgotten DNS."""
+    for pod in facts.listed("pods"):
+        policies = [policy for policy in facts.listed("networkpolicies") if _limits_egress(policy, pod)]
+        rules = []
+        for policy in policies:
+            rules += policy["spec"].get("egress") or []
+        if rules and not any(map(_may_allow_dns, rules)):
+            names = ", ".join(policy["metadata"]["name"] for policy in policies)
+            why = "no egress rule allows port 53 in kube-system, so the pods that it selects cannot resolve any name"
+            remedy = "add an egress rule for port 53, UDP and TCP, to the namespace kube-system"
+            yield Seen(f"networkpolicy/{names}{reading.in_namespace(pod)}", "DNS queries are dropped", why, remedy)
+
+
+def _limits_egress(policy: Object, pod: Object) -> bool:
+    if policy["metadata"].get("namespace") != pod["metadata"].get("namespace") or get_in(pod, "spec", "hostNetwork"):
+        return False
+    if "Egress" not in (get_in(policy, "spec", "policyTypes") or ()):
+        return False
+    selector = selectors.from_label_selector(policy["spec"].get("podSelector") or {})
+    return selector.matches(pod["metadata"].get("labels") or {})
+
+
+def _may_allow_dns(rule: Object) -> bool:
+    """A peer that is only a pod selector lies in the policy's own namespace. Any other peer may be the DNS server."""
+    leaves_namespace = not rule.get("to") or any(peer.keys() != {"podSelector"} for peer in rule["to"])
+    return leaves_namespace and (not rule.get("ports") or any(map(_covers_dns, rule["ports"])))
+
+
+def _covers_dns(port: Object) -> bool:
+    first = port.get("port")
+    if port.get("protocol") != "UDP":
+        return False
+    return not isinstance(first, int) or first <= _DNS_PORT <= (port.get("endPort") or first)
+
+
+CONDITIONS = (
+    Condition("cni-broken", ERROR, "a node's network plugin is missing or fails", cni_broken),
+    Condition("corefile-invalid", ERROR, "CoreDNS refuses its Corefile", corefile_invalid),
+    Condition("network-policy-blocks-dns", WARNING, "an egress policy has forgotten DNS", policy_blocks_dns),
+)

@@ -1,0 +1,46 @@
+title: A policy that forbids too much
+rows: [P05]
+doctor: network-policy-blocks-dns
+task: |
+  In namespace lab, the pod client may connect to the pod web and to nothing else. Since that policy exists,
+  `kubectl -n lab exec client -- wget -qO- http://web` fails. Make it work. The pod db must stay out of client's reach.
+hints:
+- Try the address of web instead of its name. What else does a client talk to before it connects?
+- A pod that an egress policy selects may send only what some policy allows. That includes DNS queries.
+- Allow egress to port 53, by UDP and TCP, in the namespace kube-system.
+setup: |
+  fresh_namespace
+  kubectl -n lab run web --image=nginx --port=80 --expose
+  kubectl -n lab run db --image=nginx
+  kubectl -n lab run client --image=busybox -- sleep 86400
+  kubectl -n lab apply -f - <<'END'
+  apiVersion: networking.k8s.io/v1
+  kind: NetworkPolicy
+  metadata: {name: client}
+  spec:
+    podSelector: {matchLabels: {run: client}}
+    policyTypes: [Egress]
+    egress:
+    - to: [{podSelector: {matchLabels: {run: web}}}]
+  END
+  kubectl -n lab wait --for=condition=Ready pods --all --timeout=120s
+check:
+- run: kubectl -n lab exec client -- timeout 4 wget -qO- http://web
+  missing: client does not reach web by its name
+- run: |
+    address=$(kubectl -n lab get pod db -o jsonpath={.status.podIP}) &&
+    kubectl -n lab exec client -- sh -c "! timeout 2 wget -qO- http://$address"
+  missing: client can reach db, or one of the two is gone
+solve: |
+  kubectl -n lab apply -f - <<'END'
+  apiVersion: networking.k8s.io/v1
+  kind: NetworkPolicy
+  metadata: {name: dns}
+  spec:
+    podSelector: {matchLabels: {run: client}}
+    policyTypes: [Egress]
+    egress:
+    - to: [{namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: kube-system}}}]
+      ports: [{port: 53, protocol: UDP}, {port: 53, protocol: TCP}]
+  END
+reset: drop_namespace

@@ -1,0 +1,52 @@
+"""CNI plugins that misbehave, and configurations and results that are wrong."""
+
+import psutil
+import pytest
+
+from kubette.runtime.cni import invoke, protocol
+from kubette.runtime.cni.protocol import CniError
+
+
+@pytest.mark.parametrize(
+    ("script", "message"),
+    [
+        ("#!/bin/sh\nyes", "netplugin wrote more than"),
+        ("#!/bin/sh\nkill -9 $$", "no error message: signal 9"),
+        ("#!/bin/sh\necho broken >&2; exit 2", 'netplugin failed: "broken'),
+        ('#!/bin/sh\necho \'{"msg": "a", "details": "b"}\'; exit 1', "^a; b$"),
+        ("#!/no/interpreter", "fork/exec .*plugin: no such file"),
+    ],
+)
+async def test_a_failure_says_what_the_plugin_did(tmp_path, script, message):
+    (tmp_path / "plugin").write_text(script)
+    (tmp_path / "plugin").chmod(0o755)
+    with pytest.raises(CniError, match=message):
+        await invoke.run(tmp_path / "plugin", {}, b"{}")
+
+
+async def test_a_plugin_that_hangs_is_killed(tmp_path, monkeypatch):
+    monkeypatch.setattr(invoke, "TIMEOUT_S", 0.1)
+    (tmp_path / "plugin").write_text("#!/bin/sh\nsleep 600")
+    (tmp_path / "plugin").chmod(0o755)
+    before = set(psutil.Process().children())
+    with pytest.raises(CniError, match="did not finish within"):
+        await invoke.run(tmp_path / "plugin", {}, b"{}")
+    assert set(psutil.Process().children()) <= before
+
+
+@pytest.mark.parametrize("text", ["", "[]", '{"name": "a"}', '{"name": "a", "plugins": [{}]}', '{"plugins": [1]}'])
+def test_a_wrong_configuration_is_refused(text):
+    with pytest.raises(CniError, match="pars"):
+        protocol.parse_network(text, is_list=True)
+
+
+def test_the_address_is_the_first_ipv4_of_the_pods_own_interface():
+    ips = [{"address": "10.0.0.1/24", "interface": 0}, {"address": "fd00::2/64"}, {"address": "10.0.0.2/24"}]
+    assert protocol.pod_address({"interfaces": [{"name": "cni0"}], "ips": ips}) == "10.0.0.2"
+    assert protocol.pod_address({"ip4": {"ip": "10.0.0.3/24"}}) == "10.0.0.3"
+
+
+@pytest.mark.parametrize("result", [{}, {"ips": 3}, {"ips": [{"address": "x"}]}, {"ips": [{"interface": 7}]}])
+def test_a_result_without_an_address_is_refused(result):
+    with pytest.raises(CniError):
+        protocol.pod_address(result)
