@@ -105,7 +105,8 @@ def test_a_pod_speaks_to_the_api_server_as_its_service_account(kubectl: Kubectl)
 
 def test_a_node_changes_itself_and_no_other(style: str, cluster: Cluster) -> None:
     command = f"kubectl --kubeconfig={KUBELET_KUBECONFIG[style]} label node {{}} touched=yes"
-    assert 'is not allowed to modify node "node02"' in cluster.refused("node01", command.format("node02"))
+    # kubectl reads the node before it changes it, and a kubelet may not even read another one.
+    assert "cannot read 'node02', only its own Node object" in cluster.refused("node01", command.format("node02"))
     assert "labeled" in cluster.typed("node01", command.format("node01"))
 
 
