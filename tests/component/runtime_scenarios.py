@@ -504,6 +504,16 @@ def events_tell_every_change(node: Node) -> None:
 
 
 @scenario
+def a_localhost_seccomp_profile_is_enforced(node: Node) -> None:
+    rule = {"names": ["mkdir", "mkdirat", "of_a_later_kernel"], "action": "SCMP_ACT_ERRNO"}
+    Path("/tmp/profile.json").write_text(json.dumps({"defaultAction": "SCMP_ACT_ALLOW", "syscalls": [rule]}))
+    profile = cri.SecurityProfile(profile_type=cri.SecurityProfile.Localhost, localhost_ref="/tmp/profile.json")
+    container = node.container(node.sandbox("filtered"), "busybox", "sleep", "1000", security={"seccomp": profile})
+    request = cri.ExecSyncRequest(container_id=container, cmd=["mkdir", "/tmp/new"])
+    assert b"Operation not permitted" in node.runtime.ExecSync(request).stderr
+
+
+@scenario
 def crictl_shows_and_runs(node: Node) -> None:
     sandbox = node.sandbox("shown")
     container = node.container(sandbox, "busybox", "sh", "-c", "echo logged; while :; do sleep 1; done")

@@ -100,8 +100,6 @@ def example(kind: str, field: str, name: str) -> list[Object]:
             return [pod(name, securityContext={field: VALUES[field]})]
         case "SecurityContext", _:
             return [pod(name, {"securityContext": {field: VALUES[field]}})]
-        case "SeccompProfile", _:
-            return [pod(name, securityContext={"seccompProfile": {"type": "Localhost", field: "p.json"}})]
         case "Volume", _:
             return [mounting(name, {field: STORAGE[field]})]
         case "VolumeProjection", _:

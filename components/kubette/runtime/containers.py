@@ -33,6 +33,7 @@ from kubette.runtime import (
     records,
     sandboxes,
     seccomp,
+    seccomp_profiles,
     units,
     volume_sources,
 )
@@ -118,7 +119,9 @@ class Containers:
                 "NOT_FOUND",
                 f'failed to create containerd container: failed to resolve image "{config.image.image}": not found',
             )
-        launch_spec.check_supported(config)
+        has_profile = launch_spec.has_local_seccomp(config)
+        launch_spec.check_supported(config, loads_profiles=has_profile and seccomp_profiles.is_supported())
+        own_filter = seccomp_profiles.load(config.linux.security_context.seccomp.localhost_ref) if has_profile else b""
         launch_spec.argv(config, image.entry)
         directory = sandbox_config.log_directory or sandbox.config.log_directory
         repository, _, tag = image.name_for(config.image.user_specified_image).rpartition(":")
@@ -146,7 +149,9 @@ class Containers:
             and os.uname().machine in interception.CALLS
         ):
             process["agent"] = str(self._settings.agent_socket(container.id))
-        if launch_spec.has_default_seccomp(config) and seccomp.is_supported():
+        if own_filter:
+            process["seccomp"] = own_filter.hex()
+        elif launch_spec.has_default_seccomp(config) and seccomp.is_supported():
             process["seccomp"] = seccomp.default_for(process).hex()
         self.store.add(container)
         self._tell_images_in_use()

@@ -156,15 +156,17 @@ def check_user_namespace(options: api_pb2.NamespaceOption) -> None:
         raise CriError("UNKNOWN", "user namespaces are not supported by this runtime (the pod's hostUsers: false)")
 
 
-def check_supported(config: api_pb2.ContainerConfig) -> None:
-    """Refuse what would otherwise be silently missing."""
+def check_supported(config: api_pb2.ContainerConfig, loads_profiles: bool = False) -> None:
+    """Refuse what would otherwise be silently missing. `loads_profiles` says whether the machine has libseccomp."""
     context = config.linux.security_context
-    if context.seccomp.profile_type == api_pb2.SecurityProfile.Localhost and not context.privileged:
+    for mount in config.mounts:
+        _check_mount(mount)
+    if has_local_seccomp(config) and not loads_profiles:
         raise CriError(
             "UNKNOWN",
             (
                 f'failed to generate seccomp spec opts: cannot load seccomp profile "{context.seccomp.localhost_ref}": '
-                "this runtime has only RuntimeDefault"
+                "this machine lacks libseccomp"
             ),
         )
     if context.HasField("apparmor") and context.apparmor.profile_type != api_pb2.SecurityProfile.Unconfined:
@@ -174,6 +176,22 @@ def check_supported(config: api_pb2.ContainerConfig) -> None:
     check_user_namespace(context.namespace_options)
     if config.CDI_devices:
         raise CriError("UNKNOWN", "CDI devices are not supported by this runtime")
+
+
+def _check_mount(mount: api_pb2.Mount) -> None:
+    if not mount.recursive_read_only:
+        return
+    place = f'(hostPath="{mount.host_path}")'
+    if not mount.readonly:
+        raise CriError("UNKNOWN", f"recursive read-only mount conflicts with RW mount {place}")
+    if mount.propagation != api_pb2.PROPAGATION_PRIVATE:
+        given = api_pb2.MountPropagation.Name(mount.propagation)
+        raise CriError("UNKNOWN", f'recursive read-only mount needs private propagation, got "{given}" {place}')
+
+
+def has_local_seccomp(config: api_pb2.ContainerConfig) -> bool:
+    context = config.linux.security_context
+    return context.seccomp.profile_type == api_pb2.SecurityProfile.Localhost and not context.privileged
 
 
 def has_default_seccomp(config: api_pb2.ContainerConfig) -> bool:

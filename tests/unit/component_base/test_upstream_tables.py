@@ -85,7 +85,7 @@ def test_each_flag_is_in_one_class_and_its_program_agrees(minor: int, monkeypatc
         declared = {row.name for row in rows if row.section in ("works", "field")} - {"help", "version"}
         flags = make().flags
         # --profiling is declared, so that it can be false.
-        assert {row.name for row in rows if row.name in flags} - {"profiling"} <= declared
+        assert {row.name for row in rows if row.name in flags} - {"profiling"} == declared
 
 
 def test_nothing_that_concerns_security_is_accepted_without_effect() -> None:

@@ -53,6 +53,21 @@ def test_what_is_not_supported_is_refused_not_ignored() -> None:
         )
 
 
+@pytest.mark.parametrize(
+    ("mount", "text"),
+    [
+        (api_pb2.Mount(recursive_read_only=True), "conflicts with RW mount"),
+        (
+            api_pb2.Mount(recursive_read_only=True, readonly=True, propagation=api_pb2.PROPAGATION_BIDIRECTIONAL),
+            "needs private propagation",
+        ),
+    ],
+)
+def test_a_recursive_read_only_mount_that_could_not_stay_so_is_refused(mount: api_pb2.Mount, text: str) -> None:
+    with pytest.raises(CriError, match=text):
+        launch_spec.check_supported(api_pb2.ContainerConfig(mounts=[mount]))
+
+
 def test_resolv_conf_is_written_as_upstream_writes_it() -> None:
     dns = api_pb2.DNSConfig(servers=["10.96.0.10"], searches=["a.svc", "svc"], options=["ndots:5"])
     assert launch_spec.resolv_conf(dns) == "search a.svc svc\nnameserver 10.96.0.10\noptions ndots:5\n"
