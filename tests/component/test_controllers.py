@@ -224,7 +224,7 @@ def test_unknown_flags_and_controllers_are_refused() -> None:
         assert done.returncode == 1
         return done.stderr
 
-    assert "unknown flag: --cloud-provider" in refused("--cloud-provider=aws")
+    assert "not supported by kubette: there are no cloud providers" in refused("--cloud-provider=aws")
     assert "is not in the list of known controllers" in refused("--controllers=nope")
     assert "stat /nonexistent: no such file or directory" in refused("--kubeconfig=/nonexistent")
 

@@ -10,8 +10,7 @@ from pathlib import Path
 
 from kubette.api.kinds import KindTable
 from kubette.component_base import common_options, flags, option, run, tls_names, version
-from kubette.kube_apiserver import audit_options, auth_options
-from kubette.kube_apiserver.catalogue import runtime_config
+from kubette.kube_apiserver import audit_options, auth_options, runtime_config
 from kubette.kube_apiserver.filters import browser_headers
 from kubette.kube_apiserver.options import ADDRESS_TYPES, Options
 

@@ -13,6 +13,7 @@ from typing import Any
 
 from kubette.runtime import seccomp
 from kubette.runtime.errors import CriError
+from kubette.stdx import descriptors
 
 _ERRNO = 0x00050000
 _TRACE = 0x7FF00000
@@ -87,7 +88,7 @@ def _compiled(profile: dict[str, Any]) -> bytes:
             action = _action(rule["action"], rule.get("errnoRet"))
             if action != default:  # libseccomp refuses a rule that changes nothing.
                 _add_rule(library, context, action, rule)
-        with open(os.memfd_create("seccomp"), "w+b") as exported:
+        with open(descriptors.memory_file("seccomp"), "w+b") as exported:
             if library.seccomp_export_bpf(context, exported.fileno()):
                 raise ValueError("libseccomp could not compile it")
             exported.seek(0)

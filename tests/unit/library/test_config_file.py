@@ -148,6 +148,8 @@ def test_flags_win_and_paths_start_at_the_file_however_it_was_saved(saved, tmp_p
         ("podNetwork: 10.96.0.0/16", "overlaps the service network"),
         ("podNetwork: 192.168.0.0/16", "overlaps the machines' network"),
         ("podNetwork: 10.1.0.0/23", "is too small"),
+        ("featureGates: {CBORServingAndStorage: true}", "CBORServingAndStorage=true is valid upstream, but not"),
+        ("runtimeConfig: {api/all: false}", "invalid runtime-config with only api/all=false"),
         ("featureGates: {Magic: true}", "unrecognized feature gate: Magic"),
         ("extraArgs: {apiserver: {v: 2}}", "must be one of etcd, kube-apiserver"),
         ("extraArgs: {kubelet: {max-pod: 2}}", "unknown flag: --max-pod"),

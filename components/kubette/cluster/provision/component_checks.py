@@ -111,7 +111,7 @@ def _check_flags(cluster: spec.Cluster, program: str, flags: Flags) -> None:
 def _check_runtime_config(cluster: spec.Cluster, given: Mapping[str, str]) -> None:
     if not given:
         return
-    rules = importlib.import_module("kubette.kube_apiserver.catalogue.runtime_config")
+    rules = importlib.import_module("kubette.kube_apiserver.runtime_config")
     try:
         rules.disabled(given, kinds.KindTable(releases.parse(cluster.kubernetes_version)[1]))
     except ValueError as error:
