@@ -36,6 +36,10 @@ release's default, and with the value in brackets, which is how kubette always b
 default writes a log line. `AllAlpha` and `AllBeta` switch only the gates that work, and the log names the others. The
 dependencies between gates, which Kubernetes checks from 1.35 on, are not checked.
 
+The gates of dynamic resource allocation, `ClusterTrustBundleProjection`, `CoordinatedLeaderElection`,
+`MutableCSINodeAllocatableCount` and `PodCertificateRequest` switch their fields of the API on and off. Nothing acts on
+those fields: see [FIELDS.md](../components/kubette/api/FIELDS.md#without-effect).
+
 `--runtime-config` switches off any stable API, by `api/all`, `api/ga`, a group-version or a resource. Alpha and beta
 APIs are not served. Naming one with `true` is refused, and `api/all=true`, `api/beta=true` and `api/alpha=true` write
 a log line.

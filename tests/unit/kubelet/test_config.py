@@ -114,6 +114,11 @@ def test_a_field_about_security_that_would_have_no_effect_is_refused(tmp_path: P
         config.load(config.flag_set((1, 37)).parse([f"--config={tmp_path}/a.yaml"]))
 
 
+def test_a_feature_that_is_switched_off_cannot_be_configured(tmp_path: Path) -> None:
+    text = "featureGates: {GracefulNodeShutdown: false}\nshutdownGracePeriod: 30s\n"
+    assert "requires feature gate GracefulNodeShutdown" in refusal(tmp_path, text)
+
+
 def test_headers_for_the_server_of_manifests_are_pairs() -> None:
     found = config.load(
         config.flag_set((1, 37)).parse(

@@ -466,9 +466,11 @@ CP    kube-api-qps float32
 A     delete-collection-workers int
 A     lease-reuse-duration-seconds int
 A     storage-initialization-timeout duration since=31
-A     storage-media-type string
 A     watch-cache bool
 A     watch-cache-sizes strings
+
+[idle] objects are stored as JSON
+A     storage-media-type string
 
 [idle] startup and shutdown follow one sequence
 C     controller-shutdown-timeout duration since=35
@@ -549,7 +551,7 @@ K     storage-driver-db string
 K     storage-driver-host string
 K     storage-driver-table string
 
-[idle] the kubelet keeps the last dead instance of each container
+[idle] dead containers are collected by a fixed policy
 K     maximum-dead-containers int32
 K     maximum-dead-containers-per-container int32
 K     minimum-container-ttl-duration duration

@@ -40,6 +40,8 @@ DRAPrioritizedList: 33 alpha off, 34 beta on, 36 ga on, 37 ga on locked
 DRAResourceClaimDeviceStatus: 32 alpha off, 33 beta on, 37 ga on locked
 DynamicResourceAllocation: 30 alpha off, 32 beta off, 34 ga on, 35 ga on locked
 EnvFiles: 34 alpha off, 35 beta on
+GracefulNodeShutdown: 30 beta on
+GracefulNodeShutdownBasedOnPodPriority: 30 beta on
 HostnameOverride: 34 alpha off, 35 beta on, 37 ga on locked
 HPAConfigurableTolerance: 33 alpha off, 35 beta on, 37 ga on locked
 ImageVolume: 31 alpha off, 33 beta off, 35 beta on, 36 ga on locked
@@ -57,6 +59,7 @@ PreferSameTrafficDistribution: 33 alpha off, 34 beta on, 35 ga on locked
 # Upstream has removed this gate in 1.37. It stays, so that the configuration of existing nodes remains valid.
 PreventStaticPodAPIReferences: 34 beta on
 ReduceDefaultCrashLoopBackOffDecay: 33 alpha off
+RotateKubeletServerCertificate: 30 beta on
 ServiceAccountNodeAudienceRestriction: 32 beta off, 33 beta on
 StructuredAuthenticationConfiguration: 30 beta on, 34 ga on locked, 37 removed
 StructuredAuthenticationConfigurationJWKSMetrics: 35 beta on
@@ -204,6 +207,9 @@ KubeProxyIPVS: 37 deprecated on
 [always] the kubelet always works inside a user namespace
 KubeletInUserNamespace: 30 alpha off, 37 beta on
 
+[always] the kubelet always uses cpuCFSQuotaPeriod
+CustomCPUCFSQuotaPeriod: 30 alpha off, 36 ga on
+
 [never] pods cannot have a user namespace of their own
 UserNamespacesHostNetworkSupport: 35 alpha off
 UserNamespacesPodSecurityStandards: 30 alpha off, 35 removed
@@ -250,9 +256,12 @@ ExternalServiceAccountTokenSigner: 32 alpha off, 34 beta on, 36 ga on locked
 KubeletEnsureSecretPulledImages: 33 alpha off, 35 beta on
 
 [never] this feature is not implemented
+AllowParsingUserUIDFromCertAuth: 33 beta on
 CRDObservedGenerationTracking: 35 beta off, 36 beta on
 ConstrainedImpersonation: 35 alpha off, 36 beta on
+HPAGeneration: 37 beta on
 ManifestBasedAdmissionControlConfig: 36 alpha off, 37 beta on
+PersistentVolumeClaimUnusedSinceTime: 36 alpha off, 37 beta on
 StructuredAuthenticationConfigurationEgressSelector: 34 beta on
 
 [never] this alpha feature is not implemented
@@ -278,7 +287,7 @@ StatefulSetRecreateStrategy: 37 alpha off
 TaintTolerationComparisonOperators: 35 alpha off
 VolumeBindMountOptions: 37 alpha off
 
-[default] this feature cannot be switched
+[default] this feature follows the release's default and cannot be switched
 APIListChunking: 30 ga on locked, 33 removed
 APIPriorityAndFairness: 30 ga on locked, 31 removed
 AdmissionWebhookMatchConditions: 30 ga on locked, 33 removed
@@ -287,7 +296,6 @@ AggregatedDiscoveryRemoveBetaType: 33 deprecated on, 35 deprecated on locked
 AllowDNSOnlyNodeCSR: 31 deprecated off
 AllowInsecureKubeletCertificateSigningRequests: 31 deprecated off
 AllowOverwriteTerminationGracePeriodSeconds: 32 deprecated off, 35 deprecated off locked
-AllowParsingUserUIDFromCertAuth: 33 beta on
 AllowServiceExternalIPs: 36 ga on
 AllowServiceLBStatusOnNonLB: 30 deprecated off, 32 deprecated off locked, 35 removed
 AnyVolumeDataSource: 30 beta on, 33 ga on locked, 37 removed
@@ -305,7 +313,6 @@ ClusterTrustBundle: 30 alpha off, 33 beta off, 37 ga on
 ComponentSLIs: 30 beta on, 32 ga on locked, 35 removed
 ConsistentHTTPGetHandlers: 30 ga on locked, 31 removed
 CronJobsScheduledAnnotation: 30 beta on, 32 ga on locked, 35 removed
-CustomCPUCFSQuotaPeriod: 30 alpha off, 36 ga on
 CustomResourceFieldSelectors: 30 alpha off, 31 beta on, 32 ga on locked
 CustomResourceValidationExpressions: 30 ga on locked, 31 removed
 DRADeviceTaintRules: 35 alpha off, 36 beta off, 37 ga on
@@ -321,10 +328,7 @@ ExcludeAdmissionWebhookVirtualResources: 37 beta on
 ExecProbeTimeout: 30 ga on, 35 ga on locked
 ExtendWebSocketsToKubelet: 36 beta on
 GitRepoVolumeDriver: 33 deprecated off, 36 deprecated off locked
-GracefulNodeShutdown: 30 beta on
-GracefulNodeShutdownBasedOnPodPriority: 30 beta on
 HPAContainerMetrics: 30 ga on locked, 32 removed
-HPAGeneration: 37 beta on
 HPAScaleToZero: 30 alpha off, 37 beta on
 HonorPVReclaimPolicy: 30 alpha off, 31 beta on, 33 ga on locked, 36 removed
 ImageMaximumGCAge: 30 beta on, 35 ga on locked
@@ -364,7 +368,6 @@ NominatedNodeNameForExpectation: 34 alpha off, 35 beta on
 OpenAPIEnums: 30 beta on
 OrderedNamespaceDeletion: 32 beta off, 33 beta on, 34 ga on locked, 37 removed
 PDBUnhealthyPodEvictionPolicy: 30 beta on, 31 ga on locked, 33 removed
-PersistentVolumeClaimUnusedSinceTime: 36 alpha off, 37 beta on
 PersistentVolumeLastPhaseTransitionTime: 30 beta on, 31 ga on locked, 33 removed
 PodDeletionCost: 30 beta on
 PodDisruptionConditions: 30 beta on, 31 ga on locked, 34 removed
@@ -391,7 +394,6 @@ RemainingItemCount: 30 ga on locked, 33 removed
 RemoteRequestHeaderUID: 32 alpha off, 33 beta on
 RestartAllContainersOnContainerExits: 35 alpha off, 36 beta on
 RetryGenerateName: 30 alpha off, 31 beta on, 32 ga on locked, 37 removed
-RotateKubeletServerCertificate: 30 beta on
 SeparateTaintEvictionController: 30 beta on, 34 ga on locked
 ServerSideApply: 30 ga on locked, 32 removed
 ServerSideFieldValidation: 30 ga on locked, 32 removed

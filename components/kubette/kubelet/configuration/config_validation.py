@@ -51,6 +51,7 @@ def problems(document: Mapping[str, Any], features: FeatureGates) -> list[str]:
         *_shutdown(document),
         *_logs(document),
         *_crash_loops(document, features),
+        *_gated(document, features),
     ]
     return [text if text.startswith("invalid taint") else f"invalid configuration: {text}" for text in found]
 
@@ -196,6 +197,22 @@ def _crash_loops(document: Mapping[str, Any], features: FeatureGates) -> Iterato
     longest_s = _seconds(settings, "maxContainerRestartPeriod")
     if not 1 <= longest_s <= 300:
         yield f"CrashLoopBackOff.MaxContainerRestartPeriod (got: {longest_s:g} seconds) must be set between 1s and 300s"
+
+
+def _gated(document: Mapping[str, Any], features: FeatureGates) -> Iterator[str]:
+    """These features do nothing unless a field asks for them, so their gates only forbid those fields."""
+    if document.get("serverTLSBootstrap") and not features["RotateKubeletServerCertificate"]:
+        yield "serverTLSBootstrap true requires feature gate RotateKubeletServerCertificate"
+    has_periods = _seconds(document, "shutdownGracePeriod") or _seconds(document, "shutdownGracePeriodCriticalPods")
+    if has_periods and not features["GracefulNodeShutdown"]:
+        yield (
+            "specifying shutdownGracePeriod or shutdownGracePeriodCriticalPods requires feature gate "
+            "GracefulNodeShutdown"
+        )
+    if document.get("shutdownGracePeriodByPodPriority"):
+        for gate in ("GracefulNodeShutdown", "GracefulNodeShutdownBasedOnPodPriority"):
+            if not features[gate]:
+                yield f"Specifying shutdownGracePeriodByPodPriority requires feature gate {gate}"
 
 
 def _seconds(document: Mapping[str, Any], name: str) -> float:
