@@ -75,6 +75,16 @@ def test_what_kubeadm_sets_up_fails_no_check_and_each_warning_has_its_reason() -
     assert all(one.excuse and one.remedy for result in found.values() for one in result.shortfalls)
 
 
+def test_the_api_servers_configuration_files_count_in_place_of_its_flags() -> None:
+    process = PROCESSES[API_SERVER]
+    said = {**process.settings, "authentication-config": "/n.yaml", "authorization-config": "/z.yaml"}
+    said |= settings.of_auth_files({"anonymous": {"enabled": True}}, {"authorizers": [{"type": "RBAC"}]})
+    found = results(processes=PROCESSES | {API_SERVER: replace(process, settings=said)})
+    assert having(Status.FAIL, found) == {"1.2.7"}
+    assert found["1.2.7"].shortfalls[0].remedy.startswith("list the authorizers RBAC,Node in /z.yaml")
+    assert found["1.2.1"].shortfalls[0].remedy.startswith("set anonymous.enabled to false in /n.yaml")
+
+
 def test_kubeadm_is_no_excuse_where_it_did_not_set_the_cluster_up() -> None:
     assert having(Status.FAIL, results(style="systemd")) == {"1.2.5", "1.2.15", "1.2.30", "1.3.2", "1.4.1"}
 

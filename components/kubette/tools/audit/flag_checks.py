@@ -95,6 +95,14 @@ def told(component: str, *wishes: Wish, judgement: str = "", unset: str = "", ku
 
 def _shortfall(machine: Machine, process: Process, flag: str, good: str, excuse: str) -> Shortfall:
     value = process.settings.get(flag, "")
+    if flag == "authorization-mode" and (file := process.settings.get("authorization-config")):
+        remedy = f"list the authorizers {good} in {file}, and restart {process.component}"
+        return Shortfall(machine.name, f"the authorizers are {value or 'not set'}", remedy, excuse)
+    if flag == "anonymous-auth" and process.component == API_SERVER and value and flag not in process.flags:
+        file = process.settings.get("authentication-config")
+        if file:
+            remedy = f"set anonymous.enabled to {good} in {file}, and restart {process.component}"
+            return Shortfall(machine.name, f"anonymous.enabled is {value}", remedy, excuse)
     field = settings.FIELDS.get(process.component, {}).get(flag) if process.config_file else None
     if field and not (process.component == KUBELET and flag in process.flags):
         name = field

@@ -82,6 +82,16 @@ def effective(
     return {**(variables if component == ETCD else {}), **flags}
 
 
+def of_auth_files(authentication: Object, authorization: Object) -> dict[str, str]:
+    """Return what the API server's --authentication-config and --authorization-config say in place of its flags."""
+    said = {}
+    if isinstance(authentication.get("anonymous"), dict):
+        said["anonymous-auth"] = _text(bool(authentication["anonymous"].get("enabled")))
+    if isinstance(authorization.get("authorizers"), list):
+        said["authorization-mode"] = _text([_field(one, "type") for one in authorization["authorizers"]])
+    return said
+
+
 def _field(document: Any, path: str) -> Any:
     for name in path.split("."):
         document = document.get(name) if isinstance(document, dict) else None

@@ -123,6 +123,9 @@ def _process(folder: Path, command: list[str]) -> Process:
             document = mappings.merged(document or {}, _document(str(drop_in)))
     uid = re.findall(r"^Uid:\s+\d+\s+(\d+)", (folder / "status").read_text(), re.MULTILINE)[0]
     said = settings.effective(component, flags, environment, document)
+    if component == API_SERVER:
+        paths = [flags.get("authentication-config"), flags.get("authorization-config")]
+        said |= settings.of_auth_files(*(_document(f"{folder}/root/{path}") if path else {} for path in paths))
     return Process(component, said, frozenset(flags), _user(int(uid)), _started_by(component), config)
 
 

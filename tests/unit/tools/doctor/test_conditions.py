@@ -44,6 +44,10 @@ def flag(component: str, name: str, value: str) -> Break:
     return on(0, commands=commands)
 
 
+def without_modes(command: tuple[str, ...]) -> tuple[str, ...]:
+    return tuple(word for word in command if not word.startswith("--authorization-mode"))
+
+
 def unit(index: int, name: str, **properties: str) -> Break:
     return on(index, units=lambda m: {**m.units, name: {**healthy.running(name), **properties}})
 
@@ -555,6 +559,15 @@ STORIES: list[tuple[str, Break, str]] = [
             container("kube-apiserver", "CONTAINER_EXITED", 1, "Error: invalid authentication configuration: jwt[0]"),
         ),
         "vi /etc/kubernetes/a.yaml",
+    ),
+    (
+        "authorization-mode-wrong",
+        both(
+            on(0, commands=lambda m: {**m.commands, "kube-apiserver": without_modes(m.commands["kube-apiserver"])}),
+            flag("kube-apiserver", "authorization-config", "/z.yaml"),
+            file(0, "/z.yaml", "authorizers: [{type: RBAC, name: rbac}]"),
+        ),
+        "list the authorizers Node and RBAC in /z.yaml",
     ),
     ("objects-undecryptable", lambda facts: replace(facts, api_error="unable to transform key"), "has no --encryption"),
     (

@@ -18,8 +18,10 @@ _WORDS_BY_FLAG = {
     "encryption-provider-config": "encryption (provider )?config",
     "admission-control-config-file": "admission (plugin )?config|plugin config",
     "authentication-config": "authentication config",
-    "authorization-config": "authorization config",
-    "authorization-policy-file": "abac|policy file",
+    "authorization-config": "authorization ?config",
+    "authorization-policy-file": "reading policy file",
+    "authentication-token-webhook-config-file": "authentication webhook",
+    "authorization-webhook-config-file": "webhook authorizer",
 }
 _UNDECRYPTABLE = re.compile(r"unable to transform|no matching (prefix|key)|identity transformer tried|decrypt")
 _OIDC_FAILURE = "oidc authenticator: initializing plugin"
@@ -49,7 +51,8 @@ def _has_ended(machine: Machine) -> bool:
 def refusals(facts: Facts) -> Iterator[Refusal]:
     for machine in filter(_has_ended, facts.control_planes):
         error = reading.last_error(_log(machine))
-        if "no such file" in error:
+        # The file of --authorization-config names files itself, and no flag leads to those.
+        if "no such file" in error and "kubeConfigFile" not in error:
             continue  # Other conditions tell a missing file from a missing volume.
         for flag, words in _WORDS_BY_FLAG.items():
             path = machine.flags(_SERVER).get(flag)
@@ -131,7 +134,7 @@ def oidc_unreachable(facts: Facts) -> Iterator[Seen]:
             path = flags.get("authentication-config") or machine.file_to_edit(_SERVER, "--oidc-")
             why = "the API server cannot read the issuer's discovery document, so it refuses all of its tokens"
             remedy = f"compare the issuer's URL and CA in {path} with ISSUER/.well-known/openid-configuration"
-            yield Seen(machine.name, reading.last_error(told) or told[-1], why, remedy)
+            yield Seen(machine.name, (reading.last_error(told) or told[-1]).removesuffix('"'), why, remedy)
 
 
 CONDITIONS = (

@@ -5,6 +5,7 @@ flags; files that are not there.
 import re
 from collections.abc import Iterator
 
+from kubette.stdx import go_yaml
 from kubette.stdx.mappings import get_in
 from kubette.tools.doctor import reading
 from kubette.tools.doctor.conditions import api_configuration
@@ -266,28 +267,37 @@ def plugin_disabled(facts: Facts) -> Iterator[Seen]:
 
 def authorization(facts: Facts) -> Iterator[Seen]:
     for machine in facts.control_planes:
-        modes = machine.flags("kube-apiserver").get("authorization-mode")
-        if modes is None or (machine.manifest("kube-apiserver") and machine.manifest("kube-apiserver").error):  # type: ignore[union-attr]
+        flags = machine.flags("kube-apiserver")
+        manifest = machine.manifest("kube-apiserver")
+        if manifest and manifest.error:
             continue
-        what = f"kube-apiserver: --authorization-mode={modes}"
-        if "AlwaysAllow" in modes.split(","):
+        if "authorization-mode" in flags:
+            modes = flags["authorization-mode"].split(",")
+            what = f"kube-apiserver: --authorization-mode={flags['authorization-mode']}"
+            remedy = "--authorization-mode=Node,RBAC"
+        else:
+            path = flags.get("authorization-config", "")
+            modes = _authorizer_types(machine.files[path].text if path in machine.files else "")
+            what = f"kube-apiserver: the authorizers in {path} are {','.join(modes)}"
+            remedy = f"list the authorizers Node and RBAC in {path}, and restart kube-apiserver"
+        if not modes:
+            continue
+        if "AlwaysAllow" in modes:
+            yield Seen(machine.name, what, "everybody who can log in may do everything", remedy)
+        elif "RBAC" not in modes:
+            why = "without RBAC the rights of users, controllers and nodes are gone: they are told Forbidden"
+            yield Seen(machine.name, what, why, remedy)
+        elif "Node" not in modes:
             yield Seen(
-                machine.name, what, "everybody who can log in may do everything", "--authorization-mode=Node,RBAC"
+                machine.name, what, "without the Node authorizer kubelets may not read what their pods need", remedy
             )
-        elif "RBAC" not in modes.split(","):
-            yield Seen(
-                machine.name,
-                what,
-                "without RBAC the rights of users, controllers and nodes are gone: they are told Forbidden",
-                "--authorization-mode=Node,RBAC",
-            )
-        elif "Node" not in modes.split(","):
-            yield Seen(
-                machine.name,
-                what,
-                "without the Node authorizer kubelets may not read what their pods need",
-                "--authorization-mode=Node,RBAC",
-            )
+
+
+def _authorizer_types(text: str) -> list[str]:
+    try:
+        return [str(authorizer["type"]) for authorizer in go_yaml.load(text)["authorizers"]]
+    except (go_yaml.YamlError, LookupError, TypeError):
+        return []  # The API server refuses such a file, and says why.
 
 
 def controllers_disabled(facts: Facts) -> Iterator[Seen]:
