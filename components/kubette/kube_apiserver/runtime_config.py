@@ -22,6 +22,11 @@ _OTHER_GROUPS = (
     "resource.k8s.io",
     "storagemigration.k8s.io",
 )
+# Kubernetes' documentation shows `api/all=false,api/v1=true`, so it works here, although upstream refuses it.
+_NEEDED_UPSTREAM = {
+    "apiregistration.k8s.io/v1": "API group/version apiregistration.k8s.io/v1 must be enabled",
+    "flowcontrol.apiserver.k8s.io/v1": "turning it off conflicts with --enable-priority-and-fairness=true",
+}
 _ONLY_STABLE = "only the stable APIs of the release are served"
 
 
@@ -48,7 +53,11 @@ def disabled(given: Mapping[str, str], table: KindTable) -> frozenset[str]:
 
 
 def notices(given: Mapping[str, str]) -> Iterator[flags.Notice]:
-    """Yield a log line for each wildcard that would switch on alpha or beta versions upstream."""
+    """Yield a log line for each way in which upstream would do something else with these values."""
+    for api_version, reason in _NEEDED_UPSTREAM.items():
+        values = [given[key] for key in (api_version, "api/ga", ALL) if key in given]
+        if values[:1] == ["false"]:
+            yield flags.Notice("Upstream's API server would not start without this API", api_version, reason)
     for key in (ALL, "api/beta", "api/alpha"):
         if given.get(key) in ("", "true"):
             yield flags.Notice("No alpha or beta API was enabled", f"--runtime-config={key}=true", _ONLY_STABLE)

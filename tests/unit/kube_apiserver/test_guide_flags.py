@@ -51,6 +51,11 @@ def test_a_bad_value_is_named(flag: str, text: str) -> None:
         )
 
 
+def test_the_log_names_the_apis_without_which_upstream_would_not_start() -> None:
+    options = config.flag_set().parse(["--runtime-config=api/all=false,flowcontrol.apiserver.k8s.io/v1=true"])
+    assert [notice.setting for notice in options.notices] == ["apiregistration.k8s.io/v1"]
+
+
 async def test_admission_control_names_the_only_plugins(tmp_path: Path) -> None:
     async with api_in_process.serving(tmp_path, ["--admission-control=AlwaysPullImages"]) as api:
         pod = {"metadata": {"name": "web"}, "spec": {"containers": [{"name": "web", "image": "nginx:1"}]}}

@@ -32,6 +32,8 @@ class Catalogue:
             self._swap()
 
     def replace_remote(self, apis: Iterable[RemoteAPI]) -> None:
+        if self.current.find("apiregistration.k8s.io", "v1", "apiservices") is None:
+            return  # --runtime-config has switched aggregation off.
         if (remote := tuple(apis)) != self._remote:
             self._remote = remote
             self._swap()
