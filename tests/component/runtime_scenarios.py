@@ -368,6 +368,48 @@ def security_context_is_applied(node: Node) -> None:
 
 
 @scenario
+def a_localhost_seccomp_profile_is_applied(node: Node) -> None:
+    def security(name: str, profile: object, **more: Any) -> dict[str, Any]:
+        if profile is not None:
+            Path(f"/run/{name}.json").write_text(json.dumps(profile))
+        own = cri.SecurityProfile(profile_type=cri.SecurityProfile.Localhost, localhost_ref=f"/run/{name}.json")
+        return {"seccomp": own, **more}
+
+    signal_10 = {"index": 1, "op": "SCMP_CMP_EQ", "value": 10}
+    rules = [
+        {"names": ["mkdir", "mkdirat", "no_such_call"], "action": "SCMP_ACT_ERRNO", "errnoRet": 28},
+        {"names": ["kill"], "action": "SCMP_ACT_ERRNO", "args": [signal_10]},
+    ]
+    profile = {"defaultAction": "SCMP_ACT_ALLOW", "syscalls": rules}
+    for name, no_new_privs in (("early", False), ("late", True)):
+        pod = node.sandbox(name)
+        running = node.container(
+            pod, "busybox", "sleep", "60", security=security(name, profile, no_new_privs=no_new_privs)
+        )
+        done = node.exec(
+            running, "sh", "-c", "mkdir /tmp/a; kill -0 1 && echo asked; kill -10 1; grep Seccomp: /proc/1/status"
+        )
+        assert done.stdout.split() == [b"asked", b"Seccomp:", b"2"]
+        assert b"No space left on device" in done.stderr
+        assert b"Operation not permitted" in done.stderr
+        node.remove(pod[0])
+    pod = node.sandbox("nothing")
+    for name, wrong, message in (
+        ("missing", None, 'cannot load seccomp profile "/run/missing.json"'),
+        ("typo", {"defaultAction": "ALLOW"}, 'defaultAction: string "ALLOW" is not a valid action'),
+    ):
+        assert (
+            message
+            in refusal(functools.partial(node.create, pod, "busybox", "true", security=security(name, wrong))).details()
+        )
+    nothing = security("nothing", {"defaultAction": "SCMP_ACT_ERRNO"}, no_new_privs=True)
+    stopped = node.container(pod, "busybox", "true", security=nothing)
+    eventually(lambda: node.status(stopped).state == cri.CONTAINER_EXITED)
+    assert node.status(stopped).exit_code > 128  # It cannot even exit, so a signal ends it.
+    node.remove(pod[0])
+
+
+@scenario
 def a_pod_that_shares_its_process_namespace_has_pause_as_its_init(node: Node) -> None:
     sandbox = node.sandbox("shared", cri.NamespaceOption(pid=cri.POD))
     tracer = {"capabilities": cri.Capability(add_capabilities=["SYS_PTRACE", "DAC_READ_SEARCH"])}
@@ -501,16 +543,6 @@ def events_tell_every_change(node: Node) -> None:
                 break
     stream.cancel()
     assert kinds == [cri.CONTAINER_CREATED_EVENT, cri.CONTAINER_STARTED_EVENT, cri.CONTAINER_STOPPED_EVENT]
-
-
-@scenario
-def a_localhost_seccomp_profile_is_enforced(node: Node) -> None:
-    rule = {"names": ["mkdir", "mkdirat", "of_a_later_kernel"], "action": "SCMP_ACT_ERRNO"}
-    Path("/tmp/profile.json").write_text(json.dumps({"defaultAction": "SCMP_ACT_ALLOW", "syscalls": [rule]}))
-    profile = cri.SecurityProfile(profile_type=cri.SecurityProfile.Localhost, localhost_ref="/tmp/profile.json")
-    container = node.container(node.sandbox("filtered"), "busybox", "sleep", "1000", security={"seccomp": profile})
-    request = cri.ExecSyncRequest(container_id=container, cmd=["mkdir", "/tmp/new"])
-    assert b"Operation not permitted" in node.runtime.ExecSync(request).stderr
 
 
 @scenario

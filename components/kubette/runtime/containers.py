@@ -33,7 +33,6 @@ from kubette.runtime import (
     records,
     sandboxes,
     seccomp,
-    seccomp_profiles,
     units,
     volume_sources,
 )
@@ -119,9 +118,7 @@ class Containers:
                 "NOT_FOUND",
                 f'failed to create containerd container: failed to resolve image "{config.image.image}": not found',
             )
-        has_profile = launch_spec.has_local_seccomp(config)
-        launch_spec.check_supported(config, loads_profiles=has_profile and seccomp_profiles.is_supported())
-        own_filter = seccomp_profiles.load(config.linux.security_context.seccomp.localhost_ref) if has_profile else b""
+        launch_spec.check_supported(config, loads_profiles=seccomp.is_supported())
         launch_spec.argv(config, image.entry)
         directory = sandbox_config.log_directory or sandbox.config.log_directory
         repository, _, tag = image.name_for(config.image.user_specified_image).rpartition(":")
@@ -149,10 +146,13 @@ class Containers:
             and os.uname().machine in interception.CALLS
         ):
             process["agent"] = str(self._settings.agent_socket(container.id))
-        if own_filter:
-            process["seccomp"] = own_filter.hex()
-        elif launch_spec.has_default_seccomp(config) and seccomp.is_supported():
+        if launch_spec.has_default_seccomp(config) and seccomp.is_supported():
             process["seccomp"] = seccomp.default_for(process).hex()
+        if launch_spec.has_local_seccomp(config):
+            from kubette.runtime.seccomp_profiles import compiler
+
+            program, process["seccomp_logs"] = compiler.load(config.linux.security_context.seccomp.localhost_ref)
+            process["seccomp"] = program.hex()
         self.store.add(container)
         self._tell_images_in_use()
         files.write_atomic(self.store.path(container.id) / "spec", json.dumps(spec))
@@ -411,7 +411,7 @@ class Containers:
         if status.state != api_pb2.CONTAINER_RUNNING or unit.get("ActiveState") not in ("inactive", "failed"):
             return False
         code = int(unit.get("ExecMainStatus") or 0)
-        if unit.get("ExecMainCode") == "killed":
+        if unit.get("ExecMainCode") in ("killed", "dumped"):
             code += 128
         finished = float(unit.get("ExecMainExitTimestamp") or 0) or self._clock.wall()
         reason = "Error" if code else "Completed"

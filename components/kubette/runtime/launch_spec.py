@@ -157,7 +157,7 @@ def check_user_namespace(options: api_pb2.NamespaceOption) -> None:
 
 
 def check_supported(config: api_pb2.ContainerConfig, loads_profiles: bool = False) -> None:
-    """Refuse what would otherwise be silently missing. `loads_profiles` says whether the machine has libseccomp."""
+    """Refuse what would otherwise be silently missing. `loads_profiles` says whether the machine has seccomp filters."""
     context = config.linux.security_context
     for mount in config.mounts:
         _check_mount(mount)
@@ -166,7 +166,7 @@ def check_supported(config: api_pb2.ContainerConfig, loads_profiles: bool = Fals
             "UNKNOWN",
             (
                 f'failed to generate seccomp spec opts: cannot load seccomp profile "{context.seccomp.localhost_ref}": '
-                "this machine lacks libseccomp"
+                "this kernel or architecture is not supported"
             ),
         )
     if context.HasField("apparmor") and context.apparmor.profile_type != api_pb2.SecurityProfile.Unconfined:

@@ -142,12 +142,16 @@ def run(process: dict[str, Any], programs: dict[str, str], ready: Callable[[], N
     path = _find(argv[0], environment.get("PATH", ""))
     os.umask(0o022)
     module = programs.get(path)
+    if module is not None:
+        identity.drop_as_exec_would()
+    # A narrow profile allows only what the program needs, so nothing of ours may follow the filter.
+    if process.get("no_new_privs"):
+        _filter_calls(process)
     if module is None:
         try:
             os.execve(path, argv, environment)
         except OSError as error:
             raise ExecError(f"exec {path}: {os.strerror(error.errno or 0).lower()}") from error
-    identity.drop_as_exec_would()
     ready()
     _run_warm(module, argv, environment)
 
@@ -212,7 +216,7 @@ def prepare(process: dict[str, Any], create_cwd: bool, agent: socket.socket | No
     _chdir(process, create_cwd)
     if agent is not None:
         interception.install(agent, process["capabilities"])
-    # As runc: the filter comes last if no_new_privs allows that, and otherwise while we still have CAP_SYS_ADMIN.
+    # As runc: with no_new_privs the filter comes last, in `run`. Otherwise it needs CAP_SYS_ADMIN, which ends here.
     if not process["no_new_privs"]:
         _filter_calls(process)
     try:
@@ -221,14 +225,12 @@ def prepare(process: dict[str, Any], create_cwd: bool, agent: socket.socket | No
         raise LaunchError(
             f"unable to setup user {process['user']}:{process['gid']}: {os.strerror(error.errno or 0).lower()}"
         ) from error
-    if process["no_new_privs"]:
-        _filter_calls(process)
 
 
 def _filter_calls(process: dict[str, Any]) -> None:
     if program := process.get("seccomp"):
         try:
-            seccomp.install(bytes.fromhex(program))
+            seccomp.install(bytes.fromhex(program), process.get("seccomp_logs", False))
         except OSError as error:
             raise LaunchError(f"unable to init seccomp: {_describe(error).lower()}") from error
 

@@ -9,7 +9,7 @@ import errno
 import functools
 import os
 import struct
-from collections.abc import Collection
+from collections.abc import Collection, Mapping
 from typing import Any, NamedTuple
 
 from kubette.runtime import syscalls
@@ -17,6 +17,7 @@ from kubette.runtime.one_id import interception
 from kubette.stdx import id_maps
 
 _NEWEST_CALL = 466  # removexattrat, of Linux 6.13
+_ORDINARY_CALLS_END = 0xFFFF  # The calls of x32 and ARM's private ones are numbered above this.
 _SKIPPED_CALL = 0xFFFFFFFF  # what a tracer puts in the place of a call that it cancels
 _NAMESPACE_FLAGS = 0x7E020000  # CLONE_NEWNS, NEWCGROUP, NEWUTS, NEWIPC, NEWUSER, NEWPID and NEWNET
 _PERSONALITIES = (0, 0x8, 0x20000, 0x20008, 0xFFFFFFFF)  # PER_LINUX and PER_LINUX32, each with UNAME26, and the query
@@ -29,6 +30,7 @@ _JUMP_IF_GREATER = 0x25
 _JUMP_IF_ANY_BIT = 0x45
 _RETURN = 0x06
 _SET_MODE_FILTER = 1
+_LOG = 2
 _SPEC_ALLOW = 4  # Without it, older kernels switch on a mitigation that slows the process down.
 
 
@@ -88,15 +90,36 @@ def compile_default(machine: str, capabilities: frozenset[str], may_enter_user_n
         rules = _rules(abi, numbers, may_enter_user_namespace)
         program += [_Step(_JUMP_IF_EQUAL, abi.audit_number, if_true=1), _Step(_JUMP, len(rules)), *rules]
     program.append(_UNKNOWN)
+    return _packed(program)
+
+
+def unknown_above(newest_calls: Mapping[int, int]) -> bytes:
+    """Return the start of a filter that fails every later call with ENOSYS. The keys are the audit numbers of ABIs."""
+    program = []
+    for abi in _ABIS.get(os.uname().machine, ()):
+        if newest_calls.get(abi.audit_number, -1) < 0:
+            continue
+        rules = [
+            _LOAD_NUMBER,
+            _Step(_JUMP_IF_GREATER, _ORDINARY_CALLS_END, if_true=2),
+            _Step(_JUMP_IF_GREATER, newest_calls[abi.audit_number], if_false=1),
+            _UNKNOWN,
+        ]
+        program += [_LOAD_ABI, _Step(_JUMP_IF_EQUAL, abi.audit_number, if_false=len(rules)), *rules]
+    return _packed(program)
+
+
+def _packed(program: list[_Step]) -> bytes:
     return b"".join(struct.pack("HBBI", step.code, step.if_true, step.if_false, step.value) for step in program)
 
 
-def install(program: bytes) -> None:
+def install(program: bytes, logs_refusals: bool = False) -> None:
     """Filter this process and its descendants. It needs no_new_privs or CAP_SYS_ADMIN. Raises OSError."""
     code = ctypes.create_string_buffer(program)
     header = struct.pack("HP", len(program) // 8, ctypes.addressof(code))
     number = interception.CALLS[os.uname().machine].seccomp
-    if ctypes.CDLL(None, use_errno=True).syscall(number, _SET_MODE_FILTER, _SPEC_ALLOW, header) < 0:
+    flags = _SPEC_ALLOW | (_LOG if logs_refusals else 0)
+    if ctypes.CDLL(None, use_errno=True).syscall(number, _SET_MODE_FILTER, flags, header) < 0:
         raise OSError(ctypes.get_errno(), os.strerror(ctypes.get_errno()))
 
 

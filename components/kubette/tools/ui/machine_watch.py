@@ -171,7 +171,7 @@ async def _pod_of(init: init_client.Connection, unit: Unit) -> str:
 
 def _ending(unit: Unit) -> str:
     status = unit.get("ExecMainStatus", 0)
-    if unit.get("ExecMainCode") == "killed":
+    if unit.get("ExecMainCode") in ("killed", "dumped"):
         return f"was killed by {next((each.name for each in signal.Signals if each == status), f'signal {status}')}"
     return f"exited with code {status}" if unit.get("ExecMainCode") else "was not started"
 

@@ -13,6 +13,8 @@ from kubette.tools.doctor.finding import ERROR, WARNING, Condition, Seen
 
 UNSCHEDULED_S = 10.0
 _STUCK_S = 60.0
+_SETUP_FAILURES = ("FailedMount", "FailedAttachVolume", "FailedCreatePodSandBox")
+_SANDBOX_ID = re.compile(r"[0-9a-f]{64}")
 _EXIT_CODES = {
     1: "the program ended with an error of its own",
     2: "the program was called wrongly",
@@ -220,20 +222,18 @@ def mount(facts: Facts) -> Iterator[Seen]:
         for pod, _, waiting in _waiting(facts)
         if waiting.get("reason") in ("ContainerCreating", "PodInitializing")
     }
+    seen = {}
     for event in facts.listed("events"):
         about = event.get("involvedObject") or {}
         pod = pending.get(f"{about.get('namespace')}/{about.get('name')}")
-        if (
-            pod
-            and event.get("reason") in ("FailedMount", "FailedAttachVolume", "FailedCreatePodSandBox")
-            and about.get("uid") == pod["metadata"].get("uid")
-        ):
-            yield Seen(
-                _where(pod),
-                f"{event['reason']}: {event.get('message')}",
-                "its containers wait for this, and it is tried again and again",
-                _describe(pod),
-            )
+        reason = event.get("reason")
+        if pod and reason in _SETUP_FAILURES and about.get("uid") == pod["metadata"].get("uid"):
+            message = str(event.get("message"))
+            why = "its containers wait for this, and it is tried again and again"
+            # Each attempt has a new sandbox, whose id would make the same failure look like another.
+            key = (_where(pod), _SANDBOX_ID.sub("", message.removeprefix("(combined from similar events): ")))
+            seen[key] = Seen(_where(pod), f"{reason}: {message}", why, _describe(pod))
+    yield from seen.values()
 
 
 def not_ready(facts: Facts) -> Iterator[Seen]:

@@ -14,6 +14,7 @@ setup: |
   keep /etc/kubernetes/manifests/kube-apiserver.yaml
   fresh_namespace
   kubectl -n lab create secret generic db --from-literal=password=swordfish
+  local_etcd endpoint health
   save_secrets
 check:
 - run: test "$(timeout 5 kubectl -n lab get secret db -o jsonpath={.data.password} | base64 -d)" = swordfish
