@@ -3,6 +3,7 @@
 import psutil
 import pytest
 
+from kubette.cri import api_pb2
 from kubette.runtime.cni import invoke, protocol
 from kubette.runtime.cni.protocol import CniError
 
@@ -38,6 +39,15 @@ async def test_a_plugin_that_hangs_is_killed(tmp_path, monkeypatch):
 def test_a_wrong_configuration_is_refused(text):
     with pytest.raises(CniError, match="pars"):
         protocol.parse_network(text, is_list=True)
+
+
+def test_a_bandwidth_annotation_becomes_a_rate():
+    config = api_pb2.PodSandboxConfig(annotations={"kubernetes.io/egress-bandwidth": "1M"})
+    assert protocol.capability_values(config)["bandwidth"] == {"egressRate": 10**6, "egressBurst": 2**32 - 1}
+    for wrong in ("fast", "1"):
+        config.annotations["kubernetes.io/egress-bandwidth"] = wrong
+        with pytest.raises(CniError, match="egress-bandwidth"):
+            protocol.capability_values(config)
 
 
 def test_the_address_is_the_first_ipv4_of_the_pods_own_interface():

@@ -88,13 +88,13 @@ def _port_mapping(port: api_pb2.PortMapping) -> Object:
 
 
 def _bandwidth(annotations: Mapping[str, str]) -> Object:
-    limits = {}
+    limits: Object = {}
     for direction in ("ingress", "egress"):
         name = f"kubernetes.io/{direction}-bandwidth"
         if name not in annotations:
             continue
         try:
-            rate = quantity.parse(annotations[name]).value()
+            rate = quantity.parse(annotations[name]).value
         except ValueError as error:
             raise CniError(f"reading pod bandwidth annotations: {name}: {error}") from error
         if not _BANDWIDTH_RANGE[0] <= rate <= _BANDWIDTH_RANGE[1]:

@@ -69,7 +69,7 @@ def policy_blocks_dns(facts: Facts) -> Iterator[Seen]:
     """A policy that allows no egress at all is meant so. One that allows some has usually forgotten DNS."""
     for pod in facts.listed("pods"):
         policies = [policy for policy in facts.listed("networkpolicies") if _limits_egress(policy, pod)]
-        rules = []
+        rules: list[Object] = []
         for policy in policies:
             rules += policy["spec"].get("egress") or []
         if rules and not any(map(_may_allow_dns, rules)):
