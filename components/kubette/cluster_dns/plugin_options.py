@@ -17,38 +17,35 @@ _CACHE_OPTIONS = ("success", "denial", "disable", "servfail", "keepttl")
 
 @dataclass(frozen=True, slots=True)
 class _Options:
-    """The options of a plugin's block in CoreDNS.
-
-    This server applies some. Others tune what it does not have, and are accepted with a warning. The rest would change
-    the responses, and are refused.
-    """
+    """The options of a plugin's block in CoreDNS. Those that this server does not apply are accepted with a warning."""
 
     applied: tuple[str, ...] = ()
     without_effect: tuple[str, ...] = ()
-    refused: tuple[str, ...] = ()
 
 
 # The plugins that are not listed read their blocks themselves.
 _OPTIONS = {
     "kubernetes": _Options(
         ("pods", "ttl", "fallthrough", "endpoint_pod_names", "ignore", "namespaces", "noendpoints", "kubeconfig"),
-        ("startup_timeout", "apiserver_qps", "apiserver_burst", "apiserver_max_inflight", "upstream", "resyncperiod"),
-        ("endpoint", "tls", "labels", "namespace_labels", "multicluster", "zonal"),
+        (
+            *("startup_timeout", "apiserver_qps", "apiserver_burst", "apiserver_max_inflight", "upstream"),
+            *("resyncperiod", "endpoint", "tls", "labels", "namespace_labels", "multicluster", "zonal"),
+        ),
     ),
     "forward": _Options(
         ("except", "force_tcp", "prefer_udp", "max_concurrent"),  # The limit is always kubeadm's 1000.
         (
             *("policy", "max_fails", "max_connect_attempts", "health_check", "expire", "max_age", "max_idle_conns"),
             *("read_timeout", "failfast_all_unhealthy_upstreams", "tls", "tls_servername", "doh_method"),
+            *("next", "next_on_nodata", "failover", "resolver", "source_address"),
         ),
-        ("next", "next_on_nodata", "failover", "resolver", "source_address"),
     ),
     "cache": _Options(_CACHE_OPTIONS, ("prefetch", "serve_stale", "serve_stale_policy")),
     "bind": _Options(("except",)),
     "errors": _Options(without_effect=("consolidate", "stacktrace")),
     "health": _Options(without_effect=("lameduck",)),
     "ready": _Options(without_effect=("monitor",)),
-    "loadbalance": _Options(refused=("prefer", "reload")),
+    "loadbalance": _Options(without_effect=("prefer", "reload")),
     **dict.fromkeys(("autopath", "bufsize", "debug", "loop", "prometheus", "reload", "root", "whoami"), _Options()),
 }
 # Every Corefile of kubeadm has this line, and a warning in every log would hide those that matter.
@@ -80,8 +77,6 @@ def check(directive: Directive) -> None:
             raise ValueError(corefile.lacking(f"the policy '{directive.arguments[0]}'"))
     for line in directive.block:
         with directive.reading(line):
-            if line[0] in options.refused:
-                raise ValueError(corefile.lacking(f"the option '{line[0]}'"))
             if line[0] not in options.applied + options.without_effect:
                 raise ValueError(f"unknown property '{line[0]}'")
 

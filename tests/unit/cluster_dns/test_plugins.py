@@ -106,7 +106,7 @@ async def test_an_option_changes_the_answer(kubernetes: str, more: str, name: st
     assert await Server(kubernetes, more).ask(name) == expected
 
 
-@pytest.mark.parametrize("option", ["pods some", "ttl 4000", "ttl soon", "ignore all", "fallthough", "labels a=b"])
+@pytest.mark.parametrize("option", ["pods some", "ttl 4000", "ttl soon", "ignore all", "fallthough"])
 def test_a_wrong_option_is_refused(option: str) -> None:
     with pytest.raises(corefile.CorefileError, match="plugin/kubernetes: "):
         Server(option)
@@ -118,6 +118,11 @@ async def test_a_denial_is_cached_unless_that_is_disabled(options: str, later: s
     assert await server.ask("late.default.svc.cluster.local") == "NXDOMAIN"
     server.add_service("late", "10.96.0.6")
     assert await server.ask("late.default.svc.cluster.local") == later
+
+
+def test_an_option_that_is_not_applied_is_named_with_its_place(capsys) -> None:
+    Server("labels a=b")
+    assert "[WARNING] plugin/kubernetes: Corefile:2: the option labels has no effect" in capsys.readouterr().out
 
 
 async def test_no_name_is_denied_before_the_lists_have_come() -> None:
