@@ -167,9 +167,6 @@ def _problems(part: dict[str, Any]) -> Iterator[str]:
     for path in ("dns.imageRepository", "etcd.local.imageRepository"):
         if repository := get_in(part, *path.split(".")):
             yield from validation.repository(path, repository)
-    yield from validation.certificate_key("certificateKey", part.get("certificateKey") or "")
-    joining_key = get_in(part, "controlPlane", "certificateKey", default="")
-    yield from validation.certificate_key("controlPlane.certificateKey", joining_key)
     for index, token in enumerate(part.get("bootstrapTokens") or ()):
         yield from validation.token_settings(f"bootstrapTokens[{index}]", token or {})
     authority = part.get("caCertPath")

@@ -4,7 +4,7 @@ from pathlib import Path
 
 import pytest
 
-from kubette.kubeadm import documents, patches
+from kubette.kubeadm import cli, documents, patches
 from kubette.kubeadm.config import ConfigError
 
 _HEAD = "apiVersion: kubeadm.k8s.io/v1beta4\nkind: "
@@ -17,12 +17,18 @@ _HEAD = "apiVersion: kubeadm.k8s.io/v1beta4\nkind: "
         ("ClusterConfiguration\ndns: {imageRepository: A B}", "invalid image repository format"),
         ("InitConfiguration\nbootstrapTokens: [{usages: [x]}]", "invalid bootstrap token usage string: x"),
         ("InitConfiguration\nbootstrapTokens: [{groups: [system:masters]}]", 'group "system:masters" is invalid'),
-        ("JoinConfiguration\ncontrolPlane: {certificateKey: zz}", "certificate key decoding error"),
     ],
 )
 def test_a_bad_configuration_is_refused(text: str, message: str) -> None:
     with pytest.raises(ConfigError, match=message):
         documents.load(_HEAD + text)
+
+
+def test_validate_checks_the_certificate_key(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    text = "InitConfiguration\nlocalAPIEndpoint: {advertiseAddress: 192.0.2.4}\ncertificateKey: zz"
+    (tmp_path / "init.yaml").write_text(_HEAD + text)
+    assert cli.main(["config", "validate", f"--config={tmp_path}/init.yaml"]) == 1
+    assert "certificate key decoding error" in capsys.readouterr().err
 
 
 def test_a_certificate_that_outlives_its_ca_gets_a_warning() -> None:

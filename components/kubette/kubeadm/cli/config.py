@@ -7,7 +7,7 @@ from typing import Any
 
 from kubette.component_base import logs, version
 from kubette.component_base.flags import FlagSet
-from kubette.kubeadm import config, documents, images, schemas
+from kubette.kubeadm import config, documents, images, schemas, validation
 from kubette.kubeadm.cli import command_line
 from kubette.kubeadm.cli.command_line import say
 from kubette.kubeadm.cli.options import Options
@@ -168,7 +168,10 @@ def validate(flag_set: FlagSet, words: list[str]) -> int:
     flag_set.bool("allow-experimental-api", False, "Allow experimental, unreleased APIs.")  # v1.30 has one: v1beta4
     flag_set.string("config", "", "Path to a kubeadm configuration file.")
     options = command_line.parse(flag_set, words)
-    _complete(options.config, "config", options.allow_experimental_api)
+    for part in _complete(options.config, "config", options.allow_experimental_api):
+        joining_key = get_in(part, "controlPlane", "certificateKey", default="")
+        config.refuse(validation.certificate_key("controlPlane.certificateKey", joining_key))
+        config.refuse(validation.certificate_key("certificateKey", part.get("certificateKey") or ""))
     say("ok")
     return 0
 
