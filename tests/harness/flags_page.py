@@ -36,6 +36,9 @@ release's default, and with the value in brackets, which is how kubette always b
 default writes a log line. `AllAlpha` and `AllBeta` switch only the gates that work, and the log names the others. The
 dependencies between gates, which Kubernetes checks from 1.35 on, are not checked.
 
+Nodes keep their configuration files, and must start with them. So a kubelet only logs a refused field of its file, and
+most refused gates in that file. `kubette up` refuses both for a new cluster.
+
 The gates of dynamic resource allocation, `ClusterTrustBundleProjection`, `CoordinatedLeaderElection`,
 `MutableCSINodeAllocatableCount` and `PodCertificateRequest` switch their fields of the API on and off. Nothing acts on
 those fields: see [FIELDS.md](../components/kubette/api/FIELDS.md#without-effect).
@@ -100,7 +103,6 @@ def _kubelet_fields(fields: Mapping[str, kubelet.Field], prefix: str) -> Iterato
 def _other_fields() -> Iterator[Entry]:
     for path in proxy.idle_fields():
         yield Entry("KubeProxyConfiguration", path, Support.IDLE, "see kube-proxy's flags")
-    yield Entry("KubeProxyConfiguration", "enableProfiling", Support.REFUSED, proxy.NO_PROFILING, "false")
     for name, reason in scheduler.WITHOUT_EFFECT.items():
         yield Entry("KubeSchedulerConfiguration", name, Support.IDLE, reason)
 

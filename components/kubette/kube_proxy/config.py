@@ -11,12 +11,10 @@ from kubette.component_base.config_file import ConfigFileError
 from kubette.component_base.feature_gates import FeatureGates
 from kubette.component_base.flags import FlagSet, parse_duration
 from kubette.component_base.run import StartupError, log_notices
-from kubette.component_base.upstream import support
 from kubette.kube_proxy import conntrack, field_types, node_port_addresses
 from kubette.stdx.mappings import get_in
 
 _MODES = ("", "iptables", "nftables", "userspace")
-NO_PROFILING = "there is no Go runtime to profile"
 _HEALTHZ_ADDRESS = "0.0.0.0:10256"
 _METRICS_ADDRESS = "127.0.0.1:10249"
 
@@ -54,7 +52,7 @@ _FIELDS: dict[str, Any] = {
     },
     "detectLocal": dict.fromkeys(("bridgeInterface", "interfaceNamePrefix"), _NOTHING),
     "detectLocalMode": ("", "ClusterCIDR"),
-    "enableProfiling": _ANY,
+    "enableProfiling": _NOTHING,
     "iptables": {
         **dict.fromkeys(("masqueradeAll", "minSyncPeriod", "syncPeriod"), _ANY),
         "localhostNodePorts": _ANY,
@@ -169,8 +167,6 @@ def load(options: Options) -> Config:
     document = _read(options.config) if options.config else {}
     unknown, without_effect = _unused(document, _FIELDS, "")
     field_types.check(document)
-    if document.get("enableProfiling"):
-        raise StartupError(f"enableProfiling is {support.refusal(NO_PROFILING)}")
     if unknown:
         log.info(
             "Using lenient decoding as strict decoding failed",

@@ -157,7 +157,7 @@ def check_user_namespace(options: api_pb2.NamespaceOption) -> None:
 
 
 def check_supported(config: api_pb2.ContainerConfig, loads_profiles: bool = False) -> None:
-    """Refuse what would otherwise be silently missing. `loads_profiles` says whether the machine has seccomp filters."""
+    """Refuse what would otherwise be silently missing. `loads_profiles` says whether the kernel has seccomp."""
     context = config.linux.security_context
     for mount in config.mounts:
         _check_mount(mount)

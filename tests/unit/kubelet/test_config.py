@@ -95,8 +95,6 @@ def test_a_file_with_every_field_of_the_release_is_accepted_and_what_has_no_effe
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     document = sample(config_fields.FIELDS)
-    for path in config_fields.refusals(document):
-        del document[path.partition(".")[0]]
     document["logging"]["format"] = "text"
     (tmp_path / "all.yaml").write_text(json.dumps(document))
     found = config.load(config.flag_set((1, 37)).parse([f"--config={tmp_path}/all.yaml"]))
@@ -104,14 +102,13 @@ def test_a_file_with_every_field_of_the_release_is_accepted_and_what_has_no_effe
     told = capsys.readouterr().err
     assert told.count("has no effect on this node") == 1
     assert "kubeAPIQPS: the client of the API is not limited" in told
+    assert "clientCertificateKeyAlgorithm: keys are ECDSA P-256" in told
     assert "seccompDefault" not in told
 
 
-def test_a_field_about_security_that_would_have_no_effect_is_refused(tmp_path: Path) -> None:
-    head = {"apiVersion": config.CONFIG_API_VERSION, "kind": "KubeletConfiguration"}
-    (tmp_path / "a.yaml").write_text(json.dumps(head | {"imagePullCredentialsVerificationPolicy": "AlwaysVerify"}))
-    with pytest.raises(StartupError, match="imagePullCredentialsVerificationPolicy is valid upstream, but not"):
-        config.load(config.flag_set((1, 37)).parse([f"--config={tmp_path}/a.yaml"]))
+def test_a_node_starts_with_a_gate_that_a_new_cluster_may_not_have(tmp_path: Path, capsys) -> None:
+    load(tmp_path, "featureGates: {KubeletPSI: false, MemoryQoS: true, NodeLogQuery: false, ProcMountType: false}")
+    assert "featureGates.ProcMountType: " in capsys.readouterr().err
 
 
 def test_a_feature_that_is_switched_off_cannot_be_configured(tmp_path: Path) -> None:

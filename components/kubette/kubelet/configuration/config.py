@@ -1,12 +1,13 @@
 """Flags and KubeletConfiguration (v1beta1), checked once.
 
 The file is decoded as upstream does it: what the release does not know is passed over with a line in the log. A flag
-that stands for a field of the file sets that field. A field that tunes something that does not exist here is named in
-the log, once, and a few are refused (`config_fields`).
+that stands for a field of the file sets that field. Every valid file is accepted: what it asks for that does not exist
+here is named in the log, once (`config_fields`).
 """
 
 import os
 import socket
+from collections.abc import Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
@@ -17,7 +18,6 @@ from kubette.apimachinery.objects import Object
 from kubette.component_base import common_options, config_file, feature_gates, flags, logs, option, version
 from kubette.component_base.feature_gates import FeatureGates
 from kubette.component_base.run import StartupError, log_notices
-from kubette.component_base.upstream import support
 from kubette.kubelet.configuration import config_fields, config_validation
 from kubette.kubelet.configuration.idle_gates import IDLE_GATES
 from kubette.kubelet.credential_providers.options import CredentialProviderOptions
@@ -242,6 +242,17 @@ def _parse_taints(text: str) -> list[Object]:
     return taints
 
 
+def _tolerated_gates(gates: Mapping[str, bool]) -> dict[str, str]:
+    """Return the gates that another component would refuse, with the reasons. A node that has them must still start."""
+    tolerated = {}
+    for name in sorted(gates.keys() & IDLE_GATES):
+        try:
+            FeatureGates(version.git_version(), {name: gates[name]})
+        except ValueError as error:
+            tolerated[name] = str(error)
+    return tolerated
+
+
 def load(options: Options) -> Config:
     """Flags over drop-in files over the file over defaults. Raises StartupError in upstream's words."""
     hostname = (options.hostname_override or socket.gethostname()).strip().lower()
@@ -250,9 +261,7 @@ def load(options: Options) -> Config:
     document = _with_flags(_documents(options), options)
     config = Config(hostname=hostname, node_name=hostname, raw=document)
     gates = document.get("featureGates") or {}
-    idle_gates = [
-        name for name in gates if name in IDLE_GATES and name not in feature_gates.reached(version.git_version())
-    ]
+    idle_gates = _tolerated_gates(gates)
     try:
         config.features = FeatureGates(
             version.git_version(), {name: value for name, value in gates.items() if name not in idle_gates}
@@ -265,8 +274,6 @@ def load(options: Options) -> Config:
         raise StartupError(
             f"failed to validate kubelet configuration, error: {text}, path: &TypeMeta{{Kind:,APIVersion:,}}"
         )
-    for path, reason in config_fields.refusals(document).items():
-        raise StartupError(f"failed to validate kubelet configuration, error: {path} is {support.refusal(reason)}")
     try:
         logs.set_format(get_in(document, "logging", "format") or "text")
         _apply(config, document)
@@ -274,9 +281,8 @@ def load(options: Options) -> Config:
         raise StartupError(f"failed to run Kubelet: {error}") from None
     _apply_own_flags(config, options)
     _validate(config)
-    idle = config_fields.without_effect(document) | {
-        f"featureGates.{name}": "this release does not have the gate" for name in idle_gates
-    }
+    idle = config_fields.without_effect(document) | config_fields.refusals(document)
+    idle |= {f"featureGates.{name}": reason for name, reason in idle_gates.items()}
     if idle:
         log.info(
             "Some of the configuration has no effect on this node",

@@ -4,7 +4,7 @@ what has no effect here.
 A field that the release does not know is passed over, as upstream's lenient decoding
 does; a value of the wrong type is an error in the words of Go's JSON decoder. A field whose matter does not exist on a
 machine of ours (NUMA, swap) is taken, and `without_effect` names it for the log when it asks
-for something. If such a field concerns security, `refusals` names it instead.
+for something. If such a field concerns security, `refusals` names it instead, and no new cluster may have it.
 """
 
 from collections.abc import Iterator, Mapping
@@ -30,7 +30,7 @@ ANY = "any"
 class Field(NamedTuple):
     """`since` is the minor line that brought it, and `default` is upstream's.
 
-    `idle` says why it has no effect here. `refused` says why a value that asks for something is an error; a value in
+    `idle` says why it has no effect here. `refused` says why a new cluster may not ask for it; a value in
     `accepted` asks for what we do anyway.
     """
 

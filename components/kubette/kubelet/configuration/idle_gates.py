@@ -1,7 +1,7 @@
-"""Pure: feature gates that a kubelet's configuration file may name even in a release that does not have them.
+"""Pure: feature gates that a kubelet's configuration file may set to any value, in any release.
 
 Earlier versions of this kubelet accepted them in every release, so the files of existing nodes may have them. The log
-says that they have no effect. In a release that has the gate, `component_base.feature_gates` decides.
+says that they have no effect, wherever `component_base.feature_gates` would refuse them.
 """
 
 IDLE_GATES = frozenset(
