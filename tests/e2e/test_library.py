@@ -63,6 +63,10 @@ async def test_a_cluster_is_made_in_a_thread_and_used_inside_an_event_loop(monke
             cluster.get("configmap", "coredns")
         with cluster.watch("configmaps", "coredns") as events:
             assert events.until(bool).namespace == "kube-system"
+        added = cluster.add_machine()
+        assert cluster.get("node", added.name)
+        cluster.remove_machine(added.name, force=True)
+        assert list(cluster.machines) == ["controlplane"]
         cluster.stop()
         with cluster.fork() as copy:
             assert copy.get("configmap", "settings")["data"] == SETTINGS["data"]
