@@ -791,7 +791,8 @@ async def test_a_member_with_other_data_is_found_out(tmp_path: Path) -> None:
                 assert f"{cluster.ids[victim]:x} found data inconsistency with peers" in member.log.splitlines()[-1]
             # Later, by the leader: at compactions, and from time to time. All have compacted before it looks: of two
             # that differ nobody knows which is wrong.
-            others = [index for index in range(3) if index != victim]
+            # So only one member looks, and no other is restarted meanwhile.
+            checker = next(index for index in range(3) if index != victim)
             cluster.start(victim)
             await cluster.wait_serving([victim])
             await _compact(cluster, calls, range(3))
@@ -799,22 +800,18 @@ async def test_a_member_with_other_data_is_found_out(tmp_path: Path) -> None:
                 ("--feature-gates=CompactHashCheck=true", "--compact-hash-check-time=200ms"),
                 ("--corrupt-check-time=200ms",),
             ):
-                for index in others:
-                    await cluster.restart(index, *more)
+                await cluster.restart(checker, *more)
                 async with asyncio.timeout(WAIT_S):
                     while not (alarms := await _alarms(calls)):
-                        if await cluster.wait_leader() == victim:  # who does not look
-                            async with Calls(cluster.url(victim)) as moving:
+                        if (leader := await cluster.wait_leader()) != checker:
+                            async with Calls(cluster.url(leader)) as moving:
                                 with contextlib.suppress(CallError):
-                                    await moving.move_leader(cluster.ids[others[0]])
+                                    await moving.move_leader(cluster.ids[checker])
                         await asyncio.sleep(LOOK_S)
                 assert set(alarms) == {(pb.CORRUPT, cluster.ids[victim])}
                 with pytest.raises(CallError, match="etcdserver: corrupt cluster"):
                     await insist(calls.put, b"key", b"refused")
-                for index in others:
-                    await cluster.restart(index)  # who does not look
-                # While one was away the other may have looked again: of two that differ nobody knows which is wrong,
-                # and the alarm names none.
+                await cluster.restart(checker)  # Now it does not look.
                 for alarm, node in await _alarms(calls):
                     disarm = pb.AlarmRequest(action=pb.AlarmRequest.DEACTIVATE, alarm=alarm, memberID=node)
                     await insist(calls.call, "Maintenance/Alarm", disarm, pb.AlarmResponse)

@@ -22,7 +22,7 @@ COMMANDS = {
         "kube-apiserver --advertise-address=192.168.56.11",
         "kube-controller-manager --",
         "kube-scheduler --",
-        "kube-proxy --config=/var/lib/kube-proxy/config.conf",
+        "/usr/local/bin/kube-proxy --config=/var/lib/kube-proxy/config.conf",
         "/pause",
     ),
     "systemd": (
