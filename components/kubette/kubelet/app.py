@@ -2,6 +2,7 @@
 
 import asyncio
 import contextlib
+from collections.abc import Callable
 from pathlib import Path
 
 from kubette.client import kubeconfig, resources
@@ -27,6 +28,8 @@ from kubette.kubelet.cri.pleg import Pleg
 from kubette.kubelet.measures import Measures
 from kubette.kubelet.node.node_agent import NodeAgent
 from kubette.kubelet.node.node_state import NodeState
+from kubette.kubelet.plugins.handler import Handler
+from kubette.kubelet.plugins.manager import PluginManager
 from kubette.kubelet.pods.pod_manager import PodManager
 from kubette.kubelet.pods.recorder import EventRecorder
 from kubette.kubelet.serving.certificates import ClientCertificates
@@ -235,6 +238,8 @@ async def _run(
         settings, cri, agent, pods, node, cluster_clock, volumes.usage, recorder, collector.free_all
     )
 
+    plugin_handlers: dict[str, Callable[[], Handler]] = {}
+    scope.start(PluginManager(settings.root_dir, plugin_handlers, recorder).run(), name="plugin manager")
     if settings.shutdown_periods:
         scope.start(NodeShutdown(settings.shutdown_periods, agent, pods, node).run(), name="node shutdown")
     scope.start(evictions.run(), name="eviction")

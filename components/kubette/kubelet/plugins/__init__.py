@@ -1,0 +1,1 @@
+"""Finds the node plugins that announce themselves with a socket, and registers them (kubelet/pluginmanager)."""
