@@ -3,10 +3,14 @@
 Each call has a connection of its own, so a plugin that has restarted is reached at once.
 """
 
+from typing import TypeVar
+
 import grpc
 from google.protobuf.message import Message
 
 from kubette.kubelet.plugins.handler import PluginError
+
+Response = TypeVar("Response", bound=Message)
 
 _OPTIONS = (
     ("grpc.enable_http_proxy", 0),
@@ -17,7 +21,7 @@ _OPTIONS = (
 )
 
 
-async def call[Response: Message](
+async def call(
     socket: str, method: str, request: Message, response_type: type[Response], timeout_s: float
 ) -> Response:
     """`method` is the path on the wire, such as `/csi.v1.Node/NodeGetInfo`. Raises PluginError."""
