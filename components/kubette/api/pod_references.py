@@ -35,6 +35,7 @@ def _volume_references(pod: Object, volume: Object) -> Iterator[tuple[str, str]]
     yield "secrets", get_in(volume, "secret", "secretName", default="")
     yield "configmaps", get_in(volume, "configMap", "name", default="")
     yield "persistentvolumeclaims", get_in(volume, "persistentVolumeClaim", "claimName", default="")
+    yield "secrets", get_in(volume, "csi", "nodePublishSecretRef", "name", default="")
     if "ephemeral" in volume:
         yield "persistentvolumeclaims", ephemeral_claim(pod, volume)
     for source in get_in(volume, "projected", "sources") or ():

@@ -435,7 +435,7 @@ class Agent:
             # The node needs the room that the containers and their logs take.
             for container in (await self._look(uid)).containers:
                 await self._runner.remove_container(container)
-        await self._volumes.tear_down(uid)
+        await self._volumes.tear_down(uid, pod)
         self._groups.remove(pod)
         self._objects.release(uid)
         self._runner.forget(uid)
@@ -497,8 +497,7 @@ class Agent:
         await asyncio.gather(*(self._remove_orphan(uid, *owners[uid]) for uid in orphans))
         for uid in self._volumes.known_uids():
             if uid not in owners and self._pods.get(uid) is None and not self.workers.knows(uid):
-                log.v(2, "Cleaned up orphaned pod volumes dir", podUID=uid)
-                await self._volumes.tear_down(uid)
+                await self._volumes.tear_down_orphan(uid)
 
     async def _remove_orphan(self, uid: str, namespace: str, name: str) -> None:
         runtime = await self._cri.pod(uid)

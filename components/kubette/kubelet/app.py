@@ -25,6 +25,7 @@ from kubette.kubelet.containers.pod_runner import PodRunner
 from kubette.kubelet.containers.runtime_classes import RuntimeClasses
 from kubette.kubelet.cri.cri_client import CriClient, CriError
 from kubette.kubelet.cri.pleg import Pleg
+from kubette.kubelet.csi.support import CsiSupport
 from kubette.kubelet.measures import Measures
 from kubette.kubelet.node.node_agent import NodeAgent
 from kubette.kubelet.node.node_state import NodeState
@@ -132,7 +133,11 @@ async def _run(
     # The lambdas below call `agent`, which is created after the parts that it needs. Nothing runs before that.
     objects = ObjectCache(client, scope, lambda uid: agent.changed(uid))
     tokens = TokenManager(client, clock)
-    volumes = VolumeManager(settings.root_dir, tokens, objects.of_pod, ClaimReader(client), node, metrics, recorder)
+    csi = None
+    if client is not None:
+        csi = CsiSupport(settings.root_dir, client, node, tokens, recorder, scope, lambda uid: agent.changed(uid))
+    claims = ClaimReader(client)
+    volumes = VolumeManager(settings.root_dir, tokens, objects.of_pod, claims, node, metrics, recorder, csi)
     inputs = ContainerInputs(settings, objects, services, recorder, node)
     limit = TokenBucket(settings.pulls_per_s, settings.pulls_burst, clock.monotonic())
     images = ImageManager(
@@ -239,6 +244,9 @@ async def _run(
     )
 
     plugin_handlers: dict[str, Callable[[], Handler]] = {}
+    if csi is not None:
+        plugin_handlers["CSIPlugin"] = csi.drivers
+        scope.start(csi.start(), name="csi")
     scope.start(PluginManager(settings.root_dir, plugin_handlers, recorder).run(), name="plugin manager")
     if settings.shutdown_periods:
         scope.start(NodeShutdown(settings.shutdown_periods, agent, pods, node).run(), name="node shutdown")

@@ -24,6 +24,8 @@ from kubette.stdx.mappings import get_in
 
 NODE_PREFIX = "system:node:"
 NODES_GROUP = "system:nodes"
+# The Secrets for a driver's controller are not among them.
+_CSI_NODE_SECRETS = ("nodeStageSecretRef", "nodePublishSecretRef", "nodeExpandSecretRef")
 _MIRROR_ANNOTATION = "kubernetes.io/config.mirror"
 _READS = ("get", "list", "watch")
 _UPDATES = ("update", "patch")
@@ -178,7 +180,20 @@ class NodeAuthorizer:
             volume = await self._lister.get("", "persistentvolumes", "", attrs.name)
             claim = get_in(volume or {}, "spec", "claimRef") or {}
             return await self._is_used(node, "persistentvolumeclaims", claim.get("namespace"), claim.get("name"))
-        return await self._is_used(node, attrs.resource, attrs.namespace, attrs.name)
+        if await self._is_used(node, attrs.resource, attrs.namespace, attrs.name):
+            return True
+        return attrs.resource == "secrets" and await self._is_secret_of_a_volume(node, attrs.namespace, attrs.name)
+
+    async def _is_secret_of_a_volume(self, node: str, namespace: str, name: str) -> bool:
+        """Return whether a pod of the node uses a PersistentVolume that gives this Secret to the kubelet."""
+        for volume in await self._lister.list("", "persistentvolumes", ""):
+            source = volume["spec"].get("csi") or {}
+            if not any(source.get(field) == {"name": name, "namespace": namespace} for field in _CSI_NODE_SECRETS):
+                continue
+            claim = volume["spec"].get("claimRef") or {}
+            if await self._is_used(node, "persistentvolumeclaims", claim.get("namespace"), claim.get("name")):
+                return True
+        return False
 
     async def _is_used(self, node: str, resource: str, namespace: str | None, name: str | None) -> bool:
         """Return whether a pod of the node refers to the object."""

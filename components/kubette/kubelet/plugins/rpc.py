@@ -21,9 +21,7 @@ _OPTIONS = (
 )
 
 
-async def call(
-    socket: str, method: str, request: Message, response_type: type[Response], timeout_s: float
-) -> Response:
+async def call(socket: str, method: str, request: Message, response_type: type[Response], timeout_s: float) -> Response:
     """`method` is the path on the wire, such as `/csi.v1.Node/NodeGetInfo`. Raises PluginError."""
     async with grpc.aio.insecure_channel(f"unix:{socket}", options=_OPTIONS) as channel:
         send = channel.unary_unary(

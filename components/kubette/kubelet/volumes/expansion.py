@@ -1,13 +1,13 @@
-"""The node's part in expanding a `local` volume (operationexecutor's NodeExpander).
+"""The node's part in expanding a `local` or CSI volume (operationexecutor's NodeExpander).
 
 Someone enlarges the device and the PersistentVolume. The kubelet then grows the file system, and
 writes the new capacity into the status of the claim.
 """
 
 import asyncio
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable
 
-from kubette.apimachinery import quantity, timestamps
+from kubette.apimachinery import meta, quantity, timestamps
 from kubette.apimachinery.objects import Object
 from kubette.kubelet.pods.recorder import NORMAL, WARNING, EventRecorder
 from kubette.kubelet.volumes.claims import ClaimReader
@@ -18,6 +18,30 @@ from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.stdx.mappings import get_in
 
 _RESIZE_CONDITIONS = ("Resizing", "FileSystemResizePending", "ControllerResizeError", "NodeResizeError")
+_NOT_REQUIRED = "volume.kubernetes.io/node-expansion-not-required"
+
+
+class GrowError(Exception):
+    """A volume did not grow.
+
+    `is_final`: the attempt has certainly ended. `is_infeasible`: it can never reach this size.
+    `is_in_use`: it cannot grow while it is mounted. `is_supported`: its driver expands volumes on nodes at all.
+    """
+
+    def __init__(
+        self,
+        message: str,
+        *,
+        is_final: bool = True,
+        is_infeasible: bool = False,
+        is_in_use: bool = False,
+        is_supported: bool = True,
+    ) -> None:
+        super().__init__(message)
+        self.is_final = is_final
+        self.is_infeasible = is_infeasible
+        self.is_in_use = is_in_use
+        self.is_supported = is_supported
 
 
 def _storage(owner: Object, field: str) -> str:
@@ -38,6 +62,15 @@ def compute_size(held: Claimed) -> str:
     return allocated or capacity if state in ("NodeResizePending", "NodeResizeInProgress") else ""
 
 
+def compute_catch_up_size(held: Claimed, before: Claimed) -> str:
+    """The size to which another node has expanded a shared volume since `before`, or an empty string."""
+    if "ReadWriteMany" not in held.claim["spec"]["accessModes"] or _NOT_REQUIRED in meta.annotations(held.claim):
+        return ""
+    size = _storage(held.claim["status"], "capacity")
+    size_before = _storage(before.claim["status"], "capacity")
+    return size if quantity.parse(size or "0") > quantity.parse(size_before or "0") else ""
+
+
 def _conditions_except(claim: Object, *types: str) -> list[Object]:
     return [one for one in claim["status"].get("conditions") or () if one["type"] not in types]
 
@@ -50,8 +83,13 @@ class Expander:
         self._recorder = recorder
         self._grow = grow
 
-    async def expand(self, pod: Object, held: Claimed, *, is_read_only: bool) -> None:
-        """Expand the volume if that is due. Raises VolumeError."""
+    async def expand(
+        self, pod: Object, held: Claimed, *, is_read_only: bool, grow: Callable[[int], Awaitable[None]] | None = None
+    ) -> None:
+        """Expand the volume if that is due. Raises VolumeError.
+
+        A CSI volume brings its own `grow`, which takes the size in bytes and raises GrowError.
+        """
         size = compute_size(held)
         if not size:
             return
@@ -64,10 +102,15 @@ class Expander:
             in_progress = {"allocatedResourceStatuses": {"storage": "NodeResizeInProgress"}}
             claim = await self._claims.patch_status(claim, in_progress)
         try:
-            await asyncio.to_thread(self._grow, held)
-        except ToolError as error:
-            if is_tracked:
+            await (grow(quantity.parse(size).value) if grow else self._grow_local(held))
+        except GrowError as error:
+            if not error.is_supported and not is_tracked:
+                return  # The driver's resizer finishes the work alone.
+            if is_tracked and error.is_final:
                 await self._record_failure(claim, error)
+            if error.is_in_use:
+                self._tell(pod, held, WARNING, "VolumeResizeFailed", "failed", str(error))
+                return
             raise VolumeError(str(error)) from error
         self._tell(pod, held, NORMAL, "FileSystemResizeSuccessful", "succeeded", pod["spec"]["nodeName"])
         finished = {
@@ -77,15 +120,23 @@ class Expander:
         }
         await self._claims.patch_status(claim, finished)
 
-    async def _record_failure(self, claim: Object, error: ToolError) -> None:
+    async def _grow_local(self, held: Claimed) -> None:
+        try:
+            await asyncio.to_thread(self._grow, held)
+        except ToolError as error:
+            raise GrowError(str(error)) from error
+
+    async def _record_failure(self, claim: Object, error: GrowError) -> None:
         condition = {
             "type": "NodeResizeError",
             "status": "True",
             "lastTransitionTime": timestamps.format_time(SYSTEM_CLOCK.wall()),
             "message": f"failed to expand pvc with {error}",
         }
-        conditions = [*_conditions_except(claim, "NodeResizeError"), condition]
-        await self._claims.patch_status(claim, {"conditions": conditions})
+        status: Object = {"conditions": [*_conditions_except(claim, "NodeResizeError"), condition]}
+        if error.is_infeasible:
+            status["allocatedResourceStatuses"] = {"storage": "NodeResizeInfeasible"}
+        await self._claims.patch_status(claim, status)
 
     def _tell(self, pod: Object, held: Claimed, severity: str, reason: str, outcome: str, detail: str) -> None:
         text = f'MountVolume.NodeExpandVolume {outcome} for volume "{held.name}" {detail}'

@@ -6,12 +6,14 @@ pod.
 
 import asyncio
 import contextlib
+import functools
 import itertools
 import os
 import shutil
 import stat
 from collections.abc import Awaitable, Callable
 from pathlib import Path
+from typing import TYPE_CHECKING
 
 from kubette.api.volumes import ephemeral_claim
 from kubette.apimachinery import quantity
@@ -26,6 +28,7 @@ from kubette.kubelet.pods.start_error import StartError
 from kubette.kubelet.volumes import (
     atomic_writer,
     empty_dir,
+    expansion,
     host_path,
     mounts,
     nested,
@@ -36,7 +39,7 @@ from kubette.kubelet.volumes import (
     usage,
 )
 from kubette.kubelet.volumes.claims import ClaimReader
-from kubette.kubelet.volumes.expansion import Expander
+from kubette.kubelet.volumes.expansion import Expander, GrowError
 from kubette.kubelet.volumes.local import LocalVolumes
 from kubette.kubelet.volumes.measures import PLUGINS, VolumeMeasures
 from kubette.kubelet.volumes.payloads import VolumeError
@@ -46,6 +49,10 @@ from kubette.kubelet.volumes.tokens import TokenManager
 from kubette.stdx import id_maps
 from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.stdx.mappings import get_in
+
+if TYPE_CHECKING:
+    from kubette.kubelet.csi.mounter import Mounter
+    from kubette.kubelet.csi.support import CsiSupport
 
 log = logs.logger(__name__)
 
@@ -67,7 +74,9 @@ class VolumeManager:
         node: NodeState,
         registry: Registry,
         recorder: EventRecorder | None = None,
+        csi: "CsiSupport | None" = None,
     ) -> None:
+        self._csi = csi
         self._root = Path(root_dir) / "pods"
         self._tokens = tokens
         self._object_of = object_of
@@ -109,6 +118,8 @@ class VolumeManager:
             return host_path.prepare(volume["hostPath"])
         if kind in ("persistentVolumeClaim", "ephemeral"):
             return await self._set_up_claim(pod, volume)
+        if kind == "csi":
+            return await self._csi_mounter().set_up(pod, volume, None)
         if kind not in PLUGIN:
             raise VolumeError("no volume plugin matched")
         path = self._path(pod, kind, name)
@@ -152,6 +163,8 @@ class VolumeManager:
         node = self._node.name
         labels = self._node.labels()
         persistent.check(pod, str(volume["name"]), held, labels, node)
+        if held.is_csi:
+            return await self._mount_csi(pod, volume, held, is_new=is_new)
         if not held.is_local:
             return host_path.prepare(persistent.host_path(held))
         uid = pod_spec.uid(pod)
@@ -166,6 +179,26 @@ class VolumeManager:
             if is_new and not is_read_only:
                 await self._give_to_pod(pod, held, path)
         await self._expand(pod, held, is_new=is_new, is_read_only=is_read_only)
+        return path
+
+    def _csi_mounter(self) -> "Mounter":
+        if self._csi is None:
+            raise VolumeError("CSI volumes need an API server")
+        return self._csi.mounter()
+
+    async def _mount_csi(self, pod: Object, volume: Object, held: Claimed, *, is_new: bool) -> Path:
+        uid = pod_spec.uid(pod)
+        mounter = self._csi_mounter()
+        path = await mounter.set_up(pod, volume, held)
+        grow = functools.partial(mounter.grow, uid, held)
+        before = self.claim_in_use(uid, volume["name"])
+        if before is not None and (size := expansion.compute_catch_up_size(held, before)):
+            try:
+                await grow(quantity.parse(size).value)
+            except GrowError as error:
+                if error.is_supported:
+                    raise VolumeError(str(error), "NodeExpandVolume.NodeExpandVolume failed") from error
+        await self._expand(pod, held, is_new=is_new, is_read_only=persistent.is_read_only(volume), grow=grow)
         return path
 
     async def _give_to_pod(self, pod: Object, held: Claimed, path: Path) -> None:
@@ -184,10 +217,18 @@ class VolumeManager:
         uses = itertools.chain.from_iterable(of_pod.values() for of_pod in self._in_use.values())
         return any(other.name == held.name for other, _ in uses)
 
-    async def _expand(self, pod: Object, held: Claimed, *, is_new: bool, is_read_only: bool) -> None:
+    async def _expand(
+        self,
+        pod: Object,
+        held: Claimed,
+        *,
+        is_new: bool,
+        is_read_only: bool,
+        grow: Callable[[int], Awaitable[None]] | None = None,
+    ) -> None:
         """A failure keeps a new pod from starting. A pod that has the volume already is only told of it."""
         try:
-            await self._expander.expand(pod, held, is_read_only=is_read_only)
+            await self._expander.expand(pod, held, is_read_only=is_read_only, grow=grow)
         except VolumeError as error:
             if is_new:
                 error.stage = "MountVolume.Setup failed while expanding volume"
@@ -227,7 +268,7 @@ class VolumeManager:
 
     async def usage(self, pod: Object) -> dict[str, Usage]:
         """What the pod's volumes take, by name: those of its own that are there, and of the claimed ones `local`
-        volumes, as upstream does. Costs a walk through every file.
+        and CSI volumes, as upstream does. Costs a walk through every file.
         """
         return await asyncio.to_thread(self._measure, pod)
 
@@ -242,7 +283,13 @@ class VolumeManager:
                     found[name] = usage.of_folder(self._path(pod, kind, name))
                 elif name in in_use and _is_measured(in_use[name][0]):
                     found[name] = usage.of_file_system(in_use[name][1])
+            volume_name = in_use[name][0].name if name in in_use else name
+            if reported := self._csi_usage(pod_spec.uid(pod), volume_name):
+                found[name] = reported
         return found
+
+    def _csi_usage(self, uid: str, name: str) -> Usage | None:
+        return self._csi.loaded.usage(uid, name) if self._csi and self._csi.loaded else None
 
     def claim_in_use(self, uid: str, name: str) -> Claimed | None:
         """The claim behind a volume of a pod that has begun to use it."""
@@ -266,19 +313,43 @@ class VolumeManager:
         return known
 
     def metrics(self) -> str:
-        """Of the claimed volumes that upstream can measure: `local` ones.
+        """Of the claimed volumes that upstream can measure: `local` and CSI ones.
 
         Each is asked once, however many pods use it.
         """
         found = {}
-        for held, path in (one for pod in self._in_use.values() for one in pod.values()):
-            if _is_measured(held) and held.name not in found:
-                with contextlib.suppress(OSError):
-                    found[held.name] = (held, usage.of_file_system(path))
+        for uid, of_pod in self._in_use.items():
+            for held, path in of_pod.values():
+                if reported := self._csi_usage(uid, held.name):
+                    found[held.name] = (held, reported)
+                elif _is_measured(held) and held.name not in found:
+                    with contextlib.suppress(OSError):
+                        found[held.name] = (held, usage.of_file_system(path))
         return stats.metrics(found.values())
 
-    async def tear_down(self, uid: str) -> None:
-        """Remove everything of a pod that has ended."""
+    def _release_csi(self, uid: str, pod: Object | None) -> asyncio.Task[None] | None:
+        """Return the task that unpublishes the pod's CSI volumes, if it has any."""
+        if self._csi is None or not (self._csi.loaded or self._csi_directory(uid).exists()):
+            return None
+        return self._csi.mounter().release(uid, pod)
+
+    def _csi_directory(self, uid: str) -> Path:
+        return self._root / uid / "volumes" / persistent.CSI_DIRECTORY
+
+    async def tear_down_orphan(self, uid: str) -> None:
+        """Like `tear_down`, but it waits for no CSI driver and raises nothing. A later call finishes the work."""
+        if self._release_csi(uid, None) is not None:
+            return
+        try:
+            await self.tear_down(uid)
+            log.v(2, "Cleaned up orphaned pod volumes dir", podUID=uid)
+        except OSError as error:
+            log.error("Failed to clean up orphaned pod volumes dir", podUID=uid, err=error)
+
+    async def tear_down(self, uid: str, pod: Object | None = None) -> None:
+        """Remove everything of a pod that has ended. `pod` gets the events of a CSI driver that fails."""
+        if release := self._release_csi(uid, pod):
+            await asyncio.shield(release)
         self._in_use.pop(uid, None)
         self._paths.pop(uid, None)
         self._stats.pop(uid, None)
@@ -288,6 +359,11 @@ class VolumeManager:
 
     def _remove(self, directory: Path) -> None:
         self._local.release(directory.name)
+        # What no driver has unpublished may be a volume's data. Then rmdir fails, and nothing is deleted.
+        for leftover in self._csi_directory(directory.name).glob("*"):
+            for record in leftover.glob("*vol_data.json"):
+                record.unlink()
+            leftover.rmdir()
         volumes = directory / "volumes"
         if volumes.exists():
             for plugin in volumes.iterdir():

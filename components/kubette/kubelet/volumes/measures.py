@@ -13,6 +13,7 @@ from kubette.kubelet.volumes.persistent import READ_ONLY, Claimed
 
 PLUGINS = {
     "configMap": "kubernetes.io/configmap",
+    "csi": "kubernetes.io/csi",
     "downwardAPI": "kubernetes.io/downward-api",
     "emptyDir": "kubernetes.io/empty-dir",
     "hostPath": "kubernetes.io/host-path",

@@ -12,6 +12,7 @@ from kubette.kubelet.volumes.payloads import VolumeError
 from kubette.stdx.mappings import get_in
 
 READ_ONLY = ("configMap", "secret", "downwardAPI", "projected")
+CSI_DIRECTORY = "kubernetes.io~csi"  # Below a pod's `volumes` directory.
 
 
 @dataclass(frozen=True, slots=True)
@@ -30,6 +31,10 @@ class Claimed:
         return "local" in self.volume["spec"]
 
     @property
+    def is_csi(self) -> bool:
+        return "csi" in self.volume["spec"]
+
+    @property
     def is_block(self) -> bool:
         """Whether pods get it as a raw device."""
         return bool(self.volume["spec"].get("volumeMode") == "Block")
@@ -37,7 +42,9 @@ class Claimed:
 
 def is_read_only(volume: Object) -> bool:
     """Whether no container may write to this volume of a pod, whatever its mount says."""
-    return any(kind in volume for kind in READ_ONLY) or bool(get_in(volume, "persistentVolumeClaim", "readOnly"))
+    if any(kind in volume for kind in READ_ONLY):
+        return True
+    return any(get_in(volume, kind, "readOnly") for kind in ("persistentVolumeClaim", "csi"))
 
 
 def check(pod: Object, name: str, held: Claimed, labels: Mapping[str, str], node: str) -> None:
@@ -50,9 +57,9 @@ def check(pod: Object, name: str, held: Claimed, labels: Mapping[str, str], node
         for field, wanted in (("volumeMounts", "Filesystem"), ("volumeDevices", "Block")):
             if mode != wanted and any(one["name"] == name for one in container.get(field) or ()):
                 raise VolumeError(f"volume {name} has volumeMode {mode}, but is specified in {field}")
-    if held.is_block and not held.is_local:
+    if held.is_block and not (held.is_local or held.is_csi):
         raise VolumeError(
-            "only local volumes can be mapped as block devices", "MapVolume.FindMapperPluginBySpec failed"
+            "only local and CSI volumes can be mapped as block devices", "MapVolume.FindMapperPluginBySpec failed"
         )
     required = get_in(held.volume["spec"], "nodeAffinity", "required")
     if required and not any(
@@ -71,4 +78,4 @@ def host_path(held: Claimed) -> Object:
         return dict(spec["hostPath"])
     if "local" in spec:
         return {"path": spec["local"]["path"]}
-    raise VolumeError("no volume plugin matched: only hostPath and local persistent volumes can be mounted")
+    raise VolumeError("no volume plugin matched: only hostPath, local and CSI persistent volumes can be mounted")

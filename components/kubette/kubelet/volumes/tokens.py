@@ -41,13 +41,21 @@ class TokenManager:
 
     async def token(self, pod: pod_spec.Pod, source: dict[str, Any]) -> str:
         """A valid token for one projected source. Raises VolumeError."""
+        return (await self._valid(pod, source)).text
+
+    async def status(self, pod: pod_spec.Pod, source: dict[str, Any]) -> dict[str, str]:
+        """A valid token with its expiry, in the form of a TokenRequest's status. Raises VolumeError."""
+        token = await self._valid(pod, source)
+        return {"token": token.text, "expirationTimestamp": timestamps.format_time(token.expires_at)}
+
+    async def _valid(self, pod: pod_spec.Pod, source: dict[str, Any]) -> _Token:
         audience = source.get("audience") or ""
         seconds = int(source.get("expirationSeconds") or DEFAULT_LIFE_S)
         key = (pod_spec.uid(pod), audience, seconds)
         now = self._clock.wall()
         known = self._tokens.get(key)
         if known is not None and now < known.renew_at():
-            return known.text
+            return known
         account = pod["spec"].get("serviceAccountName") or "default"
         if self._client is None:
             raise VolumeError(
@@ -66,13 +74,13 @@ class TokenManager:
             )
         except (ApiError, TransportError) as error:
             if known is not None and now < known.expires_at:
-                return known.text
+                return known
             raise VolumeError(f"failed to fetch token: {error}") from error
         status = answer["status"]
         if len(self._tokens) >= CACHE_MAX:
             self._tokens = {k: t for k, t in self._tokens.items() if t.expires_at > now}
         self._tokens[key] = _Token(status["token"], now, timestamps.parse_time(status["expirationTimestamp"]))
-        return str(status["token"])
+        return self._tokens[key]
 
     def forget(self, uid: str) -> None:
         for key in [k for k in self._tokens if k[0] == uid]:

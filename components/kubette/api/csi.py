@@ -1,0 +1,20 @@
+"""Pure: the names and rules for CSI volumes on which the kubelet, the scheduler and the controllers must agree."""
+
+import hashlib
+
+from kubette.apimachinery.objects import Object
+from kubette.stdx.mappings import get_in
+
+
+def unique_name(driver: str, handle: str) -> str:
+    """A volume's name in a node's `volumesInUse` and `volumesAttached`."""
+    return f"kubernetes.io/csi/{driver}^{handle}"
+
+
+def attachment_name(driver: str, handle: str, node: str) -> str:
+    return "csi-" + hashlib.sha256(f"{handle}{driver}{node}".encode()).hexdigest()
+
+
+def requires_attachment(driver: Object | None) -> bool:
+    """Volumes are attached unless the driver's CSIDriver object says otherwise."""
+    return get_in(driver or {}, "spec", "attachRequired") is not False
