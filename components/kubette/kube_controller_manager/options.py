@@ -112,6 +112,11 @@ class Options(ElectedOptions):
         100, "The maximum number of endpoints that will be added to an EndpointSlice."
     )
 
+    # Volumes
+    disable_force_detach_on_timeout: bool = option.boolean(
+        False, "Never detach a volume from an unhealthy node that has not unmounted it within six minutes."
+    )
+
     # Nodes
     allocate_node_cidrs: bool = option.boolean(False, "Should CIDRs for Pods be allocated.")
     cluster_cidr: str = option.string(help="CIDR Range for Pods in cluster. Requires --allocate-node-cidrs to be true")

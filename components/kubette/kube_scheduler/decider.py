@@ -13,7 +13,7 @@ from kubette.apimachinery.objects import Object
 from kubette.client import resources
 from kubette.client.informer import Handler, Informer, InformerFactory
 from kubette.client.store import by_namespace
-from kubette.component_base import logs
+from kubette.component_base import logs, version
 from kubette.kube_scheduler import preemption
 from kubette.kube_scheduler.cache import Cache
 from kubette.kube_scheduler.extenders import Extender
@@ -36,10 +36,22 @@ log = logs.logger(__name__)
 
 T = TypeVar("T")
 
-STORAGE = (resources.PERSISTENTVOLUMECLAIMS, resources.PERSISTENTVOLUMES, resources.STORAGECLASSES)
+STORAGE = (
+    resources.PERSISTENTVOLUMECLAIMS,
+    resources.PERSISTENTVOLUMES,
+    resources.STORAGECLASSES,
+    resources.CSIDRIVERS,
+    resources.CSINODES,
+    resources.CSISTORAGECAPACITIES,
+)
 ARRAYS_FROM_NODES = 20  # with fewer, one node after another is as fast, and numpy's 15 MB are saved
 _CONTROLLERS = (resources.REPLICASETS, resources.STATEFULSETS, resources.REPLICATIONCONTROLLERS)
 _SCORED_NODES_MIN = 100  # whatever percentageOfNodesToScore says
+
+
+def storage_resources() -> tuple[resources.Resource, ...]:
+    """In the order of the fields of `Storage`. Before 1.32 a scheduler may not read VolumeAttachments."""
+    return (*STORAGE, resources.VOLUMEATTACHMENTS) if version.major_minor() >= (1, 32) else STORAGE
 
 
 class Decider:
@@ -50,7 +62,9 @@ class Decider:
         self._rng = random.Random()
         self._on_arrays: Callable[[Profile], Profile] | None = None
         self._namespace_labels = _mirror(factory.informer(resources.NAMESPACES), meta.labels)
-        self._storage = Storage(*(_mirror(factory.informer(resource), lambda one: one) for resource in STORAGE))
+        self._storage = Storage(
+            *(_mirror(factory.informer(resource), lambda one: one) for resource in storage_resources())
+        )
         self._budgets = factory.informer(resources.PODDISRUPTIONBUDGETS)
         self._services = factory.informer(resources.SERVICES, indexers={"namespace": by_namespace})
         self._controllers = {resource.kind: factory.informer(resource) for resource in _CONTROLLERS}

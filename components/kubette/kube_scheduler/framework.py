@@ -39,11 +39,15 @@ def unresolvable(*reasons: str) -> Rejection:
 
 @dataclass(frozen=True, slots=True)
 class Storage:
-    """Claims by namespace/name, volumes and classes by name."""
+    """Claims and capacities by namespace/name, everything else by name."""
 
     claims: dict[str, Object] = field(default_factory=dict)
     volumes: dict[str, Object] = field(default_factory=dict)
     classes: dict[str, Object] = field(default_factory=dict)
+    drivers: dict[str, Object] = field(default_factory=dict)
+    csi_nodes: dict[str, Object] = field(default_factory=dict)
+    capacities: dict[str, Object] = field(default_factory=dict)
+    attachments: dict[str, Object] = field(default_factory=dict)
 
 
 @dataclass(frozen=True, slots=True)

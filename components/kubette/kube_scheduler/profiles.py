@@ -16,6 +16,7 @@ from kubette.kube_scheduler.plugins.inter_pod_affinity import InterPodAffinity
 from kubette.kube_scheduler.plugins.node_declared_features import NodeDeclaredFeatures
 from kubette.kube_scheduler.plugins.node_placement import NodeAffinity, NodeName, NodePorts, NodeUnschedulable
 from kubette.kube_scheduler.plugins.node_resources import NodeResourcesBalancedAllocation, NodeResourcesFit
+from kubette.kube_scheduler.plugins.node_volume_limits import NodeVolumeLimits
 from kubette.kube_scheduler.plugins.pod_topology_spread import PodTopologySpread
 from kubette.kube_scheduler.plugins.taint_toleration import TaintToleration
 from kubette.kube_scheduler.plugins.volume_binding import VolumeBinding
@@ -36,7 +37,7 @@ _POINTS_OF: dict[str, tuple[str, ...]] = {
     "NodePorts": _FILTERS,
     "NodeResourcesFit": _FILTERS + _SCORES,
     "VolumeRestrictions": _FILTERS,
-    "NodeVolumeLimits": _FILTERS,  # a name only: no CSI driver runs here that could have a limit
+    "NodeVolumeLimits": _FILTERS,
     "VolumeBinding": _FILTERS + _SCORES + _BINDS,
     "VolumeZone": _FILTERS,
     "PodTopologySpread": _FILTERS + _SCORES,
@@ -81,6 +82,7 @@ def build(
     made = [kind(arguments.get(kind.__name__)) for kind in _MADE_OF_ARGUMENTS]
     made += [
         TaintToleration(release),
+        NodeVolumeLimits(requires_drivers=features["VolumeLimitScaling"]),
         PodTopologySpread(arguments.get("PodTopologySpread"), features["MatchLabelKeysInPodTopologySpread"]),
     ]
     is_from_1_36 = (release.major, release.minor) >= (1, 36)

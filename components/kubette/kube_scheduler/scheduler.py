@@ -22,7 +22,7 @@ from kubette.component_base import logs, version
 from kubette.component_base.feature_gates import FeatureGates
 from kubette.kube_scheduler import preemption
 from kubette.kube_scheduler.config import Config
-from kubette.kube_scheduler.decider import STORAGE, Decider
+from kubette.kube_scheduler.decider import Decider, storage_resources
 from kubette.kube_scheduler.framework import FitError, SchedulingError
 from kubette.kube_scheduler.metrics import Metrics
 from kubette.kube_scheduler.node_info import is_terminal
@@ -72,7 +72,7 @@ class Scheduler:
         self._write_rate = TokenBucket(config.writes_per_s, config.writes_burst, clock.monotonic())
         self._volumes = VolumeBinder(client, factory)
         # The decider's handlers were added before these: the cache has each change when the queue hears of it.
-        for resource in STORAGE:
+        for resource in storage_resources():
             factory.informer(resource).on_change(lambda _: self._move_all())
         factory.informer(resources.NODES).add_handler(
             Handler(lambda _: self._move_all(), self._node_updated, lambda _: self._move_all())

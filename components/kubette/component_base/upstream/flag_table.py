@@ -520,7 +520,6 @@ C     mirroring-endpointslice-updates-batch-period duration
 [idle] there are no volumes to attach or recycle, and no FlexVolume plugins
 C     attach-detach-reconcile-sync-period duration
 C     disable-attach-detach-reconcile-sync bool
-C     disable-force-detach-on-timeout bool
 K     experimental-mounter-path string
 C     flex-volume-plugin-dir string
 C     pv-recycler-increment-timeout-nfs int32

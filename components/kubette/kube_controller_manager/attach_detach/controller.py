@@ -10,8 +10,10 @@ from kubette.kube_controller_manager import objects
 from kubette.kube_controller_manager.attach_detach import plan
 from kubette.kube_controller_manager.context import Context
 from kubette.kube_controller_manager.persistent_volumes.controller import by_claim
+from kubette.stdx.cluster_time import ClusterClock
+from kubette.stdx.mappings import get_in
 
-RETRY_S = 10.0  # for a volume that another node still has
+RETRY_S = 10.0  # for a volume that another node still has, or that is still mounted
 
 
 class AttachDetachController:
@@ -29,10 +31,46 @@ class AttachDetachController:
         # The attachments that a pod has needed, or that were found at the start. Any other belongs to whoever created
         # it.
         self._managed: set[str] = set()
-        self._attachments.add_handler(Handler(on_delete=lambda one: self._managed.discard(meta.name(one))))
+        self._clock = ClusterClock(context.clock)
+        self._forces_on_timeout = not context.options.disable_force_detach_on_timeout
+        self._unwanted_since: dict[str, float] = {}
+        self._attachments.add_handler(Handler(on_update=self._attachment_updated, on_delete=self._attachment_deleted))
+        self._nodes.on_change(self._node_changed)
+        self._volumes.on_change(self._volume_changed)
+        self._drivers.on_change(self._driver_changed)
         self._pods.on_change(self._pod_changed)
         self._claims.on_change(lambda claim: self._used(meta.key(claim)))
         self._attachments.on_change(lambda one: self._controller.enqueue_key(one["spec"]["nodeName"]))
+
+    def _attachment_updated(self, old: Object, new: Object) -> None:
+        error = get_in(new, "status", "attachError")
+        if not error or error == get_in(old, "status", "attachError"):
+            return
+        if one := self._wanted(new["spec"]["nodeName"]).get(meta.name(new)):
+            text = f'AttachVolume.Attach failed for volume "{meta.name(one.volume)}" : {error.get("message", "")}'
+            self._tell(one, events.WARNING, "FailedAttachVolume", f"{text} (CSI driver {new['spec']['attacher']})")
+
+    def _attachment_deleted(self, attachment: Object) -> None:
+        self._managed.discard(meta.name(attachment))
+        self._unwanted_since.pop(meta.name(attachment), None)
+        # A pod on another node may be waiting for the volume.
+        if volume := self._volumes.get(attachment["spec"]["source"].get("persistentVolumeName") or ""):
+            self._volume_changed(volume)
+
+    def _node_changed(self, node: Object) -> None:
+        shown = objects.status(node)
+        if shown.get("volumesAttached") or shown.get("volumesInUse") or self._unwanted_since:
+            self._controller.enqueue_key(meta.name(node))
+
+    def _volume_changed(self, volume: Object) -> None:
+        claim = volume["spec"].get("claimRef")
+        if claim and "csi" in volume["spec"]:
+            self._used(f"{claim.get('namespace')}/{claim.get('name')}")
+
+    def _driver_changed(self, driver: Object) -> None:
+        for volume in self._volumes.list():
+            if get_in(volume, "spec", "csi", "driver") == meta.name(driver):
+                self._volume_changed(volume)
 
     def _pod_changed(self, pod: Object) -> None:
         if by_claim(pod):
@@ -50,19 +88,16 @@ class AttachDetachController:
         }
         await self._controller.run()
 
+    def _wanted(self, node: str) -> dict[str, plan.Wanted]:
+        on_node = self._pods.store.by_index("node", node)
+        return plan.wanted(node, on_node, self._claims.get, self._volumes.get, self._drivers.get)
+
     async def reconcile(self, node: str) -> Result:
-        wanted = plan.wanted(
-            node, self._pods.store.by_index("node", node), self._claims.get, self._volumes.get, self._drivers.get
-        )
+        wanted = self._wanted(node)
         everywhere = self._attachments.list()
         held = {meta.name(one): one for one in everywhere if one["spec"]["nodeName"] == node}
         self._managed |= held.keys() & wanted.keys()
-        # The kubelet hears first that a volume is no longer there to be mounted.
-        await self._report(node, [one for name, one in held.items() if name in wanted], wanted)
-        for name in held.keys() - wanted.keys():
-            if name in self._managed and not meta.is_being_deleted(held[name]):
-                await self._client.delete(resources.VOLUMEATTACHMENTS, "", name)
-        waits = False
+        waits = await self._detach(node, held, wanted)
         for name in wanted.keys() - held.keys():
             one = wanted[name]
             users = self._pods.store.by_index("claim", "{namespace}/{name}".format_map(one.volume["spec"]["claimRef"]))
@@ -77,6 +112,43 @@ class AttachDetachController:
             elif self._nodes.get(node) is not None:
                 await self._attach(one, node)
         return Result(RETRY_S) if waits else DONE
+
+    async def _detach(self, node: str, held: dict[str, Object], wanted: dict[str, plan.Wanted]) -> bool:
+        """Report what is attached, and detach what is not needed. Return whether a volume is still mounted."""
+        live = {name for name, one in held.items() if name in self._managed and not meta.is_being_deleted(one)}
+        unwanted = live - wanted.keys()
+        for name in wanted:
+            self._unwanted_since.pop(name, None)
+        for name in unwanted:
+            self._unwanted_since.setdefault(name, self._clock.monotonic())
+        leaving = self._detachable(unwanted, self._nodes.get(node))
+        # The kubelet hears first that a volume can no longer be mounted. It may just have begun to mount it, so the
+        # decision is made again on the node as it is after that.
+        await self._report(node, [held[name] for name in live - leaving], wanted)
+        if leaving:
+            leaving = self._detachable(leaving, await self._read_node(node))
+        for name in leaving:
+            await self._client.delete(resources.VOLUMEATTACHMENTS, "", name)
+        return leaving != unwanted
+
+    def _detachable(self, names: set[str], node: Object | None) -> set[str]:
+        if node is None:
+            return names
+        detachable = names - plan.mounted(node)
+        now = self._clock.monotonic()
+        for name in names - detachable:
+            waited_s = now - self._unwanted_since.get(name, now)
+            if plan.may_force_detach(node, waited_s, forces_on_timeout=self._forces_on_timeout):
+                detachable.add(name)
+        return detachable
+
+    async def _read_node(self, name: str) -> Object | None:
+        try:
+            return await self._client.get(resources.NODES, "", name)
+        except status.ApiError as error:
+            if not status.is_not_found(error):
+                raise
+            return None
 
     async def _attach(self, one: plan.Wanted, node: str) -> None:
         self._managed.add(plan.attachment_name(one.volume, node))
@@ -98,7 +170,7 @@ class AttachDetachController:
         await self._client.patch(
             resources.NODES, "", name, {"status": {"volumesAttached": entries or None}}, subresource="status"
         )
-        for attached in [wanted[attachment] for attachment, entry in now.items() if entry not in old]:
+        for attached in [wanted[one] for one, entry in now.items() if entry not in old and one in wanted]:
             self._tell(
                 attached,
                 events.NORMAL,

@@ -2,11 +2,10 @@
 pkg/volume/csi/csi_attacher.go).
 """
 
-import hashlib
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, field
 
-from kubette.api import volumes
+from kubette.api import csi, volumes
 from kubette.apimachinery import meta
 from kubette.apimachinery.objects import Object
 from kubette.kube_controller_manager import pods
@@ -14,6 +13,7 @@ from kubette.kube_controller_manager.objects import spec, status
 
 Get = Callable[[str], Object | None]
 
+UNMOUNT_WAIT_S_MAX = 360.0
 _SHARED = {"ReadOnlyMany", "ReadWriteMany"}
 
 
@@ -28,7 +28,7 @@ class Wanted:
 def attachment_name(volume: Object, node: str) -> str:
     """The driver's attacher and its kubelet part compute the same."""
     source = volume["spec"]["csi"]
-    return "csi-" + hashlib.sha256(f"{source['volumeHandle']}{source['driver']}{node}".encode()).hexdigest()
+    return csi.attachment_name(source["driver"], source["volumeHandle"], node)
 
 
 def attachment(volume: Object, node: str) -> Object:
@@ -54,7 +54,7 @@ def wanted(node: str, on_node: Iterable[Object], claim_of: Get, volume_of: Get, 
             if (
                 volume is not None
                 and "csi" in volume["spec"]
-                and _is_attached(driver_of(volume["spec"]["csi"]["driver"]))
+                and csi.requires_attachment(driver_of(volume["spec"]["csi"]["driver"]))
             ):
                 found.setdefault(attachment_name(volume, node), Wanted(volume)).pods.append(pod)
     return found
@@ -68,9 +68,28 @@ def is_of_a_volume(one: Object, volume_of: Get) -> bool:
     return meta.name(one) == attachment_name(volume, one["spec"]["nodeName"])
 
 
-def _is_attached(driver: Object | None) -> bool:
-    """Some drivers have nothing to attach, and say so; one that says nothing has."""
-    return driver is None or spec(driver).get("attachRequired") is not False
+def mounted(node: Object) -> set[str]:
+    """The names of the attachments whose volumes the node's kubelet reports as in use."""
+    names = set()
+    for unique_name in status(node).get("volumesInUse") or ():
+        driver, _, handle = unique_name.removeprefix("kubernetes.io/csi/").partition("^")
+        names.add(csi.attachment_name(driver, handle, meta.name(node)))
+    return names
+
+
+def is_out_of_service(node: Object) -> bool:
+    return any(taint["key"] == "node.kubernetes.io/out-of-service" for taint in spec(node).get("taints") or ())
+
+
+def is_healthy(node: Object) -> bool:
+    return any(one["type"] == "Ready" and one["status"] == "True" for one in status(node).get("conditions") or ())
+
+
+def may_force_detach(node: Object, waited_s: float, *, forces_on_timeout: bool) -> bool:
+    """Whether a volume that no pod needs is detached although the kubelet has not unmounted it."""
+    if is_out_of_service(node):
+        return True
+    return forces_on_timeout and waited_s > UNMOUNT_WAIT_S_MAX and not is_healthy(node)
 
 
 def conflict(one: Wanted, node: str, attachments: Sequence[Object], users: Sequence[Object]) -> str:
@@ -99,7 +118,7 @@ def reported(attachments: Iterable[Object], volume_of: Get) -> dict[str, Object]
         if status(one).get("attached") and volume is not None and "csi" in volume["spec"]:
             source = volume["spec"]["csi"]
             found[meta.name(one)] = {
-                "name": f"kubernetes.io/csi/{source['driver']}^{source['volumeHandle']}",
+                "name": csi.unique_name(source["driver"], source["volumeHandle"]),
                 "devicePath": "",
             }
     return found

@@ -9,7 +9,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from kubette.api import node_selectors, volumes
-from kubette.apimachinery import meta
+from kubette.apimachinery import meta, quantity, selectors
 from kubette.apimachinery.objects import Object
 from kubette.kube_scheduler.framework import SKIP, Plugin, Rejection, Snapshot, Storage, unresolvable
 from kubette.kube_scheduler.node_info import NodeInfo
@@ -18,6 +18,7 @@ from kubette.stdx.mappings import get_in
 UNBOUND = "pod has unbound immediate PersistentVolumeClaims"
 ELSEWHERE = "node(s) didn't match PersistentVolume's node affinity"
 NONE_FITS = "node(s) didn't find available persistent volumes to bind"
+NO_SPACE = "node(s) did not have enough free storage"
 LOST = "node(s) unavailable due to one or more pvc(s) bound to non-existent pv(s)"
 
 
@@ -81,7 +82,14 @@ class VolumeBinding(Plugin):
                 return unresolvable(LOST)
             if not reaches(node, volume):
                 return unresolvable(ELSEWHERE)
-        return unresolvable(NONE_FITS) if state.waiting and choice(state, node) is None else None
+        if not state.waiting:
+            return None
+        found = choice(state, node)
+        if found is None:
+            return unresolvable(NONE_FITS)
+        if not all(has_capacity(claim, state.storage, node) for claim in found.provision):
+            return unresolvable(NO_SPACE)
+        return None
 
 
 def chosen(pod: Object, node: str, snapshot: Snapshot) -> Choice | None:
@@ -127,6 +135,23 @@ def choice(state: Wanted, node: NodeInfo) -> Choice | None:
         else:
             return None
     return Choice(tuple(reserve), tuple(provision))
+
+
+def has_capacity(claim: Object, storage: Storage, node: NodeInfo) -> bool:
+    """Whether the claim's driver has room for it on this node. Most drivers publish no capacity, and always have."""
+    class_name = volumes.class_of(claim)
+    driver = storage.classes[class_name]["provisioner"]
+    if not get_in(storage.drivers, driver, "spec", "storageCapacity"):
+        return True
+    for capacity in storage.capacities.values():
+        limit = capacity.get("maximumVolumeSize") or capacity.get("capacity")
+        topology = capacity.get("nodeTopology")
+        if capacity["storageClassName"] != class_name or limit is None or topology is None:
+            continue
+        is_large_enough = quantity.parse(limit) >= volumes.requested(claim)
+        if is_large_enough and selectors.from_label_selector(topology).matches(node.labels):
+            return True
+    return False
 
 
 def can_provision(storage_class: Object | None, node: NodeInfo) -> bool:
