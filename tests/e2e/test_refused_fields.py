@@ -24,7 +24,6 @@ STORAGE: dict[str, Object] = {
     "azureFile": {"secretName": "s", "shareName": "s"},
     "cephfs": {"monitors": ["m"]},
     "cinder": {"volumeID": "v"},
-    "csi": {"driver": "csi.test"},
     "fc": {"wwids": ["w"]},
     "flexVolume": {"driver": "d"},
     "flocker": {"datasetName": "d"},
@@ -105,8 +104,7 @@ def example(kind: str, field: str, name: str) -> list[Object]:
         case "VolumeProjection", _:
             return [mounting(name, {"projected": {"sources": [{field: VALUES[field]}]}})]
         case "PersistentVolumeSpec", _:
-            source = STORAGE[field] | ({"volumeHandle": "h"} if field == "csi" else {})
-            volume = {field: source, "accessModes": CLAIM["accessModes"], "capacity": {"storage": "1Mi"}}
+            volume = {field: STORAGE[field], "accessModes": CLAIM["accessModes"], "capacity": {"storage": "1Mi"}}
             claim = {**CLAIM, "storageClassName": "", "volumeName": name}
             return [named("PersistentVolume", name, volume), named("PersistentVolumeClaim", name, claim), claiming]
         case "PersistentVolumeClaimSpec", _:

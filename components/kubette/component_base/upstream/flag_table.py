@@ -133,6 +133,7 @@ A     default-not-ready-toleration-seconds int
 A     default-unreachable-toleration-seconds int
 A     default-watch-cache-size int hidden
 A     disable-admission-plugins strings
+C     disable-force-detach-on-timeout bool
 A     enable-admission-plugins strings
 A     enable-aggregator-routing bool
 A     enable-bootstrap-token-auth bool
@@ -517,7 +518,7 @@ C     endpointslice-updates-batch-period duration
 C     min-resync-period duration
 C     mirroring-endpointslice-updates-batch-period duration
 
-[idle] there are no volumes to attach or recycle, and no FlexVolume plugins
+[idle] attachments are watched instead of polled, the recycler has fixed settings, and there are no FlexVolume plugins
 C     attach-detach-reconcile-sync-period duration
 C     disable-attach-detach-reconcile-sync bool
 K     experimental-mounter-path string

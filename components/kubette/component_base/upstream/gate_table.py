@@ -65,6 +65,7 @@ StructuredAuthenticationConfiguration: 30 beta on, 34 ga on locked, 37 removed
 StructuredAuthenticationConfigurationJWKSMetrics: 35 beta on
 StructuredAuthorizationConfiguration: 30 beta on, 32 ga on locked, 36 removed
 WatchList: 30 alpha off, 32 beta on, 33 beta off, 34 beta on
+VolumeLimitScaling: 35 alpha off, 37 beta on
 
 [idle] the API server's cache and its access to etcd have one design of their own
 APIServingWithRoutine: 30 beta on, 31 alpha off
@@ -162,7 +163,7 @@ KubeletPodResourcesListUseActivePods: 34 deprecated on
 ResourceHealthStatus: 31 alpha off, 36 beta on
 ResourceHealthStatusMessage: 36 beta on
 
-[idle] there are no CSI drivers or in-tree cloud volumes
+[idle] there are no in-tree cloud volumes, and volumes have no health monitoring or capacity scoring
 CSIMigrationPortworx: 30 beta off, 31 beta on, 33 ga on locked, 36 removed
 CSIMigrationRBD: 30 deprecated off, 31 removed
 CSIVolumeHealth: 30 alpha off
@@ -177,7 +178,6 @@ InTreePluginvSphereUnregister: 30 alpha off, 31 removed
 SkipReadOnlyValidationGCE: 30 deprecated on, 31 removed
 StorageCapacityScoring: 33 alpha off, 37 beta on
 VolumeCapacityPriority: 30 alpha off, 33 removed
-VolumeLimitScaling: 35 alpha off, 37 beta on
 
 [idle] there are no cloud providers
 CloudControllerManagerWatchBasedRoutesReconciliation: 35 alpha off

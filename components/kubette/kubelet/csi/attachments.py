@@ -72,9 +72,9 @@ class Attachments:
 
     async def wait_attached(self, volume: Identity) -> Mapping[str, str]:
         """Return the publish context that the driver's attacher has left. Raises PluginError."""
+        self.changed()
         if not volume.is_attachable:
             return {}
-        self.changed()
         try:
             async with asyncio.timeout(ATTACH_TIMEOUT_S):
                 while not self._is_attached(volume.unique_name):

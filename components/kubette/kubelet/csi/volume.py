@@ -18,7 +18,7 @@ EPHEMERAL = "Ephemeral"
 
 @dataclass(frozen=True, slots=True)
 class Identity:
-    """All that is needed to unpublish and unstage a volume. `name` is the PersistentVolume's, or the inline volume's."""
+    """All that is needed to unpublish and unstage a volume. `name` is the PersistentVolume's or inline volume's."""
 
     name: str
     driver: str
