@@ -2,7 +2,7 @@
 # scripts/conformance reports a listed test that passes, so remove a test here when you fix it.
 # The last groups depend on the host, and may pass on yours.
 
-- reason: kubette has no CSI support in the kubelet, so the mock driver cannot register.
+- reason: These need the images of the CSI sidecars, and have not been run since the kubelet supports CSI.
   tests:
     - "[sig-storage] CSI Mock fsgroup as mount option Delegate FSGroup to CSI driver [LinuxOnly] should not pass FSGroup to CSI driver if it is set in pod and driver supports VOLUME_MOUNT_GROUP"
     - "[sig-storage] CSI Mock fsgroup as mount option Delegate FSGroup to CSI driver [LinuxOnly] should pass FSGroup to CSI driver if it is set in pod and driver supports VOLUME_MOUNT_GROUP"

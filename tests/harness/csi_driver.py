@@ -46,6 +46,9 @@ class Driver:
     def __init__(self, name: str) -> None:
         self._name = name
 
+    def record(self, call: dict[str, Any]) -> None:
+        os.write(1, f"{json.dumps(call)}\n".encode())
+
     def GetInfo(self, request: Any, context: Any) -> dict[str, Any]:
         return {"type": "CSIPlugin", "name": self._name, "supported_versions": ["1.0.0"]}
 
@@ -86,24 +89,23 @@ def handler(driver: Driver, method: Any) -> Any:
 
     def respond(request: Any, context: Any) -> Any:
         fields = json_format.MessageToDict(request, preserving_proto_field_name=True)
-        os.write(1, f"{json.dumps({'call': method.name, **fields})}\n".encode())
+        driver.record({"call": method.name, **fields})
         return response_type(**(act(request, context) or {}))
 
     request_type = message_factory.GetMessageClass(method.input_type)
     return grpc.unary_unary_rpc_method_handler(respond, request_type.FromString, response_type.SerializeToString)
 
 
-def main(name: str) -> None:
-    driver = Driver(name)
+def serve(driver: Driver, socket: str) -> grpc.Server:
     server = grpc.server(ThreadPoolExecutor(16))
     for module in (csi_pb2, registration_pb2):
         for service in module.DESCRIPTOR.services_by_name.values():
             handlers = {method.name: handler(driver, method) for method in service.methods}
             server.add_generic_rpc_handlers([grpc.method_handlers_generic_handler(service.full_name, handlers)])
-    server.add_insecure_port(f"unix:/var/lib/kubelet/plugins_registry/{name}.sock")
+    server.add_insecure_port(f"unix:{socket}")
     server.start()
-    server.wait_for_termination()
+    return server
 
 
 if __name__ == "__main__":
-    main(sys.argv[1])
+    serve(Driver(sys.argv[1]), f"/var/lib/kubelet/plugins_registry/{sys.argv[1]}.sock").wait_for_termination()

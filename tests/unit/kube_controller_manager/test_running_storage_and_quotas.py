@@ -10,12 +10,15 @@ from kubette.apimachinery import meta
 from kubette.apimachinery.objects import Object
 from kubette.apimachinery.status import ApiError
 from kubette.client.resources import (
+    CSIDRIVERS,
+    CSISTORAGECAPACITIES,
     NODES,
     PERSISTENTVOLUMECLAIMS,
     PERSISTENTVOLUMES,
     PODS,
     RESOURCEQUOTAS,
     SERVICEACCOUNTS,
+    STORAGECLASSES,
     VOLUMEATTACHMENTS,
 )
 
@@ -61,6 +64,45 @@ async def test_only_the_attachments_that_pods_needed_are_detached(tmp_path: Path
         await cluster.until(lambda: len(cluster.all(VOLUMEATTACHMENTS)) == 2)
         await cluster.delete(PODS, "user", grace_period_s=0)
         await cluster.until(lambda: list(map(meta.name, cluster.all(VOLUMEATTACHMENTS))) == ["foreign"])
+
+
+async def test_a_mounted_volume_is_detached_only_from_a_node_that_is_out_of_service(tmp_path: Path) -> None:
+    async with running(tmp_path, "serviceaccount", "attachdetach", "persistentvolume-binder") as cluster:
+        await cluster.create(NODES, named("n", status={"volumesInUse": ["kubernetes.io/csi/disks.example.com^a"]}))
+        for name in ("a", "b"):
+            await cluster.create(PERSISTENTVOLUMES, volume(name, "1Gi"))
+            await cluster.create(PERSISTENTVOLUMECLAIMS, claim(name, volumeName=name))
+        await cluster.until(lambda: cluster.get(SERVICEACCOUNTS, "default"))
+        both = [{"name": name, "persistentVolumeClaim": {"claimName": name}} for name in ("a", "b")]
+        await cluster.create(PODS, pod("user", nodeName="n", volumes=both))
+        await cluster.until(lambda: len(cluster.all(VOLUMEATTACHMENTS)) == 2)
+        await cluster.delete(PODS, "user", grace_period_s=0)
+        await cluster.until(lambda: len(cluster.all(VOLUMEATTACHMENTS)) < 2)
+        (left,) = (await cluster.client.request("GET", VOLUMEATTACHMENTS.path()))["items"]
+        assert left["spec"]["source"] == {"persistentVolumeName": "a"}
+
+        taint = {"key": "node.kubernetes.io/out-of-service", "effect": "NoExecute"}
+        await cluster.patch(NODES, "n", {"spec": {"taints": [taint]}})
+        await cluster.until(lambda: not cluster.all(VOLUMEATTACHMENTS))
+
+
+async def test_a_volume_is_provisioned_only_where_its_driver_has_capacity(tmp_path: Path) -> None:
+    async with running(tmp_path, "serviceaccount") as cluster:
+        cluster.start_scheduler()
+        await cluster.create(NODES, named("n", status={"allocatable": {"cpu": "2", "pods": "9"}}))
+        await cluster.patch(NODES, "n", {"spec": {"taints": None}})
+        await cluster.create(CSIDRIVERS, named("disks.example.com", spec={"storageCapacity": True}))
+        late = named("late", provisioner="disks.example.com", volumeBindingMode="WaitForFirstConsumer")
+        await cluster.create(STORAGECLASSES, late)
+        room = {"storageClassName": "late", "nodeTopology": {}, "capacity": "9Gi"}
+        await cluster.create(CSISTORAGECAPACITIES, named("in-pieces", **room, maximumVolumeSize="1Mi"))
+        await cluster.create(PERSISTENTVOLUMECLAIMS, claim("data", storageClassName="late"))
+        await cluster.until(lambda: cluster.get(SERVICEACCOUNTS, "default"))
+        await cluster.create(PODS, pod("user", volumes=[{"name": "v", "persistentVolumeClaim": {"claimName": "data"}}]))
+        await cluster.until(lambda: "did not have enough free storage" in str(cluster.status(PODS, "user")))
+
+        await cluster.create(CSISTORAGECAPACITIES, named("whole", **room))
+        await cluster.until(lambda: "n" in meta.annotations(cluster.get(PERSISTENTVOLUMECLAIMS, "data")).values())
 
 
 async def test_a_claim_gets_the_least_versatile_volume_of_its_attributes_class_and_keeps_it(tmp_path: Path) -> None:

@@ -13,7 +13,6 @@ import shutil
 import stat
 from collections.abc import Awaitable, Callable
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 from kubette.api.volumes import ephemeral_claim
 from kubette.apimachinery import quantity
@@ -39,6 +38,7 @@ from kubette.kubelet.volumes import (
     usage,
 )
 from kubette.kubelet.volumes.claims import ClaimReader
+from kubette.kubelet.volumes.csi_volumes import CsiMounter, CsiVolumes
 from kubette.kubelet.volumes.expansion import Expander, GrowError
 from kubette.kubelet.volumes.local import LocalVolumes
 from kubette.kubelet.volumes.measures import PLUGINS, VolumeMeasures
@@ -49,10 +49,6 @@ from kubette.kubelet.volumes.tokens import TokenManager
 from kubette.stdx import id_maps
 from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.stdx.mappings import get_in
-
-if TYPE_CHECKING:
-    from kubette.kubelet.csi.mounter import Mounter
-    from kubette.kubelet.csi.support import CsiSupport
 
 log = logs.logger(__name__)
 
@@ -74,7 +70,7 @@ class VolumeManager:
         node: NodeState,
         registry: Registry,
         recorder: EventRecorder | None = None,
-        csi: "CsiSupport | None" = None,
+        csi: CsiVolumes | None = None,
     ) -> None:
         self._csi = csi
         self._root = Path(root_dir) / "pods"
@@ -181,7 +177,7 @@ class VolumeManager:
         await self._expand(pod, held, is_new=is_new, is_read_only=is_read_only)
         return path
 
-    def _csi_mounter(self) -> "Mounter":
+    def _csi_mounter(self) -> CsiMounter:
         if self._csi is None:
             raise VolumeError("CSI volumes need an API server")
         return self._csi.mounter()

@@ -1,0 +1,28 @@
+"""What the volume manager needs of `kubelet/csi`, which implements it and is loaded only when it is used."""
+
+import asyncio
+from pathlib import Path
+from typing import Protocol
+
+from kubette.apimachinery.objects import Object
+from kubette.kubelet.volumes.persistent import Claimed
+from kubette.kubelet.volumes.stats import Usage
+
+
+class CsiMounter(Protocol):
+    async def set_up(self, pod: Object, entry: Object, held: Claimed | None) -> Path: ...
+
+    async def grow(self, uid: str, held: Claimed, size_bytes: int) -> None: ...
+
+    def usage(self, uid: str, name: str) -> Usage | None: ...
+
+    def release(self, uid: str, pod: Object | None) -> asyncio.Task[None] | None: ...
+
+
+class CsiVolumes(Protocol):
+    @property
+    def loaded(self) -> CsiMounter | None:
+        """The mounter, if anything has needed it yet."""
+
+    def mounter(self) -> CsiMounter:
+        """Load the mounter if need be."""
