@@ -11,6 +11,7 @@ import kubette
 from harness.cluster import Cluster
 from harness.eventually import eventually
 from harness.kubectl import Kubectl
+from kubette.api import csi
 from kubette.apimachinery.objects import Object
 
 pytestmark = pytest.mark.any_style
@@ -116,7 +117,8 @@ def test_a_driver_serves_volumes_from_attaching_to_detaching(cluster: Cluster, k
     )
 
     # The driver registers, and its topology label lets the pods be scheduled.
-    attachment = eventually(lambda: kubectl("get", "volumeattachments", "-o", "name").strip())
+    attachment = f"volumeattachment/{csi.attachment_name(DRIVER, 'csi-one', NODE)}"
+    kubectl.wait("create", attachment, timeout_s=120)
     entry = {"name": DRIVER, "nodeID": "id-7", "topologyKeys": [DRIVER], "allocatable": {"count": 1}}
     eventually(lambda: kubectl.json("get", "csinode", NODE)["spec"]["drivers"] == [entry])
     patch_status(kubectl, attachment, {"attachError": {"message": "no free slot"}})
@@ -164,10 +166,10 @@ def test_a_driver_serves_volumes_from_attaching_to_detaching(cluster: Cluster, k
     wait_for_event(kubectl, f'UnmountVolume.TearDown failed for volume "csi-one" of CSI driver {DRIVER}')
     status = kubectl.json("get", "node", NODE)["status"]
     assert status["volumesInUse"] == [f"kubernetes.io/csi/{DRIVER}^csi-one"]
-    assert kubectl("get", "volumeattachments", "-o", "name").strip() == attachment
+    assert kubectl.json("get", attachment)["status"]["attached"]
 
     cluster.on(NODE, "mv", "/var/lib/kubelet/hidden.sock", SOCKET)
     kubectl.wait("delete", attachment)
     assert calls(kubectl, "NodeUnstageVolume", "csi-one")
-    assert "kubernetes.io~csi" not in cluster.on(NODE, "cat", "/proc/mounts")
+    eventually(lambda: "kubernetes.io~csi" not in cluster.on(NODE, "cat", "/proc/mounts"))
     assert cluster.on(NODE, "cat", "/var/lib/small-csi/csi-one/file") == "kept\n"

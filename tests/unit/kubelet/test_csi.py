@@ -19,6 +19,7 @@ from kubette.apimachinery import meta
 from kubette.apimachinery.objects import Object
 from kubette.client import resources
 from kubette.client.events import Recorder
+from kubette.component_base import version
 from kubette.component_base.metrics import Registry
 from kubette.kubelet.configuration import config
 from kubette.kubelet.csi import client as csi_client
@@ -78,7 +79,8 @@ class World:
     @contextlib.asynccontextmanager
     async def kubelet(self) -> AsyncIterator[VolumeManager]:
         client = self.cluster.client
-        settings = config.load(config.flag_set().parse([f"--root-dir={self.root}", "--hostname-override=n"]))
+        flags = [f"--root-dir={self.root}", "--hostname-override=n"]
+        settings = config.load(config.flag_set(version.major_minor()).parse(flags))
         node = NodeState(settings, client)
         events = Recorder(client, "kubelet", "n")
         recorder = EventRecorder(events, "n")

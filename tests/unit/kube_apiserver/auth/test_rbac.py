@@ -210,6 +210,35 @@ async def test_a_node_reads_only_the_secrets_of_its_own_pods() -> None:
     assert await may("node01", "patch", "nodes", subresource="status", name="node01")
 
 
+async def test_a_node_reads_only_the_csi_secrets_that_its_kubelet_passes_on() -> None:
+    volumes = [
+        {"name": "a", "persistentVolumeClaim": {"claimName": "data"}},
+        {"name": "b", "csi": {"driver": "d", "nodePublishSecretRef": {"name": "inline"}}},
+    ]
+    pod = {
+        "kind": "Pod",
+        "metadata": {"name": "db", "namespace": "default"},
+        "spec": {"nodeName": "node01", "volumes": volumes},
+    }
+    fields = ("nodeStage", "nodePublish", "nodeExpand", "controllerPublish", "controllerExpand")
+    source = {f"{field}SecretRef": {"name": field, "namespace": "storage"} for field in fields}
+    volume = {
+        "kind": "PersistentVolume",
+        "metadata": {"name": "disk"},
+        "spec": {"csi": source, "claimRef": {"name": "data", "namespace": "default"}},
+    }
+    authorizer = NodeAuthorizer(Objects(pod, volume))
+
+    async def may_read(node: str, namespace: str, name: str) -> bool:
+        user = UserInfo(f"system:node:{node}", groups=("system:nodes", "system:authenticated"))
+        return (await authorizer.authorize(ask(user, "get", "secrets", namespace=namespace, name=name))).allowed
+
+    assert [field for field in fields if await may_read("node01", "storage", field)] == list(fields[:3])
+    assert await may_read("node01", "default", "inline")
+    assert not await may_read("node01", "default", "nodeStage")
+    assert not await may_read("node02", "storage", "nodeStage")
+
+
 def test_every_verb_of_the_table_is_a_verb() -> None:
     verbs = {verb for o in default_roles.load() for rule in o.get("rules") or () for verb in rule["verbs"]}
     assert all(verb == verb.lower() for verb in verbs), sorted(verbs)
