@@ -45,7 +45,7 @@ def test_a_pod_that_was_put_on_another_node_does_not_get_an_empty_volume_there()
     [
         ("Block", "volumeMounts", "volume data has volumeMode Block, but is specified in volumeMounts"),
         ("Filesystem", "volumeDevices", "volume data has volumeMode Filesystem, but is specified in volumeDevices"),
-        ("Block", "volumeDevices", "only local volumes can be mapped"),
+        ("Block", "volumeDevices", "only local and CSI volumes can be mapped"),
     ],
 )
 def test_files_and_devices_are_not_mixed_up(mode: str, field: str, why: str) -> None:
