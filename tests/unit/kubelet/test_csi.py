@@ -155,7 +155,6 @@ async def test_a_device_stays_staged_until_its_last_pod_is_gone_even_across_a_re
 
         async with world.kubelet() as volumes:
             await volumes.tear_down("a")
-            await world.cluster.client.get(resources.NODES, "", "n")
             assert device.exists()
             assert not world.driver.called("NodeUnstageVolume")
             await volumes.tear_down("b")
