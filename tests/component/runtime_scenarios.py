@@ -5,6 +5,7 @@ result.
 """
 
 import contextlib
+import fcntl
 import functools
 import json
 import os
@@ -32,6 +33,7 @@ CONTAINERD = str(Path(sys.executable).with_name("containerd"))
 OWN_PID = cri.NamespaceOption(pid=cri.CONTAINER)
 SCENARIOS: dict[str, Callable[["Node"], None]] = {}
 DEADLINE_S = 60.0
+NS_GET_USERNS = 0xB701
 BUNDLES = Path("/run/containerd/io.containerd.runtime.v2.task/k8s.io")
 
 
@@ -433,6 +435,80 @@ def a_pod_sets_the_sysctls_of_its_own_namespaces_and_no_others(node: Node) -> No
     shared = cri.NamespaceOption(pid=cri.CONTAINER, ipc=cri.NODE)
     error = refusal(lambda: node.sandbox("host-ipc", shared, {"kernel.shm_rmid_forced": machines.strip()}))
     assert "is not allowed in the hosts ipc namespace" in error.details()
+
+
+def _own_users(first: int, pid: Any = cri.CONTAINER) -> cri.NamespaceOption:
+    mappings = [cri.IDMapping(host_id=first, length=65536)]
+    return cri.NamespaceOption(pid=pid, userns_options=cri.UserNamespace(mode=cri.POD, uids=mappings, gids=mappings))
+
+
+def _idmapped(source: str, target: str, options: cri.NamespaceOption) -> cri.Mount:
+    users = options.userns_options
+    return cri.Mount(host_path=source, container_path=target, uidMappings=users.uids, gidMappings=users.gids)
+
+
+@scenario
+def a_pod_has_a_user_namespace_that_owns_its_other_namespaces(node: Node) -> None:
+    first = 3 * 65536
+    options = _own_users(first)
+    volume = Path("/var/log/idmapped")
+    volume.mkdir(mode=0o700)
+    (volume / "theirs").touch()
+    os.chown(volume / "theirs", 7, 200)
+    sandbox = node.sandbox("users", options, {"kernel.shm_rmid_forced": "1"})
+    security = {"capabilities": cri.Capability(add_capabilities=["SYS_ADMIN"]), "masked_paths": ["/proc/keys"]}
+    container = node.container(sandbox, "nginx", mounts=[_idmapped(str(volume), "/v", options)], security=security)
+    assert b"Welcome to nginx!" in eventually(lambda: _get(f"http://{node.address(sandbox[0])}/"))
+
+    pid = _pid(node, container)
+    assert psutil.Process(pid).uids().real == first
+    for kind in ("net", "ipc", "uts", "pid", "mnt"):
+        assert _owner_of_namespace(f"/proc/{pid}/ns/{kind}") == os.stat(f"/proc/{pid}/ns/user").st_ino, kind
+
+    def shell(script: str) -> list[str]:
+        response = node.exec(container, "sh", "-ec", script)
+        assert response.exit_code == 0, response.stderr
+        return response.stdout.decode().split()
+
+    assert shell("cat /proc/self/uid_map; id -u; id -G") == ["0", str(first), "65536", "0", "0"]
+    assert shell("cat /proc/sys/kernel/shm_rmid_forced /proc/sys/net/ipv4/ping_group_range") == ["1", "0", "65535"]
+    assert set(shell("touch /a; stat -c %u:%g / /a /etc/passwd /etc/hosts /dev/shm /v")) == {"0:0"}
+    assert shell("touch /v/mine; stat -c %u:%g /v/theirs >/dev/stdout") == ["7:200"]
+    assert (volume / "mine").stat().st_uid == 0
+    assert shell("hostname other; mount -t tmpfs none /mnt; hostname; stat -c %t /proc/keys") == ["other", "1"]
+    node.remove(sandbox[0])
+
+
+def _owner_of_namespace(path: str) -> int:
+    """Return the inode of the user namespace that owns a namespace."""
+    with open(path) as namespace, open(fcntl.ioctl(namespace, NS_GET_USERNS)) as owner:
+        return os.fstat(owner.fileno()).st_ino
+
+
+@scenario
+def a_user_namespace_allows_an_unmasked_proc_and_gives_no_devices(node: Node) -> None:
+    options = _own_users(4 * 65536, cri.POD)
+    script = "tr '\\0' ' ' </proc/1/cmdline; id -u; grep -c ' /proc/' /proc/mounts"
+    user = {"run_as_user": cri.Int64Value(value=1000)}
+    unmasked = node.container(node.sandbox("unmasked", options), "busybox", "sh", "-c", script, security=user)
+    assert node.output(unmasked).split() == ["/pause", "1000", "0"]
+    sandbox = node.sandbox("privileged-users", options)
+    owned = ("find", "/dev", "-type", "b,c", "-user", "0", "!", "-path", "/dev/pts/*")
+    assert node.output(node.container(sandbox, "busybox", *owned, security={"privileged": True})) == ""
+
+
+@scenario
+def what_a_user_namespace_cannot_have_is_refused_with_the_cause(node: Node) -> None:
+    too_high = _own_users(2**32 - 65536)
+    assert "does not have the uids" in refusal(lambda: node.sandbox("too-high", too_high)).details()
+    options = _own_users(5 * 65536)
+    sandbox = node.sandbox("refused-users", options)
+    user = {"run_as_user": cri.Int64Value(value=70000)}
+    assert "idsPerPod" in refusal(lambda: node.create(sandbox, "busybox", "true", security=user)).details()
+    mounts = [_idmapped("/proc/sys", "/v", options)]
+    error = refusal(lambda: node.container(sandbox, "busybox", "true", mounts=mounts))
+    assert 'error mounting "/proc/sys"' in error.details()
+    assert "supports idmap mounts" in error.details()
 
 
 @scenario

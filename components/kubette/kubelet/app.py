@@ -161,6 +161,9 @@ async def _run(
         settings.cpu_quota_period_s,
         cgroups.version == 2 and not settings.single_process_oom_kill,
         seccomp_default=settings.seccomp_default,
+        root_dir=str(settings.root_dir),
+        ids_per_pod=settings.ids_per_pod,
+        max_pods=settings.max_pods,
     )
     first_s, longest_s = REDUCED if settings.features["ReduceDefaultCrashLoopBackOffDecay"] else (INITIAL_S, MAX_S)
     longest_s = settings.crash_loop_s_max or longest_s

@@ -127,6 +127,16 @@ class Measures:
         self.pod_errors = registry.counter(
             "kubelet_started_pods_errors_total", "[ALPHA] Cumulative number of errors when starting pods"
         )
+        self.user_namespaced_pods = registry.counter(
+            "kubelet_started_user_namespaced_pods_total",
+            "[ALPHA] Cumulative number of pods with user namespaces started. "
+            "This metric will only be collected on Linux.",
+        )
+        self.user_namespaced_pod_errors = registry.counter(
+            "kubelet_started_user_namespaced_pods_errors_total",
+            "[ALPHA] Cumulative number of errors when starting pods with user namespaces. "
+            "This metric will only be collected on Linux.",
+        )
         self.started_containers = registry.counter(
             "kubelet_started_containers_total", "[ALPHA] Cumulative number of containers started", ("container_type",)
         )

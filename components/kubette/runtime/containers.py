@@ -39,6 +39,7 @@ from kubette.runtime import (
 from kubette.runtime import config as settings_module
 from kubette.runtime.errors import CriError
 from kubette.runtime.one_id import interception
+from kubette.runtime.user_namespaces import requests as user_namespaces
 from kubette.stdx import clock, control_groups, files, id_maps
 
 log = logs.logger(__name__)
@@ -119,6 +120,7 @@ class Containers:
                 f'failed to create containerd container: failed to resolve image "{config.image.image}": not found',
             )
         launch_spec.check_supported(config, loads_profiles=seccomp.is_supported())
+        user_namespaces.check_container(config, sandboxes.user_namespace(sandbox))
         launch_spec.argv(config, image.entry)
         directory = sandbox_config.log_directory or sandbox.config.log_directory
         repository, _, tag = image.name_for(config.image.user_specified_image).rpartition(":")
@@ -205,9 +207,12 @@ class Containers:
             "devices": [dataclasses.asdict(device_access.find(device)) for device in container.config.devices],
         }
         content = self._content(container.config, image)
-        return launch_spec.container(
+        spec = launch_spec.container(
             container.config, image.entry, image.tag, self._sandboxes.hostname(sandbox), namespaces, places, content
         )
+        if users := sandboxes.user_namespace(sandbox):
+            user_namespaces.apply(spec, container.config, users, self._sandboxes.user_namespace_path(sandbox))
+        return spec
 
     def _content(self, config: api_pb2.ContainerConfig, image: images.Pulled) -> launch_spec.Content:
         if image.stored is None:

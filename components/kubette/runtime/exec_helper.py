@@ -26,6 +26,7 @@ from typing import Any, NamedTuple, NoReturn
 from kubette.component_base import process_title
 from kubette.runtime import launcher, syscalls
 from kubette.runtime.one_id import interception
+from kubette.runtime.user_namespaces import membership
 from kubette.stdx import descriptors
 
 TERMINAL = b"t"
@@ -170,10 +171,16 @@ def _further_process(order: Order, request: dict[str, Any]) -> NoReturn:
         os.setsid()
         _join_cgroups(request["cgroups"], request["pid"])
         agent = interception.connect(process.get("agent", ""))
+        users = membership.of_process(process)
+        user_namespace = users.open() if users else -1
         for namespace in ("net", "ipc", "uts", "mnt"):  # the last one takes the machine's /proc away
             _join(request["pid"], namespace)
         if process["tty"]:
             _open_terminal(order.start)
+        if users:
+            launcher.set_limits(process)
+            membership.hand_over_streams(users)
+            membership.enter(user_namespace)
         launcher.prepare(process, create_cwd=False, agent=agent)
         launcher.run(process, request["programs"], lambda: os.close(order.start))
     except launcher.ExecError as error:

@@ -40,6 +40,13 @@ def become(process: dict[str, Any]) -> None:
         syscalls.prctl(syscalls.PR_SET_NO_NEW_PRIVS, 1)
 
 
+def create_files_as(uid: int, gid: int) -> None:
+    """Make new files belong to another user, while this process keeps its capabilities."""
+    permitted = _permitted()
+    syscalls.set_file_system_ids(uid, gid)
+    syscalls.set_capabilities(permitted, permitted, 0)
+
+
 def pause_user() -> int:
     """The user of upstream's pause image where that id exists, and otherwise root."""
     return PAUSE_ID if id_maps.is_mapped(PAUSE_ID) and id_maps.is_mapped(PAUSE_ID, "gid_map") else 0

@@ -12,22 +12,34 @@ from typing import Any
 
 from kubette.oci import layers
 from kubette.runtime import syscalls
+from kubette.runtime.user_namespaces import idmapped
+from kubette.runtime.user_namespaces.membership import UserNamespace
 from kubette.stdx import id_maps
 
 
-def mount(image: dict[str, Any], layer: str, root: str) -> None:
-    """Show the image at `root`; what is written there goes to the directory `layer`."""
+def mount(image: dict[str, Any], layer: str, root: str, users: UserNamespace | None = None) -> None:
+    """Show the image at `root`; what is written there goes to the directory `layer`.
+
+    With `users`, the files have the image's owners as seen from that namespace.
+    """
     stack = layers.Stack(image["layers"])
     own = f"{layer}/root"
     refusal = next((description.unmarked for _, description in stack.layers if description.unmarked), "")
-    if stack.layers and not refusal:
-        refusal = _overlay([tree for tree, _ in stack.layers], own, f"{layer}/work", root)
+    trees = [tree for tree, _ in stack.layers]
+    if users and not refusal:
+        try:
+            trees = idmapped.show_layers(trees, f"{layer}/idmapped", users)
+        except OSError as error:
+            refusal = str(error)
+    if trees and not refusal:
+        refusal = _overlay(trees, own, f"{layer}/work", root)
     if refusal or not stack.layers:
-        _flatten(stack, own)
+        _flatten(stack, own, users)
         syscalls.bind(own, root, recursive=False)
-    _report(image["refusal_file"], refusal)
+    if not users:  # The report is about the machine. Other pods may have overlays where this one has a copy.
+        _report(image["refusal_file"], refusal)
     for path, (mode, uid, gid) in image["directories"].items():
-        os.chown(layers.inside(root, path), uid, gid)
+        os.chown(layers.inside(root, path), *_owner(uid, gid, users))
         os.chmod(layers.inside(root, path), mode)
 
 
@@ -53,6 +65,11 @@ def volumes(paths: list[str], layer: str, root: str) -> list[dict[str, Any]]:
             _copy(original, source, (), {})
         mounts.append({"source": source, "target": path})
     return mounts
+
+
+def _owner(uid: int, gid: int, users: UserNamespace | None) -> tuple[int, int]:
+    """Return the machine's IDs for an owner in the image."""
+    return users.on_machine(uid, gid) if users else (uid, gid)
 
 
 def _report(path: str, refusal: str) -> None:
@@ -88,9 +105,9 @@ def _overlay(trees: list[str], upper: str, work: str, root: str) -> str:
             os.close(fd)
 
 
-def _flatten(stack: layers.Stack, target: str) -> None:
+def _flatten(stack: layers.Stack, target: str, users: UserNamespace | None = None) -> None:
     for tree, description in reversed(stack.layers):
-        _copy(tree, target, {tree + path for path in description.opaque}, {})
+        _copy(tree, target, {tree + path for path in description.opaque}, {}, users)
         for path in description.whiteouts:  # their directories are this layer's now, and no links
             _remove(target + path)
 
@@ -104,7 +121,13 @@ def _remove(path: str) -> None:
         (shutil.rmtree if _is_directory(path) else os.unlink)(path)
 
 
-def _copy(source: str, target: str, opaque: Collection[str], linked: dict[tuple[int, int], str]) -> None:
+def _copy(
+    source: str,
+    target: str,
+    opaque: Collection[str],
+    linked: dict[tuple[int, int], str],
+    users: UserNamespace | None = None,
+) -> None:
     """Lay a file or a tree over what is there. `linked` has the copies of files with several names."""
     status = os.lstat(source)
     if not (stat.S_ISDIR(status.st_mode) and _is_directory(target)) or source in opaque:
@@ -113,7 +136,7 @@ def _copy(source: str, target: str, opaque: Collection[str], linked: dict[tuple[
         os.makedirs(target, exist_ok=True)
         for name in os.listdir(source):
             with contextlib.suppress(FileNotFoundError):  # overlayfs lists a whiteout that hides nothing
-                _copy(f"{source}/{name}", f"{target}/{name}", opaque, linked)
+                _copy(f"{source}/{name}", f"{target}/{name}", opaque, linked, users)
     elif stat.S_ISLNK(status.st_mode):
         os.symlink(os.readlink(source), target)
     elif stat.S_ISFIFO(status.st_mode):
@@ -125,7 +148,7 @@ def _copy(source: str, target: str, opaque: Collection[str], linked: dict[tuple[
         return
     else:
         _copy_content(source, target, status.st_size)
-    os.lchown(target, status.st_uid, status.st_gid)
+    os.lchown(target, *_owner(status.st_uid, status.st_gid, users))
     shutil.copystat(source, target, follow_symlinks=False)
 
 

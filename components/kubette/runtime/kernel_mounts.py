@@ -9,6 +9,8 @@ import stat
 from typing import Any
 
 from kubette.runtime import syscalls
+from kubette.runtime.user_namespaces import membership
+from kubette.runtime.user_namespaces.membership import UserNamespace
 
 CGROUPS = "/sys/fs/cgroup"
 DEVICES = ("null", "zero", "full", "random", "urandom", "tty")
@@ -19,6 +21,7 @@ _LINKS = {
     "stderr": "/proc/self/fd/2",
     "ptmx": "pts/ptmx",
 }
+_TTY_GROUP = 5
 _QUIET = syscalls.MS_NOSUID | syscalls.MS_NODEV | syscalls.MS_NOEXEC
 
 
@@ -33,7 +36,7 @@ def mount_all(root: str, spec: dict[str, Any]) -> None:
     if CGROUPS not in volumes and os.path.isdir(root + CGROUPS):
         _mount_cgroups(root + CGROUPS, spec["cgroups"], privileged)
     if "/dev" not in volumes:
-        _mount_dev(f"{root}/dev", privileged, spec["process"]["tty"])
+        _mount_dev(f"{root}/dev", privileged, spec["process"]["tty"], membership.of_process(spec["process"]))
         if spec["shm"] and "/dev/shm" not in volumes:
             syscalls.bind(spec["shm"], f"{root}/dev/shm")
             syscalls.mount("", f"{root}/dev/shm", "", syscalls.MS_PRIVATE | syscalls.MS_REC)
@@ -90,18 +93,20 @@ def _mount_hierarchies(target: str, own_directories: list[str], privileged: bool
                 os.symlink(hierarchy, f"{target}/{controller}")
 
 
-def _mount_dev(dev: str, privileged: bool, has_terminal: bool) -> None:
+def _mount_dev(dev: str, privileged: bool, has_terminal: bool, users: UserNamespace | None) -> None:
     syscalls.mount("tmpfs", dev, "tmpfs", syscalls.MS_NOSUID | syscalls.MS_STRICTATIME, "mode=755,size=65536k")
+    # A copy would belong to the root of the pod's user namespace, and so open the machine's disks to it.
+    provide = _bind_file if users else _copy_device
     for name in _devices_of_machine() if privileged else DEVICES:
         if os.path.exists(f"/dev/{name}"):
-            _copy_device(f"/dev/{name}", f"{dev}/{name}")
+            provide(f"/dev/{name}", f"{dev}/{name}")
     for name, target in _LINKS.items():
         os.symlink(target, f"{dev}/{name}")
     if os.path.exists("/proc/kcore"):
         os.symlink("/proc/kcore", f"{dev}/core")
     for name in ("pts", "mqueue", "shm"):
         os.mkdir(f"{dev}/{name}")
-    _mount_pts(f"{dev}/pts")
+    _mount_pts(f"{dev}/pts", _TTY_GROUP + (users.root_gid if users else 0))
     with contextlib.suppress(OSError):  # Message queues are an option of the kernel.
         syscalls.mount("mqueue", f"{dev}/mqueue", "mqueue", _QUIET)
     if has_terminal:
@@ -150,15 +155,16 @@ def _copy_device(source: str, target: str) -> None:
 
 
 def _bind_file(source: str, target: str) -> None:
+    os.makedirs(os.path.dirname(target), exist_ok=True)
     os.close(os.open(target, os.O_CREAT | os.O_WRONLY, 0o644))
     syscalls.bind(source, target)
 
 
-def _mount_pts(target: str) -> None:
+def _mount_pts(target: str, group: int) -> None:
     flags = syscalls.MS_NOSUID | syscalls.MS_NOEXEC
     options = "newinstance,ptmxmode=0666,mode=0620"
     try:
-        syscalls.mount("devpts", target, "devpts", flags, f"{options},gid=5")
+        syscalls.mount("devpts", target, "devpts", flags, f"{options},gid={group}")
     except OSError:
         # A user namespace with one id does not map the group tty.
         syscalls.mount("devpts", target, "devpts", flags, options)

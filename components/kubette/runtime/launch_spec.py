@@ -13,6 +13,7 @@ from kubette.component_base import programs
 from kubette.cri import api_pb2
 from kubette.runtime import accounts, capabilities, image_catalogue
 from kubette.runtime.errors import CriError
+from kubette.runtime.user_namespaces import requests as user_namespaces
 
 # containerd's own lists, used when the kubelet gives none (proc mount type Default gives them).
 MASKED_PATHS = [
@@ -151,9 +152,8 @@ def process(
 
 
 def check_user_namespace(options: api_pb2.NamespaceOption) -> None:
-    """Refuse a pod that asks not to be the machine's own users."""
-    if options.HasField("userns_options") and options.userns_options.mode == api_pb2.POD:
-        raise CriError("UNKNOWN", "user namespaces are not supported by this runtime (the pod's hostUsers: false)")
+    """Refuse mappings that are malformed, or whose IDs the machine does not have."""
+    user_namespaces.check(options)
 
 
 def check_supported(config: api_pb2.ContainerConfig, loads_profiles: bool = False) -> None:
@@ -304,7 +304,15 @@ def container(
             mounts.insert(
                 0, {"source": source, "target": target, "readonly": context.readonly_rootfs, "propagation": "rprivate"}
             )
-    masked = [] if context.privileged else list(context.masked_paths) or MASKED_PATHS
+    masked = list(context.masked_paths)
+    readonly_paths = list(context.readonly_paths)
+    # Empty lists mean `procMount: Unmasked`, which is allowed only in a user namespace.
+    if user_namespaces.of_options(context.namespace_options) is None:
+        masked = masked or MASKED_PATHS
+        readonly_paths = readonly_paths or READONLY_PATHS
+    if context.privileged:
+        masked = []
+        readonly_paths = []
     return {
         "kind": "container",
         "hostname": "",
@@ -315,7 +323,7 @@ def container(
         "privileged": context.privileged,
         "shm": places["shm"],
         "masked": [*masked, *content.hidden],
-        "readonly_paths": [] if context.privileged else list(context.readonly_paths) or READONLY_PATHS,
+        "readonly_paths": readonly_paths,
         "mounts": mounts,
         "devices": places.get("devices", []),
         "root": {

@@ -23,6 +23,7 @@ from typing import Any, NoReturn
 from kubette.component_base import process_title
 from kubette.runtime import identity, seccomp, syscalls, sysctls
 from kubette.runtime.one_id import interception
+from kubette.runtime.user_namespaces import membership
 
 _KINDS = {
     "net": syscalls.CLONE_NEWNET,
@@ -60,17 +61,18 @@ def _read(path: str) -> dict[str, Any]:
         return value
 
 
-def _enter_namespaces(namespaces: dict[str, str | None]) -> None:
-    """`None` keeps the machine's, `new` makes one, a path joins one."""
-    fresh = 0
+def join_namespaces(namespaces: dict[str, str | None]) -> None:
+    """Join those that are given by a path. `None` keeps the machine's, and `new` is for `create_namespaces`."""
     for name, kind in _KINDS.items():
         where = namespaces[name]
-        if where == "new":
-            fresh |= kind
-        elif where is not None:
+        if where is not None and where != "new":
             fd = os.open(where, os.O_RDONLY | os.O_CLOEXEC)
             syscalls.setns(fd, kind)
             os.close(fd)
+
+
+def create_namespaces(namespaces: dict[str, str | None]) -> None:
+    fresh = sum(kind for name, kind in _KINDS.items() if namespaces[name] == "new")
     if fresh:
         syscalls.unshare(fresh)
 
@@ -89,14 +91,14 @@ def join_cgroups(directories: list[str]) -> None:
         _write(f"{directory}/tasks" if os.path.exists(f"{directory}/tasks") else f"{directory}/cgroup.procs", "0")
 
 
-def _apply_sysctls(defaults: dict[str, str], of_pod: dict[str, str]) -> None:
+def _apply_sysctls(defaults: dict[str, str], of_pod: dict[str, str], proc: int | None) -> None:
     """A default may fail on an old kernel. The pod's own sysctls must hold."""
     for name, value in defaults.items():
         with contextlib.suppress(OSError):
-            sysctls.write(name, value)
+            sysctls.write(name, value, proc)
     for name, value in of_pod.items():
         try:
-            sysctls.write(name, value)
+            sysctls.write(name, value, proc)
         except OSError as error:
             raise LaunchError(f"write sysctl key {name}: {os.strerror(error.errno or 0).lower()}") from error
 
@@ -203,14 +205,19 @@ def _chdir(process: dict[str, Any], create: bool) -> None:
         ) from error
 
 
-def prepare(process: dict[str, Any], create_cwd: bool, agent: socket.socket | None) -> None:
-    """Everything between the namespaces and the program: user, directory, environment, limits."""
+def set_limits(process: dict[str, Any]) -> None:
+    """Set the OOM score and the resource limits. This must come before the process enters a user namespace."""
     if process["oom_score_adj"] is not None:
         with contextlib.suppress(OSError):  # lowering it needs a right that a user namespace does not have
             _write("/proc/self/oom_score_adj", str(process["oom_score_adj"]))
     for kind, soft, hard in process.get("rlimits", ()):
         with contextlib.suppress(OSError, ValueError):  # Raising a hard limit needs a privilege.
             resource.setrlimit(kind, (soft, hard))
+
+
+def prepare(process: dict[str, Any], create_cwd: bool, agent: socket.socket | None) -> None:
+    """Everything between the namespaces and the program: user, directory, environment, limits."""
+    set_limits(process)
     if not process["env"].get("HOME"):
         process["env"]["HOME"] = process.get("home", "/")
     _chdir(process, create_cwd)
@@ -235,36 +242,71 @@ def _filter_calls(process: dict[str, Any]) -> None:
             raise LaunchError(f"unable to init seccomp: {_describe(error).lower()}") from error
 
 
-def _first_process(spec: dict[str, Any], report: int, agent: socket.socket | None) -> NoReturn:
-    """In the forked child: the container's PID 1. Whatever fails is written to `report`."""
+def failure_text(error: Exception) -> bytes:
+    """Return what a child of the launcher reports about an error."""
+    if isinstance(error, OSError):
+        return _describe(error).encode(errors="replace")
+    if isinstance(error, LaunchError):
+        return str(error).encode()
+    return f"{type(error).__name__}: {error}".encode()
+
+
+def run_sandbox(spec: dict[str, Any], report: int, proc: int | None = None) -> NoReturn:
+    """In the forked child: become the pause process. Whatever fails is written to `report`."""
+    try:
+        reset_signals()
+        os.setsid()
+        if spec["hostname"]:
+            socket.sethostname(spec["hostname"])
+        _apply_sysctls(spec["default_sysctls"], spec["sysctls"], proc)
+        _pause(spec, report)
+    except Exception as error:
+        os.write(report, failure_text(error))
+    os._exit(EXEC_FAILED)
+
+
+def run_container(
+    spec: dict[str, Any], report: int, agent: socket.socket | None, enter_root: Callable[[], None]
+) -> NoReturn:
+    """In the forked child: become the container's first process. Whatever fails is written to `report`."""
     try:
         reset_signals()
         os.setsid()
         process = spec["process"]
-        if spec["hostname"]:
-            socket.sethostname(spec["hostname"])
-        _apply_sysctls(spec["default_sysctls"], spec["sysctls"])
-        if spec["kind"] == "sandbox":
-            _pause(spec, report)
         if process["tty"]:
             _controlling_terminal(0)
-        syscalls.unshare(syscalls.CLONE_NEWNS)
-        from kubette.runtime import rootfs
-
-        rootfs.build(spec)
+        enter_root()
         prepare(process, create_cwd=not spec["root"]["readonly"], agent=agent)
         os.set_inheritable(report, False)
         close_others(report)
         run(process, spec["programs"], lambda: os.close(report))
     except ExecError as error:
         error.exit()
-    except LaunchError as error:
-        os.write(report, str(error).encode())
-    except OSError as error:
-        os.write(report, _describe(error).encode(errors="replace"))
     except Exception as error:
-        os.write(report, f"{type(error).__name__}: {error}".encode())
+        os.write(report, failure_text(error))
     os._exit(EXEC_FAILED)
+
+
+def _build_root(spec: dict[str, Any]) -> None:
+    from kubette.runtime import rootfs
+
+    syscalls.unshare(syscalls.CLONE_NEWNS)
+    rootfs.build(spec)
+
+
+def _fork_first_process(spec: dict[str, Any], report: int, agent: socket.socket | None) -> int:
+    if users := membership.of_process(spec["process"]):
+        from kubette.runtime.user_namespaces import launch
+
+        return launch.start(spec, users, report)
+    join_namespaces(spec["namespaces"])
+    create_namespaces(spec["namespaces"])
+    pid = os.fork()
+    if pid:
+        return pid
+    if spec["kind"] == "sandbox":
+        run_sandbox(spec, report)
+    run_container(spec, report, agent, lambda: _build_root(spec))
 
 
 def _pause(spec: dict[str, Any], report: int) -> NoReturn:
@@ -274,9 +316,7 @@ def _pause(spec: dict[str, Any], report: int) -> NoReturn:
     does.
     """
     signal.signal(signal.SIGCHLD, signal.SIG_IGN)
-    if spec["process"]["oom_score_adj"] is not None:
-        with contextlib.suppress(OSError):
-            _write("/proc/self/oom_score_adj", str(spec["process"]["oom_score_adj"]))
+    set_limits(spec["process"])
     null = os.open("/dev/null", os.O_RDWR)
     program = spec["pause"]
     if spec["namespaces"]["pid"]:
@@ -336,14 +376,10 @@ def create(spec_path: str) -> int:
     try:
         agent = _start_agent(spec["process"].get("agent", ""))
         join_cgroups(spec["cgroups"])
-        _enter_namespaces(spec["namespaces"])
-        pid = os.fork()
+        pid = _fork_first_process(spec, report, agent)
     except OSError as error:
         _write(spec["error_file"], _describe(error))
         return 1
-    if pid == 0:
-        os.close(read)
-        _first_process(spec, report, agent)
     os.close(report)
     failure = b""
     while chunk := os.read(read, 4096):

@@ -18,6 +18,8 @@ from typing import Any
 
 from kubette.oci.layers import inside
 from kubette.runtime import image_tree, kernel_mounts, syscalls
+from kubette.runtime.user_namespaces import idmapped, membership
+from kubette.runtime.user_namespaces.membership import UserNamespace
 from kubette.stdx import beneath, host_paths
 
 # Directories every node has and no image brings here: shared, read-only.
@@ -166,7 +168,7 @@ def write_files(root: str, files: dict[str, dict[str, Any]]) -> None:
             os.chmod(target, file.get("mode", 0o755))
 
 
-def _volumes(root: str, mounts: list[dict[str, Any]], shared: dict[str, int]) -> None:
+def _volumes(root: str, mounts: list[dict[str, Any]], shared: dict[str, int], users: UserNamespace | None) -> None:
     # Parents before children, as containerd orders them.
     for volume in sorted(mounts, key=lambda m: m["target"].rstrip("/").count("/")):
         source = os.path.realpath(volume["source"])
@@ -184,10 +186,15 @@ def _volumes(root: str, mounts: list[dict[str, Any]], shared: dict[str, int]) ->
             except OSError as error:
                 cause = f"make mountpoint: {os.strerror(error.errno or 0).lower()}"
                 raise OSError(error.errno, f"{failure}: {cause}") from error
-            if volume["target"] in shared:
-                syscalls.attach_tree(shared[volume["target"]], target)
-            else:
+            tree = shared.get(volume["target"])
+            if users and volume.get("idmapped"):
+                tree = syscalls.clone_tree(pinned) if tree is None else tree
+                idmapped.map_volume(tree, users, failure)
+            if tree is None:
                 syscalls.bind(pinned, target)
+            else:
+                syscalls.attach_tree(tree, target)
+            if volume["target"] not in shared:
                 propagation = syscalls.MS_SLAVE if volume.get("propagation") == "rslave" else syscalls.MS_PRIVATE
                 syscalls.mount("", target, "", propagation | syscalls.MS_REC)
         if volume.get("readonly") and volume.get("recursive"):
@@ -196,13 +203,13 @@ def _volumes(root: str, mounts: list[dict[str, Any]], shared: dict[str, int]) ->
             syscalls.remount_readonly(target)
 
 
-def _mount_image_volume(content: dict[str, Any], directory: str) -> str:
+def _mount_image_volume(content: dict[str, Any], directory: str, users: UserNamespace | None) -> str:
     """Show an image below `directory`. Return the path that the volume's read-only bind mount takes."""
     tree = f"{directory}/tree"
     os.makedirs(tree)
     if "image" in content:
         os.makedirs(f"{directory}/root")
-        image_tree.mount(content["image"], directory, tree)
+        image_tree.mount(content["image"], directory, tree, users)
     else:
         write_files(tree, content["files"])
     return inside(tree, content["sub_path"])
@@ -259,6 +266,7 @@ def build(spec: dict[str, Any]) -> None:
     The caller is alone in a new mount namespace.
     """
     tree = spec["root"]
+    users = membership.of_process(spec["process"])
     # Changes of the machine's mounts reach the container (volumes mounted later), none of ours goes back, except by
     # rshared volumes. Those are taken while they still are the machine's peers.
     shared = {
@@ -273,7 +281,7 @@ def build(spec: dict[str, Any]) -> None:
     if image is None:
         syscalls.bind(f"{layer}/root", root, recursive=False)
     else:
-        image_tree.mount(image, layer, root)
+        image_tree.mount(image, layer, root, users)
         image_tree.clear_mount_points(root)
     syscalls.mount("", root, "", syscalls.MS_PRIVATE)
     os.chmod(root, 0o755)
@@ -282,9 +290,9 @@ def build(spec: dict[str, Any]) -> None:
     mounts = [*(image_tree.volumes(image["volumes"], layer, root) if image else ()), *spec["mounts"]]
     for number, mount in enumerate(mounts):
         if "content" in mount:
-            mount["source"] = _mount_image_volume(mount["content"], f"{layer}/images/{number}")
+            mount["source"] = _mount_image_volume(mount["content"], f"{layer}/images/{number}", users)
     kernel_mounts.mount_all(root, spec)
-    _volumes(root, mounts, shared)
+    _volumes(root, mounts, shared, users)
     for device in spec.get("devices", ()):
         kernel_mounts.add_device(device["source"], inside(root, device["target"]))
     _hide(root, spec["masked"], spec["readonly_paths"])

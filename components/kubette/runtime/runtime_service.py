@@ -23,7 +23,8 @@ from kubette.runtime import (
     streaming,
 )
 from kubette.runtime.errors import CriError
-from kubette.stdx import clock, tasks
+from kubette.runtime.user_namespaces import requests as user_namespaces
+from kubette.stdx import clock, id_maps, tasks
 
 
 def _selected(labels: dict[str, str], selector: Any) -> bool:
@@ -77,20 +78,23 @@ class RuntimeService:
         if refusal:
             network.reason = "NetworkPluginNotReady"
             network.message = refusal
+        users_refusal = user_namespaces.refusal()
+        features = api_pb2.RuntimeHandlerFeatures(recursive_read_only_mounts=True, user_namespaces=not users_refusal)
         response = api_pb2.StatusResponse(
             status=api_pb2.RuntimeStatus(conditions=[runtime, network]),
-            runtime_handlers=[
-                api_pb2.RuntimeHandler(
-                    name=name, features=api_pb2.RuntimeHandlerFeatures(recursive_read_only_mounts=True)
-                )
-                for name in ("", "runc")
-            ],
+            runtime_handlers=[api_pb2.RuntimeHandler(name=name, features=features) for name in ("", "runc")],
             features=api_pb2.RuntimeFeatures(supplemental_groups_policy=True),
         )
         if request.verbose:
             profiles = "RuntimeDefault" if seccomp.is_supported() else "unsupported"
             response.info["config"] = json.dumps(
-                {"podCIDR": self._network.pod_cidr(), "enforcedLimits": self._enforced, "seccomp": profiles}
+                {
+                    "podCIDR": self._network.pod_cidr(),
+                    "enforcedLimits": self._enforced,
+                    "seccomp": profiles,
+                    "userNamespaceRefusal": users_refusal,
+                    "idmappedVolumes": "supported" if id_maps.is_whole() else "unsupported",
+                }
             )
         return response
 

@@ -6,6 +6,7 @@ its pause process lives, which init tells; so a reboot makes every sandbox NotRe
 makes new ones.
 """
 
+import contextlib
 import json
 import os
 import secrets
@@ -19,6 +20,7 @@ from kubette.runtime import launch_spec, pause_executable, records, syscalls, sy
 from kubette.runtime.errors import CriError
 from kubette.runtime.network_choice import Networks
 from kubette.runtime.pod_network import PodNetwork
+from kubette.runtime.user_namespaces import requests as user_namespaces
 from kubette.stdx import clock, files
 
 log = logs.logger(__name__)
@@ -37,6 +39,11 @@ def pause_program(directory: Path = Path("/run")) -> str:
         directory.mkdir(parents=True, exist_ok=True)
         files.write_atomic(path, pause_executable.for_processor(os.uname().machine), 0o755)
     return str(path)
+
+
+def user_namespace(sandbox: records.Sandbox) -> api_pb2.UserNamespace | None:
+    """Return the mappings of a sandbox that has a user namespace."""
+    return user_namespaces.of_options(sandbox.config.linux.security_context.namespace_options)
 
 
 class Sandboxes:
@@ -58,6 +65,9 @@ class Sandboxes:
 
     def state_directory(self, sandbox_id: str) -> Path:
         return self._settings.cri_state / "sandboxes" / sandbox_id
+
+    def user_namespace_path(self, sandbox: records.Sandbox) -> Path:
+        return self._settings.task(sandbox.id) / "userns"
 
     def shm(self, sandbox: records.Sandbox) -> str:
         if sandbox.config.linux.security_context.namespace_options.ipc == api_pb2.NODE:
@@ -134,8 +144,9 @@ class Sandboxes:
         options = config.linux.security_context.namespace_options
         bundle = self._settings.task(sandbox.id)
         bundle.mkdir(parents=True, mode=0o711)
+        users = user_namespace(sandbox)
+        await self._make_namespaces(sandbox)
         if options.network != api_pb2.NODE:
-            status.network_namespace = self._network.make_namespace(sandbox.id)
             self.store.save(sandbox)  # A plugin may take long, and the runtime may be killed meanwhile.
             try:
                 status.ip = await self.networks.attach(sandbox)
@@ -153,9 +164,13 @@ class Sandboxes:
                 syscalls.MS_NOSUID | syscalls.MS_NODEV | syscalls.MS_NOEXEC,
                 f"mode=1777,size={SHM_BYTES}",
             )
+            if users:
+                os.chown(shm, users.uids[0].host_id, users.gids[0].host_id)
         (bundle / "pause").symlink_to(pause_program(self._settings.cri_state))
         places = {name: str(bundle / name) for name in ("pause", "pid_file", "error_file")}
         spec = launch_spec.sandbox(config, status.network_namespace or None, self.hostname(sandbox), places)
+        if users:
+            spec["process"]["user_namespace"] = user_namespaces.describe(users, self.user_namespace_path(sandbox))
         for name in spec["sysctls"]:
             if reason := sysctls.refusal(name, spec["namespaces"]):
                 raise CriError("UNKNOWN", f"{_CREATE_FAILED}: {reason}: unknown")
@@ -171,6 +186,18 @@ class Sandboxes:
         status.pid = int((bundle / "pid_file").read_text())
         status.ready = True
         self.store.save(sandbox)
+
+    async def _make_namespaces(self, sandbox: records.Sandbox) -> None:
+        """Create the namespaces that must exist before the pause process does."""
+        status = sandbox.status
+        own_network = sandbox.config.linux.security_context.namespace_options.network != api_pb2.NODE
+        if users := user_namespace(sandbox):
+            from kubette.runtime.user_namespaces import creation
+
+            status.network_namespace = self._network.namespace_path(sandbox.id) if own_network else ""
+            await creation.create(users, self.user_namespace_path(sandbox), status.network_namespace)
+        elif own_network:
+            status.network_namespace = self._network.make_namespace(sandbox.id)
 
     async def stop(self, sandbox: records.Sandbox) -> None:
         """Kill the pause process and give the network back; doing it again is no error.
@@ -196,6 +223,9 @@ class Sandboxes:
                 pass  # never mounted, or a reboot took it
             (state / "shm").rmdir()
             state.rmdir()
+        if user_namespace(sandbox):
+            with contextlib.suppress(OSError):  # It was never mounted, or a reboot took it.
+                syscalls.umount(str(self.user_namespace_path(sandbox)))
         _remove_bundle(self._settings.task(sandbox.id))
 
     async def remove(self, sandbox: records.Sandbox) -> None:
@@ -279,7 +309,7 @@ async def launch(init: units.Units, unit: str, description: str, bundle: Path, s
 
 
 def _remove_bundle(bundle: Path) -> None:
-    for name in ("pause", "pid_file", "error_file", "config.json"):
+    for name in ("pause", "pid_file", "error_file", "config.json", "userns"):
         (bundle / name).unlink(missing_ok=True)
     if bundle.is_dir():
         bundle.rmdir()

@@ -34,6 +34,9 @@ MNT_DETACH = 2
 # the same numbers on every architecture
 _OPEN_TREE = 428
 _MOVE_MOUNT = 429
+_MOUNT_SETATTR = 442
+_MOUNT_ATTR_IDMAP = 0x100000
+_AT_EMPTY_PATH = 0x1000
 _AT_FDCWD = -100
 _AT_RECURSIVE = 0x8000
 _OPEN_TREE_CLONE = 1
@@ -43,6 +46,7 @@ PR_SET_PDEATHSIG = 1
 PR_SET_DUMPABLE = 4
 PR_SET_KEEPCAPS = 8
 PR_CAPBSET_DROP = 24
+PR_SET_CHILD_SUBREAPER = 36
 PR_SET_NO_NEW_PRIVS = 38
 
 # statvfs bit -> mount flag: what a bind mount inherits and a user namespace may not drop when it remounts.
@@ -99,6 +103,13 @@ def attach_tree(fd: int, target: str) -> None:
     )
 
 
+def idmap_tree(fd: int, user_namespace: int) -> None:
+    """mount_setattr(2): the top mount of a cloned tree shows its owners as the user namespace maps them."""
+    attributes = struct.pack("4Q", _MOUNT_ATTR_IDMAP, 0, 0, user_namespace)
+    size = ctypes.c_size_t(len(attributes))
+    _check(_libc().syscall(_MOUNT_SETATTR, fd, b"", _AT_EMPTY_PATH, attributes, size), "mount_setattr")
+
+
 def remount_readonly(target: str) -> None:
     """Make the mount at `target` read-only, keeping the flags a user namespace is not allowed to clear."""
     kept = 0
@@ -144,6 +155,12 @@ def pivot_root(new_root: str) -> None:
 def prctl(option: int, argument: int = 0, third: int = 0) -> None:
     """prctl(2)."""
     _check(_libc().prctl(option, argument, third, 0, 0), "prctl")
+
+
+def set_file_system_ids(uid: int, gid: int) -> None:
+    """setfsuid(2) and setfsgid(2), which report no errors."""
+    _libc().setfsgid(ctypes.c_uint(gid))
+    _libc().setfsuid(ctypes.c_uint(uid))
 
 
 def set_capabilities(effective: int, permitted: int, inheritable: int) -> None:

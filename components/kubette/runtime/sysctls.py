@@ -32,17 +32,22 @@ def refusal(name: str, namespaces: dict[str, str | None]) -> str:
     return f'sysctl "{name}" is not in a separate kernel namespace'
 
 
-def write(name: str, value: str) -> None:
-    """Set a sysctl of the calling process's namespaces. Raises OSError."""
+def write(name: str, value: str, proc: int | None = None) -> None:
+    """Set a sysctl of the calling process's namespaces, through `proc` if it is given. Raises OSError."""
     path = "sys/" + name.replace(".", "/")
     if path == _PING_GROUPS and not id_maps.is_whole():
         value = _existing_groups(value)
-    with _open_proc(path) as proc:
-        fd = os.open(path, os.O_WRONLY, dir_fd=proc)
+    with _open_proc(path) if proc is None else contextlib.nullcontext(proc) as view:
+        fd = os.open(path, os.O_WRONLY, dir_fd=view)
         try:
             os.write(fd, value.encode())
         finally:
             os.close(fd)
+
+
+def writable_proc() -> contextlib.AbstractContextManager[int]:
+    """Open a view of /proc for `write`, on behalf of a process that will have no right to open one."""
+    return _open_proc("sys")
 
 
 def _existing_groups(value: str) -> str:

@@ -53,3 +53,27 @@ def fingerprint() -> str:
 def is_whole() -> bool:
     """Whether all numbers are there: no user namespace is around this process."""
     return is_mapped(2**32 - 2)
+
+
+def end_of_range(first: int, map_names: tuple[str, ...] = ("uid_map", "gid_map")) -> int:
+    """Return where the IDs end that a nested namespace can map in one line, if that line begins at `first`."""
+    ends = []
+    for name in map_names:
+        holding = [each for each in read(name) if each.first <= first < each.first + each.length]
+        ends.append(holding[0].first + holding[0].length if holding else first)
+    return min(ends)
+
+
+def has_range(first: int, length: int, map_names: tuple[str, ...] = ("uid_map", "gid_map")) -> bool:
+    return first + length <= end_of_range(first, map_names)
+
+
+def describe_shortage(ids_per_pod: int) -> str:
+    """Say why an ordinary user's cluster has no IDs for another pod's user namespace, and what to do."""
+    subordinate = end_of_range(1) - 1
+    return (
+        f"the user who runs this cluster has {subordinate} subordinate IDs, but the node needs {ids_per_pod} "
+        f"and each such pod another {ids_per_pod}. Install newuidmap, give that user a larger range in the host's "
+        f"/etc/subuid and /etc/subgid ({11 * ids_per_pod} IDs allow 10 such pods on each node) and create the "
+        "cluster again, or run it as root"
+    )

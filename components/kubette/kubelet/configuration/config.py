@@ -94,6 +94,7 @@ class Config:
     cgroups_per_qos: bool = True
     single_process_oom_kill: bool = False
     seccomp_default: bool = False
+    ids_per_pod: int = 65536
     pod_pids_limit: int = -1
     runtime_timeout_s: float = 120.0
     max_pods: int = 110
@@ -390,6 +391,7 @@ def _apply(config: Config, document: Object) -> None:
     )
     longest = get_in(document, "crashLoopBackOff", "maxContainerRestartPeriod")
     config.crash_loop_s_max = flags.parse_duration(longest) if longest else None
+    config.ids_per_pod = get_in(document, "userNamespaces", "idsPerPod") or config.ids_per_pod
     config.evictions = _evictions(document)
     if document.get("containerLogMaxSize"):
         try:

@@ -225,9 +225,7 @@ FIELDS: dict[str, Field] = {
     "containerRuntimeEndpoint": Field(TEXT, "container-runtime-endpoint"),
     "imageServiceEndpoint": Field(TEXT, "image-service-endpoint"),
     "failCgroupV1": Field(BOOL, "fail-cgroupv1", since=31, idle=_NO_GROUPS, default=False),
-    "userNamespaces": Field(
-        {"idsPerPod": Field(INT64, refused="the container runtime maps no users", default=65536)}, since=33
-    ),
+    "userNamespaces": Field({"idsPerPod": Field(INT64)}, since=33),
     "podHousekeepingPeriod": Field(DURATION, since=37, idle="pods are tidied up as they end", default="2s"),
     "clientCertificateKeyAlgorithm": Field(TEXT, since=37, refused="keys are ECDSA P-256", accepted=("ECDSA-P256",)),
     "serverCertificateKeyAlgorithm": Field(TEXT, since=37, refused="keys are ECDSA P-256", accepted=("ECDSA-P256",)),

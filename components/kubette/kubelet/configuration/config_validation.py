@@ -17,6 +17,8 @@ _ENFORCEMENTS = (
 )
 _TOPOLOGY_POLICIES = ("none", "best-effort", "restricted", "single-numa-node")
 _HAIRPIN_MODES = ("none", "hairpin-veth", "promiscuous-bridge")
+_IDS_UNIT = 65536
+_ID_MAX = 2**32 - 1
 # Field, flag, lowest and highest value.
 _RANGES = (
     ("healthzPort", "healthz-port", 0, 65535, "must be between 1 and 65535, inclusive"),
@@ -50,10 +52,23 @@ def problems(document: Mapping[str, Any], features: FeatureGates) -> list[str]:
         *_words(document),
         *_shutdown(document),
         *_logs(document),
+        *_user_namespaces(document),
         *_crash_loops(document, features),
         *_gated(document, features),
     ]
     return [text if text.startswith("invalid taint") else f"invalid configuration: {text}" for text in found]
+
+
+def _user_namespaces(document: Mapping[str, Any]) -> Iterator[str]:
+    count = get_in(document, "userNamespaces", "idsPerPod")
+    if count is None:
+        return
+    if count < _IDS_UNIT:
+        yield f"userNamespaces.idsPerPod must not be less than {_IDS_UNIT}"
+    elif count % _IDS_UNIT:
+        yield f"userNamespaces.idsPerPod must be a multiple of {_IDS_UNIT}"
+    elif count > _ID_MAX:
+        yield f"userNamespaces.idsPerPod must not be more than {_ID_MAX}"
 
 
 def _numbers(document: Mapping[str, Any]) -> Iterator[str]:

@@ -59,6 +59,9 @@ class NodeFacts:
     cpu_quota_period_s: float = 0.1  # 0: limits of processor time are not enforced
     oom_kills_container: bool = False  # The kernel kills all processes of a container together (cgroup v2).
     seccomp_default: bool = False  # A container that names no seccomp profile gets RuntimeDefault.
+    root_dir: str = "/var/lib/kubelet"
+    ids_per_pod: int = 65536  # The size of a pod's user namespace.
+    max_pods: int = 110
 
 
 @dataclass(frozen=True, slots=True)
@@ -105,11 +108,8 @@ def cgroup_parent(pod: Pod, driver: str, root: str = "") -> str:
 
 
 def sandbox_config(pod: Pod, attempt: int, dns: network_files.Dns, node: NodeFacts) -> api_pb2.PodSandboxConfig:
-    """The sandbox of one attempt. Raises ValueError for a name that no kernel takes, and for a user namespace."""
+    """The sandbox of one attempt. Raises ValueError for a name that no kernel takes."""
     spec = pod["spec"]
-    if spec.get("hostUsers") is False:
-        # This kubelet assigns no ranges of ids, and an older runtime would ignore the request.
-        raise ValueError("can't set `spec.hostUsers: false`, runtime does not support user namespaces")
     hostname = network_files.kernel_hostname(pod, node.cluster_domain)
     config = api_pb2.PodSandboxConfig(
         metadata=api_pb2.PodSandboxMetadata(
@@ -151,6 +151,17 @@ def sandbox_config(pod: Pod, attempt: int, dns: network_files.Dns, node: NodeFac
     # As upstream: the pod's own profile need not allow what the pause process does.
     security.seccomp.profile_type = api_pb2.SecurityProfile.RuntimeDefault
     return config
+
+
+def put_in_user_namespace(config: api_pb2.ContainerConfig, sandbox: api_pb2.PodSandboxConfig) -> None:
+    """Give a container and its mounts the ID mappings of its sandbox, if that has any."""
+    users = sandbox.linux.security_context.namespace_options.userns_options
+    if not users.uids:
+        return
+    config.linux.security_context.namespace_options.userns_options.CopyFrom(users)
+    for mount in config.mounts:
+        mount.uidMappings.extend(users.uids)
+        mount.gidMappings.extend(users.gids)
 
 
 def _groups(context: Object) -> list[int]:

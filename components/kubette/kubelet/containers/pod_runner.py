@@ -130,9 +130,26 @@ class PodRunner:
         await self._remove_old_attempts(runtime)
         if not (actions.create_sandbox or actions.start or actions.start_init or actions.start_ephemeral):
             return None
+        if not (actions.create_sandbox and pod_spec.has_own_users(pod)):
+            return await self._bring_up(pod, runtime, actions)
+        self._measures.user_namespaced_pods.inc()
+        try:
+            retry_s = await self._bring_up(pod, runtime, actions)
+        except StartError:
+            self._measures.user_namespaced_pod_errors.inc()
+            raise
+        if retry_s is not None:
+            self._measures.user_namespaced_pod_errors.inc()
+        return retry_s
+
+    async def _bring_up(self, pod: pod_spec.Pod, runtime: PodRuntime, actions: PodActions) -> float | None:
+        """Create the sandbox if that is planned, and start the containers. The result is that of `sync`."""
         try:
             config = container_config.sandbox_config(pod, actions.attempt, self._dns_of(pod), self.node)
-        except ValueError as error:
+            if pod_spec.has_own_users(pod):
+                users = await self._user_namespace(pod)
+                config.linux.security_context.namespace_options.userns_options.CopyFrom(users)
+        except (ValueError, CriError, RuntimeClassError) as error:
             text = f"Failed to create pod sandbox: {error}"
             self._recorder.pod(pod, WARNING, "FailedCreatePodSandBox", text)
             raise StartError("CreatePodSandboxError", text) from error
@@ -141,6 +158,16 @@ class PodRunner:
         else:
             sandbox = _Sandbox(actions.sandbox_id, config, runtime.sandboxes[0].ips if runtime.sandboxes else ())
         return await self._start_all(pod, runtime, actions, sandbox)
+
+    async def _user_namespace(self, pod: pod_spec.Pod) -> api_pb2.UserNamespace:
+        from kubette.kubelet.containers import user_namespaces
+
+        if not self._cri.abilities.handlers:
+            await self._cri.status()  # A static pod may come before the first look at the runtime.
+        user_namespaces.check_runtime(self._cri.abilities, await self._handler_of(pod))
+        node = self.node
+        ranges = user_namespaces.IdRanges(Path(node.root_dir, "pods"), node.ids_per_pod, node.max_pods)
+        return ranges.of_pod(pod_spec.uid(pod))
 
     async def _start_all(
         self, pod: pod_spec.Pod, runtime: PodRuntime, actions: PodActions, sandbox: _Sandbox
@@ -307,7 +334,9 @@ class PodRunner:
         inputs = container_config.ContainerInputs(
             image.ref, attempt, variables, mounts, image.uid, image.user, target_id, volume_images, image.stand_in
         )
-        return container_config.container_config(pod, container, inputs, self.node)
+        config = container_config.container_config(pod, container, inputs, self.node)
+        container_config.put_in_user_namespace(config, sandbox.config)
+        return config
 
     async def _create_and_start(self, pod: pod_spec.Pod, config: api_pb2.ContainerConfig, sandbox: _Sandbox) -> str:
         """Return the id of the running container. Raises StartError."""

@@ -38,3 +38,10 @@ def of_container(pod: pod_spec.Pod, container: dict[str, Any], abilities: Abilit
     if "seccompProfile" in idle and abilities.lacks_seccomp:
         message = "The seccomp profile RuntimeDefault has no effect: this kernel or architecture is not supported."
         yield Shortfall("SeccompNotEnforced", message)
+    if pod_spec.has_own_users(pod) and abilities.lacks_idmapped_volumes and container.get("volumeMounts"):
+        message = (
+            "Volumes on the host's disk are not idmapped, because the kernel allows that only to the host's root. "
+            "Their files appear to belong to nobody (65534), so fsGroup and modes such as 0400 give no access. "
+            "Run the cluster as root to see the real owners."
+        )
+        yield Shortfall("VolumesNotIDMapped", message)

@@ -125,6 +125,8 @@ class CriClient:
             unenforced_limits=()
             if enforced is None
             else tuple(name for name in ("cpu", "memory") if name not in enforced),
+            user_namespace_refusal=str(_detail(settings, "userNamespaceRefusal") or ""),
+            lacks_idmapped_volumes=_detail(settings, "idmappedVolumes") == "unsupported",
             lacks_seccomp=_detail(settings, "seccomp") == "unsupported",
         )
         return {c.type: (c.status, c.reason, c.message) for c in answer.status.conditions}

@@ -50,6 +50,8 @@ class Abilities:
     # Only kubette's own runtime reports the following.
     unenforced_limits: tuple[str, ...] = ()
     lacks_seccomp: bool = False
+    user_namespace_refusal: str = ""
+    lacks_idmapped_volumes: bool = False
 
     @property
     def has_recursive_read_only(self) -> bool:

@@ -107,6 +107,11 @@ def restart_policy(pod: Pod) -> str:
     return str(pod["spec"].get("restartPolicy") or "Always")
 
 
+def has_own_users(pod: Pod) -> bool:
+    """Whether the pod asks for a user namespace."""
+    return pod["spec"].get("hostUsers") is False
+
+
 def host_network(pod: Pod) -> bool:
     return bool(pod["spec"].get("hostNetwork"))
 

@@ -1,0 +1,23 @@
+"""Creates a user namespace and a network namespace that it owns, and keeps them until standard input ends.
+
+The runtime cannot do this itself, because a process with threads may not change its user namespace.
+The output is one line: empty on success, and otherwise the error.
+"""
+
+import sys
+
+from kubette.runtime import syscalls
+
+
+def main() -> None:
+    try:
+        syscalls.unshare(syscalls.CLONE_NEWUSER | syscalls.CLONE_NEWNET)
+    except OSError as error:
+        print(error.strerror, flush=True)
+        return
+    print(flush=True)
+    sys.stdin.read()
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,108 @@
+"""How the launcher starts a first process in its pod's user namespace.
+
+The user namespace must own the container's PID namespace, so the first process is born inside it. There it has no
+right to mount the root tree. A second process, the builder, does that as the machine's root, and hands the finished
+mount namespace over. The launcher itself stays outside, and is the parent of both.
+"""
+
+import os
+import socket
+from collections.abc import Callable
+from typing import Any, NoReturn
+
+from kubette.runtime import identity, launcher, rootfs, syscalls, sysctls
+from kubette.runtime.user_namespaces import membership
+from kubette.runtime.user_namespaces.membership import UserNamespace
+
+_OWN_CGROUP_NAMESPACE = b"c"
+_SHARED_CGROUP_NAMESPACE = b"-"
+
+
+def start(spec: dict[str, Any], users: UserNamespace, report: int) -> int:
+    """Return the PID of the first process. Failures of the children are written to `report`. Raises OSError."""
+    launcher.set_limits(spec["process"])
+    membership.hand_over_streams(users)
+    if spec["kind"] == "sandbox":
+        with sysctls.writable_proc() as proc:
+            return _fork_inside(spec, users, lambda: launcher.run_sandbox(spec, report, proc))
+    sender, receiver = socket.socketpair()
+
+    def run_container() -> NoReturn:
+        sender.close()
+        launcher.run_container(spec, report, None, lambda: _receive_tree(receiver))
+
+    with sender, receiver:
+        pid = _fork_inside(spec, users, run_container)
+        _run_builder(spec, users, pid, sender, report)
+    return pid
+
+
+def _fork_inside(spec: dict[str, Any], users: UserNamespace, first_process: Callable[[], NoReturn]) -> int:
+    """Fork the first process through a go-between, which enters the namespaces and leaves its child to us."""
+    syscalls.prctl(syscalls.PR_SET_CHILD_SUBREAPER, 1)
+    reading, writing = os.pipe()
+    go_between = os.fork()
+    if go_between == 0:
+        try:
+            namespace = users.open()
+            launcher.join_namespaces(spec["namespaces"])
+            membership.enter(namespace)
+            launcher.create_namespaces(spec["namespaces"])
+            pid = os.fork()
+            if pid == 0:
+                os.close(writing)
+                first_process()
+            os.write(writing, str(pid).encode())
+        except OSError as error:
+            os.write(writing, launcher.failure_text(error))
+        finally:
+            os._exit(0)
+    os.close(writing)
+    with open(reading) as pipe:
+        result = pipe.read()
+    os.waitpid(go_between, 0)
+    if not result.isdecimal():
+        raise OSError(f"unable to enter the user namespace: {result}")
+    return int(result)
+
+
+def _run_builder(spec: dict[str, Any], users: UserNamespace, pid: int, sender: socket.socket, report: int) -> None:
+    # /proc, /sys and /dev/mqueue show the namespaces of the process that mounts them.
+    launcher.join_namespaces({**spec["namespaces"], "pid": f"/proc/{pid}/ns/pid"})
+    builder = os.fork()
+    if builder == 0:
+        try:
+            _build_tree(spec, users, sender)
+        except Exception as error:
+            os.write(report, launcher.failure_text(error))
+            os._exit(1)
+        os._exit(0)
+    _, status = os.waitpid(builder, 0)
+    if os.WIFSIGNALED(status):
+        os.write(report, f"signal {os.WTERMSIG(status)} ended the mounting of the root file system".encode())
+
+
+def _build_tree(spec: dict[str, Any], users: UserNamespace, sender: socket.socket) -> None:
+    namespace = users.open()
+    own = os.open("/proc/self/ns", os.O_PATH)
+    cgroups_before = os.readlink("cgroup", dir_fd=own)
+    syscalls.unshare(syscalls.CLONE_NEWNS)
+    identity.create_files_as(users.root_uid, users.root_gid)
+    rootfs.build(spec)
+    has_own_cgroups = os.readlink("cgroup", dir_fd=own) != cgroups_before
+    membership.enter(namespace)
+    # The pod owns this copy of the mount namespace. The kernel locks the mounts in it, so the pod cannot undo them.
+    syscalls.unshare(syscalls.CLONE_NEWNS)
+    mounts = os.open("mnt", os.O_RDONLY, dir_fd=own)
+    socket.send_fds(sender, [_OWN_CGROUP_NAMESPACE if has_own_cgroups else _SHARED_CGROUP_NAMESPACE], [mounts])
+
+
+def _receive_tree(receiver: socket.socket) -> None:
+    message, fds, _, _ = socket.recv_fds(receiver, 1, 1)
+    receiver.close()
+    if not fds:
+        os._exit(launcher.EXEC_FAILED)  # The builder has failed, and its error is reported.
+    syscalls.setns(fds[0], syscalls.CLONE_NEWNS)
+    os.close(fds[0])
+    if message == _OWN_CGROUP_NAMESPACE:
+        syscalls.unshare(syscalls.CLONE_NEWCGROUP)
