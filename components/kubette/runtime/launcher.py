@@ -146,6 +146,8 @@ def run(process: dict[str, Any], programs: dict[str, str], ready: Callable[[], N
     module = programs.get(path)
     if module is not None:
         identity.drop_as_exec_would()
+        if membership.of_process(process):
+            syscalls.prctl(syscalls.PR_SET_DUMPABLE, 1)  # An exec would do this too, and `kubectl exec` needs it.
     # A narrow profile allows only what the program needs, so nothing of ours may follow the filter.
     if process.get("no_new_privs"):
         _filter_calls(process)

@@ -9,6 +9,8 @@ from kubette.kubelet.cri.runtime_state import Abilities
 from kubette.kubelet.pods import pod_spec
 from kubette.stdx.mappings import get_in
 
+_NOT_ON_DISK = ("secret", "projected", "downwardAPI", "image")
+
 
 @dataclass(frozen=True, slots=True)
 class Shortfall:
@@ -20,6 +22,16 @@ def of_image(image: str, stand_in: str) -> Iterator[Shortfall]:
     if stand_in:
         message = f'Image "{image}" is not the real image but a stand-in from {stand_in}. It may behave differently.'
         yield Shortfall("StandInImage", message)
+
+
+def _mounts_disk(pod: pod_spec.Pod, container: dict[str, Any]) -> bool:
+    """Whether the container mounts a volume that is neither in memory nor an image."""
+    mounted = {mount["name"] for mount in container.get("volumeMounts") or ()}
+    for volume in pod["spec"].get("volumes") or ():
+        in_memory = get_in(volume, "emptyDir", "medium") == "Memory"
+        if volume["name"] in mounted and not in_memory and volume.keys().isdisjoint(_NOT_ON_DISK):
+            return True
+    return False
 
 
 def of_container(pod: pod_spec.Pod, container: dict[str, Any], abilities: Abilities) -> Iterator[Shortfall]:
@@ -38,7 +50,7 @@ def of_container(pod: pod_spec.Pod, container: dict[str, Any], abilities: Abilit
     if "seccompProfile" in idle and abilities.lacks_seccomp:
         message = "The seccomp profile RuntimeDefault has no effect: this kernel or architecture is not supported."
         yield Shortfall("SeccompNotEnforced", message)
-    if pod_spec.has_own_users(pod) and abilities.lacks_idmapped_volumes and container.get("volumeMounts"):
+    if pod_spec.has_own_users(pod) and abilities.lacks_idmapped_volumes and _mounts_disk(pod, container):
         message = (
             "Volumes on the host's disk are not idmapped, because the kernel allows that only to the host's root. "
             "Their files appear to belong to nobody (65534), so fsGroup and modes such as 0400 give no access. "

@@ -14,6 +14,7 @@ from kubette.runtime import identity, launcher, rootfs, syscalls, sysctls
 from kubette.runtime.user_namespaces import membership
 from kubette.runtime.user_namespaces.membership import UserNamespace
 
+_READY = b"r"
 _OWN_CGROUP_NAMESPACE = b"c"
 _SHARED_CGROUP_NAMESPACE = b"-"
 
@@ -25,15 +26,16 @@ def start(spec: dict[str, Any], users: UserNamespace, report: int) -> int:
     if spec["kind"] == "sandbox":
         with sysctls.writable_proc() as proc:
             return _fork_inside(spec, users, lambda: launcher.run_sandbox(spec, report, proc))
-    sender, receiver = socket.socketpair()
+    outside, inside = socket.socketpair()
 
     def run_container() -> NoReturn:
-        sender.close()
-        launcher.run_container(spec, report, None, lambda: _receive_tree(receiver))
+        outside.close()
+        launcher.run_container(spec, report, None, lambda: _receive_tree(inside))
 
-    with sender, receiver:
-        pid = _fork_inside(spec, users, run_container)
-        _run_builder(spec, users, pid, sender, report)
+    with outside:
+        with inside:
+            pid = _fork_inside(spec, users, run_container)
+        _run_builder(spec, users, outside, report)
     return pid
 
 
@@ -66,13 +68,16 @@ def _fork_inside(spec: dict[str, Any], users: UserNamespace, first_process: Call
     return int(result)
 
 
-def _run_builder(spec: dict[str, Any], users: UserNamespace, pid: int, sender: socket.socket, report: int) -> None:
+def _run_builder(spec: dict[str, Any], users: UserNamespace, first_process: socket.socket, report: int) -> None:
+    _, fds, _, _ = socket.recv_fds(first_process, 1, 1)
+    if not fds:
+        return  # The first process has failed, and its error is reported.
     # /proc, /sys and /dev/mqueue show the namespaces of the process that mounts them.
-    launcher.join_namespaces({**spec["namespaces"], "pid": f"/proc/{pid}/ns/pid"})
+    launcher.join_namespaces({**spec["namespaces"], "pid": f"/proc/self/fd/{fds[0]}"})
     builder = os.fork()
     if builder == 0:
         try:
-            _build_tree(spec, users, sender)
+            _build_tree(spec, users, first_process)
         except Exception as error:
             os.write(report, launcher.failure_text(error))
             os._exit(1)
@@ -82,7 +87,7 @@ def _run_builder(spec: dict[str, Any], users: UserNamespace, pid: int, sender: s
         os.write(report, f"signal {os.WTERMSIG(status)} ended the mounting of the root file system".encode())
 
 
-def _build_tree(spec: dict[str, Any], users: UserNamespace, sender: socket.socket) -> None:
+def _build_tree(spec: dict[str, Any], users: UserNamespace, first_process: socket.socket) -> None:
     namespace = users.open()
     own = os.open("/proc/self/ns", os.O_PATH)
     cgroups_before = os.readlink("cgroup", dir_fd=own)
@@ -94,12 +99,16 @@ def _build_tree(spec: dict[str, Any], users: UserNamespace, sender: socket.socke
     # The pod owns this copy of the mount namespace. The kernel locks the mounts in it, so the pod cannot undo them.
     syscalls.unshare(syscalls.CLONE_NEWNS)
     mounts = os.open("mnt", os.O_RDONLY, dir_fd=own)
-    socket.send_fds(sender, [_OWN_CGROUP_NAMESPACE if has_own_cgroups else _SHARED_CGROUP_NAMESPACE], [mounts])
+    socket.send_fds(first_process, [_OWN_CGROUP_NAMESPACE if has_own_cgroups else _SHARED_CGROUP_NAMESPACE], [mounts])
 
 
-def _receive_tree(receiver: socket.socket) -> None:
-    message, fds, _, _ = socket.recv_fds(receiver, 1, 1)
-    receiver.close()
+def _receive_tree(builder: socket.socket) -> None:
+    # This process cannot be traced now, so an ordinary user's launcher could not open its namespace through /proc.
+    pids = os.open("/proc/self/ns/pid", os.O_RDONLY)
+    socket.send_fds(builder, [_READY], [pids])
+    os.close(pids)
+    message, fds, _, _ = socket.recv_fds(builder, 1, 1)
+    builder.close()
     if not fds:
         os._exit(launcher.EXEC_FAILED)  # The builder has failed, and its error is reported.
     syscalls.setns(fds[0], syscalls.CLONE_NEWNS)
