@@ -24,6 +24,7 @@ import pytest
 from harness import apiserver, fake_cri
 from harness.ports import free_port
 from kubette.cri import api_pb2, services
+from kubette.stdx import id_maps
 
 KUBECTL = Path(sys.executable).with_name("kubectl")
 pytestmark = [
@@ -56,6 +57,7 @@ class Node:
             "readOnlyPort": self.open_port,
             "clusterDNS": ["10.96.0.10"],
             "seccompDefault": True,
+            "userNamespaces": {"idsPerPod": 131072},
         }
         (directory / "config.yaml").write_text(json.dumps(config))
         self.runtime = subprocess.Popen([sys.executable, fake_cri.__file__, self.socket])
@@ -502,6 +504,32 @@ def test_seccomp_default_applies_and_a_limit_that_is_not_enforced_is_told(node: 
     (warning,) = eventually(lambda: node.events("limited", "LimitNotEnforced"))
     assert warning.startswith("Limits for memory are not enforced")
     node.delete("limited", 0)
+
+
+@pytest.mark.skipif(not id_maps.is_whole(), reason="this user namespace has too few IDs for pods")
+def test_a_pod_keeps_its_range_of_ids_in_a_new_sandbox(node: Node) -> None:
+    def mappings() -> list[api_pb2.IDMapping]:
+        sandboxes = node.cri("ListPodSandbox", api_pb2.ListPodSandboxRequest()).items
+        newest = max((one for one in sandboxes if one.metadata.name == "users"), key=lambda one: one.metadata.attempt)
+        status = node.cri("PodSandboxStatus", api_pb2.PodSandboxStatusRequest(pod_sandbox_id=newest.id)).status
+        return list(status.linux.namespaces.options.userns_options.uids)
+
+    node.create(pod("users", "exec sleep 1000", hostUsers=False))
+    (entry,) = wait_ready(node, "users")["containerStatuses"]
+    (mapping,) = mappings()
+    assert mapping.length == 131072
+    assert {mount.gidMappings[0].host_id for mount in node.in_runtime(entry).mounts} == {mapping.host_id}
+    uid = node.api("GET", f"{PODS}/users")["metadata"]["uid"]
+    record = node.directory / "root/pods" / uid / "userns"
+    stored = [{"hostId": mapping.host_id, "containerId": 0, "length": 131072}]
+    assert json.loads(record.read_text()) == {"uidMappings": stored, "gidMappings": stored}
+
+    node.stop_sandbox("users")
+    eventually(lambda: status_of(node, "users")["containerStatuses"][0]["restartCount"] > 0)
+    assert mappings() == [mapping]
+    assert "kubelet_started_user_namespaced_pods_total 2" in node.ask("/metrics")[1]
+    node.delete("users", 0)
+    eventually(lambda: not record.exists())
 
 
 class Redirecting(http.server.BaseHTTPRequestHandler):

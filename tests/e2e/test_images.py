@@ -337,6 +337,15 @@ class ForEveryUser:
         run(mine, "mounts", "nginx:1.27", container, volumes=[{"name": "v", "image": {"reference": "layered:1"}}])
         assert output(mine, "mounts").splitlines() == ["11", "-early", "touch: /v/t/new: Read-only file system"]
 
+    def test_a_pod_has_a_user_namespace_or_is_told_how_to_get_the_ids(self, mine: Cluster) -> None:
+        script = "touch /t/step11 /t/new; stat -c %u:%g / /t/step11 /t/new; awk '{print $3}' /proc/self/uid_map"
+        run(mine, "users", "layered:1", {"command": ["sh", "-ec", script]}, hostUsers=False)
+        if mine.name == ROOT:
+            assert output(mine, "users").split() == ["0:0", "0:0", "0:0", "65536"]
+        else:
+            assert "larger range in the host's /etc/subuid" in event(mine, "users", "FailedCreatePodSandBox")
+        mine.kubectl("delete", "pod", "users", "--wait=false")
+
     def test_a_loaded_image_is_on_all_machines(self, mine: Cluster, world: World) -> None:
         skopeo("copy", debian_images.app(world.layout, "loaded"), f"docker-archive:{mine.directory}/app.tar:app:latest")
         assert mine("load", "app.tar") == "Loaded image: docker.io/library/app:latest\n"

@@ -42,7 +42,6 @@ STORAGE: dict[str, Object] = {
 }
 PROBE = {"exec": {"command": ["true"]}}
 VALUES: Object = {
-    "hostUsers": False,
     "appArmorProfile": {"type": "RuntimeDefault"},
     "clusterTrustBundle": {"name": "b", "path": "p"},
     "podCertificate": {"signerName": "example.test/s", "keyType": "ED25519", "credentialBundlePath": "p"},

@@ -64,6 +64,7 @@ class FakeRuntime:
             ("", "") if ready else ("NetworkPluginNotReady", "Network plugin returns error: cni plugin not initialized")
         )
         answer.status.conditions.add(type="NetworkReady", status=ready, reason=why[0], message=why[1])
+        answer.runtime_handlers.add(name="").features.user_namespaces = True
         if request.verbose:
             answer.info["config"] = '{"enforcedLimits": ["cpu"]}'
         return answer

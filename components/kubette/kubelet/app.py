@@ -162,6 +162,7 @@ async def _run(
         cgroups.version == 2 and not settings.single_process_oom_kill,
         seccomp_default=settings.seccomp_default,
         root_dir=str(settings.root_dir),
+        allows_user_namespaces=settings.features["UserNamespacesSupport"],
         ids_per_pod=settings.ids_per_pod,
         max_pods=settings.max_pods,
     )

@@ -168,7 +168,9 @@ def write_files(root: str, files: dict[str, dict[str, Any]]) -> None:
             os.chmod(target, file.get("mode", 0o755))
 
 
-def _volumes(root: str, mounts: list[dict[str, Any]], shared: dict[str, int], users: UserNamespace | None) -> None:
+def _volumes(
+    root: str, mounts: list[dict[str, Any]], shared: dict[str, int], users: UserNamespace | None = None
+) -> None:
     # Parents before children, as containerd orders them.
     for volume in sorted(mounts, key=lambda m: m["target"].rstrip("/").count("/")):
         source = os.path.realpath(volume["source"])

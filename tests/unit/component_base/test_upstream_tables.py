@@ -116,9 +116,9 @@ def test_a_gate_that_cannot_be_switched_is_refused_and_a_missing_feature_is_repo
         FeatureGates("v1.32.0", {"SidecarContainers": False})
     with pytest.raises(ValueError, match="SidecarContainers to false, feature is locked to true"):
         FeatureGates("v1.33.0", {"SidecarContainers": False})
-    assert not FeatureGates("v1.34.0", {"UserNamespacesSupport": False}).notices
-    (notice,) = FeatureGates("v1.34.0", {"UserNamespacesSupport": True}).notices
-    assert notice.reason == "pods cannot have a user namespace of their own"
+    assert not FeatureGates("v1.34.0", {"SELinuxChangePolicy": False}).notices
+    (notice,) = FeatureGates("v1.34.0", {"SELinuxChangePolicy": True}).notices
+    assert notice.reason == "containers have no SELinux labels"
     assert FeatureGates("v1.37.0")["AuthorizeNodeWithSelectors"]  # The gate is gone, and the feature has stayed.
 
 

@@ -301,3 +301,10 @@ def test_the_infra_image_flag_went_away_with_its_release() -> None:
     config.flag_set((1, 34)).parse(["--pod-infra-container-image=x"])
     with pytest.raises(Exception, match="unknown flag: --pod-infra-container-image"):
         config.flag_set((1, 35)).parse(["--pod-infra-container-image=x"])
+
+
+@pytest.mark.parametrize(
+    ("count", "words"), [(0, "not be less than 65536"), (70000, "be a multiple of 65536"), (2**32, "not be more than")]
+)
+def test_ids_per_pod_is_a_multiple_of_65536(tmp_path: Path, count: int, words: str) -> None:
+    assert f"userNamespaces.idsPerPod must {words}" in refusal(tmp_path, f"userNamespaces: {{idsPerPod: {count}}}")

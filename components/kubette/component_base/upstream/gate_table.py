@@ -64,6 +64,7 @@ ServiceAccountNodeAudienceRestriction: 32 beta off, 33 beta on
 StructuredAuthenticationConfiguration: 30 beta on, 34 ga on locked, 37 removed
 StructuredAuthenticationConfigurationJWKSMetrics: 35 beta on
 StructuredAuthorizationConfiguration: 30 beta on, 32 ga on locked, 36 removed
+UserNamespacesSupport: 30 beta off, 33 beta on, 36 ga on locked
 WatchList: 30 alpha off, 32 beta on, 33 beta off, 34 beta on
 VolumeLimitScaling: 35 alpha off, 37 beta on
 
@@ -210,11 +211,6 @@ KubeletInUserNamespace: 30 alpha off, 37 beta on
 [always] the kubelet always uses cpuCFSQuotaPeriod
 CustomCPUCFSQuotaPeriod: 30 alpha off, 36 ga on
 
-[never] pods cannot have a user namespace of their own
-UserNamespacesHostNetworkSupport: 35 alpha off
-UserNamespacesPodSecurityStandards: 30 alpha off, 35 removed
-UserNamespacesSupport: 30 beta off, 33 beta on, 36 ga on locked
-
 [never] containers have no SELinux labels
 SELinuxChangePolicy: 32 alpha off, 33 beta on, 36 ga on locked
 SELinuxMount: 30 alpha off, 33 beta off, 37 ga on
@@ -285,6 +281,8 @@ RuntimeClassInImageCriApi: 30 alpha off
 ShardedListAndWatch: 36 alpha off
 StatefulSetRecreateStrategy: 37 alpha off
 TaintTolerationComparisonOperators: 35 alpha off
+UserNamespacesHostNetworkSupport: 35 alpha off
+UserNamespacesPodSecurityStandards: 30 alpha off, 35 removed
 VolumeBindMountOptions: 37 alpha off
 
 [default] this feature follows the release's default and cannot be switched

@@ -60,6 +60,7 @@ class NodeFacts:
     oom_kills_container: bool = False  # The kernel kills all processes of a container together (cgroup v2).
     seccomp_default: bool = False  # A container that names no seccomp profile gets RuntimeDefault.
     root_dir: str = "/var/lib/kubelet"
+    allows_user_namespaces: bool = True  # The feature gate UserNamespacesSupport.
     ids_per_pod: int = 65536  # The size of a pod's user namespace.
     max_pods: int = 110
 

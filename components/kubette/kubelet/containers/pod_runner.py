@@ -162,6 +162,8 @@ class PodRunner:
     async def _user_namespace(self, pod: pod_spec.Pod) -> api_pb2.UserNamespace:
         from kubette.kubelet.containers import user_namespaces
 
+        if not self.node.allows_user_namespaces:
+            raise ValueError('the feature gate "UserNamespacesSupport" is disabled: can\'t set spec.HostUsers')
         if not self._cri.abilities.handlers:
             await self._cri.status()  # A static pod may come before the first look at the runtime.
         user_namespaces.check_runtime(self._cri.abilities, await self._handler_of(pod))

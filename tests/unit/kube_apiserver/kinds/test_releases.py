@@ -3,6 +3,8 @@
 import pytest
 
 from harness import api_in_process, strategies
+from kubette.component_base.feature_gates import FeatureGates
+from kubette.kube_apiserver.kinds.pod_spec import feature_fields
 
 CORE = "/api/v1/namespaces/default"
 APPS = "/apis/apps/v1/namespaces/default"
@@ -132,6 +134,14 @@ async def test_fields_of_features_that_are_off_are_dropped(api, minor):
     assert ("hostUsers" in made["spec"]) == (minor >= 33)
     assert made["spec"]["containers"][0]["securityContext"]["procMount"] == ("Unmasked" if minor >= 33 else "Default")
     assert ("generation" in made["metadata"]) == (minor >= 33)
+
+
+@pytest.mark.parametrize(("minor", "is_on"), [(32, True), (34, False)])
+def test_host_users_follows_its_gate(minor, is_on):
+    spec = {"hostUsers": False}
+    features = FeatureGates(f"v1.{minor}.0", {"UserNamespacesSupport": is_on})
+    feature_fields.drop_newer({"metadata": {}, "spec": spec}, spec, None, minor, features)
+    assert ("hostUsers" in spec) == is_on
 
 
 @pytest.mark.parametrize("minor", [30, 33, 34])

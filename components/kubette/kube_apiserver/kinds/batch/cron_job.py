@@ -50,7 +50,7 @@ class CronJobStrategy(Strategy):
     def prepare_for_create(self, obj: Object, context: Context) -> None:
         super().prepare_for_create(obj, context)
         feature_fields.drop_disabled(workload.pod_of(obj["spec"]["jobTemplate"]), None, context.features)
-        feature_fields.drop_newer(obj, workload.pod_of(obj["spec"]["jobTemplate"]), None, self.minor)
+        feature_fields.drop_newer(obj, workload.pod_of(obj["spec"]["jobTemplate"]), None, self.minor, context.features)
 
     def prepare_for_update(
         self, obj: Object, old: Object, subresource: str = "", context: Context | None = None
@@ -61,7 +61,7 @@ class CronJobStrategy(Strategy):
                 workload.pod_of(obj["spec"]["jobTemplate"]), workload.pod_of(before), context.features
             )
             feature_fields.drop_newer(
-                obj, workload.pod_of(obj["spec"]["jobTemplate"]), workload.pod_of(before), self.minor
+                obj, workload.pod_of(obj["spec"]["jobTemplate"]), workload.pod_of(before), self.minor, context.features
             )
         super().prepare_for_update(obj, old, subresource, context)
 

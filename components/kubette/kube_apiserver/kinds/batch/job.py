@@ -78,7 +78,7 @@ class JobStrategy(Strategy):
         super().prepare_for_create(obj, context)
         spec = workload.spec_of(obj)
         feature_fields.drop_disabled(workload.pod_of(obj), None, context.features)
-        feature_fields.drop_newer(obj, workload.pod_of(obj), None, self.minor)
+        feature_fields.drop_newer(obj, workload.pod_of(obj), None, self.minor, context.features)
         if not spec.get("manualSelector"):
             labels = spec.setdefault("template", {}).setdefault("metadata", {}).setdefault("labels", {})
             for name, value in _generated_labels(obj).items():
@@ -94,7 +94,7 @@ class JobStrategy(Strategy):
     ) -> None:
         if context is not None and not subresource:
             feature_fields.drop_disabled(workload.pod_of(obj), workload.pod_of(old), context.features)
-            feature_fields.drop_newer(obj, workload.pod_of(obj), workload.pod_of(old), self.minor)
+            feature_fields.drop_newer(obj, workload.pod_of(obj), workload.pod_of(old), self.minor, context.features)
         super().prepare_for_update(obj, old, subresource, context)
 
     def warnings(self, obj: Object, old: Object | None = None) -> list[str]:

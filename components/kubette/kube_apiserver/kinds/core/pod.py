@@ -65,7 +65,7 @@ class PodStrategy(Strategy):
     def prepare_for_create(self, obj: Object, context: Context) -> None:
         super().prepare_for_create(obj, context)
         feature_fields.drop_disabled(obj["spec"], None, context.features)
-        feature_fields.drop_newer(obj, obj["spec"], None, self.minor)
+        feature_fields.drop_newer(obj, obj["spec"], None, self.minor, context.features)
         pod_defaults.default_pod_level_resources(obj["spec"])
         label_keys.merge(obj["spec"], meta.labels(obj), self.minor)
         app_armor.copy_to_fields(meta.annotations(obj), obj["spec"])
@@ -90,7 +90,9 @@ class PodStrategy(Strategy):
     ) -> None:
         if context is not None:
             feature_fields.drop_disabled(obj.setdefault("spec", {}), old.get("spec") or {}, context.features)
-            feature_fields.drop_newer(obj, obj.setdefault("spec", {}), old.get("spec") or {}, self.minor)
+            feature_fields.drop_newer(
+                obj, obj.setdefault("spec", {}), old.get("spec") or {}, self.minor, context.features
+            )
         _mend_grace_period(obj.get("spec") or {})
         # A pod that an earlier kubette stored without these defaults must stay updatable.
         if obj.get("spec", {}).get("resources") != old.get("spec", {}).get("resources"):

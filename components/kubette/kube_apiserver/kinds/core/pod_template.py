@@ -33,14 +33,16 @@ class PodTemplateStrategy(Strategy):
     def prepare_for_create(self, obj: Object, context: Context) -> None:
         super().prepare_for_create(obj, context)
         feature_fields.drop_disabled(obj["template"]["spec"], None, context.features)
-        feature_fields.drop_newer(obj, obj["template"]["spec"], None, self.minor)
+        feature_fields.drop_newer(obj, obj["template"]["spec"], None, self.minor, context.features)
 
     def prepare_for_update(
         self, obj: Object, old: Object, subresource: str = "", context: Context | None = None
     ) -> None:
         if context is not None:
             feature_fields.drop_disabled(obj["template"]["spec"], old["template"]["spec"], context.features)
-            feature_fields.drop_newer(obj, obj["template"]["spec"], old["template"]["spec"], self.minor)
+            feature_fields.drop_newer(
+                obj, obj["template"]["spec"], old["template"]["spec"], self.minor, context.features
+            )
         super().prepare_for_update(obj, old, subresource, context)
 
     def warnings(self, obj: Object, old: Object | None = None) -> list[str]:

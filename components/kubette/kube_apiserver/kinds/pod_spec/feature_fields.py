@@ -18,6 +18,7 @@ Places = Iterator[tuple[Object, str]]
 
 _CONTAINERS = ("initContainers", "containers", "ephemeralContainers")
 _PROC_MOUNT_SINCE_MINOR = 33
+_HOST_USERS_SINCE_MINOR = 33
 
 
 def drop_disabled(spec: Object, old: Object | None, features: FeatureGates) -> None:
@@ -34,12 +35,17 @@ def drop_disabled(spec: Object, old: Object | None, features: FeatureGates) -> N
         _tidy(spec)
 
 
-def drop_newer(obj: Object, spec: Object, old: Object | None, minor: int) -> None:
-    """Drop the fields of features that have no gate here and that the release has off.
+def drop_newer(obj: Object, spec: Object, old: Object | None, minor: int, features: FeatureGates | None = None) -> None:
+    """Drop the fields that are off, and that templates stored by an earlier kubette may have all the same.
 
-    `spec` is the pod spec of `obj`.
+    `spec` is the pod spec of `obj`. Only `hostUsers` has a gate here. The others follow the release.
     """
-    if minor >= _LAST_INTRODUCTION or release_rules.is_made_from_template(obj):
+    if release_rules.is_made_from_template(obj):
+        return
+    allows_users = minor >= _HOST_USERS_SINCE_MINOR if features is None else features["UserNamespacesSupport"]
+    if not allows_users and (old or {}).get("hostUsers") is None:
+        spec.pop("hostUsers", None)
+    if minor >= _LAST_INTRODUCTION:
         return
     gated_fields.drop_newer(_INTRODUCED, spec, old, minor)
     if minor < _PROC_MOUNT_SINCE_MINOR and not _unmasked(old or {}):
@@ -137,7 +143,6 @@ _ALPHA = (
 _INTRODUCED: gated_fields.Introduced = {
     31: tuple(f"{name}.volumeMounts.recursiveReadOnly" for name in _CONTAINERS),
     33: (
-        "hostUsers",
         "securityContext.seLinuxChangePolicy",
         "securityContext.supplementalGroupsPolicy",
         *(f"{name}.resizePolicy" for name in _CONTAINERS),

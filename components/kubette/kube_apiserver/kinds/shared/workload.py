@@ -120,14 +120,14 @@ class WorkloadStrategy(Strategy):
     def prepare_for_create(self, obj: Object, context: Context) -> None:
         super().prepare_for_create(obj, context)
         feature_fields.drop_disabled(pod_of(obj), None, context.features)
-        feature_fields.drop_newer(obj, pod_of(obj), None, self.minor)
+        feature_fields.drop_newer(obj, pod_of(obj), None, self.minor, context.features)
 
     def prepare_for_update(
         self, obj: Object, old: Object, subresource: str = "", context: Context | None = None
     ) -> None:
         if context is not None and not subresource:
             feature_fields.drop_disabled(pod_of(obj), pod_of(old), context.features)
-            feature_fields.drop_newer(obj, pod_of(obj), pod_of(old), self.minor)
+            feature_fields.drop_newer(obj, pod_of(obj), pod_of(old), self.minor, context.features)
         super().prepare_for_update(obj, old, subresource, context)
 
     def warnings(self, obj: Object, old: Object | None = None) -> list[str]:
