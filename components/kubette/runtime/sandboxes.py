@@ -195,6 +195,7 @@ class Sandboxes:
             from kubette.runtime.user_namespaces import creation
 
             status.network_namespace = self._network.namespace_path(sandbox.id) if own_network else ""
+            self.store.save(sandbox)  # If the runtime is killed now, its successor must find the namespace.
             await creation.create(users, self.user_namespace_path(sandbox), status.network_namespace)
         elif own_network:
             status.network_namespace = self._network.make_namespace(sandbox.id)
