@@ -13,7 +13,6 @@ from kubette.component_base import programs
 from kubette.cri import api_pb2
 from kubette.runtime import accounts, capabilities, image_catalogue
 from kubette.runtime.errors import CriError
-from kubette.runtime.user_namespaces import requests as user_namespaces
 
 # containerd's own lists, used when the kubelet gives none (proc mount type Default gives them).
 MASKED_PATHS = [
@@ -151,9 +150,22 @@ def process(
     }
 
 
+def user_namespace(options: api_pb2.NamespaceOption) -> api_pb2.UserNamespace | None:
+    """Return the user namespace that is asked for, or None for the machine's own users."""
+    if options.HasField("userns_options") and options.userns_options.mode == api_pb2.POD:
+        return options.userns_options
+    return None
+
+
 def check_user_namespace(options: api_pb2.NamespaceOption) -> None:
-    """Refuse mappings that are malformed, or whose IDs the machine does not have."""
-    user_namespaces.check(options)
+    """Refuse malformed mappings."""
+    request = user_namespace(options)
+    if request is None:
+        return
+    for kind, mappings in (("uid", request.uids), ("gid", request.gids)):
+        if len(mappings) != 1 or mappings[0].container_id != 0 or mappings[0].length == 0:
+            cause = f"exactly one {kind} mapping is needed, and it must begin at container ID 0"
+            raise CriError("INVALID_ARGUMENT", f"invalid user namespace: {cause}")
 
 
 def check_supported(config: api_pb2.ContainerConfig, loads_profiles: bool = False) -> None:
@@ -307,7 +319,7 @@ def container(
     masked = list(context.masked_paths)
     readonly_paths = list(context.readonly_paths)
     # Empty lists mean `procMount: Unmasked`, which is allowed only in a user namespace.
-    if user_namespaces.of_options(context.namespace_options) is None:
+    if user_namespace(context.namespace_options) is None:
         masked = masked or MASKED_PATHS
         readonly_paths = readonly_paths or READONLY_PATHS
     if context.privileged:

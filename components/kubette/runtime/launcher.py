@@ -21,16 +21,10 @@ from collections.abc import Callable, Sequence
 from typing import Any, NoReturn
 
 from kubette.component_base import process_title
-from kubette.runtime import identity, seccomp, syscalls, sysctls
+from kubette.runtime import identity, namespaces, seccomp, syscalls, sysctls
 from kubette.runtime.one_id import interception
 from kubette.runtime.user_namespaces import membership
 
-_KINDS = {
-    "net": syscalls.CLONE_NEWNET,
-    "ipc": syscalls.CLONE_NEWIPC,
-    "uts": syscalls.CLONE_NEWUTS,
-    "pid": syscalls.CLONE_NEWPID,
-}
 EXEC_FAILED = 128  # what containerd reports for a container whose first process could not be executed
 EXEC_REFUSED = 255
 SIGNALS = [s for s in signal.Signals if s not in (signal.SIGKILL, signal.SIGSTOP)]
@@ -59,22 +53,6 @@ def _read(path: str) -> dict[str, Any]:
     with open(path) as file:
         value: dict[str, Any] = json.load(file)
         return value
-
-
-def join_namespaces(namespaces: dict[str, str | None]) -> None:
-    """Join those that are given by a path. `None` keeps the machine's, and `new` is for `create_namespaces`."""
-    for name, kind in _KINDS.items():
-        where = namespaces[name]
-        if where is not None and where != "new":
-            fd = os.open(where, os.O_RDONLY | os.O_CLOEXEC)
-            syscalls.setns(fd, kind)
-            os.close(fd)
-
-
-def create_namespaces(namespaces: dict[str, str | None]) -> None:
-    fresh = sum(kind for name, kind in _KINDS.items() if namespaces[name] == "new")
-    if fresh:
-        syscalls.unshare(fresh)
 
 
 def _write(path: str, text: str) -> None:
@@ -244,7 +222,7 @@ def _filter_calls(process: dict[str, Any]) -> None:
             raise LaunchError(f"unable to init seccomp: {_describe(error).lower()}") from error
 
 
-def failure_text(error: Exception) -> bytes:
+def _failure_text(error: Exception) -> bytes:
     """Return what a child of the launcher reports about an error."""
     if isinstance(error, OSError):
         return _describe(error).encode(errors="replace")
@@ -253,7 +231,7 @@ def failure_text(error: Exception) -> bytes:
     return f"{type(error).__name__}: {error}".encode()
 
 
-def run_sandbox(spec: dict[str, Any], report: int, proc: int | None = None) -> NoReturn:
+def _run_sandbox(spec: dict[str, Any], report: int, proc: int | None = None) -> NoReturn:
     """In the forked child: become the pause process. Whatever fails is written to `report`."""
     try:
         reset_signals()
@@ -263,11 +241,11 @@ def run_sandbox(spec: dict[str, Any], report: int, proc: int | None = None) -> N
         _apply_sysctls(spec["default_sysctls"], spec["sysctls"], proc)
         _pause(spec, report)
     except Exception as error:
-        os.write(report, failure_text(error))
+        os.write(report, _failure_text(error))
     os._exit(EXEC_FAILED)
 
 
-def run_container(
+def _run_container(
     spec: dict[str, Any], report: int, agent: socket.socket | None, enter_root: Callable[[], None]
 ) -> NoReturn:
     """In the forked child: become the container's first process. Whatever fails is written to `report`."""
@@ -285,7 +263,7 @@ def run_container(
     except ExecError as error:
         error.exit()
     except Exception as error:
-        os.write(report, failure_text(error))
+        os.write(report, _failure_text(error))
     os._exit(EXEC_FAILED)
 
 
@@ -300,15 +278,20 @@ def _fork_first_process(spec: dict[str, Any], report: int, agent: socket.socket 
     if users := membership.of_process(spec["process"]):
         from kubette.runtime.user_namespaces import launch
 
-        return launch.start(spec, users, report)
-    join_namespaces(spec["namespaces"])
-    create_namespaces(spec["namespaces"])
+        set_limits(spec["process"])
+        membership.hand_over_streams(users)
+        start = launch.Start(spec, users, report, _failure_text)
+        if spec["kind"] == "sandbox":
+            return start.sandbox(lambda proc: _run_sandbox(spec, report, proc))
+        return start.container(lambda enter_root: _run_container(spec, report, agent, enter_root))
+    namespaces.join(spec["namespaces"])
+    namespaces.create(spec["namespaces"])
     pid = os.fork()
     if pid:
         return pid
     if spec["kind"] == "sandbox":
-        run_sandbox(spec, report)
-    run_container(spec, report, agent, lambda: _build_root(spec))
+        _run_sandbox(spec, report)
+    _run_container(spec, report, agent, lambda: _build_root(spec))
 
 
 def _pause(spec: dict[str, Any], report: int) -> NoReturn:

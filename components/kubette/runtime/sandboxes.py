@@ -43,7 +43,7 @@ def pause_program(directory: Path = Path("/run")) -> str:
 
 def user_namespace(sandbox: records.Sandbox) -> api_pb2.UserNamespace | None:
     """Return the mappings of a sandbox that has a user namespace."""
-    return user_namespaces.of_options(sandbox.config.linux.security_context.namespace_options)
+    return launch_spec.user_namespace(sandbox.config.linux.security_context.namespace_options)
 
 
 class Sandboxes:
@@ -112,7 +112,7 @@ class Sandboxes:
         """RunPodSandbox. On failure everything made so far is taken back."""
         if handler not in ("", "runc"):
             raise CriError("UNKNOWN", f'failed to get sandbox runtime: no runtime for "{handler}" is configured')
-        launch_spec.check_user_namespace(config.linux.security_context.namespace_options)
+        user_namespaces.check(config.linux.security_context.namespace_options)
         meta = config.metadata
         if not meta.name or not meta.uid or not meta.namespace:
             raise CriError("INVALID_ARGUMENT", "sandbox config must include metadata")

@@ -4,6 +4,7 @@ The runtime cannot do this itself, because a process with threads may not change
 The output is one line: empty on success, and otherwise the error.
 """
 
+import os
 import sys
 
 from kubette.runtime import syscalls
@@ -13,9 +14,9 @@ def main() -> None:
     try:
         syscalls.unshare(syscalls.CLONE_NEWUSER | syscalls.CLONE_NEWNET)
     except OSError as error:
-        print(error.strerror, flush=True)
+        os.write(1, f"{error.strerror}\n".encode())
         return
-    print(flush=True)
+    os.write(1, b"\n")
     sys.stdin.read()
 
 

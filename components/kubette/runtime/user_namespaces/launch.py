@@ -8,9 +8,10 @@ mount namespace over. The launcher itself stays outside, and is the parent of bo
 import os
 import socket
 from collections.abc import Callable
+from dataclasses import dataclass
 from typing import Any, NoReturn
 
-from kubette.runtime import identity, launcher, rootfs, syscalls, sysctls
+from kubette.runtime import identity, namespaces, rootfs, syscalls, sysctls
 from kubette.runtime.user_namespaces import membership
 from kubette.runtime.user_namespaces.membership import UserNamespace
 
@@ -19,72 +20,79 @@ _OWN_CGROUP_NAMESPACE = b"c"
 _SHARED_CGROUP_NAMESPACE = b"-"
 
 
-def start(spec: dict[str, Any], users: UserNamespace, report: int) -> int:
-    """Return the PID of the first process. Failures of the children are written to `report`. Raises OSError."""
-    launcher.set_limits(spec["process"])
-    membership.hand_over_streams(users)
-    if spec["kind"] == "sandbox":
+@dataclass(frozen=True, slots=True)
+class Start:
+    """One start. A child that fails writes the `failure_text` of its error to the descriptor `report`."""
+
+    spec: dict[str, Any]
+    users: UserNamespace
+    report: int
+    failure_text: Callable[[Exception], bytes]
+
+    def sandbox(self, run: Callable[[int], NoReturn]) -> int:
+        """Return the PID of a process that calls `run` with a view of /proc for the sysctls. Raises OSError."""
         with sysctls.writable_proc() as proc:
-            return _fork_inside(spec, users, lambda: launcher.run_sandbox(spec, report, proc))
-    outside, inside = socket.socketpair()
+            return self._fork_inside(lambda: run(proc))
 
-    def run_container() -> NoReturn:
-        outside.close()
-        launcher.run_container(spec, report, None, lambda: _receive_tree(inside))
+    def container(self, run: Callable[[Callable[[], None]], NoReturn]) -> int:
+        """Return the PID of a process that calls `run` with the function that enters its root. Raises OSError."""
+        outside, inside = socket.socketpair()
 
-    with outside:
-        with inside:
-            pid = _fork_inside(spec, users, run_container)
-        _run_builder(spec, users, outside, report)
-    return pid
+        def first_process() -> NoReturn:
+            outside.close()
+            run(lambda: _receive_tree(inside))
 
+        with outside:
+            with inside:
+                pid = self._fork_inside(first_process)
+            self._run_builder(outside)
+        return pid
 
-def _fork_inside(spec: dict[str, Any], users: UserNamespace, first_process: Callable[[], NoReturn]) -> int:
-    """Fork the first process through a go-between, which enters the namespaces and leaves its child to us."""
-    syscalls.prctl(syscalls.PR_SET_CHILD_SUBREAPER, 1)
-    reading, writing = os.pipe()
-    go_between = os.fork()
-    if go_between == 0:
-        try:
-            namespace = users.open()
-            launcher.join_namespaces(spec["namespaces"])
-            membership.enter(namespace)
-            launcher.create_namespaces(spec["namespaces"])
-            pid = os.fork()
-            if pid == 0:
-                os.close(writing)
-                first_process()
-            os.write(writing, str(pid).encode())
-        except OSError as error:
-            os.write(writing, launcher.failure_text(error))
-        finally:
+    def _fork_inside(self, first_process: Callable[[], NoReturn]) -> int:
+        """Fork the first process through a go-between, which enters the namespaces and leaves its child to us."""
+        syscalls.prctl(syscalls.PR_SET_CHILD_SUBREAPER, 1)
+        reading, writing = os.pipe()
+        go_between = os.fork()
+        if go_between == 0:
+            try:
+                namespace = self.users.open()
+                namespaces.join(self.spec["namespaces"])
+                membership.enter(namespace)
+                namespaces.create(self.spec["namespaces"])
+                pid = os.fork()
+                if pid == 0:
+                    os.close(writing)
+                    first_process()
+                os.write(writing, str(pid).encode())
+            except OSError as error:
+                os.write(writing, self.failure_text(error))
+            finally:
+                os._exit(0)
+        os.close(writing)
+        with open(reading) as pipe:
+            result = pipe.read()
+        os.waitpid(go_between, 0)
+        if not result.isdecimal():
+            raise OSError(f"unable to enter the user namespace: {result}")
+        return int(result)
+
+    def _run_builder(self, first_process: socket.socket) -> None:
+        _, fds, _, _ = socket.recv_fds(first_process, 1, 1)
+        if not fds:
+            return  # The first process has failed, and its error is reported.
+        # /proc, /sys and /dev/mqueue show the namespaces of the process that mounts them.
+        namespaces.join({**self.spec["namespaces"], "pid": f"/proc/self/fd/{fds[0]}"})
+        builder = os.fork()
+        if builder == 0:
+            try:
+                _build_tree(self.spec, self.users, first_process)
+            except Exception as error:
+                os.write(self.report, self.failure_text(error))
+                os._exit(1)
             os._exit(0)
-    os.close(writing)
-    with open(reading) as pipe:
-        result = pipe.read()
-    os.waitpid(go_between, 0)
-    if not result.isdecimal():
-        raise OSError(f"unable to enter the user namespace: {result}")
-    return int(result)
-
-
-def _run_builder(spec: dict[str, Any], users: UserNamespace, first_process: socket.socket, report: int) -> None:
-    _, fds, _, _ = socket.recv_fds(first_process, 1, 1)
-    if not fds:
-        return  # The first process has failed, and its error is reported.
-    # /proc, /sys and /dev/mqueue show the namespaces of the process that mounts them.
-    launcher.join_namespaces({**spec["namespaces"], "pid": f"/proc/self/fd/{fds[0]}"})
-    builder = os.fork()
-    if builder == 0:
-        try:
-            _build_tree(spec, users, first_process)
-        except Exception as error:
-            os.write(report, launcher.failure_text(error))
-            os._exit(1)
-        os._exit(0)
-    _, status = os.waitpid(builder, 0)
-    if os.WIFSIGNALED(status):
-        os.write(report, f"signal {os.WTERMSIG(status)} ended the mounting of the root file system".encode())
+        _, status = os.waitpid(builder, 0)
+        if os.WIFSIGNALED(status):
+            os.write(self.report, f"signal {os.WTERMSIG(status)} ended the mounting of the root file system".encode())
 
 
 def _build_tree(spec: dict[str, Any], users: UserNamespace, first_process: socket.socket) -> None:
@@ -110,7 +118,7 @@ def _receive_tree(builder: socket.socket) -> None:
     message, fds, _, _ = socket.recv_fds(builder, 1, 1)
     builder.close()
     if not fds:
-        os._exit(launcher.EXEC_FAILED)  # The builder has failed, and its error is reported.
+        os._exit(1)  # The builder has failed, and its error is reported.
     syscalls.setns(fds[0], syscalls.CLONE_NEWNS)
     os.close(fds[0])
     if message == _OWN_CGROUP_NAMESPACE:

@@ -5,6 +5,7 @@ from pathlib import Path
 from typing import Any
 
 from kubette.cri import api_pb2
+from kubette.runtime import launch_spec
 from kubette.runtime.errors import CriError
 from kubette.runtime.user_namespaces.membership import UserNamespace
 from kubette.stdx import id_maps
@@ -21,21 +22,13 @@ def refusal() -> str:
     return ""
 
 
-def of_options(options: api_pb2.NamespaceOption) -> api_pb2.UserNamespace | None:
-    """Return the user namespace that is asked for, or None for the machine's own users."""
-    if options.HasField("userns_options") and options.userns_options.mode == api_pb2.POD:
-        return options.userns_options
-    return None
-
-
 def check(options: api_pb2.NamespaceOption) -> None:
     """Raise CriError unless the mappings are well formed and the machine has their IDs."""
-    request = of_options(options)
+    launch_spec.check_user_namespace(options)
+    request = launch_spec.user_namespace(options)
     if request is None:
         return
     for kind, mappings in (("uid", request.uids), ("gid", request.gids)):
-        if len(mappings) != 1 or mappings[0].container_id != 0 or mappings[0].length == 0:
-            raise _invalid(f"exactly one {kind} mapping is needed, and it must begin at container ID 0")
         first = mappings[0].host_id
         length = mappings[0].length
         if not id_maps.has_range(first, length, (f"{kind}_map",)):
@@ -51,7 +44,7 @@ def describe(request: api_pb2.UserNamespace, path: Path) -> dict[str, Any]:
 
 def check_container(config: api_pb2.ContainerConfig, of_sandbox: api_pb2.UserNamespace | None) -> None:
     """Raise CriError unless the container and its mounts ask for the same mappings as the sandbox."""
-    if of_options(config.linux.security_context.namespace_options) != of_sandbox:
+    if launch_spec.user_namespace(config.linux.security_context.namespace_options) != of_sandbox:
         raise _invalid("the container's configuration differs from the sandbox's")
     if of_sandbox is None:
         return
