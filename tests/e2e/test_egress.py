@@ -163,7 +163,8 @@ def test_a_pod_fetches_a_page_by_its_name_whichever_backend_is_left(world: World
         kubectl = cluster.kubectl
         kubectl.wait("create", "serviceaccount/default", timeout_s=120)
         # An online cluster has no stand-ins, but its own images hold the host's tools too.
-        kubectl("run", "app", "--image=registry.k8s.io/pause:3.10.1")
+        image = kubectl("get", "daemonset/kube-proxy", "-n", "kube-system", "-o", "jsonpath={..containers[0].image}")
+        kubectl("run", "app", f"--image={image}", "--command", "--", "sleep", "infinity")
         kubectl.wait("condition=Ready", "pod/app", timeout_s=120)
         kubectl("exec", "-i", "app", "--", "sh", "-c", "cat > /tmp/ca.crt", stdin=world.certificate.read_text())
         curl = ("exec", "app", "--", "curl", "-sS", "--max-time", "10", "--cacert", "/tmp/ca.crt", f"https://{NAME}")
