@@ -23,10 +23,15 @@ _VERBS = {
 _EVENTS = {"apiGroups": ["", "events.k8s.io"], "resources": ["events"], "verbs": ["create", "patch", "update"]}
 
 
-def load() -> list[Object]:
-    """Every default object, roles before the bindings that name them."""
+def load(minor: int = 34) -> list[Object]:
+    """Every default object of release 1.`minor`, roles before the bindings that name them."""
     text = resources.files("kubette.api").joinpath("default_roles.txt").read_text()
-    return list(parse(text))
+    lines = []
+    for line in text.splitlines():
+        content, _, since = line.partition(" @")
+        if int(since or 0) <= minor:
+            lines.append(content)
+    return list(parse("\n".join(lines)))
 
 
 def parse(text: str) -> Iterator[Object]:

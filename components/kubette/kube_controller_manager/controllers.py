@@ -127,6 +127,16 @@ CONTROLLERS = (
         "horizontal.controller",
         "HorizontalController",
     ),
+    _entry(
+        "resourceclaim-controller", "resource-claim-controller", "resource_claim.controller", "ResourceClaimController", since=34
+    ),
+    _entry(
+        "device-taint-eviction-controller",
+        "device-taint-eviction-controller",
+        "device_taint_eviction.controller",
+        "DeviceTaintEvictionController",
+        since=36,
+    ),
     _entry("disruption-controller", "disruption", "disruption.controller", "DisruptionController"),
     _entry("resourcequota-controller", "resourcequota", "resource_quota.controller", "ResourceQuotaController"),
     _entry(

@@ -6,10 +6,11 @@ from kubette.client import elected
 from kubette.client.events import NewRecorder
 from kubette.client.informer import InformerFactory
 from kubette.client.rest import Client
-from kubette.component_base import metrics
+from kubette.component_base import metrics, version
 from kubette.component_base.feature_gates import FeatureGates
 from kubette.kube_scheduler import config, extenders
 from kubette.kube_scheduler.decider import Decider
+from kubette.kube_scheduler.device_watch import DeviceWatch
 from kubette.kube_scheduler.metrics import Metrics
 from kubette.kube_scheduler.scheduler import WRITES_MAX, Scheduler
 from kubette.stdx.clock import SYSTEM_CLOCK
@@ -32,8 +33,9 @@ async def schedule(
     async with extenders.connected(settings.extenders) as asked, Scope() as scope:
         factory = InformerFactory(client)
         recorders = {name: NewRecorder(client, name, f"{name}-{socket.gethostname()}") for name in settings.policies}
+        devices = DeviceWatch(client, features or FeatureGates(version.git_version()), scope)
         scheduler = Scheduler(
-            client, factory, settings, Decider(factory, asked), recorders, SYSTEM_CLOCK, instruments, features
+            client, factory, settings, Decider(factory, asked, devices), recorders, SYSTEM_CLOCK, instruments, features
         )
         for name, recorder in recorders.items():
             for _ in range(WRITES_MAX):  # an event for each binding: fewer senders would fall behind, and drop some

@@ -16,6 +16,7 @@ from kubette.client.store import by_namespace
 from kubette.component_base import logs, version
 from kubette.kube_scheduler import preemption
 from kubette.kube_scheduler.cache import Cache
+from kubette.kube_scheduler.device_watch import DeviceWatch
 from kubette.kube_scheduler.extenders import Extender
 from kubette.kube_scheduler.framework import (
     FitError,
@@ -30,6 +31,7 @@ from kubette.kube_scheduler.framework import (
 from kubette.kube_scheduler.node_info import NodeInfo, is_terminal
 from kubette.kube_scheduler.nominations import Nominations
 from kubette.kube_scheduler.profiles import Policy
+from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.stdx.mappings import get_in
 
 log = logs.logger(__name__)
@@ -55,7 +57,8 @@ def storage_resources() -> tuple[resources.Resource, ...]:
 
 
 class Decider:
-    def __init__(self, factory: InformerFactory, extenders: Sequence[Extender] = ()) -> None:
+    def __init__(self, factory: InformerFactory, extenders: Sequence[Extender] = (), devices: DeviceWatch | None = None) -> None:
+        self.devices = devices
         self.cache = Cache()
         self.nominations = Nominations()
         self._extenders = extenders
@@ -92,7 +95,14 @@ class Decider:
 
     def snapshot(self) -> Snapshot:
         """A view, not a copy: it holds until the next await."""
-        return Snapshot(self.cache.nodes(), self._namespace_labels, self._default_selector, self._storage)
+        return Snapshot(
+            self.cache.nodes(),
+            self._namespace_labels,
+            self._default_selector,
+            self._storage,
+            devices=self.devices.inventory if self.devices else None,
+            now=SYSTEM_CLOCK.wall(),
+        )
 
     def _default_selector(self, pod: Object) -> selectors.Selector:
         """Matches the pods that belong together with this one: by its services and its controller."""

@@ -7,11 +7,14 @@ once.
 
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from kubette.apimachinery.objects import Object
 from kubette.apimachinery.selectors import Selector
 from kubette.kube_scheduler.node_info import NodeInfo
+
+if TYPE_CHECKING:
+    from kubette.kube_scheduler.devices.inventory import Inventory
 
 MAX_SCORE = 100
 SKIP: Any = object()  # from `pre_filter` or `pre_score`: the plugin has nothing to say about this pod
@@ -60,6 +63,8 @@ class Snapshot:
     # spreading.
     default_selector: Callable[[Object], Selector] = lambda _pod: Selector()
     storage: Storage = field(default_factory=Storage)
+    devices: "Inventory | None" = None  # None until a pod has asked for a device.
+    now: float = 0.0
 
 
 class Plugin:

@@ -10,7 +10,7 @@ from kubette.apimachinery import meta, selectors, timestamps
 from kubette.apimachinery.objects import Object
 from kubette.kube_scheduler.framework import FitError, Profile, Rejection, Snapshot, explain, unresolvable
 from kubette.kube_scheduler.node_info import NodeInfo, priority
-from kubette.kube_scheduler.plugins.dynamic_resources import NOTHING_TO_DEALLOCATE, DynamicResources
+from kubette.kube_scheduler.plugins.dynamic_resources import DynamicResources
 from kubette.stdx.mappings import get_in
 
 _NOT_HELPFUL = unresolvable("Preemption is not helpful for scheduling")
@@ -50,8 +50,8 @@ def preempt(
     `promised` is the node where room is being made for this pod already: while somebody is leaving it, nobody else has
     to go.
     """
-    has_devices_plugin = any(isinstance(plugin, DynamicResources) for plugin in profile.filters)
-    if failure.pre_filter and has_devices_plugin:
+    devices_plugin = DynamicResources.of(profile)
+    if failure.pre_filter and devices_plugin:
         # Upstream's DynamicResources comes first here, and fails to find its state when an earlier plugin has refused
         # the pod.
         has_state = any(rejection.plugin == "DynamicResources" for rejection in failure.rejections.values())
@@ -62,8 +62,9 @@ def preempt(
         hopeful * args.get("minCandidateNodesPercentage", 10) // 100, args.get("minCandidateNodesAbsolute", 100)
     )
     verdict = _verdict(profile, pod, snapshot, failure, budgets, promised, enough)
-    if verdict.message and has_devices_plugin:
-        return replace(verdict, message=f"{NOTHING_TO_DEALLOCATE}, {verdict.message}")
+    if verdict.message and devices_plugin:
+        remedy = devices_plugin.remedy(pod, snapshot, failure)
+        return replace(verdict, message=f"{remedy.message}, {verdict.message}")
     return verdict
 
 

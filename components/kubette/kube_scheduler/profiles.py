@@ -42,14 +42,14 @@ _POINTS_OF: dict[str, tuple[str, ...]] = {
     "VolumeZone": _FILTERS,
     "PodTopologySpread": _FILTERS + _SCORES,
     "InterPodAffinity": _FILTERS + _SCORES,
-    "DynamicResources": ("preEnqueue", "postFilter", *_FILTERS, *_BINDS),
+    "DynamicResources": ("preEnqueue", "postFilter", *_FILTERS, "score", *_BINDS),
     "DefaultPreemption": ("preEnqueue", "postFilter"),
     "NodeResourcesBalancedAllocation": _SCORES,
     "ImageLocality": ("score",),
     "DefaultBinder": ("bind",),
     "NodeDeclaredFeatures": _FILTERS,
 }
-_WEIGHTS = {"TaintToleration": 3, "NodeAffinity": 2, "PodTopologySpread": 2, "InterPodAffinity": 2}
+_WEIGHTS = {"TaintToleration": 3, "NodeAffinity": 2, "PodTopologySpread": 2, "InterPodAffinity": 2, "DynamicResources": 2}
 _MADE_OF_ARGUMENTS: tuple[type[Plugin], ...] = (
     *(NodeUnschedulable, NodeName, NodeAffinity, NodePorts, NodeResourcesFit, NodeDeclaredFeatures),
     *(VolumeRestrictions, VolumeBinding, VolumeZone, InterPodAffinity, DynamicResources, ImageLocality),
@@ -93,6 +93,8 @@ def build(
     )
     plugins = {one.name: one for one in made}
     points_of = dict(_POINTS_OF)
+    if (release.major, release.minor) < (1, 35):
+        points_of["DynamicResources"] = tuple(point for point in points_of["DynamicResources"] if point != "score")
     changes = entry.get("plugins", {})
     for point, change in changes.items():
         interface = f"{point[0].upper()}{point[1:]}Plugin"

@@ -7,7 +7,7 @@ and to informer handlers, which run between its awaits; a decision waits for not
 import asyncio
 import contextlib
 from collections.abc import AsyncIterator
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from kubette.api import pod_conditions, pod_resources
 from kubette.apimachinery import meta
@@ -23,6 +23,7 @@ from kubette.component_base.feature_gates import FeatureGates
 from kubette.kube_scheduler import preemption
 from kubette.kube_scheduler.config import Config
 from kubette.kube_scheduler.decider import Decider, storage_resources
+from kubette.kube_scheduler.device_steps import DeviceSteps
 from kubette.kube_scheduler.framework import FitError, SchedulingError
 from kubette.kube_scheduler.metrics import Metrics
 from kubette.kube_scheduler.node_info import is_terminal
@@ -34,6 +35,9 @@ from kubette.kube_scheduler.volume_binder import BIND_TIMEOUT_S, VolumeBinder
 from kubette.stdx.clock import Clock
 from kubette.stdx.tasks import Scope
 from kubette.stdx.token_bucket import TokenBucket
+
+if TYPE_CHECKING:
+    from kubette.kube_scheduler.devices.binder import Reservation
 
 log = logs.logger(__name__)
 
@@ -71,6 +75,10 @@ class Scheduler:
         self._write_slots = asyncio.Semaphore(WRITES_MAX)
         self._write_rate = TokenBucket(config.writes_per_s, config.writes_burst, clock.monotonic())
         self._volumes = VolumeBinder(client, factory)
+        self._devices = DeviceSteps(decider)
+        self._awaiting_claims: dict[str, Object] = {}
+        if decider.devices is not None:
+            decider.devices.listeners.append(self._devices_changed)
         # The decider's handlers were added before these: the cache has each change when the queue hears of it.
         for resource in storage_resources():
             factory.informer(resource).on_change(lambda _: self._move_all())
@@ -91,6 +99,7 @@ class Scheduler:
     def _pod(self, old: Object | None, pod: Object) -> None:
         key = key_of(pod)
         now = self._clock.monotonic()
+        self._awaiting_claims.pop(key, None)
         if pod["spec"].get("nodeName"):
             self._queue.done(key)
             if old is None or not old["spec"].get("nodeName"):
@@ -111,6 +120,13 @@ class Scheduler:
 
     def _pod_deleted(self, pod: Object) -> None:
         self._queue.delete(key_of(pod))
+        self._awaiting_claims.pop(key_of(pod), None)
+        self._move_all()
+
+    def _devices_changed(self) -> None:
+        for pod in list(self._awaiting_claims.values()):
+            if not self._devices.lacks_claims(pod):
+                self._pod(pod, pod)
         self._move_all()
 
     def _move_all(self) -> None:
@@ -142,24 +158,32 @@ class Scheduler:
             return
 
     async def _schedule_one(self, waiting: Waiting, scope: Scope) -> None:
+        await self._devices.start_for(waiting.pod)
         pod = waiting.pod
         started = self._clock.monotonic()
         policy = self._policies[_scheduler_name(pod)]
+        if "DynamicResources" in policy.enabled["preEnqueue"] and self._devices.lacks_claims(pod):
+            if self._queue.holds(waiting):
+                self._queue.gate(key_of(pod))
+                self._awaiting_claims[key_of(pod)] = pod
+            return
         try:
             try:
                 node = await self._decider.choose(policy, pod)
             except FitError as failure:
                 candidate = await self._decider.make_room(policy, pod, failure)
                 if self._queue.holds(waiting):
+                    self._devices.start_remedy(policy, pod, failure, scope)
                     for loser in self._nominate(pod, candidate, failure):
                         scope.start(self._patch_status(loser, {"nominatedNodeName": None}), "withdraw nomination")
                     scope.start(self._unschedulable(waiting, str(failure), candidate), "unschedulable pod")
                 return
+            if not self._queue.holds(waiting):
+                return  # It went while an extender was asked.
+            devices = self._devices.reserve(policy, pod, node)
         except SchedulingError as error:
             scope.start(self._failed(waiting, str(error)), "failed pod")
             return
-        if not self._queue.holds(waiting):
-            return  # It went while an extender was asked.
         self._cache.assume_pod(pod, node)
         self._nominations.remove(key_of(pod))
         self._metrics.algorithm_duration.observe(self._clock.monotonic() - started)
@@ -168,7 +192,7 @@ class Scheduler:
             if "VolumeBinding" in policy.enabled["preBind"]
             else None
         )
-        scope.start(self._bind(policy, waiting, node, volumes, started), "bind pod")
+        scope.start(self._bind(policy, waiting, node, volumes, devices, started), "bind pod")
 
     @contextlib.asynccontextmanager
     async def _writing(self) -> AsyncIterator[None]:
@@ -177,7 +201,7 @@ class Scheduler:
                 await asyncio.sleep(1 / self._write_rate.per_s)
             yield
 
-    async def _bind(self, policy: Policy, waiting: Waiting, node: str, volumes: Choice | None, started: float) -> None:
+    async def _bind(self, policy: Policy, waiting: Waiting, node: str, volumes: Choice | None, devices: "Reservation | None", started: float) -> None:
         pod = waiting.pod
         key = key_of(waiting.pod)
         try:
@@ -188,9 +212,17 @@ class Scheduler:
                     node,
                     policy.arguments.get("VolumeBinding", {}).get("bindTimeoutSeconds", BIND_TIMEOUT_S),
                 )
+            if devices is not None:
+                if devices.has_binding_conditions():
+                    note = f"waiting for binding conditions for device on node {node}"
+                    recorder = self._recorders[_scheduler_name(pod)]
+                    recorder.event(_with_kind(pod), NORMAL, "BindingConditionsPending", "Scheduling", note)
+                await self._devices.bind(policy, devices)
             async with self._writing():
                 await self._write_binding(pod, node)
         except (*FAILURES, SchedulingError) as error:
+            if devices is not None:
+                await self._devices.unreserve(devices)
             # Else it is gone, and its name may be another pod's by now.
             if self._queue.holds(waiting):
                 self._cache.forget_pod(key)

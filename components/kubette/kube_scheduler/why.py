@@ -20,10 +20,12 @@ from kubette.client import kubeconfig, resources
 from kubette.client.informer import InformerFactory
 from kubette.client.rest import FAILURES, Client
 from kubette.component_base import version
+from kubette.component_base.feature_gates import FeatureGates
 from kubette.component_base.flags import FlagError
 from kubette.component_base.run import StartupError
 from kubette.kube_scheduler import config, extenders
 from kubette.kube_scheduler.decider import Decider
+from kubette.kube_scheduler.device_watch import DeviceWatch
 from kubette.kube_scheduler.framework import FitError, SchedulingError
 from kubette.kube_scheduler.profiles import Policy
 from kubette.stdx.tasks import Scope
@@ -74,9 +76,11 @@ async def _ask(connection: kubeconfig.ClientConfig, settings: config.Config, pod
     ):
         await client.list(resources.NODES, limit=1)  # informers would try for ever, and not say what is wrong
         factory = InformerFactory(client)
-        decider = Decider(factory, asked)
+        devices = DeviceWatch(client, FeatureGates(version.git_version()), scope)
+        decider = Decider(factory, asked, devices)
         factory.start(scope)
         await factory.wait_synced()
+        await devices.start_for(pod)
         await scope.cancel()
         return await explain(decider, settings.policies[pod["spec"]["schedulerName"]], pod)
 

@@ -1,24 +1,94 @@
-"""Pure: DynamicResources, as far as there is anything to decide: no device is allocated here, so a pod that claims one
-waits for it.
-"""
+"""Pure: DynamicResources: a node fits if it has devices for all of the pod's claims. The search is in `devices/`."""
 
-from typing import Any
+from collections.abc import Sequence
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Any
 
-from kubette.apimachinery import meta
+from kubette.api import device_claims
 from kubette.apimachinery.objects import Object
-from kubette.kube_scheduler.framework import SKIP, Plugin, Snapshot, unresolvable
+from kubette.component_base.config_shape import duration
+from kubette.kube_scheduler.framework import (
+    SKIP,
+    FitError,
+    Plugin,
+    Profile,
+    Rejection,
+    SchedulingError,
+    Snapshot,
+    scaled,
+    unresolvable,
+)
+from kubette.kube_scheduler.node_info import NodeInfo
+
+if TYPE_CHECKING:
+    from kubette.kube_scheduler.devices.demand import Demand
 
 # What the plugin says when preemption is looked at: it had nothing to give back.
 NOTHING_TO_DEALLOCATE = "no new claims to deallocate"
+BINDING_TIMEOUT_S = 600.0
+
+
+@dataclass(frozen=True, slots=True)
+class Remedy:
+    """What could help a pod that fits nowhere, and upstream's words for it."""
+
+    message: str
+    deallocate: Object | None = None
+    delete: Object | None = None
 
 
 class DynamicResources(Plugin):
+    def __init__(self, args: Object | None = None) -> None:
+        super().__init__(args)
+        timeout = self.args.get("bindingTimeout", BINDING_TIMEOUT_S)
+        self.binding_timeout_s: float = duration(timeout) if isinstance(timeout, str) else timeout
+
+    @staticmethod
+    def of(profile: Profile) -> "DynamicResources | None":
+        return next((plugin for plugin in profile.filters if isinstance(plugin, DynamicResources)), None)
+
     def pre_filter(self, pod: Object, snapshot: Snapshot) -> Any:
-        for claim in pod["spec"].get("resourceClaims") or ():
-            if claim.get("resourceClaimName"):
-                return unresolvable(
-                    f'resourceclaim "{claim["resourceClaimName"]}" cannot be allocated: this scheduler '
-                    "allocates no devices"
-                )
-            return unresolvable(f'pod "{meta.key(pod)}": ResourceClaim not created yet')
-        return SKIP
+        if snapshot.devices is None:
+            is_waiting = bool(device_claims.entries(pod))
+            return unresolvable("resource claims have not been read from the API server") if is_waiting else SKIP
+        from kubette.kube_scheduler.devices.demand import Demand
+
+        try:
+            demand = Demand(pod, snapshot.devices, snapshot.now - self.binding_timeout_s)
+        except device_claims.ClaimError as error:
+            return unresolvable(str(error))
+        return SKIP if demand.is_empty() else demand
+
+    def filter(self, state: "Demand", pod: Object, node: NodeInfo) -> Rejection | None:
+        try:
+            offer = state.offer(node)
+        except SchedulingError as error:
+            raise SchedulingError(f'running "DynamicResources" filter plugin: {error}') from error
+        return offer if isinstance(offer, Rejection) else None
+
+    def pre_score(self, pod: Object, snapshot: Snapshot, nodes: Sequence[NodeInfo]) -> Any:
+        demand = self.demand(pod, snapshot)
+        return demand if demand is not None and demand.has_preferences() else SKIP
+
+    def score(self, state: "Demand", pod: Object, node: NodeInfo) -> int:
+        offer = state.offer(node)
+        return 0 if isinstance(offer, Rejection) else offer.score()
+
+    def normalize(self, state: Any, scores: dict[str, int]) -> dict[str, int]:
+        return scaled(scores)
+
+    def demand(self, pod: Object, snapshot: Snapshot) -> "Demand | None":
+        """None if the pod needs no device, or is refused on every node."""
+        state = self.pre_filter(pod, snapshot)
+        return None if state is SKIP or isinstance(state, Rejection) else state
+
+    def remedy(self, pod: Object, snapshot: Snapshot, failure: FitError) -> Remedy:
+        demand = self.demand(pod, snapshot)
+        if demand is None:
+            return Remedy(NOTHING_TO_DEALLOCATE)
+        if demand.leftovers:
+            return Remedy("deletion of ResourceClaim completed", delete=demand.leftovers[0])
+        refused = {name for name, rejection in failure.rejections.items() if rejection.plugin == self.name}
+        if claim := demand.to_deallocate([node for node in snapshot.nodes if node.name in refused]):
+            return Remedy("deallocation of ResourceClaim completed", deallocate=claim)
+        return Remedy("still not schedulable")

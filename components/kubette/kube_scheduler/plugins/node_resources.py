@@ -42,7 +42,11 @@ class NodeResourcesFit(Plugin):
         ]
 
     def pre_filter(self, pod: Object, snapshot: Snapshot) -> Amounts:
-        return {name: wanted for name, wanted in requests(pod).items() if wanted and not self._is_ignored(name)}
+        amounts = {name: wanted for name, wanted in requests(pod).items() if wanted and not self._is_ignored(name)}
+        if (devices := snapshot.devices) is None:
+            return amounts
+        # DynamicResources checks the extended resources that a device class serves.
+        return {name: wanted for name, wanted in amounts.items() if devices.class_of_resource(name) is None}
 
     def _is_ignored(self, name: str) -> bool:
         group, is_extended, _ = name.partition("/")

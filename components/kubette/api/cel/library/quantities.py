@@ -19,7 +19,7 @@ class Amount:
     is_written_whole: bool = field(compare=False)
 
 
-def _parse(text: str) -> Amount:
+def parse(text: str) -> Amount:
     try:
         parsed = quantity.parse(text)
     except ValueError as error:
@@ -46,8 +46,8 @@ def _add(one: Amount, other: Amount | int, sign: int = 1) -> Amount:
 
 _TYPE = Amount.cel_type
 OVERLOADS = [
-    overload(f"quantity(string) {_TYPE}", _parse, SCAN),
-    overload("isQuantity(string) bool", succeeds(_parse), SCAN),
+    overload(f"quantity(string) {_TYPE}", parse, SCAN),
+    overload("isQuantity(string) bool", succeeds(parse), SCAN),
     overload(f"sign({_TYPE}) int", lambda amount: (amount.nanos > 0) - (amount.nanos < 0)),
     overload(f".asApproximateFloat({_TYPE}) double", lambda amount: amount.nanos / _NANO),
     overload(f".asInteger({_TYPE}) int", _as_integer),

@@ -49,7 +49,7 @@ def _normalized(text: str) -> str:
     return ".".join([*parts, "0", "0"][:3])
 
 
-def _parse(text: str, normalize: bool = False) -> Version:
+def parse(text: str, normalize: bool = False) -> Version:
     parts = (_normalized(text) if normalize else text).split(".", 2)
     if len(parts) < 3:
         raise EvaluationError("No Major.Minor.Patch elements found" if text else "Version string empty")
@@ -67,8 +67,8 @@ def _parse(text: str, normalize: bool = False) -> Version:
 
 
 OVERLOADS = [
-    *(overload(f"semver({params}) kubernetes.Semver", _parse, SCAN) for params in ("string", "string, bool")),
-    *(overload(f"isSemver({params}) bool", succeeds(_parse), SCAN) for params in ("string", "string, bool")),
+    *(overload(f"semver({params}) kubernetes.Semver", parse, SCAN) for params in ("string", "string, bool")),
+    *(overload(f"isSemver({params}) bool", succeeds(parse), SCAN) for params in ("string", "string, bool")),
     overload(".major(kubernetes.Semver) int", lambda version: version.major),
     overload(".minor(kubernetes.Semver) int", lambda version: version.minor),
     overload(".patch(kubernetes.Semver) int", lambda version: version.patch),

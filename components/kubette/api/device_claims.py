@@ -1,0 +1,114 @@
+"""Pure: how pods refer to ResourceClaims, and what the taints of devices mean (dynamic-resource-allocation's
+resourceclaim package).
+"""
+
+from collections.abc import Iterable
+
+from kubette.apimachinery import meta
+from kubette.apimachinery.objects import Object
+from kubette.stdx.mappings import get_in
+
+FINALIZER = "resource.kubernetes.io/delete-protection"
+POD_CLAIM_NAME = "resource.kubernetes.io/pod-claim-name"
+RESERVATIONS_MAX = 256
+
+
+class ClaimError(Exception):
+    """A pod cannot use one of its claims. The text is upstream's."""
+
+
+class NotCreated(ClaimError):
+    """The claim has not been made from its template yet."""
+
+
+def entries(pod: Object) -> list[Object]:
+    return pod["spec"].get("resourceClaims") or []
+
+
+def name_of(pod: Object, entry: Object) -> str | None:
+    """The name of the claim behind an entry of `spec.resourceClaims`, or None if none is needed. Raises NotCreated."""
+    if entry.get("resourceClaimName"):
+        return str(entry["resourceClaimName"])
+    for status in get_in(pod, "status", "resourceClaimStatuses") or ():
+        if status["name"] == entry["name"]:
+            return status.get("resourceClaimName") or None
+    raise NotCreated(f'pod "{meta.key(pod)}": ResourceClaim not created yet')
+
+
+def known_names(pod: Object) -> list[str]:
+    """The names of all claims that the pod is known to use, with the one for its extended resources."""
+    holders = [
+        *entries(pod),
+        *(get_in(pod, "status", "resourceClaimStatuses") or ()),
+        extended_status(pod),
+    ]
+    return [holder["resourceClaimName"] for holder in holders if holder.get("resourceClaimName")]
+
+
+def extended_status(pod: Object) -> Object:
+    """Which claim serves the pod's extended resources, and which container gets which of its requests."""
+    return get_in(pod, "status", "extendedResourceClaimStatus") or {}
+
+
+def check_owner(pod: Object, entry: Object, claim: Object) -> None:
+    """A claim that was made from a template must belong to the pod. Raises ClaimError."""
+    if not entry.get("resourceClaimName") and not meta.is_controlled_by(claim, pod):
+        raise ClaimError(f"ResourceClaim {meta.key(claim)} was not created for Pod {meta.key(pod)} (Pod is not owner)")
+
+
+def allocation(claim: Object) -> Object | None:
+    found: Object | None = get_in(claim, "status", "allocation")
+    return found
+
+
+def results(claim: Object) -> list[Object]:
+    """One entry for each device that is allocated to the claim."""
+    return get_in(claim, "status", "allocation", "devices", "results") or []
+
+
+def reservations(claim: Object) -> list[Object]:
+    return get_in(claim, "status", "reservedFor") or []
+
+
+def is_reserved_for(claim: Object, pod: Object) -> bool:
+    return any(consumer["uid"] == meta.uid(pod) for consumer in reservations(claim))
+
+
+def reserved_for(claim: Object, pod: Object) -> Object:
+    consumer = {"resource": "pods", "name": meta.name(pod), "uid": meta.uid(pod)}
+    return with_status(claim, reservedFor=[*reservations(claim), consumer])
+
+
+def with_status(claim: Object, **fields: object) -> Object:
+    """A copy with these fields of the status. None removes a field."""
+    status = {**(claim.get("status") or {}), **fields}
+    return {**claim, "status": {name: value for name, value in status.items() if value is not None}}
+
+
+def deallocated(claim: Object) -> Object:
+    return with_status(claim, allocation=None, reservedFor=None, devices=None)
+
+
+def with_finalizer(claim: Object, is_wanted: bool) -> Object:
+    others = [name for name in meta.finalizers(claim) if name != FINALIZER]
+    finalizers = [*others, FINALIZER] if is_wanted else others
+    return {**claim, "metadata": {**claim["metadata"], "finalizers": finalizers}}
+
+
+def tolerates(toleration: Object, taint: Object) -> bool:
+    if toleration.get("effect") and toleration["effect"] != taint["effect"]:
+        return False
+    if toleration.get("key") and toleration["key"] != taint["key"]:
+        return False
+    return toleration.get("operator") == "Exists" or toleration.get("value", "") == taint.get("value", "")
+
+
+def rule_taints(rules: Iterable[Object], driver: str, pool: str, device: str) -> list[Object]:
+    """The taints that DeviceTaintRules put on a device. A rule without a selector selects nothing."""
+    identity = {"driver": driver, "pool": pool, "device": device}
+    taints = []
+    for rule in rules:
+        selector = rule["spec"].get("deviceSelector")
+        if selector is not None and all(selector.get(name, value) == value for name, value in identity.items()):
+            taints.append(rule["spec"]["taint"])
+    return taints

@@ -1,0 +1,100 @@
+"""The device-taint-eviction controller. Its keys are those of allocated claims."""
+
+import math
+from collections.abc import Iterable
+
+from kubette.api import device_claims, pod_conditions
+from kubette.apimachinery import meta
+from kubette.apimachinery.objects import Object
+from kubette.client import events, resources
+from kubette.client.controller import DONE, Result
+from kubette.client.rest import PatchType
+from kubette.kube_controller_manager.context import Context
+from kubette.kube_controller_manager.device_taint_eviction import plan
+
+_NAME = "device-taint-eviction-controller"
+
+
+def _pool_of_result(result: Object) -> str:
+    return f"{result['driver']}/{result['pool']}"
+
+
+def _by_allocated_pool(claim: Object) -> Iterable[str]:
+    return {_pool_of_result(result) for result in device_claims.results(claim)}
+
+
+def _by_pool(resource_slice: Object) -> Iterable[str]:
+    return [f"{resource_slice['spec']['driver']}/{resource_slice['spec']['pool']['name']}"]
+
+
+class DeviceTaintEvictionController:
+    def __init__(self, context: Context) -> None:
+        self._client = context.client_of(_NAME)
+        self._recorder = context.recorder(_NAME, self._client)
+        self._clock = context.clock
+        self._tracks_generation = context.features["PodObservedGenerationTracking"]
+        self._pods = context.informer(resources.PODS)
+        self._claims = context.informer(resources.RESOURCECLAIMS, {"pool": _by_allocated_pool})
+        self._slices = context.informer(resources.RESOURCESLICES, {"pool": _by_pool})
+        caches = [self._pods, self._claims, self._slices]
+        self._rules = None
+        if context.features["DRADeviceTaintRules"]:
+            self._rules = context.informer(resources.DEVICETAINTRULES)
+            caches.append(self._rules)
+        self._controller = context.controller("device_taint_eviction", self.reconcile, caches)
+        self._claims.on_change(self._controller.enqueue)
+        self._slices.on_change(self._slice_changed)
+        self._pods.on_change(self._pod_changed)
+        if self._rules is not None:
+            self._rules.on_change(self._rule_changed)
+
+    def _slice_changed(self, resource_slice: Object) -> None:
+        for pool in _by_pool(resource_slice):
+            for claim in self._claims.store.by_index("pool", pool):
+                self._controller.enqueue(claim)
+
+    def _pod_changed(self, pod: Object) -> None:
+        for name in device_claims.known_names(pod):
+            self._controller.enqueue_key(f"{meta.namespace(pod)}/{name}")
+
+    def _rule_changed(self, _: Object) -> None:
+        for claim in self._claims.list():
+            self._controller.enqueue(claim)
+
+    async def run(self) -> None:
+        await self._controller.run()
+
+    async def reconcile(self, key: str) -> Result:
+        claim = self._claims.get(key)
+        due = math.inf if claim is None else self._eviction_time(claim)
+        if claim is None or due == math.inf:
+            return DONE
+        if due > self._clock.wall():
+            return Result(due - self._clock.wall())
+        for consumer in device_claims.reservations(claim):
+            pod = self._pods.get(f"{meta.namespace(claim)}/{consumer['name']}")
+            is_consumer = pod is not None and meta.uid(pod) == consumer["uid"]
+            if pod is not None and is_consumer and pod["spec"].get("nodeName") and not meta.is_being_deleted(pod):
+                await self._evict(pod)
+        return DONE
+
+    def _eviction_time(self, claim: Object) -> float:
+        rules = self._rules.list() if self._rules is not None else []
+        due = math.inf
+        for result in device_claims.results(claim):
+            slices = self._slices.store.by_index("pool", _pool_of_result(result))
+            for taint in plan.taints_of(result, slices, rules):
+                due = min(due, plan.eviction_time(taint, result.get("tolerations") or []))
+        return due
+
+    async def _evict(self, pod: Object) -> None:
+        subject = {**pod, "apiVersion": "v1", "kind": "Pod"}
+        self._recorder.event(subject, events.NORMAL, "DeviceTaintManagerEviction", "Marking for deletion")
+        condition = pod_conditions.disruption_target(
+            "DeletionByDeviceTaintManager", "Device Taint manager: deleting due to NoExecute taint"
+        )
+        condition = pod_conditions.stamped(pod, condition, self._clock.wall(), self._tracks_generation)
+        patch = {"metadata": {"uid": meta.uid(pod)}, "status": {"conditions": [condition]}}
+        namespace = meta.namespace(pod)
+        await self._client.patch(resources.PODS, namespace, meta.name(pod), patch, PatchType.STRATEGIC, "status")
+        await self._client.delete(resources.PODS, namespace, meta.name(pod), uid=meta.uid(pod))

@@ -1,0 +1,38 @@
+"""Pure: the claim that a template gives a pod, and when a pod has finished with its claims."""
+
+from kubette.api import device_claims
+from kubette.apimachinery import meta
+from kubette.apimachinery.objects import Object
+from kubette.stdx.mappings import get_in
+
+_PREFIX_MAX = 57  # With a hyphen and five random characters, the name has 63.
+
+
+def claim_for(pod: Object, entry: Object, template: Object) -> Object:
+    given = template["spec"].get("metadata") or {}
+    owner = {"apiVersion": "v1", "kind": "Pod", "name": meta.name(pod), "uid": meta.uid(pod), "controller": True}
+    metadata = {
+        "generateName": _prefix(meta.name(pod), entry["name"]),
+        "namespace": meta.namespace(pod),
+        "labels": given.get("labels") or {},
+        "annotations": {**(given.get("annotations") or {}), device_claims.POD_CLAIM_NAME: entry["name"]},
+        "ownerReferences": [owner],
+    }
+    return {"metadata": metadata, "spec": template["spec"].get("spec") or {}}
+
+
+def _prefix(pod: str, entry: str) -> str:
+    """Long names are both shortened, in proportion, so that each can still be recognized."""
+    prefix = f"{pod}-{entry}-"
+    if len(prefix) <= _PREFIX_MAX:
+        return prefix
+    pod_length = len(pod) * _PREFIX_MAX // len(prefix)
+    entry_length = len(entry) * _PREFIX_MAX // len(prefix)
+    return f"{pod[:pod_length]}-{entry[:entry_length]}"
+
+
+def is_done(pod: Object) -> bool:
+    """Whether the pod has ended, or can never start."""
+    if get_in(pod, "status", "phase") in ("Succeeded", "Failed"):
+        return True
+    return meta.is_being_deleted(pod) and not pod["spec"].get("nodeName")

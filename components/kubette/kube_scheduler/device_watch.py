@@ -1,0 +1,80 @@
+"""Follows device classes, slices and claims from the moment that the first pod could need them."""
+
+import asyncio
+import contextlib
+from collections.abc import Callable
+from typing import TYPE_CHECKING
+
+from kubette.api import device_claims
+from kubette.apimachinery.objects import Object
+from kubette.client import resources
+from kubette.client.informer import Handler, Informer, wait_synced
+from kubette.client.rest import Client
+from kubette.component_base.feature_gates import FeatureGates
+from kubette.kube_scheduler.node_info import requests
+from kubette.stdx.clock import SYSTEM_CLOCK
+from kubette.stdx.tasks import Scope
+
+if TYPE_CHECKING:
+    from kubette.kube_scheduler.devices.binder import ClaimBinder
+    from kubette.kube_scheduler.devices.inventory import Inventory
+
+SYNC_TIMEOUT_S = 10.0  # Other pods wait this long at most, once, if the API server does not serve devices.
+
+
+class DeviceWatch:
+    """`inventory` and `binder` are set once the first lists have arrived. `listeners` hear of every change."""
+
+    def __init__(self, client: Client, features: FeatureGates, scope: Scope) -> None:
+        self._client = client
+        self._features = features
+        self._scope = scope
+        self._following: asyncio.Task[None] | None = None
+        self.inventory: Inventory | None = None
+        self.binder: ClaimBinder | None = None
+        self.listeners: list[Callable[[], None]] = []
+
+    async def start_for(self, pod: Object) -> None:
+        if self._following is not None or not self._is_needed(pod):
+            return
+        self._following = self._scope.start(self._follow(), "devices")
+        with contextlib.suppress(TimeoutError):
+            await asyncio.wait_for(asyncio.shield(self._following), SYNC_TIMEOUT_S)
+
+    def _is_needed(self, pod: Object) -> bool:
+        if device_claims.entries(pod):
+            return self._features["DynamicResourceAllocation"]
+        return self._features["DRAExtendedResource"] and any("/" in name for name in requests(pod))
+
+    async def _follow(self) -> None:
+        from kubette.kube_scheduler.devices.binder import ClaimBinder
+        from kubette.kube_scheduler.devices.inventory import Inventory
+
+        inventory = Inventory(self._features["DRAExtendedResource"])
+        updates = {
+            resources.DEVICECLASSES: inventory.update_class,
+            resources.RESOURCESLICES: inventory.update_slice,
+            resources.RESOURCECLAIMS: inventory.update_claim,
+        }
+        if self._features["DRADeviceTaintRules"]:
+            updates[resources.DEVICETAINTRULES] = inventory.update_taint_rule
+        await wait_synced([self._start_informer(resource, update) for resource, update in updates.items()])
+        self.inventory = inventory
+        self.binder = ClaimBinder(
+            self._client, inventory, SYSTEM_CLOCK.wall, self._features["DRADeviceBindingConditions"]
+        )
+        self.listeners.append(self.binder.changed)
+        self._notify()
+
+    def _start_informer(self, resource: resources.Resource, update: Callable[[Object, bool], None]) -> Informer:
+        informer = Informer(self._client, resource)
+        informer.add_handler(
+            Handler(lambda new: update(new, False), lambda _, new: update(new, False), lambda old: update(old, True))
+        )
+        informer.on_change(lambda _: self._notify())
+        self._scope.start(informer.run(), f"informer {resource.group_resource}")
+        return informer
+
+    def _notify(self) -> None:
+        for listener in self.listeners:
+            listener()

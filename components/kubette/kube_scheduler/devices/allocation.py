@@ -1,0 +1,89 @@
+"""Pure: a claim's `status.allocation`, made of the devices that were picked for it, and when they are ready."""
+
+from collections.abc import Callable, Sequence
+
+from kubette.api import device_claims
+from kubette.apimachinery import meta
+from kubette.apimachinery.objects import Object
+from kubette.kube_scheduler.devices import requests
+from kubette.kube_scheduler.devices.allocator import Pick
+from kubette.kube_scheduler.framework import SchedulingError
+from kubette.stdx.mappings import get_in
+
+
+def compute(claim: Object, picks: Sequence[Pick], node: str, new_id: Callable[[], str]) -> Object:
+    devices: Object = {"results": [_result(pick, new_id) for pick in picks]}
+    if config := _config(claim, picks):
+        devices["config"] = config
+    allocation: Object = {"devices": devices}
+    if term := _node_term(picks, node):
+        allocation["nodeSelector"] = {"nodeSelectorTerms": [term]}
+    return allocation
+
+
+def _result(pick: Pick, new_id: Callable[[], str]) -> Object:
+    driver, pool, device = pick.device.id
+    result = {
+        "request": pick.option.name,
+        "driver": driver,
+        "pool": pool,
+        "device": device,
+        "adminAccess": pick.option.spec.get("adminAccess"),
+        "tolerations": pick.option.spec.get("tolerations"),
+        "bindingConditions": pick.device.spec.get("bindingConditions"),
+        "bindingFailureConditions": pick.device.spec.get("bindingFailureConditions"),
+        "shareID": new_id() if pick.device.is_shareable else None,
+        "consumedCapacity": {name: str(amount) for name, amount in pick.consumed.items()},
+    }
+    return {name: value for name, value in result.items() if value}
+
+
+def _config(claim: Object, picks: Sequence[Pick]) -> list[Object]:
+    """The configuration of the classes comes first, so that the claim's own overrides it."""
+    options = list(dict.fromkeys(pick.option for pick in picks))
+    classes = {meta.name(option.device_class): option.device_class for option in options}
+    config = []
+    for device_class in classes.values():
+        names = [option.name for option in options if option.device_class is device_class]
+        config += [{**one, "source": "FromClass", "requests": names} for one in device_class["spec"].get("config") or ()]
+    for entry in get_in(claim, "spec", "devices", "config") or ():
+        if not entry.get("requests") or any(requests.applies(entry, one.request, one.name) for one in options):
+            config.append({**entry, "source": "FromClaim"})
+    return config
+
+
+def _node_term(picks: Sequence[Pick], node: str) -> Object:
+    """Selects the nodes that reach all the devices. It is empty if every node does."""
+    term: dict[str, list[Object]] = {}
+    for pick in picks:
+        placement = pick.device.placement
+        if placement.get("nodeName") or pick.device.spec.get("bindsToNode"):
+            return {"matchFields": [{"key": "metadata.name", "operator": "In", "values": [node]}]}
+        # The API server allows one term only.
+        for own in get_in(placement, "nodeSelector", "nodeSelectorTerms") or ():
+            for kind, requirements in own.items():
+                known = term.setdefault(kind, [])
+                known += [one for one in requirements if one not in known]
+    return term
+
+
+def is_ready_for_binding(claim: Object) -> bool:
+    """Whether all binding conditions of its devices are true. Raises SchedulingError if a failure condition is."""
+    is_ready = True
+    for result in device_claims.results(claim):
+        if not result.get("bindingConditions"):
+            continue
+        true = _true_conditions(claim, result)
+        for name in result.get("bindingFailureConditions") or ():
+            if failure := true.get(name):
+                details = f'reason={failure.get("reason", "")}, message="{failure.get("message", "")}"'
+                raise SchedulingError(f"device binding failed: claim={meta.name(claim)}, {details}")
+        is_ready = is_ready and true.keys() >= set(result["bindingConditions"])
+    return is_ready
+
+
+def _true_conditions(claim: Object, result: Object) -> dict[str, Object]:
+    for status in get_in(claim, "status", "devices") or ():
+        if all(status[name] == result[name] for name in ("driver", "pool", "device")):
+            return {one["type"]: one for one in status.get("conditions") or () if one["status"] == "True"}
+    return {}

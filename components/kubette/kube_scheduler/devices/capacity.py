@@ -1,0 +1,39 @@
+"""Pure: how much of a device's capacities a request consumes."""
+
+from kubette.apimachinery import quantity
+from kubette.apimachinery.objects import Object
+from kubette.apimachinery.quantity import Quantity
+
+
+def consumption(requested: Object, capacities: Object) -> dict[str, Quantity] | None:
+    """By the name of the capacity. None if the device lacks a capacity, or its policy forbids the amount."""
+    if not requested.keys() <= capacities.keys():
+        return None
+    consumed = {}
+    for name, capacity in capacities.items():
+        policy = capacity.get("requestPolicy") or {}
+        amount: Quantity | None = quantity.parse(policy.get("default", capacity["value"]))
+        if name in requested:
+            amount = _rounded_up(quantity.parse(requested[name]), policy)
+        if amount is None:
+            return None
+        consumed[name] = amount
+    return consumed
+
+
+def _rounded_up(amount: Quantity, policy: Object) -> Quantity | None:
+    if values := policy.get("validValues"):
+        return next((value for value in map(quantity.parse, values) if not value < amount), None)
+    bounds = policy.get("validRange")
+    if not bounds:
+        return amount
+    minimum = quantity.parse(bounds["min"])
+    if amount < minimum:
+        return minimum
+    if "step" in bounds:
+        step = max(1, quantity.parse(bounds["step"]).value)
+        missing = (minimum.value - amount.value) % step
+        amount = quantity.of(amount.value + missing, quantity.BINARY_SI)
+    if "max" in bounds and quantity.parse(bounds["max"]) < amount:
+        return None
+    return amount
