@@ -7,6 +7,7 @@ has the last word.
 
 import hashlib
 import math
+import re
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from typing import Any
@@ -68,12 +69,21 @@ _STAGE = {
     "share": Between(0.0, 1.0),
     **dict.fromkeys(("after", "jitter", "for"), duration),
 }
+_ATTRIBUTE = {"string": str, "int": Between(-(2**63), 2**63 - 1), "bool": bool, "version": str}
+_DEVICES = {
+    "driver": Required(_checked(names.dns1123_subdomain)),
+    "name": Required(_checked(names.dns1123_label)),
+    "count": Required(Between(1, 128)),  # What one ResourceSlice can hold.
+    "attributes": {str: _ATTRIBUTE},
+    "capacity": {str: _amount},
+}
 _POOL = {
     "name": Required(_checked(names.dns1123_label)),
     "count": Between(0, NODES_MAX),
     "capacity": {str: _amount},
     "labels": {str: _VALUE},
     "zones": [_VALUE],
+    "devices": [_DEVICES],
     "taints": [
         {"key": Required(_KEY), "value": _VALUE, "effect": Required(("NoSchedule", "PreferNoSchedule", "NoExecute"))}
     ],
@@ -92,6 +102,7 @@ class Node:
     labels: dict[str, str]
     taints: list[Object]
     capacity: dict[str, str]
+    devices: Sequence[Object] = ()  # Groups of alike devices, which are published in ResourceSlices.
 
 
 @dataclass(frozen=True, slots=True)
@@ -133,8 +144,21 @@ def plan(document: Any, count: int) -> Plan:
         decode(_node(pool, 0).name, _VALUE, f"pools[{index}].name")
         for field in ("labels", "capacity"):
             decode(list(pool.get(field, ())), [_KEY], f"pools[{index}].{field}")
+        _check_devices(pool.get("devices", ()), f"pools[{index}].devices")
     nodes = tuple(_node(pool, number) for pool in pools for number in range(pool["count"]))
     return Plan(nodes, given.get("podStages", ()), given.get("nodeStages", ()), given.get("events", True))
+
+
+def _check_devices(groups: Sequence[Object], path: str) -> None:
+    for index, group in enumerate(groups):
+        if group["name"] in (other["name"] for other in groups[:index]):
+            raise ShapeError(f'{path}[{index}].name: Duplicate value: "{group["name"]}"')
+        for name, attribute in group.get("attributes", {}).items():
+            if len(attribute) != 1:
+                raise ShapeError(f"{path}[{index}].attributes.{name}: must have one of {', '.join(_ATTRIBUTE)}")
+        for name in [*group.get("attributes", ()), *group.get("capacity", ())]:
+            if not re.fullmatch(r"([a-z0-9.-]{1,63}/)?[A-Za-z_][A-Za-z0-9_]{0,31}", name):
+                raise ShapeError(f'{path}[{index}]: "{name}" must be a C identifier, with or without a domain')
 
 
 def _node(pool: Object, number: int) -> Node:
@@ -142,7 +166,7 @@ def _node(pool: Object, number: int) -> Node:
     labels = {**pool.get("labels", {}), "kubernetes.io/hostname": name, LABEL: "true", POOL_LABEL: pool["name"]}
     if zones := pool.get("zones"):
         labels["topology.kubernetes.io/zone"] = zones[number % len(zones)]
-    return Node(name, labels, pool.get("taints", []), CAPACITY | pool.get("capacity", {}))
+    return Node(name, labels, pool.get("taints", []), CAPACITY | pool.get("capacity", {}), pool.get("devices", ()))
 
 
 def _behaviour(subject: Object, stages: Sequence[Object], known: Object, now: float) -> Behaviour:

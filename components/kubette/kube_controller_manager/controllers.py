@@ -128,7 +128,11 @@ CONTROLLERS = (
         "HorizontalController",
     ),
     _entry(
-        "resourceclaim-controller", "resource-claim-controller", "resource_claim.controller", "ResourceClaimController", since=34
+        "resourceclaim-controller",
+        "resource-claim-controller",
+        "resource_claim.controller",
+        "ResourceClaimController",
+        since=34,
     ),
     _entry(
         "device-taint-eviction-controller",

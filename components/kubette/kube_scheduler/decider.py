@@ -57,7 +57,9 @@ def storage_resources() -> tuple[resources.Resource, ...]:
 
 
 class Decider:
-    def __init__(self, factory: InformerFactory, extenders: Sequence[Extender] = (), devices: DeviceWatch | None = None) -> None:
+    def __init__(
+        self, factory: InformerFactory, extenders: Sequence[Extender] = (), devices: DeviceWatch | None = None
+    ) -> None:
         self.devices = devices
         self.cache = Cache()
         self.nominations = Nominations()

@@ -49,7 +49,13 @@ _POINTS_OF: dict[str, tuple[str, ...]] = {
     "DefaultBinder": ("bind",),
     "NodeDeclaredFeatures": _FILTERS,
 }
-_WEIGHTS = {"TaintToleration": 3, "NodeAffinity": 2, "PodTopologySpread": 2, "InterPodAffinity": 2, "DynamicResources": 2}
+_WEIGHTS = {
+    "TaintToleration": 3,
+    "NodeAffinity": 2,
+    "PodTopologySpread": 2,
+    "InterPodAffinity": 2,
+    "DynamicResources": 2,
+}
 _MADE_OF_ARGUMENTS: tuple[type[Plugin], ...] = (
     *(NodeUnschedulable, NodeName, NodeAffinity, NodePorts, NodeResourcesFit, NodeDeclaredFeatures),
     *(VolumeRestrictions, VolumeBinding, VolumeZone, InterPodAffinity, DynamicResources, ImageLocality),

@@ -201,7 +201,15 @@ class Scheduler:
                 await asyncio.sleep(1 / self._write_rate.per_s)
             yield
 
-    async def _bind(self, policy: Policy, waiting: Waiting, node: str, volumes: Choice | None, devices: "Reservation | None", started: float) -> None:
+    async def _bind(
+        self,
+        policy: Policy,
+        waiting: Waiting,
+        node: str,
+        volumes: Choice | None,
+        devices: "Reservation | None",
+        started: float,
+    ) -> None:
         pod = waiting.pod
         key = key_of(waiting.pod)
         try:

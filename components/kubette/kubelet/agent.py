@@ -22,6 +22,7 @@ from kubette.kubelet.containers.pod_runner import PodRunner
 from kubette.kubelet.cri.cri_client import CriClient, CriError
 from kubette.kubelet.cri.runtime_state import PodRuntime
 from kubette.kubelet.decisions import admission, eviction, pod_actions, preemption, resize
+from kubette.kubelet.devices.manager import DeviceManager
 from kubette.kubelet.measures import Measures
 from kubette.kubelet.node import admitter
 from kubette.kubelet.node.allocations import Allocations
@@ -77,7 +78,9 @@ class Agent:
         client: Client | None,
         measures: Measures,
         resync_s: float,
+        devices: DeviceManager | None = None,
     ) -> None:
+        self._devices = devices
         self._cri = cri
         self._pods = pods
         self._runner = runner
@@ -206,6 +209,10 @@ class Agent:
             self._recorder.pod(pod, WARNING, *termination.reason, annotations=annotations)
         self.workers.terminate(pod_spec.uid(pod), termination)
 
+    def knows(self, uid: str) -> bool:
+        """Whether a source has the pod, or something of it may still run."""
+        return self._pods.get(uid) is not None or self.workers.knows(uid)
+
     def _has_finished(self, pod: Pod) -> bool:
         return pod_spec.is_finished(self.statuses.get(pod_spec.uid(pod)) or pod.get("status") or {})
 
@@ -303,11 +310,14 @@ class Agent:
         status = pod_status.compute_status(
             pod, runtime, self._inputs_of(pod, termination or Termination(), is_terminal=is_terminal)
         )
+        if self._devices is not None:
+            self._devices.add_health(pod, status)
         if status["phase"] == "Running" and old.get("phase") != "Running":
             self.measures.pod_runs(pod_spec.uid(pod))
-        if pod_spec.is_finished(status) and not pod_spec.is_finished(old) and runtime.running():
+        has_claims = self._devices is not None and self._devices.must_unprepare(pod_spec.uid(pod))
+        if pod_spec.is_finished(status) and not pod_spec.is_finished(old) and (runtime.running() or has_claims):
             # Controllers and the scheduler take a final phase to mean that nothing runs, and sidecars may outlive a
-            # failed init container.
+            # failed init container. The pod's claims would be given to others before they are unprepared.
             self.statuses.set(pod, {**status, "phase": old.get("phase") or "Pending"})
         else:
             self.statuses.set(pod, status)
@@ -336,6 +346,8 @@ class Agent:
             self._recorder.pod(pod, NORMAL, "DeadlineExceeded", message)
             self.workers.terminate(uid, Termination(reason=("DeadlineExceeded", message)))
             return SyncOutcome()
+        if not await self._maybe_assign_devices(pod, runtime):
+            return SyncOutcome()
         if not pod_spec.host_network(pod) and (network_error := self._node.network_error()):
             self._recorder.pod(pod, WARNING, "NetworkNotReady", f"network is not ready: {network_error}")
             return SyncOutcome(after_s=NETWORK_RETRY_S)
@@ -351,9 +363,23 @@ class Agent:
         is_mounted, mount_retry_s = await self._mount(pod)
         if not is_mounted:
             return SyncOutcome(after_s=_soonest(mount_retry_s, deadline_s))
+        if self._devices is not None:
+            retry_s = await self._devices.prepare(pod, runtime.ready_sandbox is not None)
+            if retry_s is not None:
+                return SyncOutcome(after_s=_soonest(retry_s, deadline_s))
         self.prober.add_pod(pod)
         outcome = await self._act(pod, runtime)
         return SyncOutcome(outcome.is_terminal, _soonest(outcome.after_s, mount_retry_s, deadline_s))
+
+    async def _maybe_assign_devices(self, pod: Pod, runtime: PodRuntime) -> bool:
+        """This part of admission waits for device plugins, so the pod's own worker does it."""
+        refusal = await self._devices.admit(pod, runtime.ready_sandbox is not None) if self._devices else ""
+        if refusal:
+            reason = "UnexpectedAdmissionError"
+            self.measures.rejections.inc(reason)
+            self._recorder.pod(pod, WARNING, reason, refusal)
+            self.workers.terminate(pod_spec.uid(pod), Termination(reason=(reason, f"Pod was rejected: {refusal}")))
+        return not refusal
 
     async def _act(self, pod: Pod, runtime: PodRuntime) -> SyncOutcome:
         """Stop, start and resize the pod's containers."""
@@ -424,6 +450,8 @@ class Agent:
                 f"{[c.name for c in runtime.running()]}"
             )
         self.prober.remove_pod(uid)
+        if self._devices is not None:
+            await self._devices.release(pod)
         self._set_status(pod, runtime, termination, is_terminal=True)
 
     async def sync_terminated_pod(self, pod: Pod, termination: Termination) -> None:

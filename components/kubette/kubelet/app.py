@@ -26,6 +26,8 @@ from kubette.kubelet.containers.runtime_classes import RuntimeClasses
 from kubette.kubelet.cri.cri_client import CriClient, CriError
 from kubette.kubelet.cri.pleg import Pleg
 from kubette.kubelet.csi.support import CsiSupport
+from kubette.kubelet.devices.manager import DeviceManager
+from kubette.kubelet.devices.node_services import NodeServices
 from kubette.kubelet.measures import Measures
 from kubette.kubelet.node.node_agent import NodeAgent
 from kubette.kubelet.node.node_state import NodeState
@@ -170,6 +172,19 @@ async def _run(
     longest_s = settings.crash_loop_s_max or longest_s
     backoff = KeyedBackoff(min(first_s, longest_s), longest_s)
     classes = RuntimeClasses(client)
+    devices = DeviceManager(
+        NodeServices(
+            Path(settings.root_dir),
+            client,
+            settings.features,
+            node,
+            recorder,
+            scope,
+            active=lambda: agent.active(),
+            sources_ready=lambda: sources_ready(),
+            wake=lambda uid: agent.changed(uid),
+        )
+    )
     runner = PodRunner(
         cri,
         images,
@@ -184,6 +199,7 @@ async def _run(
         classes.handler_of,
         lambda uid: agent.workers.uninterrupted(uid),
         lambda pod: agent.sandbox_ready(pod),
+        devices.configure,
     )
     groups = PodGroups(cgroups, node_facts, settings.pod_pids_limit, measures)
     agent: Agent = Agent(
@@ -204,6 +220,7 @@ async def _run(
         client=client,
         measures=measures,
         resync_s=settings.sync_frequency_s,
+        devices=devices,
     )
     pleg = Pleg(cri, clock, agent.changed, measures)
     reporter = NodeAgent(settings, client, cri, recorder, cluster_clock, node, pleg.healthy, agent.wake_all)
@@ -251,7 +268,9 @@ async def _run(
     if csi is not None:
         plugin_handlers["CSIPlugin"] = csi.drivers
         scope.start(csi.start(), name="csi")
+    plugin_handlers.update(devices.plugin_handlers())
     scope.start(PluginManager(settings.root_dir, plugin_handlers, recorder).run(), name="plugin manager")
+    scope.start(devices.run(agent.knows), name="devices")
     if settings.shutdown_periods:
         scope.start(NodeShutdown(settings.shutdown_periods, agent, pods, node).run(), name="node shutdown")
     scope.start(evictions.run(), name="eviction")

@@ -122,6 +122,10 @@ class Containers:
         launch_spec.check_supported(config, loads_profiles=seccomp.is_supported())
         user_namespaces.check_container(config, sandboxes.user_namespace(sandbox))
         launch_spec.argv(config, image.entry)
+        if cdi_names := launch_spec.cdi_names(config):
+            from kubette.runtime import cdi
+
+            cdi.inject(config, cdi_names, self._settings.cri_state / "cdi")
         directory = sandbox_config.log_directory or sandbox.config.log_directory
         repository, _, tag = image.name_for(config.image.user_specified_image).rpartition(":")
         status = records.ContainerStatus(

@@ -186,8 +186,15 @@ def check_supported(config: api_pb2.ContainerConfig, loads_profiles: bool = Fals
     if context.HasField("run_as_group") and not (context.HasField("run_as_user") or context.run_as_username):
         raise CriError("INVALID_ARGUMENT", "run as user is required when run as group is specified")
     check_user_namespace(context.namespace_options)
-    if config.CDI_devices:
-        raise CriError("UNKNOWN", "CDI devices are not supported by this runtime")
+
+
+def cdi_names(config: api_pb2.ContainerConfig) -> list[str]:
+    """The CDI devices that a container asks for. Older device plugins name them in annotations."""
+    names = [device.name for device in config.CDI_devices]
+    for key, value in sorted(config.annotations.items()):
+        if key.startswith("cdi.k8s.io/"):
+            names += value.split(",")
+    return names
 
 
 def _check_mount(mount: api_pb2.Mount) -> None:

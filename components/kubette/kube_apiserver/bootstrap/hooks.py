@@ -159,7 +159,8 @@ class PostStart:
         await self._loopback.ensure(group, resource, wanted)
 
     async def _rbac(self) -> None:
-        await together(self._reconcile(wanted) for wanted in default_roles.load())
+        defaults = default_roles.load(self._core.resources.table.minor)
+        await together(self._reconcile(wanted) for wanted in defaults)
 
     async def _reconcile(self, wanted: dict[str, Any]) -> None:
         """One default role or binding."""

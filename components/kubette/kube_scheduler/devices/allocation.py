@@ -45,7 +45,9 @@ def _config(claim: Object, picks: Sequence[Pick]) -> list[Object]:
     config = []
     for device_class in classes.values():
         names = [option.name for option in options if option.device_class is device_class]
-        config += [{**one, "source": "FromClass", "requests": names} for one in device_class["spec"].get("config") or ()]
+        config += [
+            {**one, "source": "FromClass", "requests": names} for one in device_class["spec"].get("config") or ()
+        ]
     for entry in get_in(claim, "spec", "devices", "config") or ():
         if not entry.get("requests") or any(requests.applies(entry, one.request, one.name) for one in options):
             config.append({**entry, "source": "FromClaim"})

@@ -112,7 +112,9 @@ class ClaimBinder:
         extended = {"resourceClaimName": meta.name(claim), "requestMappings": reservation.mappings}
         patch = {"metadata": {"uid": meta.uid(pod)}, "status": {"extendedResourceClaimStatus": extended}}
         await self._client.patch(resources.PODS, meta.namespace(pod), meta.name(pod), patch, PatchType.MERGE, "status")
-        await self._wait(lambda: meta.key(claim) in self._inventory.claims, CACHE_TIMEOUT_S, "claim is not in the cache")
+        await self._wait(
+            lambda: meta.key(claim) in self._inventory.claims, CACHE_TIMEOUT_S, "claim is not in the cache"
+        )
 
     async def _write(self, reservation: Reservation, wanted: Object) -> Object:
         claim = self._inventory.claims.get(meta.key(wanted))

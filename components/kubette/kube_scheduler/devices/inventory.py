@@ -2,6 +2,7 @@
 
 from collections import Counter, defaultdict
 from collections.abc import Mapping
+from typing import TypeVar
 
 from kubette.api import device_claims
 from kubette.apimachinery import meta, quantity
@@ -12,7 +13,8 @@ from kubette.kube_scheduler.devices.pools import DeviceId, Pool
 IMPLICIT_RESOURCE_PREFIX = "deviceclass.resource.kubernetes.io/"
 _SEVERAL_NODES = ""
 
-type PoolId = tuple[str, str]
+PoolId = tuple[str, str]
+Key = TypeVar("Key")
 
 
 class Inventory:
@@ -107,7 +109,8 @@ class Inventory:
             self._rebuild(self._changed_pools.pop())
         found = list(self._pools_by_node.get(node, {}).values())
         for pool in self._pools_by_node[_SEVERAL_NODES].values():
-            if any(pools.reaches(placement, node, labels) for placement in pool.placements):
+            is_reached = any(pools.reaches(placement, node, labels) for placement in pool.placements)
+            if is_reached:
                 found.append(pool)
         return sorted(found, key=lambda pool: (pool.needs_binding, pool.driver, pool.name))
 
@@ -134,7 +137,7 @@ def _store(objects: dict[str, Object], changed: Object, is_deleted: bool) -> Non
         objects[meta.name(changed)] = changed
 
 
-def _add[Key](counter: Counter[Key], key: Key, amount: int) -> None:
+def _add(counter: Counter[Key], key: Key, amount: int) -> None:
     counter[key] += amount
     if not counter[key]:
         del counter[key]

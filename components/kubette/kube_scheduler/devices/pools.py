@@ -7,8 +7,8 @@ from kubette.api import device_claims, node_selectors
 from kubette.apimachinery import meta, quantity
 from kubette.apimachinery.objects import Object
 
-type DeviceId = tuple[str, str, str]  # The driver, the pool and the device.
-type Counters = dict[tuple[str, str], int]  # Billionths, by the names of the counter set and the counter.
+DeviceId = tuple[str, str, str]  # The driver, the pool and the device.
+Counters = dict[tuple[str, str], int]  # Billionths, by the names of the counter set and the counter.
 
 
 @dataclass(slots=True, eq=False)

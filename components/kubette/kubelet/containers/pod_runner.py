@@ -83,7 +83,9 @@ class PodRunner:
         handler_of: Callable[[pod_spec.Pod], Awaitable[str]],
         uninterrupted: Callable[[str], contextlib.AbstractContextManager[object]] = contextlib.nullcontext,
         sandbox_ready: Callable[[pod_spec.Pod], None] = lambda pod: None,
+        add_devices: Callable[[pod_spec.Pod, dict[str, Any], api_pb2.ContainerConfig], Awaitable[None]] | None = None,
     ) -> None:
+        self._add_devices = add_devices
         self._cri = cri
         self._images = images
         self._recorder = recorder
@@ -337,6 +339,8 @@ class PodRunner:
             image.ref, attempt, variables, mounts, image.uid, image.user, target_id, volume_images, image.stand_in
         )
         config = container_config.container_config(pod, container, inputs, self.node)
+        if self._add_devices is not None:
+            await self._add_devices(pod, container, config)
         container_config.put_in_user_namespace(config, sandbox.config)
         return config
 

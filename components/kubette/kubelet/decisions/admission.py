@@ -111,6 +111,9 @@ def is_extended(resource: str) -> bool:
 def requests_of(pod: Pod) -> dict[str, int]:
     """What the pod takes of the node, its own place among the node's pods included. CPU is counted in thousandths."""
     requests = {name: _number(name, amount) for name, amount in pod_resources.total(pod["spec"], "requests").items()}
+    # What a claim provides is not the node's to count.
+    for mapping in get_in(pod, "status", "extendedResourceClaimStatus", "requestMappings") or ():
+        requests.pop(mapping["resourceName"], None)
     return {**requests, "pods": 1}
 
 

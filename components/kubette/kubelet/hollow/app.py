@@ -5,6 +5,7 @@ import socket
 
 from kubette.api import hollow_nodes
 from kubette.client import kubeconfig, resources
+from kubette.client.controller import Controller
 from kubette.client.informer import Informer
 from kubette.client.rest import Client
 from kubette.component_base import config_file, flags, option, version
@@ -15,6 +16,7 @@ from kubette.kubelet.configuration.config import Config
 from kubette.kubelet.hollow import server
 from kubette.kubelet.hollow.nodes import Nodes
 from kubette.kubelet.hollow.pods import Pods
+from kubette.kubelet.hollow.slices import Slices
 from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.stdx.tasks import Scope
 
@@ -47,6 +49,9 @@ async def serve(options: Options) -> None:
         connection = kubeconfig.load(options.kubeconfig)
     except (config_file.ConfigFileError, ShapeError, kubeconfig.KubeconfigError) as error:
         raise StartupError(str(error)) from None
+    has_slices = FeatureGates(version.git_version())["DynamicResourceAllocation"]
+    if not has_slices and any(node.devices for node in plan.nodes):
+        raise StartupError("pools with devices need Kubernetes 1.34 or later")
     common = Config(
         hostname=socket.gethostname(),
         node_name="",
@@ -62,7 +67,11 @@ async def serve(options: Options) -> None:
         pod_informer = Informer(client, resources.PODS, field_selector="spec.nodeName!=")
         nodes = Nodes(client, node_informer, plan, common, SYSTEM_CLOCK)
         pods = Pods(client, pod_informer, nodes, plan, common, SYSTEM_CLOCK)
+        parts: list[Informer | Controller] = [node_informer, pod_informer, *nodes.controllers, pods.controller]
+        if has_slices:
+            slices = Slices(client, node_informer, plan)
+            parts += [slices.informer, slices.controller]
         async with server.serving(common, client, pods) if options.port else contextlib.nullcontext():
-            for part in (node_informer, pod_informer, *nodes.controllers, pods.controller):
+            for part in parts:
                 scope.start(part.run())
             await scope.wait()

@@ -150,6 +150,8 @@ class NodeAgent:
             provider_id=self._config.provider_id,
             abilities=self._cri.abilities,
             images=self._images,
+            declared={name: str(count.total) for name, count in self._state.devices.items()},
+            healthy={name: str(count.healthy) for name, count in self._state.devices.items()},
         )
 
     async def run(self) -> None:

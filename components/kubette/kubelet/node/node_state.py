@@ -5,6 +5,7 @@
 
 import asyncio
 from collections.abc import Mapping
+from dataclasses import dataclass
 
 from kubette.apimachinery.objects import Object
 from kubette.client import resources
@@ -16,6 +17,15 @@ from kubette.kubelet.decisions import admission, eviction
 from kubette.kubelet.node import machine, node_status
 
 SHUTTING_DOWN = admission.Rejection("NodeShutdown", "Pod was rejected as the node is shutting down.")
+
+
+@dataclass(frozen=True, slots=True)
+class DeviceCount:
+    """The devices of one device plugin."""
+
+    total: int
+    healthy: int
+    in_use: int
 
 
 class NodeState:
@@ -36,6 +46,7 @@ class NodeState:
         self.pressure = eviction.PressureState(config.pressure_transition_s)  # by eviction_manager
         self.evicting = eviction.PressureState(config.pressure_transition_s)  # likewise, of the thresholds that evict
         self.shutting_down = False  # by node_shutdown
+        self.devices: dict[str, DeviceCount] = {}  # by devices/assignments
         self.changed = asyncio.Event()
 
     def registered(self) -> Object | None:
@@ -53,7 +64,9 @@ class NodeState:
     def allocatable(self) -> Mapping[str, str]:
         """The machine's resources for pods, and the extended resources that somebody has added to the node's status."""
         own = node_status.allocatable(self.machine, self.pods_max, self.reserved, self._config.eviction_hard)
-        return {**node_status.extended_resources((self.registered() or {}).get("status") or {}), **own}
+        # Pods keep their devices while these are unhealthy, as they all are after a restart of the kubelet.
+        devices = {name: str(max(count.healthy, count.in_use)) for name, count in self.devices.items()}
+        return {**node_status.extended_resources((self.registered() or {}).get("status") or {}), **devices, **own}
 
     def network_error(self) -> str:
         """Why pods cannot have a network, empty if they can."""

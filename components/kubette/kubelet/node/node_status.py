@@ -58,6 +58,7 @@ class Facts:
     abilities: Abilities = field(default_factory=Abilities)
     images: tuple[Object, ...] = ()
     declared: Mapping[str, str] = field(default_factory=dict)  # resources that the node has, whatever its machine has
+    healthy: Mapping[str, str] = field(default_factory=dict)  # how much of them is allocatable, if not all
 
 
 def capacity(machine: Machine, max_pods: int) -> dict[str, str]:
@@ -163,7 +164,11 @@ def compute_status(facts: Facts, old: Object, now: float) -> Object:
         ),
         "addresses": [*addresses, {"type": "Hostname", "address": facts.hostname}],
         "capacity": {**capacity(machine, facts.max_pods), **extended},
-        "allocatable": {**allocatable(machine, facts.max_pods, facts.reserved, facts.eviction_hard), **extended},
+        "allocatable": {
+            **allocatable(machine, facts.max_pods, facts.reserved, facts.eviction_hard),
+            **extended,
+            **facts.healthy,
+        },
         "conditions": conditions(facts, old.get("conditions") or [], now),
         "daemonEndpoints": {"kubeletEndpoint": {"Port": facts.port}},
         "nodeInfo": info,

@@ -48,7 +48,7 @@ def compute_status(pod: Pod, runtime: PodRuntime, inputs: Inputs) -> Status:
     if inputs.is_terminal and inputs.terminated_reason:
         status["phase"] = "Failed"
         status["reason"], status["message"] = inputs.terminated_reason
-    for name in ("resize", "nominatedNodeName", "resourceClaimStatuses"):
+    for name in ("resize", "nominatedNodeName", "resourceClaimStatuses", "extendedResourceClaimStatus"):
         if old.get(name):
             status[name] = old[name]
     if inputs.is_generation_tracked and pod["metadata"].get("generation"):

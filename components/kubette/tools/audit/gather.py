@@ -7,7 +7,7 @@ import asyncio
 import functools
 from pathlib import Path
 
-from kubette.api import default_roles
+from kubette.api import default_roles, releases
 from kubette.apimachinery.objects import Object
 from kubette.client import kubeconfig, resources, rest
 from kubette.cluster.access import admin_kubeconfig, on_machines
@@ -56,7 +56,8 @@ def gather(cluster_dir: layout.Layout, cluster: spec.Cluster) -> Facts:
         objects = asyncio.run(_list(admin_kubeconfig.of_cluster(cluster_dir, cluster)))
     except (*rest.FAILURES, CommandError, OSError, kubeconfig.KubeconfigError) as error:
         unexamined.append(f"roles and accounts: {error}")
-    return Facts(cluster.style, tuple(machines), objects, tuple(default_roles.load()), tuple(unexamined))
+    defaults = default_roles.load(releases.parse(cluster.kubernetes_version).minor)
+    return Facts(cluster.style, tuple(machines), objects, tuple(defaults), tuple(unexamined))
 
 
 def _expected(cluster: spec.Cluster, machine: spec.Machine) -> list[str]:

@@ -1,0 +1,216 @@
+"""Which container has which devices of device plugins, and what the plugins said that it needs to use them."""
+
+import asyncio
+import dataclasses
+from collections import defaultdict
+from dataclasses import dataclass
+
+from google.protobuf import json_format
+
+from kubette.apimachinery import meta, quantity
+from kubette.apimachinery.objects import Object
+from kubette.component_base import logs
+from kubette.cri import api_pb2
+from kubette.kubelet.devices import checkpoint
+from kubette.kubelet.devices import device_plugin_pb2 as pb
+from kubette.kubelet.devices.device_plugins import DevicePlugins
+from kubette.kubelet.devices.node_services import NodeServices
+from kubette.kubelet.node.node_state import DeviceCount
+from kubette.kubelet.plugins.handler import PluginError
+from kubette.kubelet.pods import pod_spec
+from kubette.kubelet.pods.pod_spec import Pod
+from kubette.stdx.mappings import get_in
+
+log = logs.logger(__name__)
+
+
+@dataclass(frozen=True, slots=True)
+class Assignment:
+    """`allocation` is the plugin's response for the container."""
+
+    pod_uid: str
+    container: str
+    resource: str
+    device_ids: list[str]
+    allocation: Object
+
+
+class Assignments:
+    def __init__(self, services: NodeServices) -> None:
+        self._services = services
+        self.plugins = DevicePlugins(services, self._devices_changed)
+        self._assignments: list[Assignment] = []
+        self._admitted: set[str] = set()
+        # Pods take turns at each plugin, so one that hangs delays only the pods that want its resource.
+        self._locks: defaultdict[str, asyncio.Lock] = defaultdict(asyncio.Lock)
+        checkpoint.read(services.assignments_checkpoint, self._restore)
+        self._publish()
+
+    def _restore(self, entry: Object) -> None:
+        self.plugins.remember(entry["resource"], entry["devices"])
+        self._assignments += [Assignment(**one) for one in entry["assignments"]]
+
+    def _save(self) -> None:
+        entries = []
+        for name, resource in self.plugins.resources.items():
+            assignments = [dataclasses.asdict(one) for one in self._assignments if one.resource == name]
+            if assignments or resource.devices:
+                entries.append({"resource": name, "devices": list(resource.devices), "assignments": assignments})
+        checkpoint.write(self._services.assignments_checkpoint, entries)
+
+    def _publish(self) -> None:
+        counts = {
+            name: DeviceCount(len(resource.devices), len(resource.healthy()), len(self._in_use(name)))
+            for name, resource in self.plugins.resources.items()
+        }
+        if counts != self._services.node.devices:
+            self._services.node.devices = counts
+            self._services.node.changed.set()
+
+    def _devices_changed(self) -> None:
+        self._publish()
+        for uid in self.pod_uids():
+            self._services.wake(uid)
+        try:
+            self._save()
+        except PluginError as error:
+            log.error("Failed to store devices", err=error)
+
+    def _in_use(self, resource: str) -> set[str]:
+        return {device for one in self._assignments if one.resource == resource for device in one.device_ids}
+
+    def pod_uids(self) -> set[str]:
+        return {one.pod_uid for one in self._assignments}
+
+    def of_container(self, pod: Pod, container: str) -> list[Assignment]:
+        return [one for one in self._assignments if (one.pod_uid, one.container) == (meta.uid(pod), container)]
+
+    def release(self, pod_uid: str) -> None:
+        self._admitted.discard(pod_uid)
+        if pod_uid in self.pod_uids():
+            self._assignments = [one for one in self._assignments if one.pod_uid != pod_uid]
+            self._devices_changed()
+
+    async def admit(self, pod: Pod, is_running: bool) -> None:
+        """Give the pod's containers their devices. Raises PluginError, which rejects the pod."""
+        if meta.uid(pod) in self._admitted:
+            return
+        # A pod that runs keeps what it has, even if its plugin has not come back after a restart of the kubelet.
+        if not is_running:
+            for resource in self._wanted(pod):
+                async with self._locks[resource]:
+                    await self._assign(pod, resource)
+        self._admitted.add(meta.uid(pod))
+
+    def _wanted(self, pod: Pod) -> list[str]:
+        limits: set[str] = set()
+        for container in pod_spec.all_containers(pod):
+            limits.update(get_in(container, "resources", "limits") or ())
+        claimed = get_in(pod, "status", "extendedResourceClaimStatus", "requestMappings") or ()
+        limits -= {mapping["resourceName"] for mapping in claimed}
+        return sorted(limits & self.plugins.resources.keys())
+
+    async def _assign(self, pod: Pod, resource: str) -> None:
+        self._release_inactive()
+        # The devices of an init container are free for the containers that follow it.
+        reusable: list[str] = []
+        initial = pod_spec.init_containers(pod)
+        for container in [*initial, *pod_spec.containers(pod)]:
+            count = quantity.parse(get_in(container, "resources", "limits", resource) or "0").value
+            if not count:
+                continue
+            device_ids = await self._assign_container(pod, container["name"], resource, count, reusable)
+            reusable = [one for one in reusable if one not in device_ids]
+            if container in initial and not pod_spec.is_sidecar(container):
+                reusable += device_ids
+
+    def _release_inactive(self) -> None:
+        """Admission counts only the active pods, so the devices of all others must be free."""
+        if self._services.sources_ready():
+            for uid in self.pod_uids() - set(map(meta.uid, self._services.active())):
+                self.release(uid)
+
+    async def _assign_container(self, pod: Pod, name: str, resource: str, count: int, reusable: list[str]) -> list[str]:
+        healthy = self.plugins.resources[resource].healthy()
+        if not healthy:
+            raise PluginError(f"no healthy devices present; cannot allocate unhealthy devices {resource}")
+        for known in self.of_container(pod, name):
+            if known.resource != resource:
+                continue
+            if not set(known.device_ids) <= set(healthy):
+                raise PluginError(
+                    f"previously allocated devices are no longer healthy; cannot allocate unhealthy devices {resource}"
+                )
+            return known.device_ids
+        in_use = self._in_use(resource)
+        free = [one for one in healthy if one not in in_use]
+        device_ids = await self._choose(resource, count, reusable[:count], free)
+        request = pb.AllocateRequest(containers=[pb.DeviceIds(ids=device_ids)])
+        response = await self.plugins.call(resource, "Allocate", request, pb.AllocateResponse)
+        if not response.containers:
+            raise PluginError(f"no containers return in allocation response of device plugin {resource}")
+        allocation = json_format.MessageToDict(response.containers[0])
+        self._assignments.append(Assignment(meta.uid(pod), name, resource, device_ids, allocation))
+        self._save()
+        self._publish()
+        return device_ids
+
+    async def _choose(self, resource: str, count: int, reused: list[str], free: list[str]) -> list[str]:
+        missing = count - len(reused)
+        if missing > len(free):
+            raise PluginError(
+                f"requested number of devices unavailable for {resource}. Requested: {missing}, Available: {len(free)}"
+            )
+        preferred = []
+        if missing and self.plugins.resources[resource].options.get_preferred_allocation_available:
+            choice = pb.Choice(available=reused + free, must_include=reused, size=count)
+            request = pb.PreferredAllocationRequest(containers=[choice])
+            response = await self.plugins.call(
+                resource, "GetPreferredAllocation", request, pb.PreferredAllocationResponse
+            )
+            if response.containers:
+                preferred = [one for one in response.containers[0].ids if one in free]
+        return list(dict.fromkeys(reused + preferred + free))[:count]
+
+    async def configure(self, pod: Pod, config: api_pb2.ContainerConfig) -> None:
+        """Add what the plugins asked for. The container's own variables win. Raises PluginError."""
+        for assignment in self.of_container(pod, config.metadata.name):
+            if self.plugins.resources[assignment.resource].options.pre_start_required:
+                request = pb.DeviceIds(ids=assignment.device_ids)
+                await self.plugins.call(assignment.resource, "PreStartContainer", request, pb.Empty)
+            _apply(json_format.ParseDict(assignment.allocation, pb.ContainerAllocation()), config)
+
+    def health_of(self, pod: Pod, container: Object) -> list[Object]:
+        """The container's `allocatedResourcesStatus`."""
+        statuses = []
+        for assignment in self.of_container(pod, container["name"]):
+            healthy = self.plugins.resources[assignment.resource].healthy()
+            devices = [
+                {"resourceID": one, "health": "Healthy" if one in healthy else "Unhealthy"}
+                for one in assignment.device_ids
+            ]
+            statuses.append({"name": assignment.resource, "resources": devices})
+        return statuses
+
+
+def _apply(allocation: pb.ContainerAllocation, config: api_pb2.ContainerConfig) -> None:
+    variables = {pair.key for pair in config.envs}
+    for key, value in sorted(allocation.envs.items()):
+        if key not in variables:
+            config.envs.add(key=key, value=value.encode())
+    targets = {one.container_path for one in config.mounts} | {one.container_path for one in config.devices}
+    for mount in allocation.mounts:
+        if mount.container_path not in targets:
+            targets.add(mount.container_path)
+            config.mounts.add(container_path=mount.container_path, host_path=mount.host_path, readonly=mount.read_only)
+    for device in allocation.devices:
+        if device.container_path not in targets:
+            targets.add(device.container_path)
+            config.devices.add(
+                container_path=device.container_path, host_path=device.host_path, permissions=device.permissions
+            )
+    for key, value in allocation.annotations.items():
+        if key not in config.annotations:
+            config.annotations[key] = value
+    for cdi_device in allocation.cdi_devices:
+        config.CDI_devices.add(name=cdi_device.name)

@@ -1,0 +1,58 @@
+"""What the parts of this package need from the rest of the kubelet."""
+
+from collections.abc import Callable
+from dataclasses import dataclass
+from pathlib import Path
+
+from kubette.apimachinery import status
+from kubette.client import resources
+from kubette.client.rest import FAILURES, Client
+from kubette.component_base import logs
+from kubette.component_base.feature_gates import FeatureGates
+from kubette.kubelet.node.node_state import NodeState
+from kubette.kubelet.pods.pod_spec import Pod
+from kubette.kubelet.pods.recorder import EventRecorder
+from kubette.stdx.tasks import Scope
+
+log = logs.logger(__name__)
+
+
+@dataclass(frozen=True, slots=True)
+class NodeServices:
+    """`active` returns the pods that are admitted and not finished. It is complete once `sources_ready` is true."""
+
+    root: Path
+    client: Client | None
+    features: FeatureGates
+    node: NodeState
+    recorder: EventRecorder
+    scope: Scope
+    active: Callable[[], list[Pod]]
+    sources_ready: Callable[[], bool]
+    wake: Callable[[str], None]
+
+    # The files are not named like upstream's, whose kubelet would fail to read them.
+
+    @property
+    def claims_checkpoint(self) -> Path:
+        return self.root / "dra_claims.json"
+
+    @property
+    def assignments_checkpoint(self) -> Path:
+        return self.root / "device_assignments.json"
+
+    @property
+    def plugin_directory(self) -> Path:
+        return self.root / "device-plugins"
+
+    async def wipe_slices(self, driver: str = "") -> bool:
+        """Delete the node's ResourceSlices, or those of one driver. Return whether that is done."""
+        if self.client is None:
+            return True
+        selector = f"spec.nodeName={self.node.name}" + (f",spec.driver={driver}" if driver else "")
+        try:
+            await self.client.delete_collection(resources.RESOURCESLICES, field_selector=selector)
+        except FAILURES as error:
+            log.v(2, "Failed to delete resource slices", selector=selector, err=error)
+            return status.is_not_found(error)
+        return True

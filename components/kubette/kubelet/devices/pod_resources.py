@@ -1,0 +1,82 @@
+"""The pod resources API, from which monitoring agents learn which container has which device."""
+
+from typing import Any
+
+import grpc
+
+from kubette.apimachinery import meta
+from kubette.apimachinery.objects import Object
+from kubette.kubelet.devices import lazy_server
+from kubette.kubelet.devices import pod_resources_pb2 as pb
+from kubette.kubelet.devices.assignments import Assignments
+from kubette.kubelet.devices.claims import Claims, Use
+from kubette.kubelet.devices.node_services import NodeServices
+from kubette.kubelet.pods import pod_spec
+from kubette.kubelet.pods.pod_spec import Pod
+
+
+class PodResources:
+    def __init__(self, services: NodeServices, assignments: Assignments, claims: Claims) -> None:
+        self._services = services
+        self._assignments = assignments
+        self._claims = claims
+
+    def grpc_handler(self) -> Any:
+        methods = {
+            "List": lazy_server.method(self._list, pb.Empty),
+            "GetAllocatableResources": lazy_server.method(self._allocatable, pb.Empty),
+            "Get": lazy_server.method(self._get, pb.GetRequest),
+        }
+        return grpc.method_handlers_generic_handler("v1.PodResourcesLister", methods)
+
+    async def _list(self, request: pb.Empty, context: Any) -> pb.ListResponse:
+        return pb.ListResponse(pod_resources=map(self._of_pod, self._services.active()))
+
+    async def _allocatable(self, request: pb.Empty, context: Any) -> pb.AllocatableResponse:
+        response = pb.AllocatableResponse()
+        for name, resource in self._assignments.plugins.resources.items():
+            response.devices.extend(self._device(name, device_id) for device_id in resource.healthy())
+        return response
+
+    async def _get(self, request: pb.GetRequest, context: Any) -> pb.GetResponse:
+        if not self._services.features["KubeletPodResourcesGet"]:
+            await context.abort(grpc.StatusCode.UNKNOWN, "PodResources API Get method disabled")
+        key = f"{request.pod_namespace}/{request.pod_name}"
+        found = [pod for pod in self._services.active() if meta.key(pod) == key]
+        if not found:
+            text = f"pod {request.pod_name} in namespace {request.pod_namespace} not found"
+            await context.abort(grpc.StatusCode.UNKNOWN, text)
+        return pb.GetResponse(pod_resources=self._of_pod(found[0]))
+
+    def _of_pod(self, pod: Pod) -> pb.PodResources:
+        sidecars = filter(pod_spec.is_sidecar, pod_spec.init_containers(pod))
+        containers = [self._of_container(pod, one) for one in (*sidecars, *pod_spec.containers(pod))]
+        return pb.PodResources(name=meta.name(pod), namespace=meta.namespace(pod), containers=containers)
+
+    def _of_container(self, pod: Pod, container: Object) -> pb.ContainerResources:
+        found = pb.ContainerResources(name=container["name"])
+        for assignment in self._assignments.of_container(pod, container["name"]):
+            found.devices.extend(self._device(assignment.resource, one) for one in assignment.device_ids)
+        if self._services.features["KubeletPodResourcesDynamicResources"]:
+            found.dynamic_resources.extend(map(_dynamic_resource, self._claims.uses(pod, container)))
+        return found
+
+    def _device(self, resource: str, device_id: str) -> pb.ContainerDevices:
+        found = pb.ContainerDevices(resource_name=resource, device_ids=[device_id])
+        device = self._assignments.plugins.resources[resource].devices.get(device_id)
+        for node in device.numa_nodes if device else ():
+            found.topology.nodes.add(id=node)
+        return found
+
+
+def _dynamic_resource(use: Use) -> pb.DynamicResource:
+    found = pb.DynamicResource(claim_name=use.claim.name, claim_namespace=use.claim.namespace)
+    for device in use.devices:
+        found.claim_resources.add(
+            driver_name=device.driver,
+            pool_name=device.pool,
+            device_name=device.name,
+            share_id=device.share_id or None,
+            cdi_devices=[pb.CdiDevice(name=name) for name in device.cdi_ids],
+        )
+    return found
