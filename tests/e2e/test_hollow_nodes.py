@@ -14,7 +14,11 @@ from harness.eventually import eventually
 
 CONFIG = """
 pools:
-- {name: gpu, count: 2, capacity: {example.com/gpu: 4}, taints: [{key: gpu, effect: NoSchedule}]}
+- name: gpu
+  count: 2
+  capacity: {example.com/gpu: 4}
+  taints: [{key: gpu, effect: NoSchedule}]
+  devices: [{driver: gpu.example.com, name: gpu, count: 2, attributes: {model: {string: large}}}]
 - {name: hollow, zones: [a, b, c]}
 podStages:
 - {selector: run=trainer, set: {logs: "epoch 1\\nepoch 2"}}
@@ -84,6 +88,26 @@ def test_a_pod_finds_its_pool_has_logs_and_crashes_when_told(large: Cluster) -> 
         lambda text: "Back-off restarting failed container" in text,
     )
     large.kubectl("delete", "pod/trainer")
+
+
+def test_a_pod_claims_the_devices_that_a_pool_declares(large: Cluster) -> None:
+    selector = {"cel": {"expression": "device.attributes['gpu.example.com'].model == 'large'"}}
+    request = {"name": "gpus", "exactly": {"deviceClassName": "large", "allocationMode": "All"}}
+    pod = {
+        "containers": [{"name": "c", "image": "anything"}],
+        "tolerations": [{"key": "gpu", "operator": "Exists"}],
+        "resourceClaims": [{"name": "gpus", "resourceClaimName": "claiming"}],
+    }
+    group = {"apiVersion": "resource.k8s.io/v1"}
+    metadata = {"name": "claiming"}
+    large.kubectl.apply(
+        {**group, "kind": "DeviceClass", "metadata": {"name": "large"}, "spec": {"selectors": [selector]}},
+        {**group, "kind": "ResourceClaim", "metadata": metadata, "spec": {"devices": {"requests": [request]}}},
+        {"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": pod},
+    )
+    large.kubectl.wait("condition=Ready", "pod/claiming")
+    assert large.kubectl.jsonpath("{..results[*].device}", "resourceclaim/claiming") == "gpu-0 gpu-1"
+    large.kubectl("delete", "pod/claiming", "resourceclaim/claiming")
 
 
 def test_nodes_send_heartbeats_and_fail_when_told(large: Cluster) -> None:

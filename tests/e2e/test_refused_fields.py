@@ -85,13 +85,6 @@ def example(kind: str, field: str, name: str) -> list[Object]:
     """Return a pod that uses the field, and what it needs. All have the same name."""
     claiming = mounting(name, {"persistentVolumeClaim": {"claimName": name}})
     match kind, field:
-        case "PodSpec", "resourceClaims":
-            request = {"name": "r", "exactly": {"deviceClassName": name}}
-            return [
-                named("DeviceClass", name, {}, "resource.k8s.io/v1"),
-                named("ResourceClaim", name, {"devices": {"requests": [request]}}, "resource.k8s.io/v1"),
-                pod(name, resourceClaims=[{"name": "c", "resourceClaimName": name}]),
-            ]
         case "PodSpec", _:
             return [pod(name, **{field: VALUES[field]})]
         case "PodSecurityContext", _:

@@ -25,6 +25,8 @@ _MUST_BE_SAID = {
     for prefix, field in (("", "requests"), ("requests.", "requests"), ("limits.", "limits"))
 }
 _ONE = quantity.of(1)
+DEVICES_OF_CLASS = ".deviceclass.resource.k8s.io/devices"
+_ALL_DEVICES = 32  # The most that a claim can get.
 
 
 def usage(group_resource: str, obj: Object, now: float | None = None) -> Amounts:
@@ -43,6 +45,21 @@ def usage(group_resource: str, obj: Object, now: float | None = None) -> Amounts
         found |= _service(spec)
     elif group_resource == "persistentvolumeclaims":
         found |= _claim(obj)
+    elif group_resource == "resourceclaims.resource.k8s.io":
+        found |= _devices(spec)
+    return found
+
+
+def _devices(spec: Object) -> Amounts:
+    """The most that the claim can get of each device class."""
+    found: Amounts = {}
+    for request in get_in(spec, "devices", "requests") or ():
+        most: Amounts = {}
+        for option in request.get("firstAvailable") or [request.get("exactly") or {}]:
+            name = f"{option.get('deviceClassName')}{DEVICES_OF_CLASS}"
+            count = _ALL_DEVICES if option.get("allocationMode") == "All" else option.get("count", 0)
+            most[name] = max(most.get(name, quantity.zero()), quantity.of(count))
+        pod_resources.add(found, most)
     return found
 
 

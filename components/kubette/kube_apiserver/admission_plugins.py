@@ -8,6 +8,7 @@ from kubette.component_base.feature_gates import FeatureGates
 from kubette.component_base.metrics import Registry
 from kubette.component_base.run import StartupError
 from kubette.kube_apiserver.admission import configuration, optional, pod_resize
+from kubette.kube_apiserver.admission.claim_status import ClaimStatusAccess
 from kubette.kube_apiserver.admission.device_admin_access import DeviceAdminAccess
 from kubette.kube_apiserver.admission.event_rate_limit import EventRateLimit
 from kubette.kube_apiserver.admission.grants import (
@@ -165,6 +166,7 @@ def build(
         off.add("PodResizeValidator")
     chain = [
         DeviceAdminAccess(lister),
+        *([ClaimStatusAccess(authorizer)] if features["DRAResourceClaimGranularStatusAuthorization"] else []),
         PodCertificateSigning(authorizer),
         ParamAccess(catalogue, lister, authorizer),
         *(make() for name, make in known.items() if name not in off),

@@ -77,7 +77,7 @@ WITHOUT_EFFECT = {
     "delayCacheUntilActive": "only the leader has a cache",
     **dict.fromkeys(("enableProfiling", "enableContentionProfiling"), "there is no Go runtime to profile"),
     **dict.fromkeys(("acceptContentTypes", "contentType"), "the client speaks JSON"),
-    **dict.fromkeys(("filterTimeout", "bindingTimeout"), "no device is allocated"),
+    "filterTimeout": "the search for devices is limited by its number of steps",
     "shape": "no driver reports its capacity",
 }
 

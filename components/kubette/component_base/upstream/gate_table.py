@@ -38,6 +38,7 @@ DRAPartitionableDevices: 33 alpha off, 36 beta on
 DRAPartitionableDevicesType: 37 alpha off
 DRAPrioritizedList: 33 alpha off, 34 beta on, 36 ga on, 37 ga on locked
 DRAResourceClaimDeviceStatus: 32 alpha off, 33 beta on, 37 ga on locked
+DRAResourceClaimGranularStatusAuthorization: 36 beta on
 DynamicResourceAllocation: 30 alpha off, 32 beta off, 34 ga on, 35 ga on locked
 EnvFiles: 34 alpha off, 35 beta on
 GracefulNodeShutdown: 30 beta on
@@ -47,6 +48,8 @@ HPAConfigurableTolerance: 33 alpha off, 35 beta on, 37 ga on locked
 ImageVolume: 31 alpha off, 33 beta off, 35 beta on, 36 ga on locked
 KubeletCrashLoopBackOffMax: 32 alpha off, 35 beta on
 KubeletFineGrainedAuthz: 32 alpha off, 33 beta on, 36 ga on locked
+KubeletPodResourcesDynamicResources: 30 alpha off, 34 beta on, 36 ga on locked
+KubeletPodResourcesGet: 30 alpha off, 34 beta on, 36 ga on locked
 KubeletServiceAccountTokenForCredentialProviders: 33 alpha off, 34 beta on
 MatchLabelKeysInPodTopologySpread: 30 beta on
 MaxUnavailableStatefulSet: 30 alpha off, 35 beta off, 37 beta on
@@ -59,6 +62,8 @@ PreferSameTrafficDistribution: 33 alpha off, 34 beta on, 35 ga on locked
 # Upstream has removed this gate in 1.37. It stays, so that the configuration of existing nodes remains valid.
 PreventStaticPodAPIReferences: 34 beta on
 ReduceDefaultCrashLoopBackOffDecay: 33 alpha off
+ResourceHealthStatus: 31 alpha off, 36 beta on
+ResourceHealthStatusMessage: 36 beta on
 RotateKubeletServerCertificate: 30 beta on
 ServiceAccountNodeAudienceRestriction: 32 beta off, 33 beta on
 StructuredAuthenticationConfiguration: 30 beta on, 34 ga on locked, 37 removed
@@ -154,15 +159,11 @@ MemoryQoS: 30 alpha off, 37 beta on
 NodeSwap: 30 beta on, 34 ga on locked
 QOSReserved: 30 alpha off
 
-[idle] there are no device plugins or DRA drivers
+[idle] claims and device plugins are handled in one way in every release
 DRAControlPlaneController: 31 alpha off, 32 removed
 DRASchedulerFilterTimeout: 34 beta on
 DevicePluginCDIDevices: 30 beta on, 31 ga on locked, 34 removed
-KubeletPodResourcesDynamicResources: 30 alpha off, 34 beta on, 36 ga on locked
-KubeletPodResourcesGet: 30 alpha off, 34 beta on, 36 ga on locked
 KubeletPodResourcesListUseActivePods: 34 deprecated on
-ResourceHealthStatus: 31 alpha off, 36 beta on
-ResourceHealthStatusMessage: 36 beta on
 
 [idle] there are no in-tree cloud volumes, and volumes have no health monitoring or capacity scoring
 CSIMigrationPortworx: 30 beta off, 31 beta on, 33 ga on locked, 36 removed
@@ -315,7 +316,6 @@ CustomResourceFieldSelectors: 30 alpha off, 31 beta on, 32 ga on locked
 CustomResourceValidationExpressions: 30 ga on locked, 31 removed
 DRADeviceTaintRules: 35 alpha off, 36 beta off, 37 ga on
 DRAFractionalCapacityRange: 37 beta off
-DRAResourceClaimGranularStatusAuthorization: 36 beta on
 DefaultHostNetworkHostPortsInPodTemplates: 30 deprecated off, 31 removed
 DisableAllocatorDualWrite: 31 alpha off, 33 beta off, 34 ga on, 35 ga on locked
 DisableKubeletCloudCredentialProviders: 30 beta on, 31 ga on locked, 33 removed

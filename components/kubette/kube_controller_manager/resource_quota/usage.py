@@ -12,7 +12,7 @@ from kubette.kube_controller_manager.objects import spec, status
 
 _BY_NAME = frozenset({"configmaps", "secrets", "replicationcontrollers", "resourcequotas"})
 # Of these more than their number counts, so that their whole content is needed.
-WHOLE = frozenset({"persistentvolumeclaims", "pods", "services"})
+WHOLE = frozenset({"persistentvolumeclaims", "pods", "resourceclaims.resource.k8s.io", "services"})
 _OF_PODS = frozenset(
     {"pods", "count/pods", "cpu", "memory", "ephemeral-storage"}
     | {"requests.cpu", "requests.memory", "requests.ephemeral-storage"}
@@ -44,6 +44,8 @@ def needed_resources(hard: Iterable[str]) -> set[str]:
             found.add("services")
         elif name.endswith(("persistentvolumeclaims", "requests.storage")):
             found.add("persistentvolumeclaims")
+        elif name.endswith(counting.DEVICES_OF_CLASS):
+            found.add("resourceclaims.resource.k8s.io")
         else:
             found.add("pods")
     return found

@@ -129,7 +129,9 @@ FIELDS: dict[str, Field] = {
     "singleProcessOOMKill": Field(BOOL, since=32),
     "cpuManagerPolicyOptions": Field(MAP, "cpu-manager-policy-options", idle=_NO_NUMA),
     "cpuManagerReconcilePeriod": Field(DURATION, "cpu-manager-reconcile-period", idle=_NO_NUMA, default="10s"),
-    "draManagerReconcilePeriod": Field(DURATION, since=36, idle="there are no devices to allocate", default="60s"),
+    "draManagerReconcilePeriod": Field(
+        DURATION, since=36, idle="unused claims are looked for every 10 seconds", default="60s"
+    ),
     "memoryManagerPolicy": Field(TEXT, "memory-manager-policy", idle=_NO_NUMA, default="None"),
     "topologyManagerPolicy": Field(TEXT, "topology-manager-policy", idle=_NO_NUMA, default="none"),
     "topologyManagerScope": Field(TEXT, "topology-manager-scope", idle=_NO_NUMA, default="container"),

@@ -129,13 +129,9 @@ def container_resource(name: str, path: str) -> Errors:
     if "/" not in name:
         if name not in _OF_CONTAINERS and not name.startswith(_HUGE_PAGES):
             errors.append(field_errors.invalid(path, name, "must be a standard resource for containers"))
-    elif not errors and (name.startswith("requests.") or _is_native(name)):
+    elif not errors and name.startswith("requests.") and "kubernetes.io/" not in name:
         errors.append(field_errors.invalid(path, name, "doesn't follow extended resource name standard"))
     return errors
-
-
-def _is_native(name: str) -> bool:
-    return name.partition("/")[0].endswith("kubernetes.io") and not name.startswith("attachable-volumes-")
 
 
 def _pod_resource(name: str, path: str) -> Errors:

@@ -1,0 +1,139 @@
+"""A DRA driver and a device plugin of our own give devices to pods on node01."""
+
+import json
+import subprocess
+import sys
+from collections.abc import Callable, Iterator
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from harness import device_driver
+from harness.cluster import Cluster
+from harness.device_driver import DRIVER, RESOURCE
+from harness.eventually import eventually
+from harness.kubectl import Kubectl
+from kubette.apimachinery.objects import Object
+
+pytestmark = pytest.mark.style("kubeadm")
+
+NODE = "node01"
+Ask = Callable[[str], Any]
+
+
+@pytest.fixture
+def ask(cluster: Cluster, kubectl: Kubectl) -> Iterator[Ask]:
+    """Sends a command to the driver."""
+    source = Path(device_driver.__file__).read_text()
+    command = cluster.command("ssh", NODE, "--", sys.executable, "-c", source)
+    with subprocess.Popen(
+        command, env=cluster.environment, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True
+    ) as process:
+
+        def send(line: str) -> Any:
+            assert process.stdin is not None
+            assert process.stdout is not None
+            print(line, file=process.stdin, flush=True)
+            return json.loads(process.stdout.readline())
+
+        try:
+            yield send
+        finally:
+            send("release")
+            kubectl.run("delete", "pods", "--all")
+            kubectl.run("delete", "--ignore-not-found", "deviceclass/gpu", "resourceslice/gpus")
+
+
+def named(kind: str, name: str, spec: Object) -> Object:
+    version = "v1" if kind == "Pod" else "resource.k8s.io/v1"
+    return {"apiVersion": version, "kind": kind, "metadata": {"name": name}, "spec": spec}
+
+
+def pod(name: str, template: str = "", dongles: int = 0) -> Object:
+    resources: Object = {"limits": {RESOURCE: dongles}} if dongles else {}
+    container = {"name": "main", "image": "busybox", "command": ["sleep", "1000"], "resources": resources}
+    spec: Object = {"containers": [container], "terminationGracePeriodSeconds": 1}
+    if template:
+        resources["claims"] = [{"name": "gpu"}]
+        spec["resourceClaims"] = [{"name": "gpu", "resourceClaimTemplateName": template}]
+    return named("Pod", name, spec)
+
+
+def template(name: str, expression: str) -> Object:
+    exactly = {"deviceClassName": "gpu", "selectors": [{"cel": {"expression": expression}}]}
+    return named(
+        "ResourceClaimTemplate", name, {"spec": {"devices": {"requests": [{"name": "r", "exactly": exactly}]}}}
+    )
+
+
+def gpus() -> Object:
+    sizes = ("16Gi", "16Gi", "80Gi")
+    devices = [{"name": f"gpu-{index}", "capacity": {"memory": {"value": size}}} for index, size in enumerate(sizes)]
+    pool = {"name": "pool", "generation": 1, "resourceSliceCount": 1}
+    # A kubelet that starts deletes the slices that name its node, and this driver would not publish them again.
+    selector = {"nodeSelectorTerms": [{"matchFields": [{"key": "metadata.name", "operator": "In", "values": [NODE]}]}]}
+    return named(
+        "ResourceSlice", "gpus", {"driver": DRIVER, "nodeSelector": selector, "pool": pool, "devices": devices}
+    )
+
+
+def wait_event(kubectl: Kubectl, name: str, text: str) -> None:
+    eventually(lambda: kubectl("events", f"--for=pod/{name}"), lambda events: text in events)
+
+
+def wait_dongles(kubectl: Kubectl, capacity: int, allocatable: int) -> None:
+    def counts() -> list[str]:
+        status = kubectl.json("get", "node", NODE)["status"]
+        return [status[field].get(RESOURCE) for field in ("capacity", "allocatable")]
+
+    eventually(counts, lambda found: found == [str(capacity), str(allocatable)])
+
+
+def test_pods_get_devices_keep_them_over_a_restart_of_the_kubelet_and_give_them_back(
+    cluster: Cluster, kubectl: Kubectl, ask: Ask
+) -> None:
+    ask("register")
+    wait_dongles(kubectl, 3, 3)
+    memory = f"device.capacity['{DRIVER}'].memory"
+    kubectl.apply(
+        named("DeviceClass", "gpu", {"selectors": [{"cel": {"expression": f"device.driver == '{DRIVER}'"}}]}),
+        gpus(),
+        template("large", f"{memory}.isGreaterThan(quantity('40Gi'))"),
+        template("small", f"{memory}.isLessThan(quantity('40Gi'))"),
+        pod("hang", "small"),
+        pod("nonsense", "small"),
+    )
+    eventually(lambda: ask("calls"), lambda calls: any("hang" in call for call in calls))
+    wait_event(kubectl, "nonsense", f"returned result for unknown claim UID another (DRA driver {DRIVER})")
+
+    # The driver still hangs for one pod, and another pod does not notice.
+    kubectl.apply(pod("first", "large", dongles=2))
+    kubectl.wait("condition=Ready", "pod/first")
+    claim = kubectl.jsonpath("{.status.resourceClaimStatuses[0].resourceClaimName}", "pod/first")
+    assert kubectl.jsonpath("{.status.allocation.devices.results[*].device}", f"resourceclaim/{claim}") == "gpu-2"
+    script = "echo $CLAIM $DONGLES $(cat /node) $(head -c 5 /dev/gpu | wc -c); test -c /dev/dongle"
+    assert kubectl.exec("first", script).split() == [claim, "a,b", NODE, "5"]
+    ask("release")
+    kubectl.apply(pod("second", "large", dongles=1))
+    wait_event(kubectl, "second", "cannot allocate all claims")
+
+    cluster.on(NODE, "systemctl", "restart", "kubelet")
+    wait_dongles(kubectl, 3, 0)
+    ask("register")
+    wait_dongles(kubectl, 3, 3)
+    (listed,) = [one["containers"][0] for one in ask("list")["podResources"] if one["name"] == "first"]
+    assert [device["deviceIds"] for device in listed["devices"]] == [["a"], ["b"]]
+    assert [use["claimName"] for use in listed["dynamicResources"]] == [claim]
+
+    ask("break a")
+    wait_dongles(kubectl, 3, 2)
+    shown = "{.status.containerStatuses[0].allocatedResourcesStatus[0].resources[*].health}"
+    eventually(lambda: kubectl.jsonpath(shown, "pod/first"), lambda health: health == "Unhealthy Healthy")
+    assert kubectl.jsonpath("{.status.phase} {..restartCount}", "pod/first") == "Running 0"
+
+    kubectl("delete", "pod/first")
+    kubectl.wait("condition=Ready", "pod/second")
+    assert kubectl.exec("second", "echo $DONGLES").strip() == "b"
+    assert [call for call in ask("calls") if claim in call] == [f"prepare {claim}", f"unprepare {claim}"]
+    kubectl.wait("delete", f"resourceclaim/{claim}")

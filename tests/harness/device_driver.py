@@ -1,0 +1,168 @@
+"""A small DRA driver and device plugin that runs on a machine, until its standard input ends.
+
+Each line of input is a command, and is answered with one line of JSON. The driver's behaviour depends on the name of the
+claim: one that contains "nonsense" gets a result for another claim, and one that contains "hang" gets no answer.
+"""
+
+import contextlib
+import json
+import os
+import queue
+import sys
+import threading
+from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+from typing import Any
+
+import grpc
+from google.protobuf import json_format
+
+from kubette.kubelet.devices import device_plugin_pb2 as plugin_pb
+from kubette.kubelet.devices import dra_pb2, pod_resources_pb2
+from kubette.kubelet.plugins import registration_pb2
+
+DRIVER = "gpu.test"
+RESOURCE = "plugin.test/dongle"
+ROOT = Path("/var/lib/kubelet")
+DRIVER_SOCKET = ROOT / "plugins_registry/gpu.sock"
+PLUGIN_SOCKET = ROOT / "device-plugins/dongle.sock"
+CDI = Path("/var/run/cdi")
+
+
+class Driver:
+    def __init__(self) -> None:
+        self.calls: list[str] = []
+        self.released = threading.Event()
+
+    def info(self, request: Any, context: Any) -> Any:
+        return registration_pb2.PluginInfo(type="DRAPlugin", name=DRIVER, supported_versions=["v1.DRAPlugin"])
+
+    def notified(self, request: Any, context: Any) -> Any:
+        return registration_pb2.RegistrationStatusResponse()
+
+    def prepare(self, request: Any, context: Any) -> Any:
+        response = dra_pb2.PrepareResponse()
+        for claim in request.claims:
+            self.calls.append(f"prepare {claim.name}")
+            if "hang" in claim.name:
+                self.released.wait()
+            edits = {
+                "env": [f"CLAIM={claim.name}"],
+                "deviceNodes": [{"path": "/dev/gpu", "hostPath": "/dev/zero"}],
+                "mounts": [{"hostPath": "/etc/hostname", "containerPath": "/node", "options": ["ro", "bind"]}],
+            }
+            devices = [{"name": claim.uid, "containerEdits": edits}]
+            specification = {"cdiVersion": "0.6.0", "kind": f"{DRIVER}/gpu", "devices": devices}
+            CDI.mkdir(exist_ok=True)
+            (CDI / f"{claim.uid}.json").write_text(json.dumps(specification))
+            result = response.claims["another" if "nonsense" in claim.name else claim.uid]
+            result.devices.add(pool_name="pool", device_name="gpu", cdi_device_ids=[f"{DRIVER}/gpu={claim.uid}"])
+        return response
+
+    def unprepare(self, request: Any, context: Any) -> Any:
+        response = dra_pb2.UnprepareResponse()
+        for claim in request.claims:
+            self.calls.append(f"unprepare {claim.name}")
+            (CDI / f"{claim.uid}.json").unlink(missing_ok=True)
+            response.claims[claim.uid].error = ""
+        return response
+
+    def serve(self) -> Any:
+        registration = {
+            "GetInfo": unary(self.info, registration_pb2.InfoRequest),
+            "NotifyRegistrationStatus": unary(self.notified, registration_pb2.RegistrationStatus),
+        }
+        work = {
+            "NodePrepareResources": unary(self.prepare, dra_pb2.ClaimsRequest),
+            "NodeUnprepareResources": unary(self.unprepare, dra_pb2.ClaimsRequest),
+        }
+        services = {"pluginregistration.Registration": registration, "k8s.io.kubelet.pkg.apis.dra.v1.DRAPlugin": work}
+        return start(DRIVER_SOCKET, services)
+
+
+class DevicePlugin:
+    def __init__(self) -> None:
+        self.health = dict.fromkeys("abc", "Healthy")
+        self.changes: queue.Queue[bool] = queue.Queue()
+
+    def list_and_watch(self, request: Any, context: Any) -> Iterator[Any]:
+        changes = self.changes = queue.Queue()
+        context.add_callback(lambda: changes.put(False))
+        while True:
+            devices = [plugin_pb.Device(id=name, health=health) for name, health in self.health.items()]
+            yield plugin_pb.ListAndWatchResponse(devices=devices)
+            if not changes.get():
+                return
+
+    def allocate(self, request: Any, context: Any) -> Any:
+        allocation = plugin_pb.ContainerAllocation(envs={"DONGLES": ",".join(request.containers[0].ids)})
+        allocation.devices.add(container_path="/dev/dongle", host_path="/dev/null", permissions="rw")
+        return plugin_pb.AllocateResponse(containers=[allocation])
+
+    def serve(self) -> Any:
+        methods = {
+            "GetDevicePluginOptions": unary(lambda *_: plugin_pb.Options(), plugin_pb.Empty),
+            "Allocate": unary(self.allocate, plugin_pb.AllocateRequest),
+            "ListAndWatch": grpc.unary_stream_rpc_method_handler(self.list_and_watch, None, serialize),
+        }
+        server = start(PLUGIN_SOCKET, {"v1beta1.DevicePlugin": methods})
+        request = plugin_pb.RegisterRequest(version="v1beta1", endpoint=PLUGIN_SOCKET.name, resource_name=RESOURCE)
+        call(ROOT / "device-plugins/kubelet.sock", "/v1beta1.Registration/Register", request)
+        return server
+
+
+def serialize(message: Any) -> Any:
+    return message.SerializeToString()
+
+
+def unary(function: Any, request_type: Any) -> Any:
+    return grpc.unary_unary_rpc_method_handler(function, request_type.FromString, serialize)
+
+
+def start(socket: Path, services: dict[str, Any]) -> Any:
+    handlers = [grpc.method_handlers_generic_handler(name, methods) for name, methods in services.items()]
+    server = grpc.server(ThreadPoolExecutor(8), handlers)
+    server.add_insecure_port(f"unix:{socket}")
+    server.start()
+    return server
+
+
+def call(socket: Path, method: str, request: Any) -> Any:
+    with grpc.insecure_channel(f"unix:{socket}") as channel:
+        return channel.unary_unary(method, serialize)(request, timeout=120, wait_for_ready=True)
+
+
+def list_pod_resources() -> Any:
+    data = call(ROOT / "pod-resources/kubelet.sock", "/v1.PodResourcesLister/List", pod_resources_pb2.Empty())
+    return json_format.MessageToDict(pod_resources_pb2.ListResponse.FromString(data))
+
+
+def main() -> None:
+    driver = Driver()
+    plugin = DevicePlugin()
+    servers = {"driver": driver.serve()}
+    for line in sys.stdin:
+        answer: Any = None
+        match line.split():
+            case ["register"]:
+                with contextlib.suppress(KeyError):
+                    servers.pop("plugin").stop(0).wait()
+                servers["plugin"] = plugin.serve()
+            case ["break", device]:
+                plugin.health[device] = "Unhealthy"
+                plugin.changes.put(True)
+            case ["release"]:
+                driver.released.set()
+            case ["calls"]:
+                answer = driver.calls
+            case ["list"]:
+                answer = list_pod_resources()
+        print(json.dumps(answer), flush=True)
+    DRIVER_SOCKET.unlink(missing_ok=True)
+    PLUGIN_SOCKET.unlink(missing_ok=True)
+    os._exit(0)
+
+
+if __name__ == "__main__":
+    main()
