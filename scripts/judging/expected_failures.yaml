@@ -65,31 +65,9 @@
     - "[sig-storage] MutableCSINodeAllocatableCount [FeatureGate:MutableCSINodeAllocatableCount] Attach Limit Exceeded should transition pod to failed state when attachment limit exceeded"
     - "[sig-storage] MutableCSINodeAllocatableCount [FeatureGate:MutableCSINodeAllocatableCount] Dynamic Allocatable Count should observe dynamic changes in CSINode allocatable count"
 
-- reason: kubette does not allocate devices (dynamic resource allocation).
+- reason: A quota on an extended resource does not count the claims for the device class that serves it.
   tests:
-    - "[sig-api-machinery] ResourceQuota should create a ResourceQuota and capture the life of a ResourceClaim [FeatureGate:DynamicResourceAllocation] [DRA]"
-    - "[sig-node] [DRA] control plane must apply per-node permission checks"
-    - "[sig-node] [DRA] control plane must be impossible for a node ServiceAccount to update the non-node ResourceClaim.Status.Devices once allocated [FeatureGate:DRAResourceClaimDeviceStatus] [Beta]"
-    - "[sig-node] [DRA] control plane must be possible for a control-plane ServiceAccount to update the ResourceClaim.Status.Devices once allocated [FeatureGate:DRAResourceClaimDeviceStatus] [Beta]"
-    - "[sig-node] [DRA] control plane must be possible for a node ServiceAccount to update the node ResourceClaim.Status.Devices once allocated [FeatureGate:DRAResourceClaimDeviceStatus] [Beta]"
-    - "[sig-node] [DRA] control plane must deallocate after use"
-    - "[sig-node] [DRA] control plane retries pod scheduling after creating device class"
-    - "[sig-node] [DRA] control plane retries pod scheduling after updating device class"
-    - "[sig-node] [DRA] control plane runs a pod without a generated resource claim"
-    - "[sig-node] [DRA] control plane supports claim and class parameters"
-    - "[sig-node] [DRA] control plane supports count/resourceclaims.resource.k8s.io ResourceQuota"
-    - "[sig-node] [DRA] control plane supports external claim referenced by multiple containers of multiple pods"
-    - "[sig-node] [DRA] control plane supports external claim referenced by multiple pods"
-    - "[sig-node] [DRA] control plane supports init containers"
-    - "[sig-node] [DRA] control plane supports inline claim referenced by multiple containers"
-    - "[sig-node] [DRA] control plane supports reusing resources"
-    - "[sig-node] [DRA] control plane supports sharing a claim concurrently"
-    - "[sig-node] [DRA] control plane supports simple pod referencing external resource claim"
-    - "[sig-node] [DRA] control plane supports simple pod referencing inline resource claim"
-    - "[sig-node] [DRA] control plane truncates the name of a generated resource claim"
-    - "[sig-node] [DRA] control plane validate ResourceClaimTemplate and ResourceClaim for admin access"
-    - "[sig-node] [DRA] control plane with different ResourceSlices keeps pod pending because of CEL runtime errors"
-    - "[sig-node] [DRA] control plane with node-local resources uses all resources"
+    - "[sig-node] [DRA] [FeatureGate:DRAExtendedResource] [Beta] [Feature:DynamicResourceAllocation] must run a pod with extended resource with resource quota [KubeletMinVersion:1.35]"
 
 - reason: These tests expect an oom_score_adj of -997 after a restart, and a host without CAP_SYS_RESOURCE lets no process lower it.
   tests:

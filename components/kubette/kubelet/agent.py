@@ -97,6 +97,7 @@ class Agent:
         self._runtime: dict[str, PodRuntime] = {}
         self._cluster_clock = ClusterClock(clock)
         self._rejected: set[str] = set()
+        self._orphans: set[str] = set()  # Pods that no source has, and that the runtime had at the last look.
         self._mount_failures: dict[str, int] = {}
         self._allocations = Allocations(recorder, release)
         self._resizer = PodResizer(cri, runner, groups, self._allocations)
@@ -211,7 +212,7 @@ class Agent:
 
     def knows(self, uid: str) -> bool:
         """Whether a source has the pod, or something of it may still run."""
-        return self._pods.get(uid) is not None or self.workers.knows(uid)
+        return self._pods.get(uid) is not None or self.workers.knows(uid) or uid in self._orphans
 
     def _has_finished(self, pod: Pod) -> bool:
         return pod_spec.is_finished(self.statuses.get(pod_spec.uid(pod)) or pod.get("status") or {})
@@ -522,6 +523,7 @@ class Agent:
                 uid, (labels.get("io.kubernetes.pod.namespace", ""), labels.get("io.kubernetes.pod.name", ""))
             )
         orphans = [uid for uid in owners if uid and self._pods.get(uid) is None and not self.workers.knows(uid)]
+        self._orphans = set(orphans)
         await asyncio.gather(*(self._remove_orphan(uid, *owners[uid]) for uid in orphans))
         for uid in self._volumes.known_uids():
             if uid not in owners and self._pods.get(uid) is None and not self.workers.knows(uid):

@@ -3,6 +3,7 @@
 import pytest
 
 from kubette.kube_scheduler import preemption
+from kubette.kube_scheduler.devices.inventory import Inventory
 from kubette.kube_scheduler.framework import FitError, Snapshot
 from kubette.kube_scheduler.nominations import Nominations
 from unit.kube_scheduler.test_decisions import PROFILE, fitting, node, pod
@@ -60,9 +61,6 @@ def test_nobody_else_has_to_go_while_a_victim_is_leaving() -> None:
 def test_a_pod_that_claims_a_device_waits_for_it() -> None:
     claiming = pod("trainer", resourceClaims=[{"name": "gpu", "resourceClaimName": "big"}])
     with pytest.raises(FitError) as failure:
-        PROFILE.feasible(claiming, Snapshot([node("a")]))
-    assert (
-        str(failure.value)
-        == '0/1 nodes are available: resourceclaim "big" cannot be allocated: this scheduler allocates no devices.'
-    )
+        PROFILE.feasible(claiming, Snapshot([node("a")], devices=Inventory()))
+    assert str(failure.value) == '0/1 nodes are available: could not find ResourceClaim "default/big".'
     assert preemption.preempt(PROFILE, claiming, Snapshot([node("a")]), failure.value, []).message == ""

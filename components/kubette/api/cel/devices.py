@@ -81,7 +81,7 @@ def _variable(driver: str, device: Object) -> Object:
 def _attribute(attribute: Object) -> Any:
     if "version" in attribute:
         return semver.parse(attribute["version"])
-    return next(iter(attribute.values()), None)
+    return next((attribute[kind] for kind in ("bool", "int", "string") if kind in attribute), None)
 
 
 def _grouped(values: Object, driver: str) -> _ByDomain:

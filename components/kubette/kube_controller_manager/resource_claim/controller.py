@@ -78,7 +78,9 @@ class ResourceClaimController:
                 subject = {**pod, "apiVersion": "v1", "kind": "Pod"}
                 message = f"PodResourceClaim {entry['name']}: {error}"
                 self._recorder.event(subject, events.WARNING, "FailedResourceClaimCreation", message)
-                raise
+                if isinstance(error, status.ApiError):
+                    raise
+                return DONE  # The template's arrival queues the pod again.
         if statuses:
             patch = {"metadata": {"uid": meta.uid(pod)}, "status": {"resourceClaimStatuses": statuses}}
             await self._client.patch(

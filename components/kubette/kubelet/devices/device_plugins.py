@@ -12,7 +12,7 @@ from google.protobuf.message import Message
 from kubette.apimachinery import names
 from kubette.kubelet.decisions import admission
 from kubette.kubelet.devices import device_plugin_pb2 as pb
-from kubette.kubelet.devices import lazy_server, streams
+from kubette.kubelet.devices import lazy_server
 from kubette.kubelet.devices.node_services import NodeServices
 from kubette.kubelet.plugins import rpc
 from kubette.kubelet.plugins.handler import Plugin, PluginError
@@ -106,7 +106,7 @@ class DevicePlugins:
         cause = "it ended the stream"
         try:
             method = f"{_SERVICE}/ListAndWatch"
-            await streams.follow(resource.endpoint, method, pb.Empty(), pb.ListAndWatchResponse, receive)
+            await rpc.follow(resource.endpoint, method, pb.Empty(), pb.ListAndWatchResponse, receive)
         except PluginError as error:
             cause = str(error)
         text = f"Device plugin {name} no longer lists its devices: {cause}"

@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from google.protobuf.message import Message
 
 from kubette.component_base import logs
-from kubette.kubelet.devices import dra_pb2, streams
+from kubette.kubelet.devices import dra_pb2
 from kubette.kubelet.devices.node_services import NodeServices
 from kubette.kubelet.plugins import rpc
 from kubette.kubelet.plugins.handler import Plugin, PluginError
@@ -129,9 +129,7 @@ class Drivers:
 
         while True:
             try:
-                await streams.follow(
-                    plugin.endpoint, _WATCH_HEALTH, dra_pb2.WatchRequest(), dra_pb2.WatchResponse, receive
-                )
+                await rpc.follow(plugin.endpoint, _WATCH_HEALTH, dra_pb2.WatchRequest(), dra_pb2.WatchResponse, receive)
             except PluginError as error:
                 # The service is optional.
                 if error.code == "Unimplemented":

@@ -28,7 +28,7 @@ async def serve(path: Path, handler_of: Callable[[], Any]) -> None:
         path.parent.mkdir(mode=0o750, parents=True, exist_ok=True)
         listener = await asyncio.start_unix_server(lambda *streams: clients.put_nowait(streams), path)
     except OSError as error:
-        log.error("Failed to listen", socket=str(path), err=error)
+        log.warning("Failed to listen", socket=str(path), err=error)
         return
     async with contextlib.AsyncExitStack() as stack:
         stack.callback(listener.close)

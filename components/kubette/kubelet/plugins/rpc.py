@@ -3,6 +3,7 @@
 Each call has a connection of its own, so a plugin that has restarted is reached at once.
 """
 
+from collections.abc import Callable
 from typing import TypeVar
 
 import grpc
@@ -34,6 +35,23 @@ async def call(socket: str, method: str, request: Message, response_type: type[R
     if response is None:
         raise _error("INTERNAL", f"the response to {method} is not a {response_type.__name__}")
     return response
+
+
+async def follow(
+    socket: str, method: str, request: Message, response_type: type[Response], receive: Callable[[Response], None]
+) -> None:
+    """Pass each response to `receive` until the plugin ends the stream. Raises PluginError."""
+    async with grpc.aio.insecure_channel(f"unix:{socket}", options=_OPTIONS) as channel:
+        send = channel.unary_stream(
+            method, request_serializer=type(request).SerializeToString, response_deserializer=response_type.FromString
+        )
+        try:
+            async for response in send(request):
+                if response is None:
+                    raise _error("INTERNAL", f"a response to {method} cannot be decoded")
+                receive(response)
+        except grpc.aio.AioRpcError as error:
+            raise _error(error.code().name, error.details() or "") from error
 
 
 def _error(status: str, details: str) -> PluginError:
