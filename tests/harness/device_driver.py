@@ -1,7 +1,7 @@
 """A small DRA driver and device plugin that runs on a machine, until its standard input ends.
 
-Each line of input is a command, and is answered with one line of JSON. The driver's behaviour depends on the name of the
-claim: one that contains "nonsense" gets a result for another claim, and one that contains "hang" gets no answer.
+Each line of input is a command, and is answered with one line of JSON. A claim whose name contains "nonsense" gets
+a result for another claim, and one whose name contains "hang" gets no answer.
 """
 
 import contextlib
