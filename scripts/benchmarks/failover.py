@@ -20,7 +20,7 @@ from typing import Any, NamedTuple
 
 from benchmarks import hurt_cluster, table
 from benchmarks.hurt_cluster import until
-from kubette import Chaos, ChaosError
+from kubette import Chaos, ChaosError, ClusterError
 from kubette.client import resources, rest
 from kubette.cluster.errors import CommandError
 from kubette.etcd_client import EtcdError
@@ -244,8 +244,36 @@ class Killer:
         return {(each.pid, each.started) for each in found if each.pod.startswith("default/bystander-")}
 
 
-def measure(kills: int, only: Sequence[str], limit_s: float) -> bool:
-    with hurt_cluster.running() as cluster_dir:
+@dataclass(frozen=True, slots=True)
+class Run:
+    """The figures of one cluster. `holds` is the checker's verdict."""
+
+    title: str
+    times: dict[str, list[float]]
+    restarted: int
+    failure: str
+    holds: bool
+    is_complete: bool  # Ctrl-C has not ended it.
+
+
+def measure(kills: int, only: Sequence[str], limit_s: float, upstream: str = "") -> bool:
+    """Measure kubette's programs, and then upstream's in the same way. Only ours are held to the targets."""
+    runs = [_measure_cluster(kills, only, limit_s, "")]
+    if not upstream:
+        print("\nUpstream's programs are not measured; --upstream names a directory with them, or a release.")
+    elif runs[0].is_complete:
+        print(flush=True)
+        try:
+            runs.append(_measure_cluster(kills, only, limit_s, upstream))
+        except ClusterError as error:
+            show(runs)
+            sys.exit(f"error: {error}")
+    return show(runs) and runs[0].holds
+
+
+def _measure_cluster(kills: int, only: Sequence[str], limit_s: float, upstream: str) -> Run:
+    is_complete = False
+    with hurt_cluster.running(upstream) as cluster_dir:
         where, recording, results = (
             site.of(cluster_dir),
             hurt_cluster.Recording(cluster_dir),
@@ -285,34 +313,55 @@ def measure(kills: int, only: Sequence[str], limit_s: float) -> bool:
         try:
             with recording.on(), site.at_switch(cluster_dir, work) as errand, contextlib.suppress(KeyboardInterrupt):
                 errand.wait()
+                is_complete = True
         except CommandError as error:
             sys.exit(f"error: {error}")
-        is_met = show(**json.loads(results.read_text()))
-        return recording.judge() and is_met
+        cluster = cluster_dir.load()
+        title = f"upstream {cluster.kubernetes_version}" if upstream else "kubette"
+        if upstream and "etcd" not in cluster.foreign_programs:
+            title += " over kubette's etcd"
+        return Run(title, holds=recording.judge(), is_complete=is_complete, **json.loads(results.read_text()))
 
 
-def show(times: dict[str, list[float]], restarted: int, failure: str) -> bool:
-    lines, is_met = [["", "kills", "p50", "p99", "longest", "target", ""]], not restarted and not failure
-    for kind, values in times.items():
-        if values:
-            figure, p50, p99 = FIGURES[kind], percentile(values, 0.5), percentile(values, 0.99)
-            has_met = p50 <= figure.p50_target_s and p99 <= figure.p99_target_s
-            target = (
-                f"p50 {figure.p50_target_s:g} s, " * (figure.p50_target_s < math.inf) + f"p99 {figure.p99_target_s:g} s"
-            )
-            lines.append(
-                [
-                    figure.title,
-                    str(len(values)),
-                    *(table.shown(each, "s") for each in (p50, p99, max(values))),
-                    target,
-                    "met" if has_met else "MISSED",
-                ]
-            )
-            is_met &= has_met
+def show(runs: Sequence[Run]) -> bool:
+    """Print the runs side by side, and return whether the first one has met its targets."""
+    ours = runs[0]
+    head = ["", *_head(ours), "target", ""]
+    for other in runs[1:]:
+        head += _head(other)
+    lines = [head]
+    is_met = not ours.restarted and not ours.failure
+    for kind, values in ours.times.items():
+        if not values:
+            continue
+        figure = FIGURES[kind]
+        has_met = percentile(values, 0.5) <= figure.p50_target_s and percentile(values, 0.99) <= figure.p99_target_s
+        is_met &= has_met
+        line = [figure.title, *_cells(values), _target(figure), "met" if has_met else "MISSED"]
+        for other in runs[1:]:
+            line += _cells(other.times[kind])
+        lines.append(line)
+    print()
     table.show(lines)
-    print(
-        f"\nPods on the worker that were restarted: {restarted} of {BYSTANDERS}"
-        + f"\nThe run ended early: {failure}" * bool(failure)
-    )
+    print()
+    for run in runs:
+        print(f"Pods on the worker that were restarted ({run.title}): {run.restarted} of {BYSTANDERS}")
+        if run.failure:
+            print(f"The run ended early ({run.title}): {run.failure}")
     return is_met
+
+
+def _head(run: Run) -> list[str]:
+    return [f"{run.title}: kills", "p50", "p99", "longest"]
+
+
+def _cells(values: Sequence[float]) -> list[str]:
+    if not values:
+        return ["0", "-", "-", "-"]
+    figures = (percentile(values, 0.5), percentile(values, 0.99), max(values))
+    return [str(len(values)), *(table.shown(each, "s") for each in figures)]
+
+
+def _target(figure: Figure) -> str:
+    p99 = f"p99 {figure.p99_target_s:g} s"
+    return p99 if figure.p50_target_s == math.inf else f"p50 {figure.p50_target_s:g} s, {p99}"

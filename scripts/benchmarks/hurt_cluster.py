@@ -12,7 +12,7 @@ from collections.abc import Awaitable, Callable, Iterator
 from pathlib import Path
 from typing import Any
 
-from kubette import Cluster
+from kubette import Cluster, ClusterConfig
 from kubette.client import rest
 from kubette.cluster.errors import CommandError
 from kubette.machines import layout
@@ -25,14 +25,17 @@ LOOK_S, GIVE_UP_S = 0.05, 120.0
 
 
 @contextlib.contextmanager
-def running() -> Iterator[layout.Layout]:
+def running(upstream: str = "") -> Iterator[layout.Layout]:
     with tempfile.TemporaryDirectory(prefix="kubette-bench-") as home:
         load = os.getloadavg()[0]
         print(
             f"3 control planes, 1 worker, {os.cpu_count()} cores; load average {load:.1f} before the start; {home}",
             flush=True,
         )
-        with Cluster.create(name=NAME, control_planes=3, workers=1, api_port=0, home=home) as cluster:
+        config = ClusterConfig(name=NAME, control_planes=3, workers=1, api_port=0, upstream=upstream)
+        with Cluster.create(config, home=home) as cluster:
+            for name, program in cluster.cluster_dir.load().foreign_programs.items():
+                print(f"{name} is {program}, from {program.source}", flush=True)
             yield cluster.cluster_dir
 
 

@@ -9,6 +9,7 @@ from typing import Any
 
 import pytest
 
+from harness import judges
 from harness.cluster import Cluster
 from harness.eventually import eventually
 from harness.kubectl import Kubectl
@@ -73,3 +74,6 @@ def test_the_bench_prints_its_figures_and_finds_no_violation(which: str, rows: t
     for row in rows:
         assert re.search(rf"^\| {row}[^|]*\| \d", done.stdout, re.MULTILINE), done.stdout + done.stderr
     assert "no violation of 11 promises" in done.stdout
+    if which == "failover" and judges.find("kube-apiserver"):
+        assert re.search(r"kubette: kills .* upstream v1\.34\.\d+.*: kills", done.stdout)
+        assert re.search(r"^\| API server killed.*\| (met|MISSED) +\| 2 ", done.stdout, re.MULTILINE), done.stdout

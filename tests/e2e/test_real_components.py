@@ -1,18 +1,17 @@
-"""Upstream's programs in the place of ours in a running cluster, and back again,
-as docs/real-components.md tells it.
-"""
+"""`kubette swap`: upstream's programs in the place of ours in a running cluster, and back again."""
 
 import contextlib
 import re
-import shutil
 from collections.abc import Callable, Iterator
+from pathlib import Path
 from typing import Any
 
 import pytest
 
-from harness import apiserver, control_plane
+from harness import apiserver, upstream
 from harness.cluster import Cluster
 from harness.eventually import eventually
+from harness.upstream import SWAP_TIMEOUT_S
 
 pytestmark = [pytest.mark.more, pytest.mark.needs("kube-apiserver", "kube-controller-manager", "kube-scheduler")]
 
@@ -69,13 +68,45 @@ def lab(new_cluster: Callable[..., Cluster]) -> Iterator[Cluster]:
 
 @contextlib.contextmanager
 def replaced(lab: Cluster, *programs: str) -> Iterator[None]:
-    with contextlib.ExitStack() as stack:
-        for name in programs:
-            shutil.copy(apiserver.real(name)[0], lab.home / lab.name / "machines/controlplane/opt")
-            script = "s#/usr/local/bin/#/opt/#; /--pod-eviction-timeout/d; /--runtime-config/d"
-            stack.enter_context(control_plane.edited(lab, "systemd", name, script))
-            assert f"/opt/{name}" in control_plane.process(lab, name)
-        yield
+    for name in programs:
+        lab("swap", name, apiserver.real(name)[0], timeout_s=SWAP_TIMEOUT_S)
+        assert (upstream.owners(lab)[name], upstream.is_python(lab, name)) == ("custom", False)
+    yield
+    for name in programs:
+        assert lab("swap", name, "--back", timeout_s=SWAP_TIMEOUT_S) == f"{name} is now kubette's\n"
+        assert (upstream.owners(lab)[name], upstream.is_python(lab, name)) == ("kubette", True)
+
+
+def test_a_program_that_exits_is_taken_back_and_its_log_is_shown(lab: Cluster, tmp_path: Path) -> None:
+    done = lab.run("swap", "scheduler", upstream.broken_program(tmp_path), timeout_s=SWAP_TIMEOUT_S)
+    assert done.returncode == 1
+    assert "the new kube-scheduler on controlplane exited; the previous program runs again" in done.stderr
+    assert upstream.LAST_WORDS in done.stderr
+    assert upstream.is_python(lab, "kube-scheduler")
+    assert "all components are kubette's" in lab("status")
+    assert not list((lab.home / lab.name / "foreign-programs").iterdir())
+
+
+@pytest.mark.parametrize(
+    ("words", "reason"),
+    [
+        (("coredns", "/bin/true"), "the components are etcd, kube-apiserver"),
+        (("kubelet", "/bin/true"), "would restart the pods"),
+        (("kube-scheduler", "/nowhere"), "cannot read /nowhere: no such file or directory"),
+        (("kube-scheduler", "/etc/passwd"), "it is not executable"),
+        (("kube-scheduler", "--back"), "it has not been swapped"),
+        (("kube-scheduler",), "expected 'kubette swap COMPONENT PROGRAM|--back'"),
+    ],
+)
+def test_a_swap_that_cannot_work_is_refused(lab: Cluster, words: tuple[str, ...], reason: str) -> None:
+    done = lab.run("swap", *words)
+    assert done.returncode == 1
+    assert reason in done.stderr
+
+
+def test_an_etcd_that_could_not_read_the_data_is_refused(lab: Cluster, tmp_path: Path) -> None:
+    done = lab.run("swap", "etcd", upstream.script(tmp_path / "etcd", "echo etcd Version: 3.4.23"))
+    assert "etcd 3.4.23 cannot read the data of etcd 3." in done.stderr
 
 
 def test_the_real_scheduler_and_controllers_take_over_and_give_back_without_replacing_a_pod(lab: Cluster) -> None:
@@ -95,7 +126,7 @@ def test_the_real_scheduler_and_controllers_take_over_and_give_back_without_repl
     assert (made_in(lab, "first"), made_in(lab, "theirs")) == (first, theirs)
 
 
-@pytest.mark.long  # the real one waits a minute for its watches when it is stopped
+@pytest.mark.long
 def test_all_of_ours_work_for_the_real_api_server_and_ours_goes_on_with_its_data(lab: Cluster) -> None:
     first = made_in(lab, "first")
     kubectl = lab.kubectl.in_namespace("stored")

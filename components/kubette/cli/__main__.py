@@ -19,6 +19,7 @@ COMMANDS = {
     "up": "Start a cluster (create it the first time)",
     "down": "Stop a cluster; its data stays unless --purge is given",
     "machine": "Add, remove or switch a machine: machine add|remove|start|stop|reboot|kill|pause|resume NAME",
+    "swap": "Run another program as one component: swap COMPONENT PROGRAM|--back",
     "config": "Check a configuration file, or print its JSON Schema: config check FILE | schema",
     "ssh": "A shell, or a command, on a machine: ssh NAME [-- COMMAND...]",
     "status": "Show the machines of a cluster",

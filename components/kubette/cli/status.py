@@ -1,9 +1,12 @@
 """`kubette status`: the machines of a cluster and what stands around them."""
 
 import json
+from typing import Any
 
 from kubette.cli import common_flags
 from kubette.cluster import fault_journal, surroundings
+from kubette.cluster.upstream import report
+from kubette.component_base import foreign_program
 from kubette.component_base.flags import FlagSet
 from kubette.library.cluster import Cluster
 from kubette.machines import image_users
@@ -40,6 +43,9 @@ def run(options: Options) -> int:
             (machine["name"], machine["role"], machine["address"], machine["state"], uptime, machine["reason"] or "-")
         )
     print(table(rows))
+    print(_programs(status["programs"]))
+    for note in report.notes(cluster):
+        print(note)
     print(surroundings.network(cluster, status))
     for port in surroundings.ports(status):
         print(port)
@@ -50,6 +56,19 @@ def run(options: Options) -> int:
     if refusal := next((user.no_overlay for user in image_users.of(cluster_dir) if user.no_overlay), ""):
         print(f"each container gets a copy of its image, which takes time and disk: {refusal}")
     return 0
+
+
+def _programs(programs: list[dict[str, Any]]) -> str:
+    if all(program["owner"] == foreign_program.KUBETTE for program in programs):
+        return "programs: all components are kubette's"
+    components = [program["component"] for program in programs]
+    rows = [("COMPONENT", "PROGRAM", "VERSION", "FROM")]
+    for program in programs:
+        name = program["component"]
+        if components.count(name) > 1:  # A swap is under way, or was interrupted.
+            name += f" on {','.join(program['machines'])}"
+        rows.append((name, program["owner"], program["version"] or "-", program["source"] or "-"))
+    return f"\n{table(rows)}\n"
 
 
 def age(seconds: float) -> str:

@@ -3,6 +3,7 @@ report, with times.
 """
 
 import json
+import sys
 
 from kubette.cli import common_flags
 from kubette.component_base import option
@@ -43,4 +44,7 @@ def run(options: Options) -> int:
     print(
         json.dumps(story.as_json(records.pod, steps), indent=2) if options.output else story.render(records.pod, steps)
     )
+    if "kube-apiserver" in cluster.foreign_programs:
+        for caveat in story.caveats(records):
+            print(f"note: {caveat}", file=sys.stderr)
     return 0

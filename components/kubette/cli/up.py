@@ -42,6 +42,7 @@ class Options(common_flags.ClusterOptions):
     control_planes: int = option.integer(_DEFAULT.control_planes, _help("control_planes"))
     workers: int = option.integer(_DEFAULT.workers, _help("workers"))
     kubernetes_version: str = option.string(_DEFAULT.kubernetes_version, _help("kubernetes_version"))
+    upstream: str = option.string("", _help("upstream"))
     style: str = _choice("style")
     runtime: str = _choice("runtime")
     machines_only: bool = option.boolean(False, _help("machines_only"))

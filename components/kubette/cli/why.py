@@ -1,6 +1,7 @@
 """`kubette why pod/web`: node by node, which plugin refuses the pod and which scores it gets."""
 
 import json
+import sys
 
 from kubette.cli import common_flags
 from kubette.cluster.errors import CommandError
@@ -34,6 +35,12 @@ def run(options: Options) -> int:
         raise CommandError(f'cluster "{options.name}" is stopped; kubette up --name {options.name} starts it')
     answer = why.explain(cluster.cluster_dir, options.namespace, name)
     print(json.dumps(answer, indent=2) if options.output == "json" else why.render(answer, options.output == "wide"))
+    if scheduler := cluster.cluster_dir.load().foreign_programs.get("kube-scheduler"):
+        print(
+            f"note: the cluster's scheduler ({scheduler}) cannot be asked for its reasons. "
+            "This is how kubette's scheduler decides with the same configuration.",
+            file=sys.stderr,
+        )
     return 0
 
 

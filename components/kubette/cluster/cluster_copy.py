@@ -13,7 +13,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from kubette.cluster.errors import CommandError
-from kubette.machines import client, image_users, layout, namespaces, spec, standstill
+from kubette.machines import client, image_users, layout, namespaces, replacements, spec, standstill
 from kubette.machines.tree_copy import TreeCopy
 from kubette.oci import errors, index, layers, store, store_protocol
 from kubette.stdx import files
@@ -80,6 +80,7 @@ def _be_copier(source: layout.Layout, target: layout.Layout, parent: int) -> Non
             with standstill.of_cluster(control) if control else contextlib.nullcontext(set[int]()) as mapped:
                 for tree in trees:
                     tree.finish(mapped)
+            replacements.share(source, layout.Layout(stage), source.load())
             _tell_apart(layout.Layout(stage), target.image_store)
 
 

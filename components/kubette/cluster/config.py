@@ -17,6 +17,7 @@ from kubette.cluster import address_plan, machine_config, setting_types
 from kubette.cluster.errors import ConfigError
 from kubette.cluster.machine_config import MachineConfig, Role
 from kubette.cluster.setting_types import Text, parsed, setting
+from kubette.cluster.upstream import source
 from kubette.component_base import version
 from kubette.machines import attachments, spec
 
@@ -46,6 +47,11 @@ class ClusterConfig:
     workers: int = setting(2, "Number of worker machines. A higher one adds machines.")
     kubernetes_version: str = setting(
         version.DEFAULT_VERSION, "The Kubernetes release of a new cluster.", is_fixed=True
+    )
+    upstream: str = setting(
+        "",
+        "Run upstream's programs in a new cluster: a directory that has them, or a release to download (v1.36.5).",
+        is_fixed=True,
     )
     style: Style = setting(
         "kubeadm",
@@ -106,6 +112,8 @@ class ClusterConfig:
         given = {name: getattr(self, name) for name in FIELDS}
         if isinstance(given["hollow_config"], os.PathLike):
             given["hollow_config"] = os.fspath(given["hollow_config"])
+        if isinstance(given["upstream"], os.PathLike):
+            given["upstream"] = os.path.abspath(os.path.expanduser(given["upstream"]))
         for name, value in _normalized(setting_types.checked_fields(ClusterConfig, given)).items():
             object.__setattr__(self, name, value)
         if self.api_port is not None and not ANY_PORT <= self.api_port <= 65535:
@@ -152,6 +160,7 @@ class Settings(TypedDict, total=False):
     control_planes: int
     workers: int
     kubernetes_version: str
+    upstream: str
     style: Style
     runtime: Runtime
     machines_only: bool
@@ -187,6 +196,7 @@ def _normalized(given: dict[str, Any]) -> dict[str, Any]:
         values["host_ports"] = spec.parse_host_ports(",".join(map(str, given["host_ports"])))
     except spec.SpecError as error:
         raise ConfigError(str(error)) from None
+    values["upstream"] = source.normalized(given["upstream"])
     values["mounts"] = machine_config.normalized_mounts(given["mounts"])
     values["ports"] = machine_config.normalized_ports(given["ports"])
     values["listen_address"] = parsed("the listen address", given["listen_address"], attachments.parse_address)
@@ -242,6 +252,7 @@ def plan(config: ClusterConfig) -> spec.Cluster:
         cluster,
         by_hand=config.machines_only,
         runtime=config.runtime,
+        upstream=config.upstream,
         context_name=config.context,
         pod_network=config.pod_network,
         service_network=config.service_network,
@@ -298,6 +309,7 @@ def stored_settings(cluster: spec.Cluster) -> dict[str, Any]:
         "control_planes": len(cluster.control_planes),
         "workers": len(cluster.workers),
         "kubernetes_version": cluster.kubernetes_version,
+        "upstream": cluster.upstream,
         "style": cluster.style,
         "runtime": cluster.runtime,
         "machines_only": cluster.by_hand,
@@ -383,5 +395,7 @@ def _listed_machines(config: ClusterConfig) -> dict[str, MachineConfig]:
 
 
 def _shown(name: str, value: object) -> str:
-    is_flag = name in ("kubernetes_version", "style", "runtime", "machines_only", "etcd", "name", *COUNTS)
+    if name == "upstream" and not value:
+        return "kubette's programs"
+    is_flag = name in ("kubernetes_version", "upstream", "style", "runtime", "machines_only", "etcd", "name", *COUNTS)
     return f"--{name.replace('_', '-')}={value}" if is_flag else f"{setting_types.camel_case(name)}: {value}"

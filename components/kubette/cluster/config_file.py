@@ -10,6 +10,7 @@ from typing import Any
 from kubette.cluster import kind_config, machine_config, setting_types
 from kubette.cluster.config import ClusterConfig
 from kubette.cluster.errors import ConfigError
+from kubette.cluster.upstream import source as upstream_source
 from kubette.machines import spec
 from kubette.stdx import descriptors
 
@@ -91,6 +92,8 @@ def _anchor_paths(settings: dict[str, Any], directory: str) -> None:
     for owner in (settings, *settings.get("machines", ())):
         if "mounts" in owner:
             owner["mounts"] = machine_config.normalized_mounts(owner["mounts"], directory)
+    if settings.get("upstream"):
+        settings["upstream"] = upstream_source.normalized(settings["upstream"], directory)
     if settings.get("hollow_config"):
         settings["hollow_config"] = os.path.abspath(os.path.join(directory, settings["hollow_config"]))
 

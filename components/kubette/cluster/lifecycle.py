@@ -24,7 +24,7 @@ from kubette.cluster.errors import CommandError, ConfigError, PhaseError
 from kubette.cluster.machine_config import MachineConfig
 from kubette.cluster.progress import Progress
 from kubette.component_base.flags import parse_bool
-from kubette.machines import cgroups, client, clocks, layout, own_python, power, real_node, spec
+from kubette.machines import cgroups, client, clocks, layout, own_python, power, real_node, replacements, spec
 from kubette.stdx import descriptors
 
 if TYPE_CHECKING:
@@ -44,15 +44,27 @@ def create(config: ClusterConfig, progress: Progress, *, retain: bool = False) -
     from kubette.cluster.provision import component_checks, hollow_nodes
 
     cluster = resolve(cluster_config.plan(config), config.to_dict())
-    component_checks.check(cluster)
     cluster_dir = layout.of(cluster.name)
     _check_stopped(cluster_dir)
     _check_unused(cluster_dir)
+    cluster = with_upstream_programs(cluster, config, progress)
+    component_checks.check(cluster)
     hollow = hollow_nodes.read(cluster_dir, cluster, config.hollow_config)
     with _prepared(cluster_dir, cluster, config.api_port) as api_socket:
         _check_unused(cluster_dir)  # Again under the lock, because a failure removes whatever has this name.
         progress.say(f'Creating cluster "{cluster.name}" ({cluster.kubernetes_version}) ...')
         return boot(cluster_dir, cluster, hollow, api_socket, progress, purge_on_failure=not retain)
+
+
+def with_upstream_programs(cluster: spec.Cluster, config: ClusterConfig, progress: Progress) -> spec.Cluster:
+    """Return a new cluster's state with the programs that `config.upstream` names, and with their release."""
+    if not config.upstream:
+        return cluster
+    from kubette.cluster.upstream import choice
+
+    check_host(cluster)  # A refusal should not have to wait for a download.
+    chosen = choice.choose(config, cluster.offline, progress)
+    return dataclasses.replace(cluster, kubernetes_version=chosen.kubernetes_version, upstream_programs=chosen.programs)
 
 
 def start(cluster_dir: layout.Layout, changes: Mapping[str, Any], progress: Progress) -> spec.Cluster:
@@ -263,6 +275,8 @@ def boot(
     bring_up = styles.STYLES[cluster.style](cluster_dir, cluster, progress)
     try:
         cluster_dir.save(cluster)
+        for machine in cluster.machines:
+            replacements.install(cluster_dir, cluster, machine.name)
         clock_start.renew_certificates(cluster_dir, cluster, progress)
         bring_up.run(api_socket)
         hollow_nodes.bring_up(cluster_dir, bring_up.cluster, hollow, progress)

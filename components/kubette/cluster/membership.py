@@ -18,7 +18,7 @@ from kubette.cluster.machine_config import MachineConfig
 from kubette.cluster.progress import Progress
 from kubette.cluster.provision import component_checks, shared_endpoint, styles
 from kubette.kubeadm import cluster_api
-from kubette.machines import layout, spec
+from kubette.machines import layout, replacements, spec
 
 API_TIMEOUT_S = 30.0
 
@@ -75,7 +75,8 @@ def _extend(
     if not (cluster.initialized or cluster.by_hand):
         raise CommandError(f'cluster "{cluster.name}" has no control plane yet; kubette up finishes it')
     grown = planned(cluster, wanted)
-    release = "" if cluster.by_hand else _upgraded_release(cluster_dir, cluster)
+    may_be_upgraded = not cluster.by_hand and "kube-apiserver" not in cluster.foreign_programs
+    release = _upgraded_release(cluster_dir, cluster) if may_be_upgraded else ""
     added = tuple(dataclasses.replace(m, release=release) for m in grown.machines[len(cluster.machines) :])
     grown = dataclasses.replace(grown, machines=cluster.machines + added)
     host_checks.check_memory(len(grown.machines))
@@ -87,6 +88,7 @@ def _extend(
     for machine in added:
         machine_list.delete_disk(cluster_dir, machine.name)  # An interrupted command may have left one of this name.
         bring_up.prepare(machine)
+        replacements.install(cluster_dir, grown, machine.name)
     machine_list.replace(cluster_dir, cluster, grown)
     bring_up.extend([*begun, *added])
     return bring_up.cluster

@@ -2,6 +2,7 @@
 
 from typing import Any
 
+from kubette.cluster.upstream import report
 from kubette.machines import client, layout, spec
 
 
@@ -13,7 +14,13 @@ def read(cluster_dir: layout.Layout) -> dict[str, Any]:
             status = {"running": True, **control.status()}
     else:
         status = _stopped(cluster)
-    return status | {"offline": cluster.offline, "hostPorts": cluster.host_ports, "runtime": cluster.runtime}
+    return status | {
+        "offline": cluster.offline,
+        "hostPorts": cluster.host_ports,
+        "runtime": cluster.runtime,
+        "upstream": cluster.upstream,
+        "programs": report.programs(cluster_dir, cluster),
+    }
 
 
 def _stopped(cluster: spec.Cluster) -> dict[str, Any]:

@@ -6,7 +6,7 @@ import sys
 from collections.abc import Iterator, Sequence
 from typing import TYPE_CHECKING
 
-from kubette.component_base import config_file, flags, run
+from kubette.component_base import config_file, flags, replacement, run
 from kubette.component_base.config_file import ConfigFileError
 from kubette.component_base.flags import FlagError
 from kubette.component_base.upstream import known_flags, support
@@ -77,6 +77,7 @@ def _completed(options: Options, log: "Logger") -> Options:
 
 
 def main(argv: Sequence[str] | None = None) -> int:
+    replacement.exec_if_replaced("etcd", argv)
     words = sys.argv[1:] if argv is None else list(argv)
     try:
         FLAGS.parse(words)

@@ -3,11 +3,12 @@
 import sys
 from collections.abc import Sequence
 
-from kubette.component_base import run
+from kubette.component_base import replacement, run
 from kubette.kube_scheduler import app, config
 
 
 def main(argv: Sequence[str] | None = None) -> int:
+    replacement.exec_if_replaced("kube-scheduler", argv)
     run.collect_seldom()
     return run.run(config.flag_set(), argv, app.serve)
 

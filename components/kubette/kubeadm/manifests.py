@@ -220,7 +220,12 @@ def _static_pod(
     }
 
 
-def etcd(cluster: Cluster, local: Local, initial_cluster: dict[str, str], state: str = "new") -> dict[str, Any]:
+def etcd(
+    cluster: Cluster, local: Local, initial_cluster: dict[str, str], state: str = "new", lacks_livez: bool = False
+) -> dict[str, Any]:
+    """With `lacks_livez`, the probes are those for an etcd before 3.5.11."""
+    live = "/health?exclude=NOSPACE&serializable=true" if lacks_livez else "/livez"
+    ready = "/health?serializable=false" if lacks_livez else "/readyz"
     mounts = {
         "etcd-certs": (f"{cluster.certificates_dir}/etcd", "DirectoryOrCreate", False),
         "etcd-data": (cluster.etcd_data_dir, "DirectoryOrCreate", False),
@@ -234,7 +239,7 @@ def etcd(cluster: Cluster, local: Local, initial_cluster: dict[str, str], state:
         memory="100Mi",
         **_environment(cluster, "etcd"),
         annotations={"kubeadm.kubernetes.io/etcd.advertise-client-urls": f"https://{local.advertise_address}:2379"},
-        **_probes(cluster, "127.0.0.1", 2381, "HTTP", live="/livez", start="/readyz", ready="/readyz"),
+        **_probes(cluster, "127.0.0.1", 2381, "HTTP", live=live, start=ready, ready=ready),
     )
 
 

@@ -3,11 +3,12 @@
 import sys
 from collections.abc import Sequence
 
-from kubette.component_base import run, version
+from kubette.component_base import replacement, run, version
 from kubette.kubelet.configuration import config
 
 
 def main(argv: Sequence[str] | None = None) -> int:
+    replacement.exec_if_replaced("kubelet", argv)
     from kubette.kubelet import app
 
     return run.run(config.flag_set(version.major_minor()), argv, app.serve)

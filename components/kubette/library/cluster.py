@@ -23,7 +23,7 @@ from kubette.cluster.config import ANY_PORT, ClusterConfig, Settings
 from kubette.cluster.errors import ClusterError
 from kubette.cluster.machine_config import MachineConfig
 from kubette.machines import layout, spec
-from kubette.machines.power import DRAIN_TIMEOUT_S
+from kubette.machines.power import DRAIN_TIMEOUT_S, SWAP_TIMEOUT_S
 from kubette.machines.spec import DEFAULT_NAME
 
 if TYPE_CHECKING:
@@ -263,6 +263,27 @@ class Cluster:
         from kubette.library import jobs, worker
 
         job = functools.partial(jobs.remove_machine, self.cluster_dir, name, timeout_s, force)
+        worker.call(job, self._home, self._output)
+
+    def swap(self, component: str, program: StrPath, *, timeout_s: float = SWAP_TIMEOUT_S) -> None:
+        """Run an executable file as one component, such as `kube-scheduler`, on one machine after another.
+
+        The cluster keeps a copy of the file. If the program is not healthy within `timeout_s` on any machine, the
+        previous one is started again, and this raises `PhaseError` with the program's last log lines as its `tail`.
+        """
+        __tracebackhide__ = True
+        self._swap(component, Path(self._path(program)).expanduser().absolute(), timeout_s)
+
+    def swap_back(self, component: str, *, timeout_s: float = SWAP_TIMEOUT_S) -> None:
+        """Undo `swap`: run the program that the component had when the cluster was created."""
+        __tracebackhide__ = True
+        self._swap(component, None, timeout_s)
+
+    def _swap(self, component: str, path: Path | None, timeout_s: float) -> None:
+        __tracebackhide__ = True
+        from kubette.library import jobs, worker
+
+        job = functools.partial(jobs.swap, self.cluster_dir, component, path, timeout_s)
         worker.call(job, self._home, self._output)
 
     @functools.cached_property

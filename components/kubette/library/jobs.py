@@ -116,6 +116,12 @@ def remove_machine(cluster_dir: layout.Layout, name: str, timeout_s: float, forc
     lifecycle.remove_machine(cluster_dir, name, progress, timeout_s, force)
 
 
+def swap(cluster_dir: layout.Layout, component: str, path: Path | None, timeout_s: float, progress: Progress) -> None:
+    from kubette.tools.swap import rollout
+
+    rollout.swap(cluster_dir, component, path, progress, timeout_s)
+
+
 def switch(cluster_dir: layout.Layout, verb: str, machine: str, timeout_s: float, force: bool, _: Progress) -> None:
     from kubette.cluster import machine_power
 

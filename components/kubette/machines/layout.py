@@ -77,6 +77,15 @@ class Layout:
         return self.programs / "usr/lib/systemd/system"
 
     @property
+    def foreign_programs(self) -> Path:
+        """The cluster's copies of programs that replace ours, named by their checksums."""
+        return self.root / "foreign-programs"
+
+    def replacements(self, machine: str) -> Path:
+        """The programs that replace ours on one machine."""
+        return self.root / "replacements" / machine
+
+    @property
     def python(self) -> Path:
         """A virtual environment, where that of the installation is not enough (`own_python`)."""
         return self.root / "python"

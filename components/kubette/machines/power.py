@@ -27,6 +27,7 @@ SIGNAL_REBOOT = signal.SIGRTMIN + 5
 EXIT_POWER_OFF = 0
 EXIT_REBOOT = 133  # as in systemd-nspawn
 
+SWAP_TIMEOUT_S = 120.0  # for a swapped program to become healthy
 DRAIN_TIMEOUT_S = 300.0  # before a machine is removed
 STOP_TIMEOUT_S = 30.0
 DOWN_TIMEOUT_S = 3.0  # `kubette down` is over in 5 s, with the kernel's own clearing

@@ -14,7 +14,7 @@ import uuid
 from collections.abc import Sequence
 from pathlib import Path
 
-from kubette.component_base import interpreter, machine_size, shipped_files
+from kubette.component_base import interpreter, machine_size, replacement, shipped_files
 from kubette.machines import containerd_files, etc_files, layout, namespaces, real_node, spec, system_directories
 from kubette.machines.namespaces import MS_NODEV, MS_NOEXEC, MS_NOSUID, MS_RDONLY
 from kubette.machines.packages import new_machine
@@ -215,6 +215,7 @@ def assemble(
     (root / clock.FOLDER.lstrip("/")).mkdir()
     namespaces.bind(own_clock, root / clock.FOLDER.lstrip("/"), read_only=True)
     namespaces.bind(cluster_dir.image_store, root / IMAGE_STORE, read_only=True)
+    _bind_replacements(root, cluster_dir.replacements(root.name))
     # An outer mount comes first, or it would hide the inner one.
     for mount in sorted(mounts, key=lambda mount: mount.machine_path):
         _mount_from_host(root, mount)
@@ -223,6 +224,15 @@ def assemble(
     # As systemd has it: mounts on the machine reach its containers (mountPropagation).
     with contextlib.suppress(OSError):
         namespaces.mount("none", "/", flags=namespaces.MS_REC | namespaces.MS_SHARED)
+
+
+def _bind_replacements(root: Path, source: Path) -> None:
+    """Every machine has this directory, so that `kubette swap` can fill it later."""
+    source.mkdir(parents=True, exist_ok=True)
+    source.chmod(0o755)  # A component may run as another user than root.
+    target = root / replacement.DIRECTORY.relative_to("/")
+    target.mkdir()
+    namespaces.bind(source, target, read_only=True)
 
 
 def _mount_from_host(root: Path, mount: spec.Mount) -> None:

@@ -10,6 +10,7 @@ from dataclasses import asdict, dataclass, field, replace
 from typing import Any
 
 from kubette.api import hollow_nodes, releases
+from kubette.component_base.foreign_program import ForeignProgram
 from kubette.machines.attachments import LOOPBACK, parse_mount, parse_port
 from kubette.machines.attachments import Mount as Mount
 from kubette.machines.attachments import PortMapping as PortMapping
@@ -146,6 +147,14 @@ class Cluster:
     keeps_load_balancer: bool = False
     leaving: tuple[str, ...] = ()  # machines whose removal has begun
     has_default_cni: bool = True
+    upstream: str = ""  # The directory or the release that `upstream_programs` came from.
+    upstream_programs: Mapping[str, ForeignProgram] = field(default_factory=dict, hash=False)
+    swapped: Mapping[str, ForeignProgram] = field(default_factory=dict, hash=False)
+
+    @property
+    def foreign_programs(self) -> dict[str, ForeignProgram]:
+        """The programs that run in the place of ours, by component."""
+        return {**self.upstream_programs, **self.swapped}
 
     @property
     def service_address(self) -> str:
@@ -269,6 +278,9 @@ class Cluster:
             "keepsLoadBalancer": self.keeps_load_balancer,
             "leaving": list(self.leaving),
             "hasDefaultCNI": self.has_default_cni,
+            "upstream": self.upstream,
+            "upstreamPrograms": {name: asdict(program) for name, program in self.upstream_programs.items()},
+            "swapped": {name: asdict(program) for name, program in self.swapped.items()},
             "machines": [machine.to_json() for machine in self.machines],
         }
 
@@ -304,9 +316,16 @@ def from_json(data: dict[str, Any]) -> Cluster:
             keeps_load_balancer=data.get("keepsLoadBalancer", False),
             leaving=tuple(data.get("leaving", ())),
             has_default_cni=data.get("hasDefaultCNI", True),
+            upstream=data.get("upstream", ""),
+            upstream_programs=_programs_from_json(data.get("upstreamPrograms", {})),
+            swapped=_programs_from_json(data.get("swapped", {})),
         )
     except (KeyError, TypeError, ValueError) as error:
         raise SpecError(f"cluster.json is not readable: missing or wrong {error}") from error
+
+
+def _programs_from_json(data: dict[str, Any]) -> dict[str, ForeignProgram]:
+    return {name: ForeignProgram(**fields) for name, fields in dict(data).items()}
 
 
 def _machine_from_json(data: dict[str, Any]) -> Machine:

@@ -7,7 +7,8 @@ import sys
 from dataclasses import dataclass
 from pathlib import Path
 
-from kubette.component_base import init_client, interpreter
+from kubette.component_base import init_client, interpreter, replacement
+from kubette.runtime import image_catalogue
 from kubette.stdx import clock
 
 RUNTIME_NAME = "containerd"
@@ -62,3 +63,9 @@ def interpreter_paths() -> list[str]:
     the machine's clock.
     """
     return [str(tree) for tree in (*interpreter.trees(), Path("/nix"), Path(clock.FOLDER)) if tree.exists()]
+
+
+def machine_paths(image: image_catalogue.Image) -> list[str]:
+    """Return the paths of the machine that a container of the catalogue sees."""
+    is_replaceable = image_catalogue.is_the_clusters_own(image) and replacement.DIRECTORY.exists()
+    return [*interpreter_paths(), *([str(replacement.DIRECTORY)] if is_replaceable else [])]

@@ -221,7 +221,7 @@ class Containers:
     def _content(self, config: api_pb2.ContainerConfig, image: images.Pulled) -> launch_spec.Content:
         if image.stored is None:
             return launch_spec.catalogue_content(
-                image.entry, sys.executable, settings_module.interpreter_paths(), self._entry_points
+                image.entry, sys.executable, settings_module.machine_paths(image.entry), self._entry_points
             )
         stack = layers.Stack(image.layers)
         tree = {

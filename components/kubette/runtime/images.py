@@ -15,6 +15,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 
+from kubette.component_base import replacement
 from kubette.cri import api_pb2, services
 from kubette.oci import errors, index, network, reference
 from kubette.oci.credentials import Credentials
@@ -55,12 +56,18 @@ class Pulled:
         """Of several tags the one that was asked for."""
         return _key(asked) if _key(asked) in self.tags else next(iter(self.tags), self.id)
 
+    def _provider(self) -> str:
+        component = self.entry.repository.rpartition("/")[2]
+        is_own = self.stored is None and image_catalogue.is_the_clusters_own(self.entry)
+        program = replacement.find(component) if is_own else None
+        return self.entry.described if program is None else f"the catalogue ({component} is {program})"
+
     def message(self) -> api_pb2.Image:
         """As CRI shows it."""
         user = self.entry.user.partition(":")[0] or "0"
         is_number = user.isdecimal() and len(user) <= 10
         words = [
-            *([f"provided by {self.entry.described}"] if self.entry.described else []),
+            *([f"provided by {self._provider()}"] if self.entry.described else []),
             *(self.stored.notes if self.stored else ()),
         ]
         told = "; ".join(words).encode(errors="replace").decode()  # names of files are any bytes

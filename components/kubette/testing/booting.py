@@ -28,7 +28,9 @@ def start(cluster_dir: layout.Layout, config: ClusterConfig, states: prepared.St
     changes = {"api_port": ANY_PORT, "offline": wanted.offline, "host_ports": wanted.host_ports}
     if not wanted.offline:
         changes["egress"] = wanted.egress
-    shape = cluster_config.plan(sealed)
+    # The programs' checksums are part of the shape, so a new build gets a new state.
+    programs = lifecycle.with_upstream_programs(wanted, config, _silent()).upstream_programs
+    shape = dataclasses.replace(cluster_config.plan(sealed), upstream_programs=programs)
     for is_last_try in (False, True):
         with states.of(shape, hollow.file) as state:
             if is_last_try or not state.exists():

@@ -59,7 +59,8 @@ class _Following:
 
 
 class Clusters:
-    def __init__(self, position: Position, project: Path, boots_ahead: bool) -> None:
+    def __init__(self, position: Position, project: Path, boots_ahead: bool, upstream: str = "") -> None:
+        self._upstream = upstream
         self._position = position
         self._project = project
         self._boots_ahead = boots_ahead
@@ -82,6 +83,8 @@ class Clusters:
         """See the fixture."""
         __tracebackhide__ = True
         with _in_one_line():
+            if self._upstream and not (config and config.upstream):
+                settings.setdefault("upstream", self._upstream)
             wanted = shape.config(settings, config)
             if scope is not None:
                 return self._hand_out(self._share(scope, wanted))

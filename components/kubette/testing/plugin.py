@@ -30,10 +30,24 @@ def pytest_addoption(parser: pytest.Parser) -> None:
         "bool",
         default=True,
     )
+    upstream = "Run upstream's programs in every cluster: a directory that has them, or a release to download."
+    parser.addini("kubette_upstream", upstream)
+    parser.getgroup("kubette").addoption("--kubette-upstream", metavar="FOLDER|VERSION", help=upstream)
 
 
 def pytest_configure(config: pytest.Config) -> None:
     config.pluginmanager.register(_Position(), "kubette-position")
+
+
+def _upstream(config: pytest.Config) -> str:
+    """A relative path starts where pytest was called, or at the configuration file that has it."""
+    from kubette.cluster.upstream import source
+
+    given = config.getoption("kubette_upstream")
+    if given is not None:
+        return source.normalized(given, str(config.invocation_params.dir))
+    base = config.inipath.parent if config.inipath else config.rootpath
+    return source.normalized(config.getini("kubette_upstream"), str(base))
 
 
 @pytest.fixture(scope="session")
@@ -50,9 +64,8 @@ def kubette_cluster(pytestconfig: pytest.Config) -> Iterator[Clusters]:
     from kubette.testing.clusters import Clusters
 
     boots_ahead = pytestconfig.getini("kubette_boot_ahead") and not hasattr(pytestconfig, "workerinput")
-    clusters = Clusters(
-        cast(_Position, pytestconfig.pluginmanager.get_plugin("kubette-position")), pytestconfig.rootpath, boots_ahead
-    )
+    position = cast(_Position, pytestconfig.pluginmanager.get_plugin("kubette-position"))
+    clusters = Clusters(position, pytestconfig.rootpath, boots_ahead, _upstream(pytestconfig))
     pytestconfig.pluginmanager.register(clusters)
     yield clusters
     pytestconfig.pluginmanager.unregister(clusters)

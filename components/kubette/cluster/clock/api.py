@@ -7,6 +7,7 @@ from collections.abc import Iterator
 from kubette.cluster.clock import rotations
 from kubette.cluster.clock.spans import YEAR_S
 from kubette.cluster.errors import CommandError
+from kubette.cluster.upstream import clock_refusal
 from kubette.machines import clocks, layout, spec
 from kubette.machines.spec import DEFAULT_NAME
 from kubette.stdx.clock import SYSTEM_CLOCK
@@ -47,6 +48,7 @@ class Clock:
 
     def check_step(self, seconds: float) -> None:
         """Raise `ClusterError` if `step` would refuse this many seconds."""
+        clock_refusal.check(self._cluster_dir.load(), "step the clock")
         if not seconds > 0:
             raise CommandError("cannot step the clock: a cluster's time only goes forward")
         if self.offset() + seconds > LEAD_S_MAX:
@@ -74,6 +76,8 @@ class Clock:
         """Let `speed` seconds pass in each real second, from 1 to 1000."""
         if not 1 <= speed <= SPEED_MAX:
             raise CommandError(f"cannot set the speed {speed:g}: it must be from 1 to {SPEED_MAX:.0f}")
+        if speed != 1:
+            clock_refusal.check(self._cluster_dir.load(), "speed up the clock")
         with self._changing():
             clocks.set_speed(self._cluster_dir, speed)
 
@@ -83,6 +87,8 @@ class Clock:
         With neither, its time is right again. As on a real machine, measured durations are not affected.
         """
         self._check(machine)
+        if seconds or drift:
+            clock_refusal.check(self._cluster_dir.load(), f"skew the clock of {machine}")
         if not abs(seconds) <= SKEW_S_MAX:
             raise CommandError(
                 f"cannot skew the clock of {machine}: it may be wrong by at most {SKEW_S_MAX / YEAR_S:.0f} years"

@@ -32,8 +32,10 @@ _FLAG_MODULES = {
 
 def check(cluster: spec.Cluster) -> None:
     """Raise ConfigError for a feature gate, flag or patch that its component would refuse."""
-    _check_gates(cluster, "featureGates", dict(cluster.components.feature_gates))
-    _check_runtime_config(cluster, cluster.components.runtime_config)
+    if "kubelet" not in cluster.foreign_programs:  # Otherwise no program of ours gets these gates.
+        _check_gates(cluster, "featureGates", dict(cluster.components.feature_gates))
+    if "kube-apiserver" not in cluster.foreign_programs:
+        _check_runtime_config(cluster, cluster.components.runtime_config)
     for program in cluster.components.extra_args:
         _check_flags(cluster, program, component_flags.of(cluster, program).items())
     for patch in cluster.components.kubeadm_patches:
@@ -62,9 +64,9 @@ def _check_documents(cluster: spec.Cluster, machine: spec.Machine) -> None:
     except config.ConfigError as error:
         raise ConfigError(f'kubeadm refuses the patched configuration of machine "{machine.name}": {error}') from None
     for kind, document in loaded.by_kind.items():
-        if kind.startswith("Kube"):
+        if kind.startswith("Kube") and "kubelet" not in cluster.foreign_programs:
             _check_gates(cluster, f"{kind}.featureGates", document.get("featureGates") or {})
-        if kind == "KubeletConfiguration":
+        if kind == "KubeletConfiguration" and "kubelet" not in cluster.foreign_programs:
             _check_kubelet_fields(cluster, document)
         for program, flags in _flags_in(document):
             _check_flags(cluster, program, flags)
@@ -88,6 +90,8 @@ def _flags_in(document: kubeadm_patches.Document) -> Iterator[tuple[str, Flags]]
 
 
 def _check_flags(cluster: spec.Cluster, program: str, flags: Flags) -> None:
+    if program in cluster.foreign_programs:  # It may well take a flag that ours refuses.
+        return
     module = importlib.import_module(_FLAG_MODULES[program])
     release = releases.parse(cluster.kubernetes_version)
     flag_set: FlagSet = module.flag_set(release[:2]) if program == "kubelet" else module.flag_set()

@@ -4,6 +4,7 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
 
+from kubette.component_base import foreign_program, replacement
 from kubette.kubeadm import manifests, non_root, pki
 from kubette.kubeadm.phases.context import Context, write_yaml
 
@@ -21,7 +22,9 @@ def run_etcd(context: Context, initial_cluster: dict[str, str] | None = None) ->
         data.chmod(0o700)
     context.say(f'[etcd] Creating static Pod manifest for local etcd in "{context.manifests_dir}"')
     members = initial_cluster or {context.local.node_name: f"https://{context.local.advertise_address}:2380"}
-    body = manifests.etcd(context.cluster, context.local, members, "existing" if initial_cluster else "new")
+    lacks_livez = foreign_program.lacks_livez(replacement.find("etcd"))
+    state = "existing" if initial_cluster else "new"
+    body = manifests.etcd(context.cluster, context.local, members, state, lacks_livez)
     prepare(context, "etcd")
     write_yaml(context.manifests_dir / "etcd.yaml", finished(context, "etcd", body))
 

@@ -13,7 +13,7 @@ from kubette.api import releases
 from kubette.api.releases import Release
 from kubette.client import resources
 from kubette.client.rest import Client
-from kubette.component_base import version
+from kubette.component_base import foreign_program, replacement, version
 from kubette.kubeadm import (
     cluster_api,
     cluster_state,
@@ -128,6 +128,7 @@ async def _apply_preflight(upgrade: Upgrade, _: Sequence[str]) -> None:
         say("[upgrade/preflight] Running preflight checks")
     if not upgrade.context.control_plane:
         raise PhaseError("preflight", "this machine runs no control plane; use 'kubeadm upgrade node' on it")
+    _check_not_replaced()
     await check_cluster(upgrade.client, cluster, options.ignored, say, with_job=not upgrade.context.dry_run)
     state = await cluster_state.read(upgrade.client)
     say(upgrade.words.chosen.format(upgrade.wanted))
@@ -159,9 +160,19 @@ async def _node_preflight(upgrade: Upgrade, _: Sequence[str]) -> None:
         )
         raise PhaseError("preflight", f"{reason}. Current version: {upgrade.wanted}")
     if upgrade.context.control_plane:
+        _check_not_replaced()
         await _pull_images(upgrade)
     else:
         upgrade.say(f"[{prefix}] Skipping prepull. Not a control plane node.")
+
+
+def _check_not_replaced() -> None:
+    """A foreign program runs whatever the image's tag is, so an upgrade would only seem to succeed."""
+    for component in foreign_program.CONTROL_PLANE:
+        if program := replacement.find(component):
+            raise PhaseError(
+                "preflight", f"{component} is {program}, which a new image does not change; kubette swap replaces it"
+            )
 
 
 async def check_cluster(

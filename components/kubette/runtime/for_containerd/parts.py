@@ -37,7 +37,7 @@ def name_of(image: image_catalogue.Image) -> str:
 
 
 def _content(image: image_catalogue.Image) -> launch_spec.Content:
-    return launch_spec.catalogue_content(image, sys.executable, config.interpreter_paths(), programs.PROGRAMS)
+    return launch_spec.catalogue_content(image, sys.executable, config.machine_paths(image), programs.PROGRAMS)
 
 
 def _is_part(path: str, content: launch_spec.Content) -> bool:

@@ -6,6 +6,7 @@ What measures durations does not notice, as with a real clock that is set.
 from pathlib import Path
 
 from kubette.cluster.clock.api import Clock
+from kubette.cluster.upstream import clock_refusal
 from kubette.component_base.flags import format_duration
 from kubette.stdx import clock, clock_setting
 from kubette.stdx.clock import SYSTEM_CLOCK
@@ -19,6 +20,7 @@ class WrongClock(Fault):
     """It adds to what is wrong already, and healing takes just that away."""
 
     def aim(self) -> None:
+        clock_refusal.check(self.site.cluster, "make a clock wrong")
         self.machines = names.machines(self.site.cluster, self.request.machines) or tuple(self.site.running())
         self._init_pids = {name: self.site.init_pid(name) for name in self.machines}
         self.memo["since"] = {}

@@ -66,6 +66,16 @@ def _ask_etcd(member: Process, path: str, request: dict[str, Any]) -> dict[str, 
         return {}
 
 
+def http_status(process: Process, url: str) -> int:
+    """Return the status of a GET in the process's network, or 0 if there is no response."""
+    return _ask(process, url, tls.client_context(verify=False))[0]
+
+
+def etcd_version(member: Process) -> str:
+    """Return the version that a member reports, or an empty string if it does not respond."""
+    return str(_ask_etcd(member, "/v3/maintenance/status", {}).get("version", ""))
+
+
 def read_object(site: Site, path: str) -> dict[str, Any]:
     """From the first API server that has it; empty when none does."""
     from kubette.apimachinery.status import ApiError
@@ -136,7 +146,4 @@ def serves(process: Process) -> bool:
     if process.name == names.ETCD:
         return bool(_ask_etcd(process, "/v3/kv/range", {"key": "AA=="}))  # a read that needs a majority
     # 401 and 403: it answers, but not to strangers.
-    return (
-        process.name not in _HEALTH
-        or 0 < _ask(process, _HEALTH[process.name], tls.client_context(verify=False))[0] < 500
-    )
+    return process.name not in _HEALTH or 0 < http_status(process, _HEALTH[process.name]) < 500

@@ -9,6 +9,7 @@ import random
 from collections.abc import Callable, Collection, Sequence
 from dataclasses import dataclass
 
+from kubette.cluster.upstream import clock_refusal
 from kubette.machines import spec
 from kubette.tools.chaos import names
 from kubette.tools.chaos.plan import SEEDS, STEPS_MAX, Plan, Step
@@ -95,6 +96,10 @@ def plan_storm(
     makers = Dice(cluster, dice).kinds
     if unknown := [kind for kind in kinds if kind not in makers]:
         raise names.ChaosError(f'a storm knows no fault "{unknown[0]}": there are {", ".join(makers)}')
+    if "clock" in kinds:
+        clock_refusal.check(cluster, "make a clock wrong")
+    if cluster.foreign_programs:
+        del makers["clock"]
     allowed = [kind for kind in makers if kind in kinds or not kinds]
     spare = (len(cluster.etcd_members) - 1) // 2 if keeps_quorum else len(cluster.etcd_members)
 

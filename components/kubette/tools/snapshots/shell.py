@@ -19,6 +19,7 @@ from kubette.tools.snapshots.member import ANSWERS, Member
 
 HEALTH_TIMEOUT_S = 10.0
 SCRIPT_TIMEOUT_S = 180.0
+FOREIGN_TIMEOUT_S = 600.0  # Upstream's API server takes a minute to stop, and much CPU time to start.
 TAIL_LINES = 20
 
 
@@ -53,10 +54,11 @@ class Machines:
 
     def carry_out(self, scripts: Mapping[str, Sequence[Line]]) -> None:
         """On all its machines at once. Raises CommandError with the words of the first that fails."""
-        for name, done in self._all(scripts, SCRIPT_TIMEOUT_S).items():
+        timeout_s = FOREIGN_TIMEOUT_S if self.cluster.foreign_programs else SCRIPT_TIMEOUT_S
+        for name, done in self._all(scripts, timeout_s).items():
             if done.code != 0:
                 why = (
-                    f"did not end within {SCRIPT_TIMEOUT_S:.0f} s"
+                    f"did not end within {timeout_s:.0f} s"
                     if done.code == on_machines.TIMED_OUT
                     else f"exit code {done.code}"
                 )

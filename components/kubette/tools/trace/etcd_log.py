@@ -12,6 +12,8 @@ from typing import Any
 
 import orjson
 
+from kubette.apimachinery import protobuf
+from kubette.apimachinery.objects import Object
 from kubette.tools.trace.story import Write
 
 # types of records
@@ -73,11 +75,14 @@ def _read(index: int, term: int, request: Any, keys: Collection[str]) -> Write |
         return None
     put = request.txn.success[0].request_put
     key = put.key.decode(errors="replace")
-    try:
-        return (
-            Write(index, term, key, request.txn.compare[0].mod_revision, orjson.loads(put.value))
-            if key in keys
-            else None
-        )
-    except orjson.JSONDecodeError:
+    if key not in keys:
         return None
+    try:
+        return Write(index, term, key, request.txn.compare[0].mod_revision, _decoded(put.value))
+    except ValueError:  # The value is encrypted.
+        return None
+
+
+def _decoded(value: bytes) -> Object:
+    """Our API server stores JSON, and upstream's stores Protobuf."""
+    return protobuf.Decoder.load().decode(value) if value.startswith(protobuf.MAGIC) else dict(orjson.loads(value))

@@ -172,13 +172,18 @@ def _audit(
                         begins += [
                             timestamps.parse_time(record["requestReceivedTimestamp"]) for record in _parsed(line)
                         ]
-                    if any(name in line for name in wanted) or (
-                        b'"verb":"watch"' in line and b'"resource":"pods"' in line
-                    ):
+                    if any(name in line for name in wanted) or _may_concern_any(line):
                         found += _parsed(line)
         except OSError as error:
             troubles.append(f"{path} on {machine.name} cannot be read: {(error.strerror or str(error)).lower()}")
     return found, min(begins, default=None), "" if begins else "; ".join(troubles)
+
+
+def _may_concern_any(line: bytes) -> bool:
+    """Whether a record is of a watch of pods, or of a creation whose generated name upstream has left out."""
+    if b'"verb":"watch"' in line:
+        return b'"resource":"pods"' in line
+    return b'"code":201' in line and b'"name":' not in line
 
 
 def _log_files(path: Path) -> list[Path]:

@@ -135,7 +135,7 @@ def _time(text: str) -> float:
     return timestamps.parse_time(text)
 
 
-def _is_about(event: Object, resource: str, namespace: str, name: str, subresource: str = "") -> bool:
+def _is_about(event: Object, resource: str, namespace: str, name: str | None, subresource: str = "") -> bool:
     about = event.get("objectRef") or {}
     found = about.get("resource"), about.get("namespace", ""), about.get("name"), about.get("subresource", "")
     return found == (resource, namespace, name, subresource)
@@ -143,17 +143,47 @@ def _is_about(event: Object, resource: str, namespace: str, name: str, subresour
 
 def _creation(records: Records, obj: Object) -> Object | None:
     """The request that made the object: the last that did, since a name may be used again."""
+    named = max(_creations(records, obj, meta.name(obj)), key=audit.received, default=None)
+    return named or min(_nameless_creations(records, obj), key=audit.received, default=None)
+
+
+def _creations(records: Records, obj: Object, name: str | None) -> list[Object]:
     resource = str(obj["kind"]).lower() + "s"
     # An apply of what does not exist is a patch that creates.
-    found = [
+    return [
         event
         for event in records.audit
         if audit.succeeded(event)
         and event["verb"] in ("create", "patch")
         and int(event["responseStatus"]["code"]) == 201
-        and _is_about(event, resource, meta.namespace(obj), meta.name(obj))
+        and _is_about(event, resource, meta.namespace(obj), name)
     ]
-    return max(found, key=audit.received, default=None)
+
+
+def _nameless_creations(records: Records, obj: Object) -> list[Object]:
+    """Return the requests that may have created the object. Upstream's audit log omits a name that was generated."""
+    if not get_in(obj, "metadata", "generateName"):
+        return []
+    created = _time(meta.creation_timestamp(obj))  # It has whole seconds.
+    return [
+        event
+        for event in _creations(records, obj, None)
+        if int(audit.received(event)) <= created <= audit.completed(event)
+    ]
+
+
+def caveats(records: Records) -> list[str]:
+    """Return what the steps cannot tell if the API server is upstream's."""
+    found = [
+        "Upstream's API server does not record when it authenticated, authorized and admitted a request, "
+        "so those steps show the request's start or end."
+    ]
+    alike = len(_nameless_creations(records, records.pod))
+    if alike > 1 and not _creations(records, records.pod, meta.name(records.pod)):
+        found.append(
+            f"Its audit log omits generated names. {alike} requests may have created this pod, and the first is shown."
+        )
+    return found
 
 
 def _why_missing(records: Records) -> str:

@@ -9,8 +9,8 @@ from collections.abc import Callable
 from typing import Any
 
 from kubette.cluster import fault_journal
-from kubette.component_base import init_client
-from kubette.machines import client, layout, spec
+from kubette.component_base import foreign_program, init_client
+from kubette.machines import client, layout, replacements, spec
 from kubette.stdx import tasks
 from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.tools.ui.world import Thing, World
@@ -156,8 +156,16 @@ class MachineWatch:
             "unit": unit["Id"],
             "pod": pod,
             "pid": unit.get("MainPID", 0),
+            **self._program(machine, name),
             **state,
         }
+
+    def _program(self, machine: str, component: str) -> Thing:
+        """Say whose program a component is. Only a foreign one has an `owner`, which its chip shows."""
+        if component == "containerd" and self._cluster.has_containerd:
+            return {"program": "the host's"}
+        program = replacements.selected(self._cluster_dir, machine, component)
+        return {"program": foreign_program.describe(program), **({"owner": program.owner} if program else {})}
 
 
 async def _pod_of(init: init_client.Connection, unit: Unit) -> str:

@@ -90,7 +90,7 @@ function ProcessView({ thing }) {
   const member = thing.name === "etcd" ? things.get(`member/${thing.machine}`) : null;
   const pod = things.get(`pod/kube-system/${thing.pod}`);
   const faults = things.list("fault").filter((fault) => fault.component === thing.name && fault.machines.includes(thing.machine));
-  const rows = { PID: thing.pid || "", Ended: thing.ended, Role: member?.role, Term: member?.term, Commit: member?.commit, Revision: member?.revision };
+  const rows = { Program: thing.program, PID: thing.pid || "", Ended: thing.ended, Role: member?.role, Term: member?.term, Commit: member?.commit, Revision: member?.revision };
   return html`<${Head} kind="process on ${thing.machine}" title=${thing.name} state=${state} />
     <${Facts} rows=${{ ...rows, Pod: pod && html`<${Chip} thing=${pod} state=${ofPod(things, pod)} />` }} />
     <${Faults} faults=${faults} />

@@ -90,7 +90,7 @@ function Machine({ things, machine, pods }) {
       ${processes.map((process) => {
         const state = ofProcess(things, process);
         const note = ["failing", "paused"].includes(state[0]) && machine.state === "running" ? state[1] : "";
-        return html`<${Chip} key=${process.key} thing=${process} state=${state} label=${SHORT[process.name]} note=${note} />`;
+        return html`<${Chip} key=${process.key} thing=${process} state=${state} label=${process.owner ? `${SHORT[process.name]} · ${process.owner}` : SHORT[process.name]} note=${note} />`;
       })}
     </div>
     ${pods && html`<${Pods} pods=${pods} />`}

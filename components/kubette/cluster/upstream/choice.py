@@ -1,0 +1,100 @@
+"""Decides which programs a new cluster with the setting `upstream` runs, and so which release it is of."""
+
+import contextlib
+import os
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from pathlib import Path
+
+from kubette.api import releases
+from kubette.cluster.config import ClusterConfig
+from kubette.cluster.errors import ConfigError
+from kubette.cluster.progress import Progress
+from kubette.cluster.upstream import inspection, source
+from kubette.component_base import foreign_program, version
+from kubette.component_base.foreign_program import ForeignProgram
+
+OLDEST_ETCD = (3, 4)  # Control planes join etcd as learners, which came with this release.
+_API_SERVER = "kube-apiserver"
+
+
+@dataclass(frozen=True, slots=True)
+class Choice:
+    kubernetes_version: str
+    programs: Mapping[str, ForeignProgram]
+
+
+def choose(config: ClusterConfig, offline: bool, progress: Progress) -> Choice:
+    """Find or download the programs, and identify them. Raises CommandError."""
+    components = [name for name in foreign_program.CONTROL_PLANE if name != "etcd"]
+    if config.runtime == "containerd":
+        components += foreign_program.NODE
+    if source.is_release(config.upstream):
+        from kubette.cluster.upstream import download
+
+        _cluster_version(config, config.upstream)  # A refusal should not have to wait for the download.
+        paths = download.fetch(config.upstream, components, offline, progress)
+    else:
+        paths = _in_directory(Path(config.upstream), components)
+    programs = {name: inspection.upstream(path) for name, path in paths.items()}
+    if "etcd" not in programs and (etcd := _etcd_of_host()):
+        programs["etcd"] = etcd
+    _check_fit(programs)
+    return Choice(_cluster_version(config, programs[_API_SERVER].version), programs)
+
+
+def _in_directory(directory: Path, components: Sequence[str]) -> dict[str, Path]:
+    if not os.path.isdir(directory):
+        raise ConfigError(
+            f"cannot find upstream's programs: {directory} is not a directory; "
+            "--upstream takes a directory, or a whole release such as v1.36.5"
+        )
+    if missing := [name for name in components if not os.path.lexists(directory / name)]:
+        raise ConfigError(
+            f"cannot find {', '.join(missing)} in {directory}; "
+            "upstream's server archive has its programs in kubernetes/server/bin"
+        )
+    return {name: directory / name for name in ("etcd", *components) if os.path.lexists(directory / name)}
+
+
+def _etcd_of_host() -> ForeignProgram | None:
+    """Return the first real etcd on the PATH that is new enough. Upstream's server archive has none."""
+    for directory in os.get_exec_path():
+        with contextlib.suppress(ConfigError):
+            etcd = inspection.upstream(Path(directory, "etcd").absolute())
+            if etcd.release >= OLDEST_ETCD:
+                return etcd
+    return None
+
+
+def _check_fit(programs: Mapping[str, ForeignProgram]) -> None:
+    api_server = programs[_API_SERVER]
+    for name, program in programs.items():
+        if name == "etcd":
+            if program.release < OLDEST_ETCD:
+                raise ConfigError(f"cannot use {program.source}: it is etcd {program.version}, and 3.4 is the oldest")
+        elif program.release[:2] != api_server.release[:2]:
+            raise ConfigError(
+                f"cannot use {program.source}: it is {program.version}, but {_API_SERVER} is {api_server.version}; "
+                "to mix releases, start with one and use kubette swap"
+            )
+
+
+def _cluster_version(config: ClusterConfig, printed: str) -> str:
+    """Return the cluster's release. A build between releases counts as the release that it leads to."""
+    release = releases.Release(*releases.parse(printed)[:3])
+    is_given = config.kubernetes_version != version.DEFAULT_VERSION
+    if release.major == 0 and is_given:  # A build from a source tree without git tags calls itself v0.0.0.
+        return config.kubernetes_version
+    if not releases.is_known(release):
+        hint = "; --kubernetes-version names the release of a build without one" if release.major == 0 else ""
+        raise ConfigError(
+            f"cannot run upstream's {printed}: kubette knows "
+            f"v1.{releases.OLDEST_MINOR} to v1.{releases.NEWEST_MINOR}{hint}"
+        )
+    if is_given and config.kubernetes_version != str(release):
+        raise ConfigError(
+            f"--kubernetes-version is {config.kubernetes_version}, but upstream's programs are {printed}; "
+            "leave it out, because the release is read from the programs"
+        )
+    return str(release)

@@ -1,0 +1,53 @@
+"""Says whose program each component of a cluster is, and what follows from that."""
+
+import dataclasses
+import os
+from typing import Any
+
+from kubette.component_base import foreign_program
+from kubette.component_base.foreign_program import ForeignProgram
+from kubette.machines import layout, replacements, spec
+
+
+def machines_of(cluster: spec.Cluster, component: str) -> tuple[spec.Machine, ...]:
+    """Return the machines on which a component runs."""
+    if component in foreign_program.NODE:
+        return cluster.nodes
+    if component == "etcd" and cluster.external_etcd:
+        return (cluster.external_etcd,)
+    return cluster.control_planes
+
+
+def programs(cluster_dir: layout.Layout, cluster: spec.Cluster) -> list[dict[str, Any]]:
+    """Return the `programs` of a cluster's status. During a swap, a component has two entries."""
+    entries = []
+    for component in foreign_program.COMPONENTS:
+        machines: dict[ForeignProgram | None, list[str]] = {}
+        for machine in machines_of(cluster, component):
+            program = replacements.selected(cluster_dir, machine.name, component)
+            machines.setdefault(program, []).append(machine.name)
+        for program, names in machines.items():
+            shown = program or ForeignProgram(foreign_program.KUBETTE, version="", source="", sha256="")
+            entries.append({"component": component, **dataclasses.asdict(shown), "machines": names})
+    return entries
+
+
+def notes(cluster: spec.Cluster) -> list[str]:
+    """Return what the user of a cluster with upstream's programs might not expect."""
+    running = cluster.foreign_programs
+    found = []
+    if cluster.upstream and "etcd" not in running:
+        found.append(
+            f"etcd is kubette's: {cluster.upstream} had no etcd, and the PATH had no etcd 3.4 or later. "
+            "For the real one, put it into that directory and create the cluster again."
+        )
+    etcd = running.get("etcd")
+    if etcd and etcd.owner == foreign_program.UPSTREAM and _is_from_the_path(cluster, etcd):
+        found.append(f"etcd {etcd.version} is {etcd.source} from the PATH, because {cluster.upstream} had no etcd.")
+    if "kube-proxy" in running:
+        found.append("NetworkPolicies are not enforced: that is done by kubette's kube-proxy, and not by upstream's.")
+    return found
+
+
+def _is_from_the_path(cluster: spec.Cluster, etcd: ForeignProgram) -> bool:
+    return os.path.isabs(cluster.upstream) and os.path.dirname(etcd.source) != cluster.upstream

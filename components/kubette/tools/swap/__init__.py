@@ -1,0 +1,1 @@
+"""`kubette swap`: replaces the program of one component in a running cluster, machine by machine."""

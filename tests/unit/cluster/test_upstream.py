@@ -1,0 +1,75 @@
+"""Foreign programs without a cluster: which are chosen, how they are stored, and what they are given."""
+
+import dataclasses
+import io
+from pathlib import Path
+
+import pytest
+
+from harness import upstream
+from kubette.cluster import config, config_file, lifecycle
+from kubette.cluster.progress import Progress
+from kubette.cluster.upstream import report
+from kubette.component_base import foreign_program
+from kubette.component_base.foreign_program import ForeignProgram
+from kubette.machines import spec
+from kubette.tools.chaos import storm
+
+
+def planned(directory: Path) -> spec.Cluster:
+    wanted = config.ClusterConfig(upstream=str(directory), workers=0)
+    return lifecycle.with_upstream_programs(config.plan(wanted), wanted, Progress(io.StringIO()))
+
+
+def test_without_etcd_in_the_directory_the_user_is_told_which_one_runs(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    etcd = upstream.make_believe(tmp_path / "bin", "v1.35.0-alpha.1.17+0123abc-dirty")["etcd"]
+    monkeypatch.setenv("PATH", str(tmp_path))
+    cluster = planned(tmp_path / "bin")
+    assert cluster.kubernetes_version == "v1.35.0"
+    assert report.notes(cluster) == []
+    etcd.rename(tmp_path / "etcd")
+    assert f"etcd 3.6.4 is {tmp_path}/etcd from the PATH" in report.notes(planned(tmp_path / "bin"))[0]
+    upstream.script(tmp_path / "etcd", "echo etcd Version: 3.3.25")
+    cluster = planned(tmp_path / "bin")
+    assert "etcd" not in cluster.foreign_programs
+    assert report.notes(cluster)[0].startswith("etcd is kubette's")
+
+
+def test_a_configuration_file_names_a_release_or_a_directory_beside_it(tmp_path: Path) -> None:
+    file = tmp_path / "cluster.yaml"
+    for written, meant in (("server/bin", f"{tmp_path}/server/bin"), ("1.36.5", "v1.36.5")):
+        file.write_text(f"upstream: {written}\n")
+        assert config_file.read(str(file))["upstream"] == meant
+
+
+def test_stored_programs_keep_their_spelling() -> None:
+    """Users have this in their cluster.json."""
+    program = {"owner": "upstream", "version": "v1.34.3", "source": "/bin/kube-scheduler", "sha256": "ab"}
+    stored = {
+        **spec.plan("old", 1, 0, "v1.34.3").to_json(),
+        "upstream": "/bin",
+        "upstreamPrograms": {"kube-scheduler": program},
+        "swapped": {"kube-scheduler": {**program, "owner": "custom", "sha256": "cd"}},
+    }
+    cluster = spec.from_json(stored)
+    assert cluster.foreign_programs["kube-scheduler"].sha256 == "cd"
+    assert cluster.to_json() == stored
+
+
+@pytest.mark.parametrize(
+    ("version", "expected"),
+    [("3.5.21", "--experimental-initial-corrupt-check=true"), ("3.7.0", "--feature-gates=InitialCorruptCheck=true")],
+)
+def test_etcd_gets_kubeadms_flags_as_its_release_spells_them(version: str, expected: str) -> None:
+    etcd = ForeignProgram("upstream", version, "etcd", "")
+    given = ["--experimental-initial-corrupt-check=true", "--feature-gates=InitialCorruptCheck=true", "--name=a"]
+    assert foreign_program.arguments("etcd", etcd, given) == [expected, expected, "--name=a"]
+
+
+def test_a_storm_leaves_the_clock_of_foreign_programs_alone() -> None:
+    ours = dataclasses.replace(spec.plan("storm", 3, 1, "v1.34.3"), by_hand=True)
+    theirs = dataclasses.replace(ours, swapped={"etcd": ForeignProgram("custom", "", "etcd", "")})
+    assert "clock" in str(storm.plan_storm(ours, 1, 2000))
+    assert "clock" not in str(storm.plan_storm(theirs, 1, 2000))
