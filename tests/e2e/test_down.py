@@ -2,9 +2,11 @@
 
 import os
 import socket
+import subprocess
 import time
 from collections.abc import Callable
 from pathlib import Path
+from subprocess import PIPE, STDOUT
 
 from harness.cluster import Cluster
 
@@ -106,6 +108,15 @@ def test_nothing_is_left(new_cluster: Callable[..., Cluster]) -> None:
     assert not listens(30990)
     assert cluster.status()["running"] is False
 
-    assert cluster("down", "--purge") == 'Cluster "leaves" was not running.\nCluster "leaves" removed.\n'
+    # Of several at once, one removes the cluster and the others find none.
+    purges = [
+        subprocess.Popen(
+            cluster.command("down", "--purge"), env=cluster.environment, stdout=PIPE, stderr=STDOUT, text=True
+        )
+        for _ in range(3)
+    ]
+    outputs = [purge.communicate()[0] for purge in purges]
+    assert outputs.count('Cluster "leaves" was not running.\nCluster "leaves" removed.\n') == 1, outputs
+    assert sum('no cluster "leaves" found' in output for output in outputs) == 2, outputs
     assert not any(cluster.home.iterdir())
     assert "leaves" not in cluster.kubeconfig.read_text()

@@ -23,8 +23,14 @@ def flags() -> FlagSet:
 
 def run(options: Options) -> int:
     cluster_dir = lifecycle.locate(options.name)
-    if not cluster_dir.exists() and not cluster_dir.is_running():
-        raise CommandError(f'no cluster "{options.name}" found')
+    with lifecycle.turn_to_stop(cluster_dir):
+        if not cluster_dir.exists() and not cluster_dir.is_running():
+            raise CommandError(f'no cluster "{options.name}" found')
+        _stop(cluster_dir, options)
+    return 0
+
+
+def _stop(cluster_dir: layout.Layout, options: Options) -> None:
     was_running = lifecycle.stop(cluster_dir)
     print(f'Cluster "{options.name}" {"stopped" if was_running else "was not running"}.')
     if options.purge:
@@ -32,7 +38,6 @@ def run(options: Options) -> int:
         lifecycle.purge(cluster_dir)
         kubeconfig_file.remove(kubeconfig_file.default_path(dict(os.environ)), context)
         print(f'Cluster "{options.name}" removed.')
-    return 0
 
 
 def _context(cluster_dir: layout.Layout) -> str:

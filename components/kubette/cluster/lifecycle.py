@@ -192,9 +192,22 @@ def stop(cluster_dir: layout.Layout, timeout_s: float | None = None) -> bool:
 
 def delete(cluster_dir: layout.Layout) -> None:
     """Cut a cluster's power and remove all of its data. Do nothing if it does not exist."""
-    if cluster_dir.root.exists():
-        stop(cluster_dir, timeout_s=0.0)
-        purge(cluster_dir)
+    with turn_to_stop(cluster_dir):
+        if cluster_dir.root.exists():
+            stop(cluster_dir, timeout_s=0.0)
+            purge(cluster_dir)
+
+
+@contextlib.contextmanager
+def turn_to_stop(cluster_dir: layout.Layout) -> Iterator[None]:
+    """Wait for others who are stopping or removing the cluster. It may be gone afterwards."""
+    with contextlib.ExitStack() as stack:
+        # The lock is on the directory, because a file in it would be removed while others wait.
+        with contextlib.suppress(OSError):
+            fd = os.open(cluster_dir.root, os.O_RDONLY | os.O_DIRECTORY)
+            stack.callback(os.close, fd)
+            fcntl.flock(fd, fcntl.LOCK_EX)
+        yield
 
 
 def purge(cluster_dir: layout.Layout) -> None:
