@@ -65,9 +65,12 @@
     - "[sig-storage] MutableCSINodeAllocatableCount [FeatureGate:MutableCSINodeAllocatableCount] Attach Limit Exceeded should transition pod to failed state when attachment limit exceeded"
     - "[sig-storage] MutableCSINodeAllocatableCount [FeatureGate:MutableCSINodeAllocatableCount] Dynamic Allocatable Count should observe dynamic changes in CSINode allocatable count"
 
-- reason: A quota on an extended resource does not count the claims for the device class that serves it.
+- reason: These tests need resource.k8s.io/v1beta1 or v1beta2. kubette does not serve them, and upstream does so only with --runtime-config.
   tests:
-    - "[sig-node] [DRA] [FeatureGate:DRAExtendedResource] [Beta] [Feature:DynamicResourceAllocation] must run a pod with extended resource with resource quota [KubeletMinVersion:1.35]"
+    - "[sig-node] [DRA] kubelet [Feature:DynamicResourceAllocation] with v1beta1 API supports requests with alternatives [FeatureGate:DRAPrioritizedList]"
+    - "[sig-node] [DRA] kubelet [Feature:DynamicResourceAllocation] with v1beta1 API supports simple ResourceClaim"
+    - "[sig-node] [DRA] kubelet [Feature:DynamicResourceAllocation] with v1beta2 API supports requests with alternatives [FeatureGate:DRAPrioritizedList]"
+    - "[sig-node] [DRA] kubelet [Feature:DynamicResourceAllocation] with v1beta2 API supports simple ResourceClaim"
 
 - reason: These tests expect an oom_score_adj of -997 after a restart, and a host without CAP_SYS_RESOURCE lets no process lower it.
   tests:

@@ -10,6 +10,7 @@ from kubette.stdx.mappings import get_in
 
 FINALIZER = "resource.kubernetes.io/delete-protection"
 POD_CLAIM_NAME = "resource.kubernetes.io/pod-claim-name"
+EXTENDED_RESOURCE_CLAIM = "resource.kubernetes.io/extended-resource-claim"
 RESERVATIONS_MAX = 256
 
 
@@ -48,6 +49,10 @@ def known_names(pod: Object) -> list[str]:
 def extended_status(pod: Object) -> Object:
     """Which claim serves the pod's extended resources, and which container gets which of its requests."""
     return get_in(pod, "status", "extendedResourceClaimStatus") or {}
+
+
+def is_for_extended_resources(claim: Object) -> bool:
+    return meta.annotations(claim).get(EXTENDED_RESOURCE_CLAIM) == "true"
 
 
 def check_owner(pod: Object, entry: Object, claim: Object) -> None:

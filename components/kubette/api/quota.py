@@ -25,6 +25,7 @@ _MUST_BE_SAID = {
     for prefix, field in (("", "requests"), ("requests.", "requests"), ("limits.", "limits"))
 }
 _ONE = quantity.of(1)
+CLAIMS = "resourceclaims.resource.k8s.io"
 DEVICES_OF_CLASS = ".deviceclass.resource.k8s.io/devices"
 _ALL_DEVICES = 32  # The most that a claim can get.
 
@@ -45,7 +46,7 @@ def usage(group_resource: str, obj: Object, now: float | None = None) -> Amounts
         found |= _service(spec)
     elif group_resource == "persistentvolumeclaims":
         found |= _claim(obj)
-    elif group_resource == "resourceclaims.resource.k8s.io":
+    elif group_resource == CLAIMS:
         found |= _devices(spec)
     return found
 

@@ -153,7 +153,9 @@ def build(
         "ValidatingAdmissionWebhook": lambda: ValidatingAdmissionWebhook(
             means, documents.get("ValidatingAdmissionWebhook")
         ),
-        "ResourceQuota": lambda: ResourceQuota(lister, writer, documents.get("ResourceQuota")),
+        "ResourceQuota": lambda: ResourceQuota(
+            lister, writer, documents.get("ResourceQuota"), features["DRAExtendedResource"]
+        ),
         "AlwaysDeny": optional.AlwaysDeny,
     }
     off = _switched_off(known, options.enable_admission_plugins, options.disable_admission_plugins)

@@ -11,7 +11,7 @@ from dataclasses import dataclass, field
 from typing import Any
 from weakref import WeakValueDictionary
 
-from kubette.api import quota
+from kubette.api import device_quota, quota
 from kubette.api.pod_resources import Amounts, add, amounts
 from kubette.apimachinery import field_errors, meta, quantity
 from kubette.apimachinery.objects import Object
@@ -53,8 +53,12 @@ _VERSIONS = frozenset(
 class ResourceQuota(Plugin):
     name = "ResourceQuota"
 
-    def __init__(self, lister: Lister, writer: Writer, document: Any = None) -> None:
-        """Raises StartupError when the configuration cannot be used."""
+    def __init__(self, lister: Lister, writer: Writer, document: Any = None, extends_claims: bool = False) -> None:
+        """`extends_claims` says whether ResourceClaims count as extended resources too.
+
+        Raises StartupError when the configuration cannot be used.
+        """
+        self._extends_claims = extends_claims
         self._lister = lister
         self._writer = writer
         self._limited = _limited_resources(document)
@@ -78,6 +82,10 @@ class ResourceQuota(Plugin):
         kind = f"{attrs.resource}.{attrs.group}" if attrs.group else attrs.resource
         covering = [one for one in quotas if quota.covers(one, kind, attrs.object)]
         used = quota.usage(kind, attrs.object)
+        if kind == quota.CLAIMS and self._extends_claims:
+            around = await self._surroundings(attrs.namespace, attrs.object)
+            used |= device_quota.usage(attrs.object, around)
+            covering = [one for one in covering if device_quota.counts_claims(_hard(one), around.classes)]
         for one in covering if kind == "pods" else ():
             unsaid = quota.unsaid(_hard(one).keys(), attrs.object["spec"])
             if unsaid:
@@ -96,6 +104,14 @@ class ResourceQuota(Plugin):
                 charges[meta.name(one)] = more
         if charges and not attrs.dry_run and not await self._exists(attrs):
             await self._charge(Charge(attrs, charges))
+
+    async def _surroundings(self, namespace: str, claim: Object) -> device_quota.Surroundings:
+        pod = await self._lister.get("", "pods", namespace, device_quota.owner_name(claim))
+        return device_quota.Surroundings(
+            classes=await self._lister.list("resource.k8s.io", "deviceclasses"),
+            claims=await self._lister.list("resource.k8s.io", "resourceclaims", namespace) if pod else [],
+            find_pod=lambda _: pod,
+        )
 
     async def _exists(self, attrs: AdmissionAttributes) -> bool:
         """What is there already is refused in a moment, and must not be paid for."""

@@ -6,6 +6,8 @@ Admission has counted an object before it is stored; this controller repairs the
 
 import asyncio
 
+from kubette.api import device_quota
+from kubette.api.quota import CLAIMS
 from kubette.apimachinery import meta
 from kubette.apimachinery.objects import Object
 from kubette.client import resources
@@ -79,7 +81,11 @@ class ResourceQuotaController:
             return DONE
         hard = objects.spec(quota).get("hard") or {}
         await self._kinds.wait_known()
-        caches = {name: self._caches.get(name) or self._follow(name) for name in sorted(usage.needed_resources(hard))}
+        needed = usage.needed_resources(hard)
+        extends_claims = self._extends_claims(hard)
+        if extends_claims:
+            needed |= {CLAIMS, usage.DEVICE_CLASSES}
+        caches = {name: self._caches.get(name) or self._follow(name) for name in sorted(needed)}
         filled = {name: cache for name, cache in caches.items() if cache is not None and cache.has_synced}
         contents = {name: cache.store.by_index(NAMESPACE, meta.namespace(quota)) for name, cache in filled.items()}
         # A kind that never existed has no usage. One that has been removed has no objects left.
@@ -88,10 +94,21 @@ class ResourceQuotaController:
             for name, cache in caches.items()
             if name not in filled and (cache is not None or name not in self._removed)
         ]
-        found = {"hard": hard, "used": usage.used(quota, contents, unknown, self._context.clock.wall())}
+        classes = None
+        if extends_claims:
+            if not {CLAIMS, usage.DEVICE_CLASSES} <= filled.keys():
+                return DONE  # Each cache queues the quotas when it is filled.
+            classes = filled[usage.DEVICE_CLASSES].list()
+        found = {"hard": hard, "used": usage.used(quota, contents, unknown, self._context.clock.wall(), classes)}
         if found != {"hard": objects.status(quota).get("hard") or {}, "used": objects.status(quota).get("used") or {}}:
             await self._client.update(resources.RESOURCEQUOTAS, objects.with_status(quota, found), "status")
         return DONE
+
+    def _extends_claims(self, hard: Object) -> bool:
+        """Whether ResourceClaims may count towards the extended resources among these limits."""
+        if not self._context.features["DRAExtendedResource"] or not any(map(device_quota.is_extended, hard)):
+            return False
+        return self._served(CLAIMS) is not None and self._served(usage.DEVICE_CLASSES) is not None
 
     def _follow(self, group_resource: str) -> Informer | None:
         """A cache of a kind that a quota counts for the first time; None when there is no such kind."""
@@ -105,6 +122,8 @@ class ResourceQuotaController:
         )
         cache.store.add_index(NAMESPACE, by_namespace)
         cache.add_handler(Handler(self._changed, self._updated, self._changed))
+        if group_resource == usage.DEVICE_CLASSES:
+            cache.on_change(lambda _: self._enqueue_all())
         self._monitors[group_resource] = self._context.scope.start(
             self._monitor(cache, is_own), f"quota {group_resource}"
         )

@@ -4,15 +4,16 @@ in admission too).
 
 from collections.abc import Iterable, Mapping, Sequence
 
-from kubette.api import pod_resources
+from kubette.api import device_quota, pod_resources
 from kubette.api import quota as counting
-from kubette.apimachinery import quantity
+from kubette.apimachinery import meta, quantity
 from kubette.apimachinery.objects import Object
 from kubette.kube_controller_manager.objects import spec, status
 
 _BY_NAME = frozenset({"configmaps", "secrets", "replicationcontrollers", "resourcequotas"})
+DEVICE_CLASSES = "deviceclasses.resource.k8s.io"
 # Of these more than their number counts, so that their whole content is needed.
-WHOLE = frozenset({"persistentvolumeclaims", "pods", "resourceclaims.resource.k8s.io", "services"})
+WHOLE = frozenset({"persistentvolumeclaims", "pods", counting.CLAIMS, DEVICE_CLASSES, "services"})
 _OF_PODS = frozenset(
     {"pods", "count/pods", "cpu", "memory", "ephemeral-storage"}
     | {"requests.cpu", "requests.memory", "requests.ephemeral-storage"}
@@ -27,6 +28,7 @@ def counted_part(obj: Object) -> list[object]:
         spec(obj),
         found.get("phase") in ("Succeeded", "Failed"),
         found.get("allocatedResources"),
+        found.get("extendedResourceClaimStatus"),
         pod_resources.reported(obj),
         counting.attributes_classes(obj),
     ]
@@ -45,7 +47,7 @@ def needed_resources(hard: Iterable[str]) -> set[str]:
         elif name.endswith(("persistentvolumeclaims", "requests.storage")):
             found.add("persistentvolumeclaims")
         elif name.endswith(counting.DEVICES_OF_CLASS):
-            found.add("resourceclaims.resource.k8s.io")
+            found.add(counting.CLAIMS)
         else:
             found.add("pods")
     return found
@@ -64,19 +66,28 @@ def is_counted(name: str) -> bool:
 
 
 def used(
-    quota: Object, contents: Mapping[str, Sequence[Object]], unknown: Sequence[str] = (), now: float | None = None
+    quota: Object,
+    contents: Mapping[str, Sequence[Object]],
+    unknown: Sequence[str] = (),
+    now: float | None = None,
+    device_classes: Sequence[Object] | None = None,
 ) -> dict[str, str]:
     """The `status.used` of a quota; `contents` are the namespace's objects by group-resource.
 
-    Of `unknown` kinds it says what it said.
+    Of `unknown` kinds it says what it said. With `device_classes`, claims count as extended resources too.
     """
     total = {name: quantity.zero() for name in spec(quota).get("hard") or {} if is_counted(name)}
+    usages = []
     for group_resource, found in contents.items():
-        for obj in found:
-            if counting.covers(quota, group_resource, obj):
-                for name, amount in counting.usage(group_resource, obj, now).items():
-                    if name in total:
-                        total[name] = total[name] + amount
+        covered = [obj for obj in found if counting.covers(quota, group_resource, obj)]
+        usages += [counting.usage(group_resource, obj, now) for obj in covered]
+    if device_classes is not None and device_quota.counts_claims(total, device_classes):
+        pods = {meta.name(pod): pod for pod in contents.get("pods", ())}
+        around = device_quota.Surroundings(device_classes, contents.get(counting.CLAIMS, ()), pods.get)
+        covered = [claim for claim in around.claims if counting.covers(quota, counting.CLAIMS, claim)]
+        usages += [device_quota.usage(claim, around) for claim in covered]
+    for usage in usages:
+        pod_resources.add(total, {name: amount for name, amount in usage.items() if name in total})
     before = {name: amount for name, amount in (status(quota).get("used") or {}).items() if name in total}
     return before | {
         name: str(amount) for name, amount in total.items() if needed_resources([name]).isdisjoint(unknown)

@@ -3,11 +3,12 @@
 from collections.abc import Mapping
 from dataclasses import dataclass
 
+from kubette.api import device_claims
 from kubette.apimachinery import meta, quantity
 from kubette.apimachinery.objects import Object
 from kubette.stdx.mappings import get_in
 
-ANNOTATION = "resource.kubernetes.io/extended-resource-claim"
+ANNOTATION = device_claims.EXTENDED_RESOURCE_CLAIM
 
 
 @dataclass(frozen=True, slots=True)
@@ -30,7 +31,7 @@ class _Need:
 
 
 def is_generated(claim: Object) -> bool:
-    return meta.annotations(claim).get(ANNOTATION) == "true"
+    return device_claims.is_for_extended_resources(claim)
 
 
 def plan(pod: Object, class_names: Mapping[str, str]) -> Plan:
