@@ -1,24 +1,26 @@
-"""The Container Device Interface: turns the names of devices into variables, mounts, device nodes and groups.
+"""The Container Device Interface: turns the names of devices into variables, mounts, device nodes, groups and hooks.
 
-The specifications are read anew for each container, because drivers write them just before. Hooks and the other kinds
-of edits are refused, since a container without them would only seem to have its device.
+The specifications are read anew for each container, because drivers write them just before. The other kinds of edits
+are refused, since a container without them would only seem to have its device.
 """
 
 import json
 import os
 import stat
+import threading
 from dataclasses import dataclass
 from pathlib import Path
 
 from kubette.apimachinery.objects import Object
 from kubette.component_base import config_file, logs
 from kubette.cri import api_pb2
+from kubette.runtime import hooks
 from kubette.runtime.errors import CriError
 
 log = logs.logger(__name__)
 
 DIRECTORIES = (Path("/etc/cdi"), Path("/var/run/cdi"))  # The later one wins.
-_SUPPORTED_EDITS = {"env", "mounts", "deviceNodes", "additionalGids"}
+_SUPPORTED_EDITS = {"env", "mounts", "deviceNodes", "additionalGids", "hooks"}
 _NODE_TYPES = {"b": stat.S_IFBLK, "c": stat.S_IFCHR, "u": stat.S_IFCHR}
 
 
@@ -31,10 +33,12 @@ class _Definition:
     own: Object
 
 
-def inject(config: api_pb2.ContainerConfig, names: list[str], node_directory: Path) -> None:
-    """Edit `config` as the devices demand. Nodes that the machine lacks are made in `node_directory`.
+def inject(
+    config: api_pb2.ContainerConfig, names: list[str], node_directory: Path, has_own_users: bool = False
+) -> list[Object]:
+    """Edit `config` as the devices demand, and return their hooks.
 
-    Raises CriError.
+    Nodes that the machine lacks are made in `node_directory`. Raises CriError.
     """
     known: dict[str, _Definition] = {}
     for directory in DIRECTORIES:
@@ -42,16 +46,38 @@ def inject(config: api_pb2.ContainerConfig, names: list[str], node_directory: Pa
     if unknown := [name for name in names if name not in known]:
         raise _failure(f"unresolvable CDI devices {', '.join(unknown)}")
     files = set()
+    found = []
     for name in dict.fromkeys(names):
         definition = known[name]
+        all_edits = [definition.own] if definition.file in files else [definition.common, definition.own]
+        files.add(definition.file)
         try:
-            if definition.file not in files:
-                files.add(definition.file)
-                _apply(definition.common, config, node_directory)
-            _apply(definition.own, config, node_directory)
+            for edits in all_edits:
+                _apply(edits, config, node_directory)
+                found += [hooks.checked(hook, name) for hook in edits.get("hooks") or ()]
         except (KeyError, TypeError, ValueError, AttributeError, OverflowError, OSError) as error:
             cause = f"{error} is missing" if isinstance(error, KeyError) else error
             raise _failure(f"device {name} in {definition.file}: {cause}") from error
+    if found and has_own_users:
+        raise _failure(f"device {found[0]['device']} has hooks, which this runtime does not run with hostUsers: false")
+    return found
+
+
+def start_poststop_hooks(spec_file: Path) -> None:
+    """The container of this launch specification has ended. Nothing waits for its hooks, and a failure is logged."""
+    try:
+        spec = json.loads(spec_file.read_bytes())
+    except (OSError, ValueError):
+        return  # The machine has restarted, and what the hooks would undo is gone.
+    if "hooks" in spec:
+        threading.Thread(target=_run_poststop_hooks, args=(spec,), daemon=True).start()
+
+
+def _run_poststop_hooks(spec: Object) -> None:
+    try:
+        hooks.run_poststop(spec)
+    except OSError as error:
+        log.error("Failed to run a hook", err=error)
 
 
 def _failure(cause: str) -> CriError:

@@ -122,10 +122,12 @@ class Containers:
         launch_spec.check_supported(config, loads_profiles=seccomp.is_supported())
         user_namespaces.check_container(config, sandboxes.user_namespace(sandbox))
         launch_spec.argv(config, image.entry)
+        device_hooks = []
         if cdi_names := launch_spec.cdi_names(config):
             from kubette.runtime import cdi
 
-            cdi.inject(config, cdi_names, self._settings.cri_state / "cdi")
+            has_own_users = bool(sandboxes.user_namespace(sandbox))
+            device_hooks = cdi.inject(config, cdi_names, self._settings.cri_state / "cdi", has_own_users)
         directory = sandbox_config.log_directory or sandbox.config.log_directory
         repository, _, tag = image.name_for(config.image.user_specified_image).rpartition(":")
         status = records.ContainerStatus(
@@ -143,6 +145,10 @@ class Containers:
         container = records.Container(secrets.token_hex(32), config, status)
         # The specification is made now, so that a wrong configuration is CreateContainerError and not a failed start.
         spec = self._specification(container, sandbox, image)
+        if device_hooks:
+            from kubette.runtime import hooks
+
+            hooks.add(spec, device_hooks, container.id, self._settings.task(container.id) / "oci")
         process = spec["process"]
         status.uid, status.gid, status.groups = int(process["user"]), process["gid"], process["groups"]
         if (
@@ -447,6 +453,10 @@ class Containers:
         status.finished_at = max(at_ns or self._now_ns(), status.started_at)
         status.pid = 0
         self.store.save(container)
+        if launch_spec.cdi_names(container.config):
+            from kubette.runtime import cdi
+
+            cdi.start_poststop_hooks(self.spec_path(container))
         exited = self._exited.pop(container.id, None)
         if exited is not None:
             exited.set()

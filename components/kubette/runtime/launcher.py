@@ -18,12 +18,15 @@ import socket
 import stat
 import sys
 from collections.abc import Callable, Sequence
-from typing import Any, NoReturn
+from typing import TYPE_CHECKING, Any, NoReturn
 
 from kubette.component_base import process_title
 from kubette.runtime import identity, namespaces, seccomp, syscalls, sysctls
 from kubette.runtime.one_id import interception
 from kubette.runtime.user_namespaces import membership
+
+if TYPE_CHECKING:
+    from kubette.runtime.hooks import Launch
 
 EXEC_FAILED = 128  # what containerd reports for a container whose first process could not be executed
 EXEC_REFUSED = 255
@@ -246,7 +249,11 @@ def _run_sandbox(spec: dict[str, Any], report: int, proc: int | None = None) -> 
 
 
 def _run_container(
-    spec: dict[str, Any], report: int, agent: socket.socket | None, enter_root: Callable[[], None]
+    spec: dict[str, Any],
+    report: int,
+    agent: socket.socket | None,
+    enter_root: Callable[[], None],
+    hooks: "Launch | None" = None,
 ) -> NoReturn:
     """In the forked child: become the container's first process. Whatever fails is written to `report`."""
     try:
@@ -257,6 +264,8 @@ def _run_container(
             _controlling_terminal(0)
         enter_root()
         prepare(process, create_cwd=not spec["root"]["readonly"], agent=agent)
+        if hooks is not None:
+            hooks.about_to_start()
         os.set_inheritable(report, False)
         close_others(report)
         run(process, spec["programs"], lambda: os.close(report))
@@ -267,14 +276,22 @@ def _run_container(
     os._exit(EXEC_FAILED)
 
 
-def _build_root(spec: dict[str, Any]) -> None:
+def _build_root(spec: dict[str, Any], hooks: "Launch | None") -> None:
     from kubette.runtime import rootfs
 
     syscalls.unshare(syscalls.CLONE_NEWNS)
-    rootfs.build(spec)
+    rootfs.build(spec, hooks.root_mounted if hooks is not None else None)
 
 
-def _fork_first_process(spec: dict[str, Any], report: int, agent: socket.socket | None) -> int:
+def _hooks(spec: dict[str, Any]) -> "Launch | None":
+    if "hooks" not in spec:
+        return None
+    from kubette.runtime.hooks import Launch
+
+    return Launch(spec)
+
+
+def _fork_first_process(spec: dict[str, Any], report: int, agent: socket.socket | None, hooks: "Launch | None") -> int:
     if users := membership.of_process(spec["process"]):
         from kubette.runtime.user_namespaces import launch
 
@@ -288,10 +305,12 @@ def _fork_first_process(spec: dict[str, Any], report: int, agent: socket.socket 
     namespaces.create(spec["namespaces"])
     pid = os.fork()
     if pid:
+        if hooks is not None:
+            hooks.attend(pid)
         return pid
     if spec["kind"] == "sandbox":
         _run_sandbox(spec, report)
-    _run_container(spec, report, agent, lambda: _build_root(spec))
+    _run_container(spec, report, agent, lambda: _build_root(spec, hooks), hooks)
 
 
 def _pause(spec: dict[str, Any], report: int) -> NoReturn:
@@ -361,7 +380,8 @@ def create(spec_path: str) -> int:
     try:
         agent = _start_agent(spec["process"].get("agent", ""))
         join_cgroups(spec["cgroups"])
-        pid = _fork_first_process(spec, report, agent)
+        hooks = _hooks(spec)
+        pid = _fork_first_process(spec, report, agent, hooks)
     except OSError as error:
         _write(spec["error_file"], _describe(error))
         return 1
@@ -373,6 +393,12 @@ def create(spec_path: str) -> int:
         os.waitpid(pid, 0)
         _write(spec["error_file"], failure.decode(errors="replace"))
         print(failure.decode(errors="replace"), file=sys.stderr)
+        return 1
+    try:
+        if hooks is not None:
+            hooks.started(pid)
+    except OSError as error:
+        _write(spec["error_file"], _describe(error))
         return 1
     _write(spec["pid_file"], f"{pid}\n")
     return 0

@@ -22,6 +22,11 @@ def join(namespaces: dict[str, str | None]) -> None:
             os.close(fd)
 
 
+def open_own() -> dict[str, str | None]:
+    """Return the paths by which this process can `join` its present namespaces again. They are closed at an exec."""
+    return {name: f"/proc/self/fd/{os.open(f'/proc/self/ns/{name}', os.O_RDONLY)}" for name in _KINDS}
+
+
 def create(namespaces: dict[str, str | None]) -> None:
     fresh = sum(kind for name, kind in _KINDS.items() if namespaces[name] == "new")
     if fresh:

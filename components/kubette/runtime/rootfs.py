@@ -13,7 +13,7 @@ import errno
 import os
 import stat
 import sys
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from typing import Any
 
 from kubette.oci.layers import inside
@@ -262,10 +262,10 @@ def build_for_pause(program: str) -> None:
     syscalls.pivot_root(root)
 
 
-def build(spec: dict[str, Any]) -> None:
+def build(spec: dict[str, Any], mounted: Callable[[], None] | None = None) -> None:
     """Build the tree of `spec["root"]` and make it this mount namespace's root.
 
-    The caller is alone in a new mount namespace.
+    The caller is alone in a new mount namespace. `mounted` is called while the tree can still be changed.
     """
     tree = spec["root"]
     users = membership.of_process(spec["process"])
@@ -297,6 +297,8 @@ def build(spec: dict[str, Any]) -> None:
     _volumes(root, mounts, shared, users)
     for device in spec.get("devices", ()):
         kernel_mounts.add_device(device["source"], inside(root, device["target"]))
+    if mounted is not None:
+        mounted()
     _hide(root, spec["masked"], spec["readonly_paths"])
     if tree["readonly"]:
         with contextlib.suppress(OSError):  # entering it will say what is wrong

@@ -2,11 +2,12 @@
 
 import json
 from pathlib import Path
+from typing import Any
 
 import pytest
 
 from kubette.cri import api_pb2
-from kubette.runtime import cdi
+from kubette.runtime import cdi, hooks
 from kubette.runtime.errors import CriError
 
 
@@ -14,7 +15,8 @@ from kubette.runtime.errors import CriError
     ("name", "message"),
     [
         ("a.test/gpu=absent", "unresolvable CDI devices a.test/gpu=absent"),
-        ("a.test/gpu=hooked", "does not support hooks"),
+        ("a.test/gpu=hooked", 'invalid hook name "never"'),
+        ("a.test/gpu=cached", "does not support intelRdt"),
         ("a.test/gpu=incomplete", "'hostPath' is missing"),
     ],
 )
@@ -23,7 +25,8 @@ def test_a_bad_specification_affects_only_its_own_devices(
 ) -> None:
     monkeypatch.setattr(cdi, "DIRECTORIES", (tmp_path,))
     devices = [
-        {"name": "hooked", "containerEdits": {"hooks": [{"hookName": "createContainer", "path": "/bin/true"}]}},
+        {"name": "hooked", "containerEdits": {"hooks": [{"hookName": "never", "path": "/bin/true"}]}},
+        {"name": "cached", "containerEdits": {"intelRdt": {"closID": "a"}}},
         {"name": "incomplete", "containerEdits": {"mounts": [{"containerPath": "/x"}]}},
     ]
     (tmp_path / "a.json").write_text(json.dumps({"kind": "a.test/gpu", "devices": devices}))
@@ -34,3 +37,22 @@ def test_a_bad_specification_affects_only_its_own_devices(
     assert [(pair.key, pair.value) for pair in config.envs] == [("A", b"b=c")]
     with pytest.raises(CriError, match=message):
         cdi.inject(config, [name], tmp_path)
+
+
+@pytest.mark.parametrize(
+    ("hook", "message"),
+    [
+        ({"path": "/absent"}, "fork/exec /absent: no such file or directory"),
+        pytest.param(
+            {"path": "/bin/sleep", "args": ["sleep", "1000"], "timeout": 1},
+            "hook ran past specified timeout of 1.0s",
+            marks=pytest.mark.slow,
+        ),
+    ],
+)
+def test_a_hook_that_is_missing_or_hangs_names_its_device(hook: dict[str, Any], message: str, tmp_path: Path) -> None:
+    spec: dict[str, Any] = {}
+    hooks.add(spec, [hooks.checked({"hookName": "poststop", **hook}, "a.test/gpu=0")], "id", tmp_path)
+    with pytest.raises(hooks.HookError) as raised:
+        hooks.run_poststop(spec)
+    assert str(raised.value) == f"error running poststop hook #0: {message} (CDI device a.test/gpu=0)"
