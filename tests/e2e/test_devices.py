@@ -68,7 +68,7 @@ def template(name: str, expression: str) -> Object:
 
 
 def gpus() -> Object:
-    sizes = ("16Gi", "16Gi", "80Gi")
+    sizes = ("16Gi", "16Gi", "80Gi", "16Gi")
     devices = [{"name": f"gpu-{index}", "capacity": {"memory": {"value": size}}} for index, size in enumerate(sizes)]
     pool = {"name": "pool", "generation": 1, "resourceSliceCount": 1}
     # A kubelet that starts deletes the slices that name its node, and this driver would not publish them again.
@@ -103,17 +103,29 @@ def test_pods_get_devices_keep_them_over_a_restart_of_the_kubelet_and_give_them_
         template("small", f"{memory}.isLessThan(quantity('40Gi'))"),
         pod("hang", "small"),
         pod("nonsense", "small"),
+        pod("hook", "small"),
+        pod("greedy", dongles=3),
     )
     eventually(lambda: ask("calls"), lambda calls: any("hang" in call for call in calls))
     wait_event(kubectl, "nonsense", f"returned result for unknown claim UID another (DRA driver {DRIVER})")
+    wait_event(
+        kubectl, "hook", f"createRuntime hook #0: exit status 3, stdout: , stderr: no firmware (CDI device {DRIVER}/"
+    )
+    kubectl("delete", "pod/hook", "--wait=false")
+    wait_event(kubectl, "greedy", f"no containers return in allocation response of device plugin {RESOURCE}")
 
     # The driver still hangs for one pod, and another pod does not notice.
     kubectl.apply(pod("first", "large", dongles=2))
     kubectl.wait("condition=Ready", "pod/first")
     claim = kubectl.jsonpath("{.status.resourceClaimStatuses[0].resourceClaimName}", "pod/first")
     assert kubectl.jsonpath("{.status.allocation.devices.results[*].device}", f"resourceclaim/{claim}") == "gpu-2"
-    script = "echo $CLAIM $DONGLES $(cat /node) $(head -c 5 /dev/gpu | wc -c); test -c /dev/dongle"
-    assert kubectl.exec("first", script).split() == [claim, "a,b", NODE, "5"]
+    script = "echo $CLAIM $DONGLES $(cat /node) $(head -c 5 /dev/gpu | wc -c) $(cat /hooked); test -c /dev/dongle"
+    assert kubectl.exec("first", script).split() == [claim, "b,c", NODE, "5", "created", "started"]
+    assert ask("started") == ["b,c"]
+    metrics = kubectl("get", "--raw", f"/api/v1/nodes/{NODE}/proxy/metrics")
+    assert f'kubelet_device_plugin_alloc_duration_seconds_count{{resource_name="{RESOURCE}"}} 2' in metrics
+    assert f'dra_resource_claims_in_use{{driver_name="{DRIVER}"}}' in metrics
+    assert 'dra_operations_duration_seconds_count{is_error="true",operation_name="PrepareResources"}' in metrics
     ask("release")
     kubectl.apply(pod("second", "large", dongles=1))
     wait_event(kubectl, "second", "cannot allocate all claims")
@@ -123,10 +135,10 @@ def test_pods_get_devices_keep_them_over_a_restart_of_the_kubelet_and_give_them_
     ask("register")
     wait_dongles(kubectl, 3, 3)
     (listed,) = [one["containers"][0] for one in ask("list")["podResources"] if one["name"] == "first"]
-    assert [device["deviceIds"] for device in listed["devices"]] == [["a"], ["b"]]
+    assert [device["deviceIds"] for device in listed["devices"]] == [["b"], ["c"]]
     assert [use["claimName"] for use in listed["dynamicResources"]] == [claim]
 
-    ask("break a")
+    ask("break b")
     wait_dongles(kubectl, 3, 2)
     shown = "{.status.containerStatuses[0].allocatedResourcesStatus[0].resources[*].health}"
     eventually(lambda: kubectl.jsonpath(shown, "pod/first"), lambda health: health == "Unhealthy Healthy")
@@ -134,6 +146,18 @@ def test_pods_get_devices_keep_them_over_a_restart_of_the_kubelet_and_give_them_
 
     kubectl("delete", "pod/first")
     kubectl.wait("condition=Ready", "pod/second")
-    assert kubectl.exec("second", "echo $DONGLES").strip() == "b"
+    assert kubectl.exec("second", "echo $DONGLES").strip() == "c"
     assert [call for call in ask("calls") if claim in call] == [f"prepare {claim}", f"unprepare {claim}"]
     kubectl.wait("delete", f"resourceclaim/{claim}")
+    notes = eventually(lambda: ask(f"hooks {claim}"), lambda lines: len(lines) == 4)
+    hostnames = [note.split()[0] for note in notes]
+    assert hostnames == [NODE, "first", NODE, NODE]
+    states = [json.loads(note.partition(" ")[2]) for note in notes]
+    assert [state["status"] for state in states] == ["creating", "creating", "running", "stopped"]
+
+    ask("crash")
+    wait_dongles(kubectl, 3, 0)
+    text = f"Device plugin {RESOURCE} no longer lists its devices"
+    selector = "--field-selector=reason=DevicePluginDisconnected"
+    eventually(lambda: kubectl("get", "events", "--all-namespaces", selector), lambda events: text in events)
+    assert kubectl.jsonpath("{.status.phase}", "pod/second") == "Running"

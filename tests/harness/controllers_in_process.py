@@ -41,6 +41,7 @@ class Cluster:
     def __init__(self, client: Client, scope: Scope) -> None:
         self.client = client
         self.metrics = metrics.Registry()
+        self.scheduler_metrics = metrics.Registry()
         self.writes: list[str] = []  # the method and the path of each request that is not a GET
         self._scope = scope
         self._controllers: asyncio.Task[None] | None = None
@@ -61,8 +62,9 @@ class Cluster:
         )
 
     def start_scheduler(self) -> None:
+        self.scheduler_metrics = metrics.Registry()
         settings = scheduler_config.load(scheduler_config.flag_set().parse([]))
-        self._scope.start(scheduler_app.schedule(self.client, settings, SchedulerMetrics(metrics.Registry())))
+        self._scope.start(scheduler_app.schedule(self.client, settings, SchedulerMetrics(self.scheduler_metrics)))
 
     def all(self, resource: Resource) -> list[Object]:
         """Return the objects by name. The first call for a resource starts its watch."""

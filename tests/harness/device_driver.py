@@ -1,7 +1,8 @@
 """A small DRA driver and device plugin that runs on a machine, until its standard input ends.
 
 Each line of input is a command, and is answered with one line of JSON. A claim whose name contains "nonsense" gets
-a result for another claim, and one whose name contains "hang" gets no answer.
+a result for another claim, and one whose name contains "hang" gets no answer. With "hook" its device has a hook that
+fails. The device plugin prefers its last devices, and answers nonsense when it is asked for all three.
 """
 
 import contextlib
@@ -28,6 +29,22 @@ ROOT = Path("/var/lib/kubelet")
 DRIVER_SOCKET = ROOT / "plugins_registry/gpu.sock"
 PLUGIN_SOCKET = ROOT / "device-plugins/dongle.sock"
 CDI = Path("/var/run/cdi")
+HOOK_LOGS = Path("/run/hook-logs")
+
+
+def shell_hook(point: str, script: str) -> dict[str, Any]:
+    return {"hookName": point, "path": "/bin/sh", "args": ["sh", "-c", script]}
+
+
+def hooks_of(claim: str) -> list[dict[str, Any]]:
+    """Each hook of the machine notes the state that it is given, and the hostname of its namespace."""
+    if "hook" in claim:
+        return [shell_hook("createRuntime", "echo no firmware >&2; exit 3")]
+    note = f"echo $(cat /proc/sys/kernel/hostname -) >> {HOOK_LOGS}/{claim}"
+    hooks = [shell_hook(point, note) for point in ("poststop", "poststart", "createContainer", "createRuntime")]
+    hooks.append(shell_hook("createContainer", "echo created > hooked"))
+    hooks.append(shell_hook("startContainer", "echo started >> /hooked"))
+    return hooks
 
 
 class Driver:
@@ -49,12 +66,14 @@ class Driver:
                 self.released.wait()
             edits = {
                 "env": [f"CLAIM={claim.name}"],
+                "hooks": hooks_of(claim.name),
                 "deviceNodes": [{"path": "/dev/gpu", "hostPath": "/dev/zero"}],
                 "mounts": [{"hostPath": "/etc/hostname", "containerPath": "/node", "options": ["ro", "bind"]}],
             }
             devices = [{"name": claim.uid, "containerEdits": edits}]
             specification = {"cdiVersion": "0.6.0", "kind": f"{DRIVER}/gpu", "devices": devices}
             CDI.mkdir(exist_ok=True)
+            HOOK_LOGS.mkdir(exist_ok=True)
             (CDI / f"{claim.uid}.json").write_text(json.dumps(specification))
             result = response.claims["another" if "nonsense" in claim.name else claim.uid]
             result.devices.add(pool_name="pool", device_name="gpu", cdi_device_ids=[f"{DRIVER}/gpu={claim.uid}"])
@@ -83,6 +102,7 @@ class Driver:
 
 class DevicePlugin:
     def __init__(self) -> None:
+        self.started: list[str] = []
         self.health = dict.fromkeys("abc", "Healthy")
         self.changes: queue.Queue[bool] = queue.Queue()
 
@@ -95,14 +115,30 @@ class DevicePlugin:
             if not changes.get():
                 return
 
+    def options(self, request: Any, context: Any) -> Any:
+        return plugin_pb.Options(pre_start_required=True, get_preferred_allocation_available=True)
+
+    def prefer(self, request: Any, context: Any) -> Any:
+        (choice,) = request.containers
+        preferred = ["unknown", *sorted(choice.available)[-choice.size :]]
+        return plugin_pb.PreferredAllocationResponse(containers=[plugin_pb.DeviceIds(ids=preferred)])
+
+    def pre_start(self, request: Any, context: Any) -> Any:
+        self.started.append(",".join(request.ids))
+        return plugin_pb.Empty()
+
     def allocate(self, request: Any, context: Any) -> Any:
+        if len(request.containers[0].ids) == len(self.health):
+            return plugin_pb.AllocateResponse()
         allocation = plugin_pb.ContainerAllocation(envs={"DONGLES": ",".join(request.containers[0].ids)})
         allocation.devices.add(container_path="/dev/dongle", host_path="/dev/null", permissions="rw")
         return plugin_pb.AllocateResponse(containers=[allocation])
 
     def serve(self) -> Any:
         methods = {
-            "GetDevicePluginOptions": unary(lambda *_: plugin_pb.Options(), plugin_pb.Empty),
+            "GetDevicePluginOptions": unary(self.options, plugin_pb.Empty),
+            "GetPreferredAllocation": unary(self.prefer, plugin_pb.PreferredAllocationRequest),
+            "PreStartContainer": unary(self.pre_start, plugin_pb.DeviceIds),
             "Allocate": unary(self.allocate, plugin_pb.AllocateRequest),
             "ListAndWatch": grpc.unary_stream_rpc_method_handler(self.list_and_watch, None, serialize),
         }
@@ -156,6 +192,12 @@ def main() -> None:
                 driver.released.set()
             case ["calls"]:
                 answer = driver.calls
+            case ["started"]:
+                answer = plugin.started
+            case ["hooks", claim]:
+                answer = (HOOK_LOGS / claim).read_text().splitlines()
+            case ["crash"]:
+                servers.pop("plugin").stop(0).wait()
             case ["list"]:
                 answer = list_pod_resources()
         print(json.dumps(answer), flush=True)

@@ -33,7 +33,7 @@ async def schedule(
     async with extenders.connected(settings.extenders) as asked, Scope() as scope:
         factory = InformerFactory(client)
         recorders = {name: NewRecorder(client, name, f"{name}-{socket.gethostname()}") for name in settings.policies}
-        devices = DeviceWatch(client, features or FeatureGates(version.git_version()), scope)
+        devices = DeviceWatch(client, features or FeatureGates(version.git_version()), scope, instruments.registry)
         scheduler = Scheduler(
             client, factory, settings, Decider(factory, asked, devices), recorders, SYSTEM_CLOCK, instruments, features
         )

@@ -11,6 +11,7 @@ from kubette.client import resources
 from kubette.client.informer import Handler, Informer, wait_synced
 from kubette.client.rest import Client
 from kubette.component_base.feature_gates import FeatureGates
+from kubette.component_base.metrics import Registry
 from kubette.kube_scheduler.node_info import requests
 from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.stdx.tasks import Scope
@@ -25,7 +26,8 @@ SYNC_TIMEOUT_S = 10.0  # Other pods wait this long at most, once, if the API ser
 class DeviceWatch:
     """`inventory` and `binder` are set once the first lists have arrived. `listeners` hear of every change."""
 
-    def __init__(self, client: Client, features: FeatureGates, scope: Scope) -> None:
+    def __init__(self, client: Client, features: FeatureGates, scope: Scope, registry: Registry | None = None) -> None:
+        self._registry = registry
         self._client = client
         self._features = features
         self._scope = scope
@@ -61,7 +63,7 @@ class DeviceWatch:
         await wait_synced([self._start_informer(resource, update) for resource, update in updates.items()])
         self.inventory = inventory
         self.binder = ClaimBinder(
-            self._client, inventory, SYSTEM_CLOCK.wall, self._features["DRADeviceBindingConditions"]
+            self._client, inventory, SYSTEM_CLOCK.wall, self._features["DRADeviceBindingConditions"], self._registry
         )
         self.listeners.append(self.binder.changed)
         self._notify()

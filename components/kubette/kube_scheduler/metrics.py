@@ -8,6 +8,7 @@ from kubette.component_base.metrics import Registry, Table
 
 class Metrics:
     def __init__(self, registry: Registry) -> None:
+        self.registry = registry
         labels = ("result", "profile")
         self.attempts = registry.counter(
             "scheduler_schedule_attempts_total", "Number of attempts to schedule pods, by the result.", labels

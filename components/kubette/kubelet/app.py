@@ -183,6 +183,7 @@ async def _run(
             active=lambda: agent.active(),
             sources_ready=lambda: sources_ready(),
             wake=lambda uid: agent.changed(uid),
+            metrics=metrics,
         )
     )
     runner = PodRunner(

@@ -12,7 +12,7 @@ from kubette.apimachinery import meta
 from kubette.apimachinery.objects import Object
 from kubette.apimachinery.status import ApiError
 from kubette.client import resources
-from kubette.client.resources import PODS, RESOURCECLAIMS
+from kubette.client.resources import PODS, RESOURCECLAIMS, RESOURCEQUOTAS
 
 DRIVER = "gpu.test"
 CONTROLLERS = ("serviceaccount", "resourcequota", "resourceclaim-controller", "device-taint-eviction-controller")
@@ -76,6 +76,9 @@ async def test_the_claim_of_a_template_is_freed_when_its_pod_ends(cluster: Clust
     await cluster.report(cluster.get(PODS, "first"), "Succeeded")
     assert await node_of(cluster, "second") == "b"
     await cluster.until(lambda: [meta.name(one)[:9] for one in cluster.all(RESOURCECLAIMS)] == ["second-c-"])
+    metrics = cluster.metrics.render()
+    assert 'resourceclaim_controller_creates_total{admin_access="false",status="success"} 2' in metrics
+    assert 'resource_claims{admin_access="false",allocated="true",source="resource_claim_template"}' in metrics
 
 
 async def test_a_device_that_fails_to_bind_is_given_back(cluster: Cluster) -> None:
@@ -90,6 +93,8 @@ async def test_a_device_that_fails_to_bind_is_given_back(cluster: Cluster) -> No
     devices = [{"driver": DRIVER, "pool": "a", "device": "slow", "conditions": [broken]}]
     await cluster.patch(RESOURCECLAIMS, "p", {"status": {"devices": devices}}, "status")
     assert await node_of(cluster, "p") == "b"
+    failures = f'allocations_total{{driver="{DRIVER}",profile="default-scheduler",status="failure"}} 1'
+    assert failures in cluster.scheduler_metrics.render()
 
 
 async def test_partitions_share_counters_and_claims_share_capacity(cluster: Cluster) -> None:
@@ -122,6 +127,30 @@ async def test_an_extended_resource_is_claimed_and_a_taint_evicts_its_pod(cluste
     rule = {"deviceSelector": {"device": "two"}, "taint": {"key": "example.com/hot", "effect": "NoExecute"}}
     await cluster.create(resources.DEVICETAINTRULES, {"metadata": {"name": "hot"}, "spec": rule})
     await cluster.until(lambda: meta.is_being_deleted(cluster.get(PODS, "p")))
+
+
+async def test_a_quota_on_an_extended_resource_counts_each_device_of_its_class_once(cluster: Cluster) -> None:
+    hard = {"requests.example.com/gpu": "3", "requests.deviceclass.resource.kubernetes.io/gpu": "9"}
+
+    async def wait_used(count: str) -> None:
+        await cluster.until(lambda: cluster.status(RESOURCEQUOTAS, "q").get("used") == dict.fromkeys(hard, count))
+
+    await cluster.create(RESOURCEQUOTAS, {"metadata": {"name": "q"}, "spec": {"hard": hard}})
+    await wait_used("0")
+    await publish(cluster, "b", devices=[{"name": "one"}, {"name": "two"}])
+    await create_pod(cluster, "p", {"resources": {"limits": {"example.com/gpu": "2"}}})
+    await node_of(cluster, "p")
+    await wait_used("2")
+
+    # The pod has paid for the claim that the scheduler made, and not for a copy of it.
+    (made,) = await cluster.until(lambda: cluster.all(RESOURCECLAIMS))
+    copied = {name: made["metadata"][name] for name in ("annotations", "ownerReferences")}
+    with pytest.raises(ApiError, match=r"exceeded quota: q, requested: requests\.example\.com/gpu=2"):
+        await cluster.create(RESOURCECLAIMS, {"metadata": {"name": "copy", **copied}, "spec": made["spec"]})
+    await cluster.create(RESOURCECLAIMS, {"metadata": {"name": "own"}, "spec": claim_spec()})
+    await wait_used("3")
+    await cluster.delete(RESOURCECLAIMS, "own")
+    await wait_used("2")
 
 
 async def test_a_quota_counts_devices_and_a_failing_selector_is_named(cluster: Cluster) -> None:

@@ -13,6 +13,7 @@ from kubette.kube_controller_manager.context import Context
 from kubette.kube_controller_manager.device_taint_eviction import plan
 
 _NAME = "device-taint-eviction-controller"
+_LATENCY_BUCKETS = (0.005, 0.025, 0.1, 0.5, 1, 2.5, 10, 30, 60, 120, 180, 240)
 
 
 def _pool_of_result(result: Object) -> str:
@@ -47,6 +48,16 @@ class DeviceTaintEvictionController:
         self._pods.on_change(self._pod_changed)
         if self._rules is not None:
             self._rules.on_change(self._rule_changed)
+        self._deletions = context.registry.counter(
+            "device_taint_eviction_controller_pod_deletions_total",
+            "[ALPHA] Number of pods that were deleted because of a device taint.",
+        )
+        self._latencies = context.registry.histogram(
+            "device_taint_eviction_controller_pod_deletion_duration_seconds",
+            "[ALPHA] Seconds from the moment that a device taint took effect to the deletion of a pod.",
+            (),
+            _LATENCY_BUCKETS,
+        )
 
     def _slice_changed(self, resource_slice: Object) -> None:
         for pool in _by_pool(resource_slice):
@@ -76,6 +87,8 @@ class DeviceTaintEvictionController:
             is_consumer = pod is not None and meta.uid(pod) == consumer["uid"]
             if pod is not None and is_consumer and pod["spec"].get("nodeName") and not meta.is_being_deleted(pod):
                 await self._evict(pod)
+                self._deletions.inc()
+                self._latencies.observe(self._clock.wall() - due)
         return DONE
 
     def _eviction_time(self, claim: Object) -> float:

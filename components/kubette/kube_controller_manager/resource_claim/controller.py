@@ -1,5 +1,6 @@
 """The resourceclaim controller: one queue for pods that need claims, and one for claims that may be unused."""
 
+from collections import Counter
 from collections.abc import Iterable
 
 from kubette.api import device_claims
@@ -7,8 +8,9 @@ from kubette.apimachinery import meta, status
 from kubette.apimachinery.objects import Object
 from kubette.client import events, resources
 from kubette.client.controller import DONE, Result
-from kubette.client.rest import PatchType
+from kubette.client.rest import FAILURES, PatchType
 from kubette.client.store import by_controller_uid
+from kubette.component_base.metrics import Table
 from kubette.kube_controller_manager.context import Context
 from kubette.kube_controller_manager.resource_claim import plan
 from kubette.stdx.tasks import together
@@ -44,6 +46,20 @@ class ResourceClaimController:
         self._pods.on_change(self._pod_changed)
         self._claims.on_change(self._claim_changed)
         self._templates.on_change(self._template_changed)
+        self._creates = context.registry.counter(
+            "resourceclaim_controller_creates_total",
+            "[ALPHA] Number of requests to create a ResourceClaim, by admin access and outcome.",
+            ("admin_access", "status"),
+        )
+        context.registry.add(
+            Table(
+                "resourceclaim_controller_resource_claims",
+                "[ALPHA] Number of ResourceClaims, by admin access, allocation and source.",
+                ("admin_access", "allocated", "source"),
+                "gauge",
+                lambda: Counter(map(plan.metric_labels, self._claims.list())),
+            )
+        )
 
     def _pod_changed(self, pod: Object) -> None:
         if device_claims.entries(pod):
@@ -114,7 +130,13 @@ class ResourceClaimController:
         if template is None:
             missing = status.not_found("resourceclaimtemplate.resource.k8s.io", name)
             raise device_claims.ClaimError(f'resource claim template "{name}": {missing}')
-        claim = await self._client.create(_CLAIMS, meta.namespace(pod), plan.claim_for(pod, entry, template))
+        body = plan.claim_for(pod, entry, template)
+        try:
+            claim = await self._client.create(_CLAIMS, meta.namespace(pod), body)
+        except FAILURES:
+            self._creates.inc(plan.admin_access_label(body), "failure")
+            raise
+        self._creates.inc(plan.admin_access_label(body), "success")
         if self._claims.get(meta.key(claim)) is None:
             self._unseen[meta.key(claim)] = claim
         return meta.name(claim)

@@ -31,6 +31,21 @@ def _prefix(pod: str, entry: str) -> str:
     return f"{pod[:pod_length]}-{entry[:entry_length]}"
 
 
+def admin_access_label(claim: Object) -> str:
+    requests = get_in(claim, "spec", "devices", "requests") or ()
+    return str(any(get_in(request, "exactly", "adminAccess") for request in requests)).lower()
+
+
+def metric_labels(claim: Object) -> tuple[str, ...]:
+    """Whether the claim has admin access, whether it is allocated, and what it was made from."""
+    source = ""
+    if device_claims.is_for_extended_resources(claim):
+        source = "extended_resource"
+    elif meta.annotations(claim).get(device_claims.POD_CLAIM_NAME):
+        source = "resource_claim_template"
+    return admin_access_label(claim), str(device_claims.allocation(claim) is not None).lower(), source
+
+
 def is_done(pod: Object) -> bool:
     """Whether the pod has ended, or can never start."""
     if get_in(pod, "status", "phase") in ("Succeeded", "Failed"):

@@ -11,6 +11,10 @@ from kubette.kube_scheduler.framework import SchedulingError
 from kubette.stdx.mappings import get_in
 
 
+class BindingFailed(SchedulingError):
+    """A driver has set one of a device's failure conditions."""
+
+
 def compute(claim: Object, picks: Sequence[Pick], node: str, new_id: Callable[[], str]) -> Object:
     devices: Object = {"results": [_result(pick, new_id) for pick in picks]}
     if config := _config(claim, picks):
@@ -70,7 +74,7 @@ def _node_term(picks: Sequence[Pick], node: str) -> Object:
 
 
 def is_ready_for_binding(claim: Object) -> bool:
-    """Whether all binding conditions of its devices are true. Raises SchedulingError if a failure condition is."""
+    """Whether all binding conditions of its devices are true. Raises BindingFailed if a failure condition is."""
     is_ready = True
     for result in device_claims.results(claim):
         if not result.get("bindingConditions"):
@@ -79,7 +83,7 @@ def is_ready_for_binding(claim: Object) -> bool:
         for name in result.get("bindingFailureConditions") or ():
             if failure := true.get(name):
                 details = f'reason={failure.get("reason", "")}, message="{failure.get("message", "")}"'
-                raise SchedulingError(f"device binding failed: claim={meta.name(claim)}, {details}")
+                raise BindingFailed(f"device binding failed: claim={meta.name(claim)}, {details}")
         is_ready = is_ready and true.keys() >= set(result["bindingConditions"])
     return is_ready
 

@@ -13,9 +13,11 @@ from kubette.apimachinery.objects import Object
 from kubette.client import resources
 from kubette.client.rest import FAILURES, Client, PatchType
 from kubette.component_base import logs
+from kubette.component_base.metrics import Registry
 from kubette.kube_scheduler.devices import allocation
 from kubette.kube_scheduler.devices.demand import Demand, Offer
 from kubette.kube_scheduler.devices.inventory import Inventory
+from kubette.kube_scheduler.devices.measures import Measures
 from kubette.kube_scheduler.framework import SchedulingError
 
 log = logs.logger(__name__)
@@ -23,6 +25,10 @@ log = logs.logger(__name__)
 CONFLICTS_MAX = 5
 CACHE_TIMEOUT_S = 120.0
 _CLAIMS = resources.RESOURCECLAIMS
+
+
+class _TimedOut(SchedulingError):
+    """The cache did not show in time what was awaited."""
 
 
 @dataclass(slots=True)
@@ -44,12 +50,20 @@ class Reservation:
 
 
 class ClaimBinder:
-    def __init__(self, client: Client, inventory: Inventory, wall: Callable[[], float], stamps: bool) -> None:
+    def __init__(
+        self,
+        client: Client,
+        inventory: Inventory,
+        wall: Callable[[], float],
+        stamps: bool,
+        registry: Registry | None = None,
+    ) -> None:
         """`stamps` says whether allocations carry their time, which they do with binding conditions."""
         self._client = client
         self._inventory = inventory
         self._wall = wall
         self._stamps = stamps
+        self._measures = Measures(registry or Registry())
         self._change = asyncio.Event()
         # Pods that share a claim take turns, or most of their updates would conflict.
         self._locks: weakref.WeakValueDictionary[str, asyncio.Lock] = weakref.WeakValueDictionary()
@@ -103,7 +117,9 @@ class ClaimBinder:
         try:
             created = await self._client.create(_CLAIMS, meta.namespace(pod), body)
         except FAILURES as error:
+            self._measures.creates.inc("failure")
             raise SchedulingError(f"create claim for extended resources {meta.key(pod)}: {error}") from error
+        self._measures.creates.inc("success")
         claim = reservation.generated = {**created, "status": planned["status"]}
         self._inventory.assume(claim)
         self._inventory.forget(planned)
@@ -159,7 +175,20 @@ class ClaimBinder:
                 raise SchedulingError(f"claim {meta.key(claim)} got deallocated elsewhere in the meantime")
             return allocation.is_ready_for_binding(cached)
 
-        await self._wait(lambda: all(map(is_ready, reservation.claims)), timeout_s, "device binding timeout")
+        began = self._wall()
+        outcome = "error"
+        try:
+            await self._wait(lambda: all(map(is_ready, reservation.claims)), timeout_s, "device binding timeout")
+            outcome = "success"
+        except allocation.BindingFailed:
+            outcome = "failure"
+            raise
+        except _TimedOut:
+            outcome = "timeout"
+            raise
+        finally:
+            if reservation.has_binding_conditions():
+                self._measures.waited(reservation.pod, reservation.claims, outcome, self._wall() - began)
 
     async def _wait(self, is_done: Callable[[], bool], timeout_s: float, failure: str) -> None:
         try:
@@ -167,7 +196,7 @@ class ClaimBinder:
                 while not is_done():
                     await self._change.wait()
         except TimeoutError:
-            raise SchedulingError(failure) from None
+            raise _TimedOut(failure) from None
 
     def _forget(self, reservation: Reservation) -> None:
         while reservation.assumed:

@@ -2,6 +2,7 @@
 
 import asyncio
 import dataclasses
+import time
 from collections import defaultdict
 from dataclasses import dataclass
 
@@ -43,6 +44,11 @@ class Assignments:
         self._admitted: set[str] = set()
         # Pods take turns at each plugin, so one that hangs delays only the pods that want its resource.
         self._locks: defaultdict[str, asyncio.Lock] = defaultdict(asyncio.Lock)
+        self._durations = services.metrics.histogram(
+            "kubelet_device_plugin_alloc_duration_seconds",
+            "[ALPHA] Duration in seconds to serve a device plugin Allocation request. Broken down by resource name.",
+            ("resource_name",),
+        )
         checkpoint.read(services.assignments_checkpoint, self._restore)
         self._publish()
 
@@ -146,7 +152,11 @@ class Assignments:
         free = [one for one in healthy if one not in in_use]
         device_ids = await self._choose(resource, count, reusable[:count], free)
         request = pb.AllocateRequest(containers=[pb.DeviceIds(ids=device_ids)])
-        response = await self.plugins.call(resource, "Allocate", request, pb.AllocateResponse)
+        began = time.monotonic()
+        try:
+            response = await self.plugins.call(resource, "Allocate", request, pb.AllocateResponse)
+        finally:
+            self._durations.observe(time.monotonic() - began, resource)
         if not response.containers:
             raise PluginError(f"no containers return in allocation response of device plugin {resource}")
         allocation = json_format.MessageToDict(response.containers[0])

@@ -7,8 +7,10 @@ kubelet dies, its successor knows what there may be to unprepare.
 import asyncio
 import contextlib
 import dataclasses
+import time
 import weakref
-from collections.abc import AsyncIterator, Iterable, Mapping
+from collections import Counter
+from collections.abc import AsyncIterator, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
@@ -17,8 +19,9 @@ from kubette.apimachinery import meta
 from kubette.apimachinery.objects import Object
 from kubette.client import resources
 from kubette.client.rest import FAILURES
+from kubette.component_base.metrics import Table
 from kubette.kubelet.devices import checkpoint, dra_pb2
-from kubette.kubelet.devices.drivers import Drivers
+from kubette.kubelet.devices.drivers import DURATION_BUCKETS, Drivers
 from kubette.kubelet.devices.node_services import NodeServices
 from kubette.kubelet.plugins.handler import PluginError
 from kubette.kubelet.pods.pod_spec import Pod
@@ -72,6 +75,33 @@ class Claims:
         # It is not stored: after a restart of the machine, the drivers must prepare everything again.
         self._prepared: set[str] = set()
         self._locks: weakref.WeakValueDictionary[str, asyncio.Lock] = weakref.WeakValueDictionary()
+        self._durations = services.metrics.histogram(
+            "dra_operations_duration_seconds",
+            "[ALPHA] Duration in seconds of preparing or unpreparing all ResourceClaims of a pod.",
+            ("is_error", "operation_name"),
+            DURATION_BUCKETS,
+        )
+        text = (
+            "[ALPHA] The number of ResourceClaims that are in use on the node, by driver and for all drivers (<any>)."
+        )
+        services.metrics.add(Table("dra_resource_claims_in_use", text, ("driver_name",), "gauge", self._count_in_use))
+
+    def _count_in_use(self) -> Mapping[tuple[str, ...], float]:
+        prepared = [claim for claim in self._claims.values() if claim.uid in self._prepared]
+        counts: Counter[tuple[str, ...]] = Counter({("<any>",): len(prepared)})
+        for claim in prepared:
+            counts.update((driver,) for driver in claim.drivers)
+        return counts
+
+    @contextlib.contextmanager
+    def measured(self, operation: str) -> Iterator[None]:
+        began = time.monotonic()
+        try:
+            yield
+        except PluginError:
+            self._durations.observe(time.monotonic() - began, "true", operation)
+            raise
+        self._durations.observe(time.monotonic() - began, "false", operation)
 
     def _wake_pods(self) -> None:
         for pod in self._services.active():

@@ -53,6 +53,11 @@ class DevicePlugins:
         self._changed = changed
         self.resources: dict[str, Resource] = {}
         self._tasks: dict[str, asyncio.Task[None]] = {}
+        self._registrations = services.metrics.counter(
+            "kubelet_device_plugin_registration_total",
+            "[ALPHA] Cumulative number of device plugin registrations. Broken down by resource name.",
+            ("resource_name",),
+        )
 
     def remember(self, name: str, device_ids: Iterable[str]) -> None:
         """An earlier kubelet had these devices. They are unhealthy until their plugin registers again."""
@@ -64,6 +69,7 @@ class DevicePlugins:
         return grpc.method_handlers_generic_handler("v1beta1.Registration", methods)
 
     async def _register_call(self, request: pb.RegisterRequest, context: Any) -> pb.Empty:
+        self._registrations.inc(request.resource_name)
         endpoint = f"{self._services.plugin_directory}/{request.endpoint}"
         try:
             await self.register(Plugin("DevicePlugin", request.resource_name, endpoint, (request.version,)))

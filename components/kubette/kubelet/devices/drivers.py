@@ -8,6 +8,7 @@ from dataclasses import dataclass
 
 from google.protobuf.message import Message
 
+from kubette.apimachinery import names
 from kubette.component_base import logs
 from kubette.kubelet.devices import dra_pb2
 from kubette.kubelet.devices.node_services import NodeServices
@@ -22,6 +23,7 @@ CALL_TIMEOUT_S = 45.0
 WIPING_DELAY_S = 30.0  # A driver that is being updated keeps its ResourceSlices for this long.
 CHECK_S = 5.0
 HEALTH_TIMEOUT_S = 30.0
+DURATION_BUCKETS = tuple(0.1 * 400 ** (step / 14) for step in range(15))  # From 0.1 s to 40 s.
 _MESSAGE_LENGTH_MAX = 1024
 _SERVICES = {
     "v1.DRAPlugin": "/k8s.io.kubelet.pkg.apis.dra.v1.DRAPlugin",
@@ -56,8 +58,17 @@ class Drivers:
         self._health: dict[tuple[str, str, str], Health] = {}
         self._health_expiry: dict[tuple[str, str, str], float] = {}
         self._health_watches: dict[Plugin, asyncio.Task[None]] = {}
+        self._durations = services.metrics.histogram(
+            "dra_grpc_operations_duration_seconds",
+            "[ALPHA] Duration in seconds of the DRA gRPC operations",
+            ("driver_name", "grpc_status_code", "method_name"),
+            DURATION_BUCKETS,
+        )
 
     async def register(self, plugin: Plugin) -> None:
+        # The name goes into the selector that deletes the driver's slices, and must not select those of others.
+        if problems := names.dns1123_subdomain(plugin.name.lower()):
+            raise PluginError(f'the driver name "{plugin.name}" is invalid: {problems[0]}')
         service = next((_SERVICES[name] for name in _SERVICES if name in plugin.versions), None)
         if service is None:
             raise PluginError(
@@ -95,7 +106,14 @@ class Drivers:
                 chosen = instance
                 break
         path = f"{chosen.service}/{method}"
-        return await rpc.call(chosen.plugin.endpoint, path, request, response_type, CALL_TIMEOUT_S)
+        began = time.monotonic()
+        try:
+            response = await rpc.call(chosen.plugin.endpoint, path, request, response_type, CALL_TIMEOUT_S)
+        except PluginError as error:
+            self._durations.observe(time.monotonic() - began, driver, error.code, path)
+            raise
+        self._durations.observe(time.monotonic() - began, driver, "OK", path)
+        return response
 
     async def _supervise(self, driver: str) -> None:
         """Delete the ResourceSlices of a driver that is gone or dead, so that no more pods are sent to its devices."""

@@ -119,7 +119,8 @@ class DeviceManager:
         if has_sandbox and self.must_unprepare(meta.uid(pod)):
             return None
         try:
-            await self.claims().prepare(pod)
+            with self.claims().measured("PrepareResources"):
+                await self.claims().prepare(pod)
         except PluginError as error:
             text = f"Failed to prepare dynamic resources: prepare dynamic resources: {error}"
             self._services.recorder.pod(pod, WARNING, "FailedPrepareDynamicResources", text)
@@ -145,7 +146,8 @@ class DeviceManager:
         if self._assignments is not None:
             self._assignments.release(uid)
         if self.must_unprepare(uid):
-            await self.claims().unprepare(uid)
+            with self.claims().measured("UnprepareResources"):
+                await self.claims().unprepare(uid)
 
     async def configure(self, pod: Pod, container: Object, config: api_pb2.ContainerConfig) -> None:
         """Add the container's devices to its configuration. Raises StartError."""

@@ -1,7 +1,7 @@
 """What the parts of this package need from the rest of the kubelet."""
 
 from collections.abc import Callable
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
 
 from kubette.apimachinery import status
@@ -9,6 +9,7 @@ from kubette.client import resources
 from kubette.client.rest import FAILURES, Client
 from kubette.component_base import logs
 from kubette.component_base.feature_gates import FeatureGates
+from kubette.component_base.metrics import Registry
 from kubette.kubelet.node.node_state import NodeState
 from kubette.kubelet.pods.pod_spec import Pod
 from kubette.kubelet.pods.recorder import EventRecorder
@@ -30,6 +31,7 @@ class NodeServices:
     active: Callable[[], list[Pod]]
     sources_ready: Callable[[], bool]
     wake: Callable[[str], None]
+    metrics: Registry = field(default_factory=Registry)
 
     # The files are not named like upstream's, whose kubelet would fail to read them.
 

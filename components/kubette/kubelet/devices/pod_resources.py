@@ -14,12 +14,30 @@ from kubette.kubelet.devices.node_services import NodeServices
 from kubette.kubelet.pods import pod_spec
 from kubette.kubelet.pods.pod_spec import Pod
 
+_COUNTERS = {
+    "requests_total": "Number of requests to the pod resources endpoint.",
+    "requests_list": "Number of List requests to the pod resources endpoint.",
+    "requests_get_allocatable": "Number of GetAllocatableResources requests to the pod resources endpoint.",
+    "requests_get": "Number of Get requests to the pod resources endpoint.",
+    "errors_get": "Number of Get requests to the pod resources endpoint that returned an error.",
+}
+
 
 class PodResources:
     def __init__(self, services: NodeServices, assignments: Assignments, claims: Claims) -> None:
         self._services = services
         self._assignments = assignments
         self._claims = claims
+        self._counters = {
+            name: services.metrics.counter(
+                f"kubelet_pod_resources_endpoint_{name}", f"[ALPHA] {text}", ("server_api_version",)
+            )
+            for name, text in _COUNTERS.items()
+        }
+
+    def _count(self, *names: str) -> None:
+        for name in names:
+            self._counters[name].inc("v1")
 
     def grpc_handler(self) -> Any:
         methods = {
@@ -30,20 +48,25 @@ class PodResources:
         return grpc.method_handlers_generic_handler("v1.PodResourcesLister", methods)
 
     async def _list(self, request: pb.Empty, context: Any) -> pb.ListResponse:
+        self._count("requests_total", "requests_list")
         return pb.ListResponse(pod_resources=map(self._of_pod, self._services.active()))
 
     async def _allocatable(self, request: pb.Empty, context: Any) -> pb.AllocatableResponse:
+        self._count("requests_total", "requests_get_allocatable")
         response = pb.AllocatableResponse()
         for name, resource in self._assignments.plugins.resources.items():
             response.devices.extend(self._device(name, device_id) for device_id in resource.healthy())
         return response
 
     async def _get(self, request: pb.GetRequest, context: Any) -> pb.GetResponse:
+        self._count("requests_total", "requests_get")
         if not self._services.features["KubeletPodResourcesGet"]:
+            self._count("errors_get")
             await context.abort(grpc.StatusCode.UNKNOWN, "PodResources API Get method disabled")
         key = f"{request.pod_namespace}/{request.pod_name}"
         found = [pod for pod in self._services.active() if meta.key(pod) == key]
         if not found:
+            self._count("errors_get")
             text = f"pod {request.pod_name} in namespace {request.pod_namespace} not found"
             await context.abort(grpc.StatusCode.UNKNOWN, text)
         return pb.GetResponse(pod_resources=self._of_pod(found[0]))
