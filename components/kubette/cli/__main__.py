@@ -29,6 +29,7 @@ COMMANDS = {
     "addon": "An ingress controller and a local registry: addon list|enable|disable [NAME]",
     "backup": "Save a snapshot of etcd, verified: backup [FILE]",
     "restore": "Take etcd back to a snapshot, saying what would be lost: restore [FILE]",
+    "export": "Write what a kubeadm cluster on real servers needs to take over: export DIR",
     "doctor": "Find what is wrong with a cluster, and say what to do",
     "lab": "Exercises on a running cluster: lab list|start|hint|check|solve|reset [NAME]",
     "trace": "What happened to a pod, step by step: trace pod/NAME",

@@ -361,6 +361,17 @@ class Cluster:
         job = functools.partial(jobs.load, self.cluster_dir, Path(self._path(archive)), tag)
         return worker.call(job, self._home, self._output)
 
+    def export(self, directory: StrPath) -> str:
+        """Write what a kubeadm cluster on real servers needs to take over. Return the instructions for it.
+
+        The directory must be new or empty.
+        """
+        __tracebackhide__ = True
+        from kubette.library import jobs, worker
+
+        job = functools.partial(jobs.export, self.cluster_dir, Path(directory).absolute())
+        return worker.call(job, self._home, self._output)
+
     @functools.cached_property
     def kubectl(self) -> Kubectl:
         """The official kubectl, set up for this cluster: `cluster.kubectl("get", "pods")`."""

@@ -104,6 +104,12 @@ def load(cluster_dir: layout.Layout, source: Path, tag: str | None, progress: Pr
     return names
 
 
+def export(cluster_dir: layout.Layout, directory: Path, progress: Progress) -> str:
+    from kubette.tools.export import export
+
+    return export.export(cluster_dir, directory, progress)
+
+
 def add_machine(cluster_dir: layout.Layout, wanted: MachineConfig, progress: Progress) -> str:
     from kubette.cluster import lifecycle
 

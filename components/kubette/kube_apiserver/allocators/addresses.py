@@ -87,7 +87,7 @@ class Addresses:
 
     async def claim(self, service: Object, address: str, in_place_of: int = 0) -> bool:
         """Write the IPAddress, if there is none, or only that of the given revision."""
-        parent = {"group": "", "name": meta.name(service), "namespace": meta.namespace(service), "resource": "services"}
+        parent = {"name": meta.name(service), "namespace": meta.namespace(service), "resource": "services"}
         labels = {
             "ipaddress.kubernetes.io/ip-family": f"IPv{ipaddress.ip_address(address).version}",
             MANAGED_BY: MANAGER,

@@ -187,6 +187,10 @@ class PostStart:
                 await self._loopback.delete("apiregistration.k8s.io", "apiservices", "", f"{version}.{group}")
 
     async def _api_service(self, group: str, version: str) -> None:
+        if group == "apiregistration.k8s.io":
+            # Upstream's aggregator does not register its own group. A stored cluster may still have that entry.
+            await self._loopback.delete(group, "apiservices", "", f"{version}.{group}")
+            return
         priority = kinds.GROUP_PRIORITY_MINIMUM.get(group, 16000)
         wanted = objects.api_service(group, version, priority, kinds.version_priority(group, version))
         await self._ensure("apiregistration.k8s.io", "apiservices", wanted)

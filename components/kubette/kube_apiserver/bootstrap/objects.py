@@ -34,7 +34,6 @@ def _priority_class(name: str, description: str) -> Object:
         "kind": "PriorityClass",
         "metadata": {"name": name},
         "value": SYSTEM_PRIORITY_CLASSES[name],
-        "globalDefault": False,
         "description": description,
         "preemptionPolicy": "PreemptLowerPriority",
     }

@@ -49,16 +49,22 @@ def read(machine: str, files: Mapping[str, File]) -> Member:
 
 
 def flags_of(command: Sequence[str]) -> dict[str, str]:
-    """`--name value` and `--name=value`."""
-    found: dict[str, str] = {}
-    last = ""
+    """Return the last value of each flag."""
+    return {name: values[-1] for name, values in all_flags_of(command, bare="").items()}
+
+
+def all_flags_of(command: Sequence[str], bare: str = "true") -> dict[str, list[str]]:
+    """Read `--name value` and `--name=value`. A flag that has no value gets `bare`."""
+    found: dict[str, list[str]] = {}
+    waiting = ""
     for word in command[1:]:
         if word.startswith("-"):
-            last, separator, value = word.lstrip("-").partition("=")
-            found[last] = value
-            last = "" if separator else last
-        elif last:
-            found[last], last = word, ""
+            name, separator, value = word.lstrip("-").partition("=")
+            found.setdefault(name, []).append(value if separator else bare)
+            waiting = "" if separator else name
+        elif waiting:
+            found[waiting][-1] = word
+            waiting = ""
     return found
 
 

@@ -1,0 +1,28 @@
+"""`kubette export DIR`: write what a kubeadm cluster on real servers needs to take this cluster over."""
+
+from pathlib import Path
+
+from kubette.cli import common_flags
+from kubette.cluster import lifecycle
+from kubette.cluster.progress import Progress
+from kubette.component_base.flags import FlagSet
+from kubette.tools.export import export
+
+USAGE = "kubette export DIR"
+
+
+def flags() -> FlagSet:
+    description = (
+        "Write a snapshot of etcd, the keys and a kubeadm configuration to the new directory DIR. "
+        "Print what does not move, and the steps on the new servers. The cluster keeps running."
+    )
+    return common_flags.flag_set("export", description, positional=True)
+
+
+def run(options: common_flags.ClusterOptions) -> int:
+    lifecycle.interrupt_on_signals()
+    (directory,) = common_flags.arguments(options, USAGE, 1, 1)
+    text = export.export(lifecycle.locate(options.name), Path(directory), Progress())
+    print(f'Exported cluster "{options.name}" to {directory}. Keep it private, because it holds every Secret.\n')
+    print(text, end="")
+    return 0

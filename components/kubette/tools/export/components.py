@@ -1,0 +1,133 @@
+"""Pure: the flags, files and volumes with which kubeadm starts a component as it runs here."""
+
+import posixpath
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass, field, replace
+from typing import Any
+
+from kubette.component_base.upstream import known_flags
+from kubette.kubeadm.config import KUBERNETES_DIR, PKI_DIR
+from kubette.stdx import go_yaml
+from kubette.tools.export.facts import SCHEDULER, Facts, Program, Reader, Volume
+
+# These flags describe the old servers, and kubeadm derives them for the new ones.
+_OF_THE_SERVER = ("advertise-address", "apiserver-count", "etcd-servers", "secure-port")
+_KUBEADM_VOLUMES = ("ca-certs", "k8s-certs", "kubeconfig", "usr-share-ca-certificates")
+# A copy of such a file would replace one that belongs to the new server's operating system.
+_SYSTEM_DIRECTORIES = ("/bin/", "/dev/", "/etc/ssl/certs/", "/lib", "/proc/", "/sbin/", "/sys/", "/usr/")
+_AUDIT_LOG = "audit-log-path"
+_SCHEDULER_KUBECONFIG = f"{KUBERNETES_DIR}/scheduler.conf"
+
+
+@dataclass(slots=True)
+class Carried:
+    """What moves for one component. `files` are by their path on the machine, and `notes` are for the user."""
+
+    flags: dict[str, list[str]] = field(default_factory=dict)
+    volumes: list[Volume] = field(default_factory=list)
+    files: dict[str, bytes] = field(default_factory=dict)
+    notes: list[str] = field(default_factory=list)
+
+
+def carry(facts: Facts, program: Program, defaults: Mapping[str, str], read: Reader) -> Carried:
+    """`defaults` are the flags that kubeadm sets by itself."""
+    carried = Carried()
+    _carry_flags(facts, program, defaults, carried)
+    for volume in program.volumes:
+        if volume.name not in _KUBEADM_VOLUMES:
+            _carry_volume(volume, read, carried)
+    for name, values in carried.flags.items():
+        if name != _AUDIT_LOG:
+            for value in values:
+                _carry_file(program, value, read, carried)
+    log = program.value(_AUDIT_LOG)
+    if log.startswith("/"):
+        _mount(carried, posixpath.dirname(log), "DirectoryOrCreate")
+    return carried
+
+
+def _carry_flags(facts: Facts, program: Program, defaults: Mapping[str, str], carried: Carried) -> None:
+    known = {row.name for row in known_flags.of_release(program.name, facts.release.minor)}
+    addresses = {machine.address for machine in facts.cluster.machines}
+    for name, values in program.flags.items():
+        default = defaults.get(name, "")
+        if name in _OF_THE_SERVER or default.startswith(KUBERNETES_DIR) or list(values) == [default]:
+            continue
+        if name == "bind-address" and values[-1] in addresses:
+            continue
+        if name == "kubelet-certificate-authority" and facts.cluster.style == "systemd":
+            continue  # kubeadm's kubelets sign their own serving certificates.
+        if name not in known:
+            carried.notes.append(f"--{name} of {program.name} was left out, because Kubernetes has removed it.")
+        elif name == "runtime-config":
+            _carry_runtime_config(values[-1], carried)
+        else:
+            carried.flags[name] = list(values)
+
+
+def _carry_runtime_config(value: str, carried: Carried) -> None:
+    entries = value.split(",")
+    kept = [entry for entry in entries if entry not in ("api/all", "api/all=true")]
+    if kept:
+        carried.flags["runtime-config"] = [",".join(kept)]
+    if kept != entries:
+        carried.notes.append("--runtime-config=api/all=true was left out, because it would turn on alpha APIs there.")
+
+
+def _carry_volume(volume: Volume, read: Reader, carried: Carried) -> None:
+    if volume.path_type == "Directory":
+        volume = replace(volume, path_type="DirectoryOrCreate")  # None of its files may be needed.
+    carried.volumes.append(volume)
+    if not volume.host_path.startswith(_SYSTEM_DIRECTORIES) and (content := read(volume.host_path)) is not None:
+        carried.files[volume.host_path] = content
+
+
+def _carry_file(
+    program: Program, path: str, read: Reader, carried: Carried, seen: frozenset[str] = frozenset()
+) -> None:
+    """If `path` names a file, carry it with the files that it names in turn."""
+    path = posixpath.normpath(path)
+    host_path = program.host_path(path)
+    if not path.startswith("/") or path in seen or host_path.startswith(_SYSTEM_DIRECTORIES):
+        return
+    content = read(host_path)
+    if content is None:
+        return
+    documents = _documents(content)
+    if program.name == SCHEDULER and path == program.value("config") and documents:
+        # The old kubeconfig leads to kubette's address.
+        connection = documents[0].get("clientConnection") or {}
+        documents[0]["clientConnection"] = connection | {"kubeconfig": _SCHEDULER_KUBECONFIG}
+        content = go_yaml.dump(documents[0]).encode()
+    carried.files[host_path] = content
+    if program.name == SCHEDULER or not path.startswith(f"{PKI_DIR}/"):
+        _mount(carried, path, "File")
+    for text in _texts(documents):
+        if text.startswith("unix://"):
+            carried.notes.append(f"{path} needs a plugin at {text}. Start it before the API server.")
+        elif text != _SCHEDULER_KUBECONFIG:
+            _carry_file(program, posixpath.join(posixpath.dirname(path), text), read, carried, seen | {path})
+
+
+def _mount(carried: Carried, path: str, path_type: str) -> None:
+    if not any(volume.covers(path) for volume in carried.volumes):
+        name = f"exported-{len(carried.volumes) + 1}"
+        carried.volumes.append(Volume(name, path, path, path_type, is_read_only=path_type == "File"))
+
+
+def _documents(content: bytes) -> list[dict[str, Any]]:
+    """Return the mappings of a YAML or JSON file, and nothing for any other file."""
+    try:
+        return [document for document in go_yaml.load_all(content) if isinstance(document, dict)]
+    except (go_yaml.YamlError, UnicodeError):
+        return []
+
+
+def _texts(value: Any) -> Iterator[str]:
+    if isinstance(value, str):
+        yield value
+    elif isinstance(value, dict):
+        yield from _texts(list(value.values()))
+    elif isinstance(value, list):
+        for item in value:
+            yield from _texts(item)

@@ -1,0 +1,144 @@
+"""Reads the running cluster: how a control plane starts its programs, their files, and the lists of the API."""
+
+import asyncio
+import functools
+import os
+from pathlib import Path
+
+from kubette.api import releases
+from kubette.apimachinery.objects import Object
+from kubette.client import kubeconfig, resources, rest
+from kubette.client.resources import Resource
+from kubette.cluster.access import admin_kubeconfig
+from kubette.cluster.errors import CommandError
+from kubette.machines import client, clocks, image_users, layout, spec
+from kubette.oci import index, layers
+from kubette.stdx import go_yaml
+from kubette.stdx.clock import SYSTEM_CLOCK
+from kubette.stdx.mappings import get_in
+from kubette.tools.doctor import machine_files, manifests
+from kubette.tools.doctor.facts import MANIFESTS
+from kubette.tools.export.facts import API_SERVER, CONTROLLER_MANAGER, SCHEDULER, Facts, Program, Reader, Volume
+from kubette.tools.snapshots import reading
+
+_ADMISSION = "admissionregistration.k8s.io"
+_LISTED = (
+    resources.NODES,
+    resources.PODS,
+    resources.SERVICES,
+    resources.PERSISTENTVOLUMES,
+    resources.STORAGECLASSES,
+    resources.APISERVICES,
+    Resource(_ADMISSION, "v1", "mutatingwebhookconfigurations", "MutatingWebhookConfiguration", namespaced=False),
+    Resource(_ADMISSION, "v1", "validatingwebhookconfigurations", "ValidatingWebhookConfiguration", namespaced=False),
+)
+# The ConfigMaps of kube-system in which kubeadm stores its documents, and the key of each document.
+_STORED = {"kubeadm-config": "ClusterConfiguration", "kubelet-config": "kubelet", "kube-proxy": "config.conf"}
+
+
+def read(cluster_dir: layout.Layout) -> tuple[Facts, Reader]:
+    """Return the facts, and a reader for the files of the control plane that they describe."""
+    cluster = cluster_dir.load()
+    machine, pid = _running_control_plane(cluster_dir, cluster)
+    programs = _programs(cluster_dir, machine)
+    try:
+        release, objects = asyncio.run(_ask(admin_kubeconfig.of_cluster(cluster_dir, cluster)))
+    except (*rest.FAILURES, kubeconfig.KubeconfigError) as error:
+        raise CommandError(f"cannot export the cluster, because its API does not respond: {error}") from error
+    facts = Facts(
+        cluster=cluster,
+        release=release,
+        programs=programs,
+        objects=objects,
+        stored=_stored_documents(objects["configmaps"]),
+        loaded_images=_loaded_images(cluster_dir, cluster),
+        clock_lead_s=clocks.now(cluster_dir) - SYSTEM_CLOCK.wall(),
+    )
+    # The machine's own view includes the directories that the user has mounted into it.
+    return facts, functools.partial(_read_file, machine, f"/proc/{pid}/root")
+
+
+def _running_control_plane(cluster_dir: layout.Layout, cluster: spec.Cluster) -> tuple[str, int]:
+    with client.Control(cluster_dir) as control:
+        states = {machine["name"]: machine for machine in control.status()["machines"]}
+    for machine in cluster.control_planes:
+        if states[machine.name]["state"] == "running":
+            return machine.name, states[machine.name]["pid"]
+    raise CommandError("cannot export the cluster, because none of its control planes is running")
+
+
+def _read_file(machine: str, root: str, path: str) -> bytes | None:
+    try:
+        real = layers.inside(root, path)
+        return Path(real).read_bytes() if os.path.isfile(real) else None
+    except ValueError:
+        return None  # The text only looked like a path.
+    except OSError as error:
+        raise CommandError(f"cannot read {path} on {machine}: {error.strerror or error}") from error
+
+
+def _programs(cluster_dir: layout.Layout, machine: str) -> dict[str, Program]:
+    """Read the manifests and units themselves. People edit them, and kubeadm's stored configuration does not follow."""
+    files = machine_files.read(cluster_dir.machine_root(machine))
+    commands = manifests.commands(files, {})
+    programs = {}
+    for name in (API_SERVER, CONTROLLER_MANAGER, SCHEDULER):
+        if not commands.get(name):
+            raise CommandError(f"cannot export the cluster: {machine} has no valid manifest or unit for {name}")
+        flags = reading.all_flags_of(commands[name])
+        file = files.get(f"{MANIFESTS}/{name}.yaml")
+        if file is None:
+            programs[name] = Program(name, flags)
+            continue
+        manifest = manifests.parse(name, file.text)
+        volumes = _volumes(manifest.document or {}, manifest.container)
+        programs[name] = Program(name, flags, volumes, manifest.container.get("env") or ())
+    return programs
+
+
+def _volumes(pod: Object, container: Object) -> list[Volume]:
+    sources = {volume.get("name"): volume.get("hostPath") for volume in get_in(pod, "spec", "volumes") or ()}
+    volumes = []
+    for mount in container.get("volumeMounts") or ():
+        if source := sources.get(mount.get("name")):
+            path_type = source.get("type") or ""
+            is_read_only = bool(mount.get("readOnly"))
+            volumes.append(Volume(mount["name"], source["path"], mount["mountPath"], path_type, is_read_only))
+    return volumes
+
+
+async def _ask(path: Path) -> tuple[releases.Release, dict[str, list[Object]]]:
+    objects = {}
+    async with rest.Client(kubeconfig.from_file(str(path)), user_agent="kubette") as api:
+        version = await api.request("GET", "/version", {})
+        for resource in _LISTED:
+            objects[resource.resource], _ = await api.list_all(resource)
+        objects["configmaps"], _ = await api.list_all(resources.CONFIGMAPS, "kube-system")
+    return releases.parse(version["gitVersion"]), objects
+
+
+def _stored_documents(config_maps: list[Object]) -> dict[str, Object]:
+    documents = {}
+    for config_map in config_maps:
+        name = config_map["metadata"]["name"]
+        if name not in _STORED:
+            continue
+        try:
+            document = go_yaml.load(get_in(config_map, "data", _STORED[name]) or "")
+        except go_yaml.YamlError as error:
+            raise CommandError(f"cannot read the ConfigMap kube-system/{name}: {error}") from error
+        if isinstance(document, dict) and "kind" in document:
+            documents[document["kind"]] = document
+    return documents
+
+
+def _loaded_images(cluster_dir: layout.Layout, cluster: spec.Cluster) -> list[str]:
+    """Return the tags of the images that came from an archive, and not from a registry."""
+    contents = index.read(layout.image_store())
+    names: set[str] = set()
+    for machine in cluster.nodes:
+        held = contents.machines.get(image_users.id_of(cluster_dir, machine.name), {})
+        for image_id, known_as in held.items():
+            if contents.images[image_id].loaded:
+                names.update(name for name in known_as if "@" not in name)
+    return sorted(names)

@@ -1,0 +1,77 @@
+"""What `kubette export` makes of control planes that people have changed. tests/e2e/test_export.py moves whole ones."""
+
+from dataclasses import replace
+
+import pytest
+
+from kubette.api import releases
+from kubette.cluster.errors import CommandError
+from kubette.machines import spec
+from kubette.tools.export import certificates, configuration
+from kubette.tools.export.facts import API_SERVER, CONTROLLER_MANAGER, SCHEDULER, Facts, Program, Volume
+from kubette.tools.snapshots.reading import all_flags_of
+
+KEYS = ("--client-ca-file=/ca.crt", "--service-account-signing-key-file=/sa.key", "--service-account-key-file=/sa.pub")
+
+
+def facts_of(*flags, volumes=(), release="v1.34.3"):
+    cluster = spec.Cluster("a", release, (spec.Machine("controlplane", "control-plane", 0),))
+    programs = {name: Program(name, {}) for name in (CONTROLLER_MANAGER, SCHEDULER)}
+    programs[API_SERVER] = Program(API_SERVER, all_flags_of([API_SERVER, *flags]), volumes)
+    return Facts(cluster, releases.parse(release), programs)
+
+
+def test_a_file_keeps_its_place_on_the_machine_when_its_volume_is_mounted_elsewhere():
+    volume = Volume("enc", "/etc/enc", "/keys", "Directory", is_read_only=True)
+    files = {"/etc/enc/a.yaml": b"providers: [{kms: {endpoint: 'unix:///run/kms.sock'}}]", "/etc/enc/old": b"unused"}
+    facts = facts_of("--encryption-provider-config", "/keys/a.yaml", volumes=[volume])
+    computed = configuration.compute(facts, files.get)
+    assert list(computed.files) == ["/etc/enc/a.yaml"]
+    (mounted,) = computed.documents[0]["apiServer"]["extraVolumes"]
+    assert (mounted["hostPath"], mounted["mountPath"]) == ("/etc/enc", "/keys")
+    assert computed.notes == ["/keys/a.yaml needs a plugin at unix:///run/kms.sock. Start it before the API server."]
+
+
+def test_files_that_name_each_other_are_carried_once_and_the_systems_files_are_not():
+    files = {"/opt/a": b"next: b", "/opt/b": b"back: ../opt/a\nca: /etc/ssl/certs/all.crt\nkey: /opt/c"}
+    files |= {"/opt/c": b"\xff\x00", "/etc/ssl/certs/all.crt": b"the system's"}
+    computed = configuration.compute(facts_of("--authentication-config=/opt/a"), files.get)
+    assert sorted(computed.files) == ["/opt/a", "/opt/b", "/opt/c"]
+
+
+@pytest.mark.parametrize(
+    ("release", "arguments"),
+    [
+        ("v1.30.0", {"feature-gates": "A=true,B=false", "profiling": "true"}),
+        (
+            "v1.31.0",
+            [
+                {"name": "feature-gates", "value": "A=true"},
+                {"name": "feature-gates", "value": "B=false"},
+                {"name": "profiling", "value": "true"},
+            ],
+        ),
+    ],
+)
+def test_flags_have_the_form_that_the_releases_kubeadm_reads(release, arguments):
+    flags = ("--feature-gates=A=true", "--feature-gates=B=false", "--profiling", "--bind-address=192.168.56.11")
+    computed = configuration.compute(facts_of(*flags, release=release), {}.get)
+    assert computed.documents[0]["apiServer"] == {"extraArgs": arguments}
+
+
+def test_the_shared_endpoint_and_external_etcd_stay_behind():
+    stored = {"controlPlaneEndpoint": "192.168.56.10:6443", "etcd": {"external": {}}, "imageRepository": "example.test"}
+    facts = replace(facts_of(), stored={"ClusterConfiguration": stored})
+    document = configuration.compute(facts, {}.get).documents[0]
+    assert "controlPlaneEndpoint" not in document
+    assert document["etcd"] == {"local": {"dataDir": "/var/lib/etcd"}}
+    assert document["imageRepository"] == "example.test"
+
+
+def test_former_keys_of_service_accounts_move_too_and_a_missing_key_is_named():
+    files = {"/ca.crt": b"ca", "/sa.key": b"key", "/sa.pub": b"new", "/former.pub": b"former\n"}
+    facts = facts_of(*KEYS, "--service-account-key-file=/former.pub")
+    assert certificates.collect(facts, files.get)["/etc/kubernetes/pki/sa.pub"] == b"new\nformer\n"
+    del files["/sa.key"]
+    with pytest.raises(CommandError, match=r"/sa\.key is missing \(--service-account-signing-key-file"):
+        certificates.collect(facts, files.get)
