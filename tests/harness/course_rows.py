@@ -1,9 +1,11 @@
-"""The rows of a course on operating Kubernetes by hand: every command and picture of it, by section.
+"""The rows of the course tests. HACKING.md says what they are, under "The course tests".
 
-A test of `tests/e2e/course/` names its rows first (`test_e02_…`, `test_r01_r02_…`) and types them as there, on the
-machine where the course types them: `cluster.typed("node01", "systemctl status kubelet")`; kubectl is the real one, on
-the host. Rows with real minutes in them run with shortened flags, and in full with `scripts/test --long`: `is_long`
-says which, and `@pytest.mark.long` marks a test for --long only.
+A row is one thing that KodeKloud's course for the CKA exam shows. Its id is ours: a letter for the topic, and a number.
+A test in `tests/e2e/course/` begins its name with its rows (`test_e02_…`, `test_r01_r02_…`). It types the commands on
+the machine where a learner would: `cluster.typed("node01", "systemctl status kubelet")`.
+
+A row that takes real minutes runs with shortened flags, and in full with `scripts/test --long`. The fixture `is_long`
+says which of the two is running.
 """
 
 import re

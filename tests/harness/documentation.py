@@ -3,6 +3,7 @@
 Commands are the lines that begin with `$ ` in blocks marked `console` (`> ` continues one); what follows up to the next
 one is output. A number stands for any number, … for any text, and every line that is shown must be printed from its
 first word on, in this order; more may be.
+A command must succeed, unless its comment says "exit code N".
 
 A command that stands in a sentence or a table, as `scripts/lint [--fix]`, is one of these sessions' too: `untyped`
 finds what none of them types.
@@ -30,6 +31,11 @@ END = "=== end of command"
 class Step:
     command: str
     output: list[str] = field(default_factory=list)
+
+    @property
+    def exit_code(self) -> int:
+        stated = re.search(r"\s#.*\bexit code (\d+)", self.command)
+        return int(stated[1]) if stated else 0
 
 
 def documents() -> list[str]:

@@ -56,7 +56,7 @@ IMPURE = {
 }
 # Bound to be called: pattern → what to use, and where the replacement itself lives.
 BANS = {
-    r"\btime\.time\(": ("stdx.clock: take a Clock, or SYSTEM_CLOCK.wall()", r"stdx/clock\.py"),
+    r"\btime\.time\(|\bdatetime\.(utc)?now\(": ("stdx.clock: take a Clock, or SYSTEM_CLOCK.wall()", r"stdx/clock\.py"),
     # TaskGroup.create_task is a scope of its own (`group.create_task`): it cannot leak a task.
     r"(?<!group\.)\bcreate_task\(|\bensure_future\(": ("stdx.tasks.Scope.start", r"stdx/tasks\.py"),
     r"\bget_event_loop\(": ("asyncio.get_running_loop", r"^$"),

@@ -66,10 +66,10 @@ def _list(lab_session: "Session", known: "dict[str, Exercise]") -> int:
     from kubette.stdx.tables import table
 
     active = lab_session.state()["active"]
-    rows = [("NAME", "ROWS", "STATE", "TITLE")]
+    rows = [("NAME", "TOPIC", "STATE", "TITLE")]
     for name, one in known.items():
         state = "under way" if name == active else "not here" if lab_session.refusal(one) else "-"
-        rows.append((name, ",".join(one.rows), state, one.title))
+        rows.append((name, one.topic, state, one.title))
     print(table(rows))
     return 0
 

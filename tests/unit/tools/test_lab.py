@@ -36,6 +36,7 @@ def test_there_are_enough_exercises_about_rows_of_the_course_and_every_mark_of_t
     assert len(known) >= 20
     for one in known.values():
         assert set(one.rows) <= set(ROWS), one.name
+        assert one.topic.isalpha(), one.name
         assert one.hints, one.name
         assert one.checks, one.name
 

@@ -12,6 +12,7 @@ from collections.abc import Callable, Iterator, Sequence
 
 import yaml
 
+from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.cluster.access import journal, kubeconfig_file
 from kubette.cluster.access.machine_commands import Batch
 from kubette.cluster.errors import PhaseError
@@ -169,7 +170,7 @@ class BringUp:
     def _write_external_etcd(self, machine: spec.Machine) -> None:
         """Before they have power: then its first boot is a boot like any other, and kubeadm finds what it asks for."""
         root = self._cluster_dir.machine_root(machine.name)
-        pairs = external_etcd.issue(machine, datetime.datetime.now(datetime.UTC))
+        pairs = external_etcd.issue(machine, datetime.datetime.fromtimestamp(SYSTEM_CLOCK.host_wall(), datetime.UTC))
         for each in self.cluster.control_planes:
             tree_writer.write(self._cluster_dir.machine_root(each.name), external_etcd.control_plane_tree(pairs))
         tree_writer.write(root, external_etcd.etcd_tree(machine, pairs, external_etcd.unit_text()))

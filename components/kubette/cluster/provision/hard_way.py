@@ -16,6 +16,7 @@ from collections.abc import Callable, Sequence
 from string import Template
 from typing import Any
 
+from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.client import rest
 from kubette.cluster.access.machine_commands import Batch
 from kubette.cluster.errors import CommandError, PhaseError
@@ -110,7 +111,7 @@ class HardWay(BringUp):
     def _write_machines(self) -> None:
         from kubette.cluster.provision import hard_way_certificates
 
-        pairs = hard_way_certificates.issue(self.cluster, datetime.datetime.now(datetime.UTC))
+        pairs = hard_way_certificates.issue(self.cluster, datetime.datetime.fromtimestamp(SYSTEM_CLOCK.host_wall(), datetime.UTC))
         units = unit_texts()
         encryption_key = secrets.token_bytes(32)
         for machine in self.cluster.machines:

@@ -15,6 +15,7 @@ import aiohttp
 import orjson
 from aiohttp import web
 
+from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.apimachinery import status
 from kubette.client.transport import TransportError
 from kubette.kubeadm import kubeconfigs, pki
@@ -27,7 +28,7 @@ HOST = "127.0.0.1"
 @contextlib.asynccontextmanager
 async def serving(past: Past, folder: Path) -> AsyncIterator[dict[str, Any]]:
     """Returns the kubeconfig that leads there. `folder` is private, and takes the key."""
-    now = datetime.datetime.now(datetime.UTC)
+    now = datetime.datetime.fromtimestamp(SYSTEM_CLOCK.host_wall(), datetime.UTC)
     token = secrets.token_urlsafe()
     authority_key, key = pki.new_keys(2, "ECDSA-P256")
     authority = pki.new_authority("kubette-at", authority_key, now)

@@ -3,7 +3,6 @@
 from dataclasses import dataclass
 
 from kubette.apimachinery.objects import Object
-from kubette.cluster.provision import kubeadm_patches
 from kubette.kubeadm import config, manifests
 from kubette.machines import spec
 from kubette.stdx.mappings import get_in
@@ -89,7 +88,10 @@ def _server_names(facts: Facts) -> list[str]:
 def _extra_args(flags: dict[str, list[str]], is_old: bool) -> object:
     if is_old:  # That version has one value for each flag.
         return {name: ",".join(values) for name, values in flags.items()}
-    return kubeadm_patches.with_listed_flags({"extraArgs": flags})["extraArgs"]
+    arguments = []
+    for name, values in flags.items():
+        arguments += [{"name": name, "value": value} for value in values]
+    return arguments
 
 
 def _extra_volume(volume: Volume) -> Object:

@@ -1,8 +1,8 @@
 """Pure: what is known of the cluster that is exported."""
 
+import posixpath
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
-from pathlib import PurePosixPath
 
 from kubette.api import releases
 from kubette.apimachinery.objects import Object
@@ -30,7 +30,7 @@ class Volume:
     is_read_only: bool
 
     def covers(self, path: str) -> bool:
-        return PurePosixPath(path).is_relative_to(self.mount_path)
+        return f"{path}/".startswith(self.mount_path.rstrip("/") + "/")
 
 
 @dataclass(frozen=True, slots=True)
@@ -53,7 +53,8 @@ class Program:
         if not covering:
             return path
         innermost = max(covering, key=lambda volume: len(volume.mount_path))
-        return str(innermost.host_path / PurePosixPath(path).relative_to(innermost.mount_path))
+        rest = path.removeprefix(innermost.mount_path.rstrip("/"))
+        return posixpath.normpath(innermost.host_path + rest)
 
 
 @dataclass(frozen=True, slots=True)

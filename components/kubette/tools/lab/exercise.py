@@ -28,6 +28,19 @@ from kubette.machines.spec import ETCD_MACHINE
 
 STYLES = ("kubeadm", "systemd")
 _SCRIPTS = ("setup", "solve", "reset")
+_TOPICS = {
+    "A": "apiserver",
+    "B": "backup",
+    "C": "controllers",
+    "E": "etcd",
+    "K": "kubelet",
+    "N": "nodes",
+    "O": "maintenance",
+    "P": "network",
+    "R": "releases",
+    "S": "scheduler",
+    "U": "upgrade",
+}
 _KEYS = {"title", "rows", "task", "hints", "doctor", "styles", "needs", "alone", "stacked", "check", *_SCRIPTS}
 FIRST = ""  # the first control plane, whatever it is called
 _MARK = "kubette-lab-check"
@@ -70,6 +83,11 @@ class Exercise:
     needs: tuple[str, ...] = ()
     alone: bool = False
     stacked: bool = False
+
+    @property
+    def topic(self) -> str:
+        """The subject of the first row, in one word."""
+        return _TOPICS[self.rows[0][0]]
     doctor: str = ""
 
     def steps(self, which: str, style: str) -> tuple[Step, ...]:
