@@ -15,10 +15,11 @@ from pathlib import Path
 
 import pytest
 
+from harness import judges
 from harness.documentation import ROOT, Session, Step, blocks, documents, mentioned, missing_line, steps, untyped
 from harness.eventually import eventually
 
-pytestmark = [pytest.mark.root, pytest.mark.needs("unshare", "curl", "etcdctl")]
+pytestmark = [pytest.mark.root, pytest.mark.needs("unshare", "curl", "etcdctl", "helm")]
 
 LAST = ("README.md", "docs/tour.md")  # one begins a cluster, the other ends it
 LESS = (
@@ -34,6 +35,7 @@ LESS = (
     (re.compile(r"^scripts/hosts\b.*"), "scripts/hosts --list"),
     (re.compile(r"^scripts/judge-controllers\b.*"), "scripts/judge-controllers --help"),
     (re.compile(r"^scripts/ui\b.*"), "scripts/ui --help"),  # one needs a registry, and both write into the checkout
+    (re.compile(r"^scripts/docs\b.*"), "scripts/docs --help"),  # The linters build the site.
     (re.compile(r"^scripts/protos\b"), "scripts/protos $(mktemp -d)"),  # others read the modules meanwhile
     (
         re.compile(r"^(\(.*harness\.apiserver .*\)).*"),
@@ -53,7 +55,7 @@ def session() -> Iterator[Session]:
         "KUBETTE_HOME": str(directory / "home"),
         "KUBECONFIG": str(directory / "kubeconfig"),
     }
-    environment["PATH"] = f"{Path(sys.executable).parent}:{environment['PATH']}"
+    environment["PATH"] = f"{Path(sys.executable).parent}:{environment['PATH']}:{Path(judges.find('helm')).parent}"
     # the judges are there; without a network each would be waited for
     environment.setdefault("XDG_CACHE_HOME", str(Path.home() / ".cache"))
     session = Session(environment, ("unshare", "--net"))
@@ -94,7 +96,7 @@ def type_step(session: Session, document: str, step: Step) -> None:
     for pattern, instead in LESS:
         command = pattern.sub(instead, command)
     code, printed = session.run(command)
-    assert code == 0, f"{document}: {step.command}: exit code {code}\n{printed}"
+    assert code == step.exit_code, f"{document}: {step.command}: exit code {code}\n{printed}"
     if command == step.command:
         line = missing_line(step, printed)
         assert not line, f"{document}: {step.command}: not printed: {line}\n{printed}"

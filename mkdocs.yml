@@ -1,0 +1,72 @@
+# The manual as a site with search. scripts/docs builds it, and scripts/lint fails on a broken link.
+site_name: kubette
+hooks: [scripts/site_pages.py]  # It makes the paths below relative to the top of the checkout.
+strict: true
+validation: {absolute_links: warn, anchors: warn, omitted_files: warn, unrecognized_links: warn}
+theme: {name: readthedocs, highlightjs: false}  # The site loads nothing from other hosts.
+exclude_docs: "!.devcontainer"
+nav:
+- Overview: README.md
+- Getting started:
+  - docs/install.md
+  - docs/tour.md
+  - docs/concepts.md
+  - docs/coming-from-kind.md
+  - manifests/examples/README.md
+- Run your software:
+  - docs/configuration.md
+  - docs/images.md
+  - docs/addons.md
+  - docs/network.md
+  - docs/storage.md
+  - docs/helm.md
+- Test your software:
+  - docs/operators.md
+  - docs/python.md
+  - docs/ci.md
+  - docs/chaos.md
+  - docs/check.md
+  - docs/clock.md
+  - docs/fork.md
+  - docs/scale.md
+- Operate a cluster:
+  - docs/ui.md
+  - docs/backup.md
+  - systemd/README.md
+  - docs/authentication.md
+  - docs/audit.md
+  - docs/real-components.md
+  - docs/export.md
+  - docs/troubleshooting.md
+- Reference:
+  - docs/what-works.md
+  - docs/commands.md
+  - docs/python-reference.md
+  - docs/hosts.md
+  - docs/flags.md
+  - components/kubette/api/FIELDS.md
+  - docs/api.md
+  - docs/custom-resources.md
+  - docs/webhooks.md
+  - docs/admission-policies.md
+  - docs/aggregated-apis.md
+  - docs/priority-and-fairness.md
+  - docs/controllers.md
+  - docs/scheduler.md
+  - docs/kubelet.md
+  - docs/runtimes.md
+  - docs/devices.md
+  - docs/task-pages.md
+  - docs/conformance.md
+  - docs/figures.md
+  - SECURITY.md
+  - docs/upgrading.md
+  - CHANGELOG.md
+- Internals:
+  - ARCHITECTURE.md
+  - docs/protocols.md
+  - docs/api-internals.md
+  - HACKING.md
+  - STYLE.md
+  - scripts/README.md
+  - manifests/README.md
