@@ -12,7 +12,6 @@ from collections.abc import Callable, Iterator, Sequence
 
 import yaml
 
-from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.cluster.access import journal, kubeconfig_file
 from kubette.cluster.access.machine_commands import Batch
 from kubette.cluster.errors import PhaseError
@@ -30,6 +29,7 @@ from kubette.cluster.provision import (
 from kubette.cluster.provision.hard_way_files import Tree
 from kubette.machines import client, clocks, launch, layout, processes, spec
 from kubette.stdx import go_yaml
+from kubette.stdx.clock import SYSTEM_CLOCK
 
 READY_TIMEOUT_S = 240.0
 API_TIMEOUT_S = 120.0

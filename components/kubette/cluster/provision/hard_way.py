@@ -16,7 +16,6 @@ from collections.abc import Callable, Sequence
 from string import Template
 from typing import Any
 
-from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.client import rest
 from kubette.cluster.access.machine_commands import Batch
 from kubette.cluster.errors import CommandError, PhaseError
@@ -27,6 +26,7 @@ from kubette.kubeadm import cluster_api, images
 from kubette.kubeadm.config import ConfigError
 from kubette.machines import client, clocks, launch, spec
 from kubette.stdx import go_yaml
+from kubette.stdx.clock import SYSTEM_CLOCK
 
 LABELS = dict.fromkeys(
     ("node-role.kubernetes.io/control-plane", "node.kubernetes.io/exclude-from-external-load-balancers"), ""
@@ -111,7 +111,9 @@ class HardWay(BringUp):
     def _write_machines(self) -> None:
         from kubette.cluster.provision import hard_way_certificates
 
-        pairs = hard_way_certificates.issue(self.cluster, datetime.datetime.fromtimestamp(SYSTEM_CLOCK.host_wall(), datetime.UTC))
+        pairs = hard_way_certificates.issue(
+            self.cluster, datetime.datetime.fromtimestamp(SYSTEM_CLOCK.host_wall(), datetime.UTC)
+        )
         units = unit_texts()
         encryption_key = secrets.token_bytes(32)
         for machine in self.cluster.machines:

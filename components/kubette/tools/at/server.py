@@ -15,10 +15,10 @@ import aiohttp
 import orjson
 from aiohttp import web
 
-from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.apimachinery import status
 from kubette.client.transport import TransportError
 from kubette.kubeadm import kubeconfigs, pki
+from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.tools.at import paths
 from kubette.tools.at.past import Past, items_of
 

@@ -88,6 +88,7 @@ class Exercise:
     def topic(self) -> str:
         """The subject of the first row, in one word."""
         return _TOPICS[self.rows[0][0]]
+
     doctor: str = ""
 
     def steps(self, which: str, style: str) -> tuple[Step, ...]:
