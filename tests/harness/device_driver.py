@@ -15,6 +15,7 @@ from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any
+from urllib.parse import quote
 
 import grpc
 from google.protobuf import json_format
@@ -27,7 +28,7 @@ DRIVER = "gpu.test"
 RESOURCE = "plugin.test/dongle"
 ROOT = Path("/var/lib/kubelet")
 DRIVER_SOCKET = ROOT / "plugins_registry/gpu.sock"
-PLUGIN_SOCKET = ROOT / "device-plugins/dongle.sock"
+PLUGIN_SOCKET = ROOT / "device-plugins/dongle#1?.sock"
 CDI = Path("/var/run/cdi")
 HOOK_LOGS = Path("/run/hook-logs")
 
@@ -159,7 +160,7 @@ def unary(function: Any, request_type: Any) -> Any:
 def start(socket: Path, services: dict[str, Any]) -> Any:
     handlers = [grpc.method_handlers_generic_handler(name, methods) for name, methods in services.items()]
     server = grpc.server(ThreadPoolExecutor(8), handlers)
-    server.add_insecure_port(f"unix:{socket}")
+    server.add_insecure_port(f"unix:{quote(str(socket))}")
     server.start()
     return server
 

@@ -3,8 +3,10 @@
 Each call has a connection of its own, so a plugin that has restarted is reached at once.
 """
 
+import os
 from collections.abc import Callable
 from typing import TypeVar
+from urllib.parse import quote
 
 import grpc
 from google.protobuf.message import Message
@@ -24,7 +26,7 @@ _OPTIONS = (
 
 async def call(socket: str, method: str, request: Message, response_type: type[Response], timeout_s: float) -> Response:
     """`method` is the path on the wire, such as `/csi.v1.Node/NodeGetInfo`. Raises PluginError."""
-    async with grpc.aio.insecure_channel(f"unix:{socket}", options=_OPTIONS) as channel:
+    async with grpc.aio.insecure_channel(_target(socket), options=_OPTIONS) as channel:
         send = channel.unary_unary(
             method, request_serializer=type(request).SerializeToString, response_deserializer=response_type.FromString
         )
@@ -41,7 +43,7 @@ async def follow(
     socket: str, method: str, request: Message, response_type: type[Response], receive: Callable[[Response], None]
 ) -> None:
     """Pass each response to `receive` until the plugin ends the stream. Raises PluginError."""
-    async with grpc.aio.insecure_channel(f"unix:{socket}", options=_OPTIONS) as channel:
+    async with grpc.aio.insecure_channel(_target(socket), options=_OPTIONS) as channel:
         send = channel.unary_stream(
             method, request_serializer=type(request).SerializeToString, response_deserializer=response_type.FromString
         )
@@ -52,6 +54,11 @@ async def follow(
                 receive(response)
         except grpc.aio.AioRpcError as error:
             raise _error(error.code().name, error.details() or "") from error
+
+
+def _target(socket: str) -> str:
+    """gRPC reads a target as a URI, and takes one that it cannot parse for the name of a host."""
+    return f"unix:{quote(os.fsencode(socket))}"
 
 
 def _error(status: str, details: str) -> PluginError:
