@@ -43,6 +43,7 @@ class Cluster:
         self.metrics = metrics.Registry()
         self.scheduler_metrics = metrics.Registry()
         self.writes: list[str] = []  # the method and the path of each request that is not a GET
+        self.read_paths: set[str] = set()
         self._scope = scope
         self._controllers: asyncio.Task[None] | None = None
         self._caches: dict[Resource, Informer] = {}
@@ -127,6 +128,8 @@ async def running(directory: Path, *names: str, flags: Sequence[str] = ()) -> As
         async def handle(request: web.BaseRequest) -> web.StreamResponse:
             if request.method != "GET":
                 cluster.writes.append(f"{request.method} {request.path}")
+            else:
+                cluster.read_paths.add(request.path)
             return await api.app.server.handle(request)
 
         runner = web.ServerRunner(web.Server(handle, handler_cancellation=True), shutdown_timeout=0.1)

@@ -9,6 +9,7 @@ from kubette.client.rest import Client
 from kubette.component_base import metrics, version
 from kubette.component_base.feature_gates import FeatureGates
 from kubette.kube_scheduler import config, extenders
+from kubette.kube_scheduler.csi_watch import CsiWatch
 from kubette.kube_scheduler.decider import Decider
 from kubette.kube_scheduler.device_watch import DeviceWatch
 from kubette.kube_scheduler.metrics import Metrics
@@ -34,9 +35,8 @@ async def schedule(
         factory = InformerFactory(client)
         recorders = {name: NewRecorder(client, name, f"{name}-{socket.gethostname()}") for name in settings.policies}
         devices = DeviceWatch(client, features or FeatureGates(version.git_version()), scope, instruments.registry)
-        scheduler = Scheduler(
-            client, factory, settings, Decider(factory, asked, devices), recorders, SYSTEM_CLOCK, instruments, features
-        )
+        decider = Decider(factory, asked, devices, CsiWatch(client, scope))
+        scheduler = Scheduler(client, factory, settings, decider, recorders, SYSTEM_CLOCK, instruments, features)
         for name, recorder in recorders.items():
             for _ in range(WRITES_MAX):  # an event for each binding: fewer senders would fall behind, and drop some
                 scope.start(recorder.run(), f"events of {name}")

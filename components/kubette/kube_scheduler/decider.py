@@ -14,7 +14,7 @@ from kubette.client import resources
 from kubette.client.informer import Handler, Informer, InformerFactory
 from kubette.client.store import by_namespace
 from kubette.component_base import logs, version
-from kubette.kube_scheduler import preemption
+from kubette.kube_scheduler import csi_watch, preemption
 from kubette.kube_scheduler.cache import Cache
 from kubette.kube_scheduler.device_watch import DeviceWatch
 from kubette.kube_scheduler.extenders import Extender
@@ -58,18 +58,26 @@ def storage_resources() -> tuple[resources.Resource, ...]:
 
 class Decider:
     def __init__(
-        self, factory: InformerFactory, extenders: Sequence[Extender] = (), devices: DeviceWatch | None = None
+        self,
+        factory: InformerFactory,
+        extenders: Sequence[Extender] = (),
+        devices: DeviceWatch | None = None,
+        csi: csi_watch.CsiWatch | None = None,
     ) -> None:
+        """Without `csi`, the objects of CSI drivers come from `factory` like all others."""
         self.devices = devices
+        self.csi = csi
         self.cache = Cache()
         self.nominations = Nominations()
         self._extenders = extenders
         self._rng = random.Random()
         self._on_arrays: Callable[[Profile], Profile] | None = None
         self._namespace_labels = _mirror(factory.informer(resources.NAMESPACES), meta.labels)
-        self._storage = Storage(
-            *(_mirror(factory.informer(resource), lambda one: one) for resource in storage_resources())
-        )
+        self.storage_informers = []
+        for resource in storage_resources():
+            source = csi.factory if csi is not None and resource in csi_watch.RESOURCES else factory
+            self.storage_informers.append(source.informer(resource))
+        self._storage = Storage(*(_mirror(informer, lambda one: one) for informer in self.storage_informers))
         self._budgets = factory.informer(resources.PODDISRUPTIONBUDGETS)
         self._services = factory.informer(resources.SERVICES, indexers={"namespace": by_namespace})
         self._controllers = {resource.kind: factory.informer(resource) for resource in _CONTROLLERS}

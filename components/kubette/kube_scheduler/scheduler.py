@@ -22,7 +22,7 @@ from kubette.component_base import logs, version
 from kubette.component_base.feature_gates import FeatureGates
 from kubette.kube_scheduler import preemption
 from kubette.kube_scheduler.config import Config
-from kubette.kube_scheduler.decider import Decider, storage_resources
+from kubette.kube_scheduler.decider import Decider
 from kubette.kube_scheduler.device_steps import DeviceSteps
 from kubette.kube_scheduler.framework import FitError, SchedulingError
 from kubette.kube_scheduler.metrics import Metrics
@@ -80,8 +80,8 @@ class Scheduler:
         if decider.devices is not None:
             decider.devices.listeners.append(self._devices_changed)
         # The decider's handlers were added before these: the cache has each change when the queue hears of it.
-        for resource in storage_resources():
-            factory.informer(resource).on_change(lambda _: self._move_all())
+        for informer in decider.storage_informers:
+            informer.on_change(lambda _: self._move_all())
         factory.informer(resources.NODES).add_handler(
             Handler(lambda _: self._move_all(), self._node_updated, lambda _: self._move_all())
         )
@@ -159,6 +159,8 @@ class Scheduler:
 
     async def _schedule_one(self, waiting: Waiting, scope: Scope) -> None:
         await self._devices.start_for(waiting.pod)
+        if self._decider.csi is not None:
+            await self._decider.csi.start_for(waiting.pod)
         pod = waiting.pod
         started = self._clock.monotonic()
         policy = self._policies[_scheduler_name(pod)]

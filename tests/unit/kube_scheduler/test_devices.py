@@ -163,3 +163,15 @@ async def test_a_quota_counts_devices_and_a_failing_selector_is_named(cluster: C
     selectors = [{"cel": {"expression": f"device.attributes['{DRIVER}'].missing"}}]
     await create_claiming(cluster, "p", claim_spec(selectors=selectors))
     await wait_refused(cluster, "p", "claim default/p: selector #0: CEL runtime error: no such key: missing")
+
+
+async def test_a_scheduler_reads_no_objects_of_plugins_until_a_pod_needs_them(tmp_path: Path) -> None:
+    async with running(tmp_path, "serviceaccount") as cluster:
+        await cluster.until(lambda: cluster.get(resources.SERVICEACCOUNTS, "default"))
+        cluster.start_scheduler()
+        await create_pod(cluster, "plain")
+        await wait_refused(cluster, "plain", "Unschedulable")
+        assert not [path for path in cluster.read_paths if "resource.k8s.io" in path or "/csi" in path]
+        await create_pod(cluster, "stored", volumes=[{"name": "v", "csi": {"driver": "disk.test"}}])
+        await wait_refused(cluster, "stored", "Unschedulable")
+        assert "/apis/storage.k8s.io/v1/csinodes" in cluster.read_paths
