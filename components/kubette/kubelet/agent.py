@@ -36,6 +36,7 @@ from kubette.kubelet.pods.start_error import StartError
 from kubette.kubelet.probes.prober import Prober
 from kubette.kubelet.status import container_statuses, pod_status, status_patch
 from kubette.kubelet.status.status_manager import StatusManager
+from kubette.kubelet.volumes.csi_volumes import AttachLimitError
 from kubette.kubelet.volumes.manager import VolumeManager
 from kubette.stdx.backoff import Backoff
 from kubette.stdx.clock import Clock
@@ -361,7 +362,13 @@ class Agent:
             )
             if not runtime.running():
                 return SyncOutcome(after_s=SANDBOX_RETRY_S)
-        is_mounted, mount_retry_s = await self._mount(pod)
+        try:
+            is_mounted, mount_retry_s = await self._mount(pod)
+        except AttachLimitError as error:
+            self.measures.rejections.inc(error.REASON)
+            self._recorder.pod(pod, WARNING, error.REASON, str(error))
+            self.workers.terminate(uid, Termination(reason=(error.REASON, f"Pod was rejected: {error}")))
+            return SyncOutcome()
         if not is_mounted:
             return SyncOutcome(after_s=_soonest(mount_retry_s, deadline_s))
         if self._devices is not None:

@@ -137,7 +137,16 @@ async def _run(
     tokens = TokenManager(client, clock)
     csi = None
     if client is not None:
-        csi = CsiSupport(settings.root_dir, client, node, tokens, recorder, scope, lambda uid: agent.changed(uid))
+        csi = CsiSupport(
+            settings.root_dir,
+            client,
+            node,
+            tokens,
+            recorder,
+            scope,
+            lambda uid: agent.changed(uid),
+            updates_limits=settings.features["MutableCSINodeAllocatableCount"],
+        )
     claims = ClaimReader(client)
     volumes = VolumeManager(settings.root_dir, tokens, objects.of_pod, claims, node, metrics, recorder, csi)
     inputs = ContainerInputs(settings, objects, services, recorder, node)

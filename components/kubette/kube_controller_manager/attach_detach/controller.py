@@ -13,7 +13,8 @@ from kubette.kube_controller_manager.persistent_volumes.controller import by_cla
 from kubette.stdx.cluster_time import ClusterClock
 from kubette.stdx.mappings import get_in
 
-RETRY_S = 10.0  # for a volume that another node still has, or that is still mounted
+RETRY_S = 10.0  # for a volume that another node still has, is still mounted, or is not attached yet
+ATTACH_TIMEOUT_S = 120.0  # upstream's csiTimeout
 
 
 class AttachDetachController:
@@ -34,6 +35,7 @@ class AttachDetachController:
         self._clock = ClusterClock(context.clock)
         self._forces_on_timeout = not context.options.disable_force_detach_on_timeout
         self._unwanted_since: dict[str, float] = {}
+        self._silent_since: dict[str, float] = {}  # Since when an attachment has waited, or since its last event.
         self._attachments.add_handler(Handler(on_update=self._attachment_updated, on_delete=self._attachment_deleted))
         self._nodes.on_change(self._node_changed)
         self._volumes.on_change(self._volume_changed)
@@ -53,6 +55,7 @@ class AttachDetachController:
     def _attachment_deleted(self, attachment: Object) -> None:
         self._managed.discard(meta.name(attachment))
         self._unwanted_since.pop(meta.name(attachment), None)
+        self._silent_since.pop(meta.name(attachment), None)
         # A pod on another node may be waiting for the volume.
         if volume := self._volumes.get(attachment["spec"]["source"].get("persistentVolumeName") or ""):
             self._volume_changed(volume)
@@ -111,7 +114,24 @@ class AttachDetachController:
                 )
             elif self._nodes.get(node) is not None:
                 await self._attach(one, node)
+        for name in wanted.keys() & held.keys():
+            if plan.is_unanswered(held[name]):
+                waits = True
+                self._report_silence(name, wanted[name])
         return Result(RETRY_S) if waits else DONE
+
+    def _report_silence(self, name: str, one: plan.Wanted) -> None:
+        """Tell the pods every two minutes that the driver's attacher has not responded."""
+        now = self._clock.monotonic()
+        if now - self._silent_since.setdefault(name, now) < ATTACH_TIMEOUT_S:
+            return
+        self._silent_since[name] = now
+        source = one.volume["spec"]["csi"]
+        text = (
+            f'AttachVolume.Attach failed for volume "{meta.name(one.volume)}" : timed out waiting for '
+            f"external-attacher of {source['driver']} CSI driver to attach volume {source['volumeHandle']}"
+        )
+        self._tell(one, events.WARNING, "FailedAttachVolume", text)
 
     async def _detach(self, node: str, held: dict[str, Object], wanted: dict[str, plan.Wanted]) -> bool:
         """Report what is attached, and detach what is not needed. Return whether a volume is still mounted."""

@@ -68,6 +68,11 @@ def is_of_a_volume(one: Object, volume_of: Get) -> bool:
     return meta.name(one) == attachment_name(volume, one["spec"]["nodeName"])
 
 
+def is_unanswered(one: Object) -> bool:
+    """Whether the driver's attacher has reported neither success nor an error for an attachment."""
+    return not status(one).get("attached") and not status(one).get("attachError")
+
+
 def mounted(node: Object) -> set[str]:
     """The names of the attachments whose volumes the node's kubelet reports as in use."""
     names = set()

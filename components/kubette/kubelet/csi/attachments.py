@@ -13,38 +13,44 @@ from kubette.apimachinery.objects import Object
 from kubette.client import resources
 from kubette.client.rest import FAILURES, Client
 from kubette.component_base import logs
+from kubette.kubelet.csi.drivers import Drivers
 from kubette.kubelet.csi.volume import Identity
 from kubette.kubelet.node.node_state import NodeState
 from kubette.kubelet.plugins.handler import PluginError
+from kubette.kubelet.volumes.csi_volumes import AttachLimitError
+from kubette.stdx import cluster_time
 from kubette.stdx.mappings import get_in
 
 log = logs.logger(__name__)
 
 ATTACH_TIMEOUT_S = 120.0
 REPORT_RETRY_S = 2.0
+_RESOURCE_EXHAUSTED = 8  # The gRPC status code.
 
 
 class Attachments:
     """`in_use` returns the unique names of the attachable volumes that are mounted, or are about to be."""
 
-    def __init__(self, client: Client, node: NodeState, in_use: Callable[[], set[str]]) -> None:
+    def __init__(self, client: Client, node: NodeState, drivers: Drivers, in_use: Callable[[], set[str]]) -> None:
         assert node.informer is not None, "a kubelet with a client watches its node"
         self._client = client
         self._node = node
+        self._drivers = drivers
         self._in_use = in_use
         self._report_due = asyncio.Event()
-        self._node_changed = asyncio.Event()
+        self._recheck = asyncio.Event()
         # A report that is under way may take a volume off the list, although the cache still shows it.
         self._reported: set[str] = set()
         node.informer.on_change(self._observed)
+        drivers.on_object_change(self._wake_waiters)
 
     def _observed(self, _: Object) -> None:
         self._report_due.set()
         self._wake_waiters()
 
     def _wake_waiters(self) -> None:
-        self._node_changed.set()
-        self._node_changed = asyncio.Event()
+        self._recheck.set()
+        self._recheck = asyncio.Event()
 
     def changed(self) -> None:
         """The result of `in_use` may have changed."""
@@ -70,20 +76,47 @@ class Attachments:
                 await asyncio.sleep(REPORT_RETRY_S)
                 self._report_due.set()
 
-    async def wait_attached(self, volume: Identity) -> Mapping[str, str]:
-        """Return the publish context that the driver's attacher has left. Raises PluginError."""
+    async def wait_attached(self, volume: Identity) -> None:
+        """Wait until the volume is attached, or its CSIDriver says that it need not be.
+
+        Raises PluginError and AttachLimitError.
+        """
         self.changed()
+        try:
+            async with cluster_time.timeout(ATTACH_TIMEOUT_S):
+                while volume.is_attachable and not self._is_attached(volume.unique_name):
+                    driver = await self._drivers.object_of(volume.driver)
+                    if not csi.requires_attachment(driver):
+                        return
+                    await self._recheck.wait()
+        except TimeoutError:
+            await self._check_limit(volume)
+            raise PluginError(f"timed out waiting for CSI driver {volume.driver} to attach the volume") from None
+
+    async def _check_limit(self, volume: Identity) -> None:
+        """Give up on a node that is full, if the driver can correct the limit that the scheduler sees."""
+        if not await self._drivers.update_period_s(volume.driver):
+            return
+        try:
+            attachment = await self._read(volume)
+        except FAILURES as error:
+            log.error("Failed to get volume attachment", volume=volume.name, err=error)
+            return
+        failure = get_in(attachment, "status", "attachError") or {}
+        if failure.get("errorCode") == _RESOURCE_EXHAUSTED:
+            await self._drivers.update_info(volume.driver)
+            raise AttachLimitError(f"{failure.get('message', '')} (CSI driver {volume.driver})")
+
+    async def _read(self, volume: Identity) -> Object:
+        name = csi.attachment_name(volume.driver, volume.handle, self._node.name)
+        return await self._client.get(resources.VOLUMEATTACHMENTS, "", name)
+
+    async def publish_context(self, volume: Identity) -> Mapping[str, str]:
+        """Return what the driver's attacher has left for its node plugin. Raises PluginError."""
         if not volume.is_attachable:
             return {}
         try:
-            async with asyncio.timeout(ATTACH_TIMEOUT_S):
-                while not self._is_attached(volume.unique_name):
-                    await self._node_changed.wait()
-        except TimeoutError:
-            raise PluginError(f"timed out waiting for CSI driver {volume.driver} to attach the volume") from None
-        name = csi.attachment_name(volume.driver, volume.handle, self._node.name)
-        try:
-            attachment = await self._client.get(resources.VOLUMEATTACHMENTS, "", name)
+            attachment = await self._read(volume)
         except FAILURES as error:
             raise PluginError(f"failed to fetch publishContext of CSI driver {volume.driver}: {error}") from error
         if attachment["metadata"].get("deletionTimestamp") or not get_in(attachment, "status", "attached"):

@@ -34,7 +34,10 @@ class _Registered:
 
 
 class Drivers:
-    def __init__(self, client: Client, node_info: NodeInfo, scope: Scope) -> None:
+    """`updates_limits` is the feature gate MutableCSINodeAllocatableCount."""
+
+    def __init__(self, client: Client, node_info: NodeInfo, scope: Scope, *, updates_limits: bool = True) -> None:
+        self._updates_limits = updates_limits
         self._node_info = node_info
         self._scope = scope
         self._registered: dict[str, _Registered] = {}
@@ -46,6 +49,10 @@ class Drivers:
 
     def on_registration(self, listener: Callable[[str], None]) -> None:
         self._listeners.append(listener)
+
+    def on_object_change(self, listener: Callable[[], None]) -> None:
+        """Call the listener whenever a CSIDriver is created, changed or deleted."""
+        self._objects.on_change(lambda _: listener())
 
     async def object_of(self, name: str) -> Object | None:
         """The CSIDriver of this name."""
@@ -79,7 +86,7 @@ class Drivers:
         except (*FAILURES, PluginError) as error:
             await self.deregister(plugin)
             raise PluginError(f"cannot publish CSI driver {plugin.name} on the node: {error}") from error
-        self._upkeep[plugin.name] = self._scope.start(self._refresh(client), name=f"csi driver {plugin.name}")
+        self._upkeep[plugin.name] = self._scope.start(self._refresh(plugin.name), name=f"csi driver {plugin.name}")
         if arrival := self._arrivals.pop(plugin.name, None):
             arrival.set()
         for listener in self._listeners:
@@ -97,17 +104,28 @@ class Drivers:
         if task := self._upkeep.pop(name, None):
             task.cancel()
 
-    async def _refresh(self, client: NodeClient) -> None:
+    async def update_period_s(self, name: str) -> int | None:
+        """How often the driver wants to be asked for its volume limit, if at all."""
+        driver = await self.object_of(name)
+        if driver is None or not self._updates_limits:
+            return None
+        period_s: int | None = get_in(driver, "spec", "nodeAllocatableUpdatePeriodSeconds")
+        return period_s
+
+    async def update_info(self, name: str) -> None:
+        """Ask a driver for its volume limit, and publish it. A failure is only logged."""
+        try:
+            await self._node_info.put(name, await self.client(name).info())
+        except (*FAILURES, PluginError) as error:
+            log.error("Failed to update CSI driver", driver=name, err=error)
+
+    async def _refresh(self, name: str) -> None:
         """Ask a driver for its volume limit again as often as its CSIDriver object says."""
         while True:
-            driver = await self.object_of(client.name)
-            period_s = get_in(driver or {}, "spec", "nodeAllocatableUpdatePeriodSeconds")
+            period_s = await self.update_period_s(name)
             await cluster_time.sleep(period_s or IDLE_PERIOD_S)
-            try:
-                if period_s:
-                    await self._node_info.put(client.name, await client.info())
-            except (*FAILURES, PluginError) as error:
-                log.error("Failed to update CSI driver", driver=client.name, err=error)
+            if period_s:
+                await self.update_info(name)
 
     async def _withdraw(self, name: str) -> None:
         while True:

@@ -80,7 +80,7 @@ class Mounter:
         self._releases: dict[str, asyncio.Task[None]] = {}
         for uid, identity in self._records.publications():
             self._uses.setdefault(uid, {})[identity.name] = _Use(identity, may_be_published=True)
-        self._attachments = Attachments(client, node, self._in_use)
+        self._attachments = Attachments(client, node, drivers, self._in_use)
         self._stages = Stages(
             self._records, drivers, self._credentials, recorder, scope, self._is_needed, self._attachments.changed
         )
@@ -107,23 +107,35 @@ class Mounter:
     # Setting up
 
     async def set_up(self, pod: Object, entry: Object, held: Claimed | None) -> Path:
-        """Return what the pod's containers mount. `entry` is one of the pod's `volumes`. Raises VolumeError."""
+        """Return what the pod's containers mount. `entry` is one of the pod's `volumes`.
+
+        Raises VolumeError and AttachLimitError.
+        """
         uid = pod_spec.uid(pod)
-        driver = await self._drivers.object_of(csi_volume.source_of(entry, held)["driver"])
-        volume = csi_volume.describe(pod, entry, held, driver)
+        volume = await self._describe(pod, entry, held)
         identity = volume.identity
         if release := self._releases.pop(uid, None):
             release.cancel()  # The pod was taken for an orphan, and has come back.
         use = self._uses.setdefault(uid, {}).setdefault(identity.name, _Use(identity))
         if use.published is None or volume.driver_spec.get("requiresRepublish"):
             use.identity = identity
+            with _failing_as(_wait_operation(identity)):
+                await self._attachments.wait_attached(identity)
+            # The CSIDriver may have been created or changed during the wait.
+            volume = await self._describe(pod, entry, held)
+            use.identity = volume.identity
+            self._attachments.changed()
             await self._mount(use, volume)
         return self._records.target_path(uid, identity)
 
+    async def _describe(self, pod: Object, entry: Object, held: Claimed | None) -> Volume:
+        driver = await self._drivers.object_of(csi_volume.source_of(entry, held)["driver"])
+        return csi_volume.describe(pod, entry, held, driver)
+
     async def _mount(self, use: _Use, volume: Volume) -> None:
         identity = volume.identity
-        with _failing_as("MapVolume.WaitForAttach" if identity.is_block else "MountVolume.WaitForAttach"):
-            publish_context = await self._attachments.wait_attached(identity)
+        with _failing_as(_wait_operation(identity)):
+            publish_context = await self._attachments.publish_context(identity)
         async with self._stages.lock(identity):
             if volume.held is not None:
                 with _failing_as("MapVolume.SetUpDevice" if identity.is_block else "MountVolume.MountDevice"):
@@ -263,6 +275,10 @@ class Mounter:
             client = self._drivers.client(use.identity.driver)
             await client.unpublish(use.identity, self._records.target_path(uid, use.identity))
             self._records.remove_publication(uid, use.identity)
+
+
+def _wait_operation(volume: Identity) -> str:
+    return "MapVolume.WaitForAttach" if volume.is_block else "MountVolume.WaitForAttach"
 
 
 @contextlib.contextmanager

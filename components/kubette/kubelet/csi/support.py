@@ -27,7 +27,7 @@ RETRY = Backoff(base_s=0.5, cap_s=60.0)
 
 
 class CsiSupport:
-    """`wake` makes the pod with this UID sync."""
+    """`wake` makes the pod with this UID sync. `updates_limits` is the gate MutableCSINodeAllocatableCount."""
 
     def __init__(
         self,
@@ -38,7 +38,10 @@ class CsiSupport:
         recorder: EventRecorder,
         scope: Scope,
         wake: Callable[[str], None],
+        *,
+        updates_limits: bool = True,
     ) -> None:
+        self._updates_limits = updates_limits
         self._root_dir = root_dir
         self._client = client
         self._node = node
@@ -54,7 +57,7 @@ class CsiSupport:
         from kubette.kubelet.csi.drivers import Drivers
 
         if self._drivers is None:
-            self._drivers = Drivers(self._client, self._node_info, self._scope)
+            self._drivers = Drivers(self._client, self._node_info, self._scope, updates_limits=self._updates_limits)
         return self._drivers
 
     def mounter(self) -> "Mounter":

@@ -9,6 +9,12 @@ from kubette.kubelet.volumes.persistent import Claimed
 from kubette.kubelet.volumes.stats import Usage
 
 
+class AttachLimitError(Exception):
+    """The node cannot attach another volume. The pod has to fail, so that its controller replaces it elsewhere."""
+
+    REASON = "VolumeAttachmentLimitExceeded"
+
+
 class CsiMounter(Protocol):
     async def set_up(self, pod: Object, entry: Object, held: Claimed | None) -> Path: ...
 

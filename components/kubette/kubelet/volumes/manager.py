@@ -38,7 +38,7 @@ from kubette.kubelet.volumes import (
     usage,
 )
 from kubette.kubelet.volumes.claims import ClaimReader
-from kubette.kubelet.volumes.csi_volumes import CsiMounter, CsiVolumes
+from kubette.kubelet.volumes.csi_volumes import AttachLimitError, CsiMounter, CsiVolumes
 from kubette.kubelet.volumes.expansion import Expander, GrowError
 from kubette.kubelet.volumes.local import LocalVolumes
 from kubette.kubelet.volumes.measures import PLUGINS, VolumeMeasures
@@ -92,7 +92,7 @@ class VolumeManager:
         """Volume name -> path, and what to say of those that failed.
 
         A volume that was set up before stays usable when refreshing it fails, for example because its ConfigMap was
-        deleted.
+        deleted. Raises AttachLimitError.
         """
         paths = self._paths.setdefault(pod_spec.uid(pod), {})
         failures: list[str] = []
@@ -100,6 +100,12 @@ class VolumeManager:
             try:
                 with self._measures.mounting(pod_spec.uid(pod), volume):
                     paths[volume["name"]] = await self._set_up(pod, volume)
+            except AttachLimitError as error:
+                unmounted = " ".join(sorted({one["name"] for one in pod["spec"]["volumes"]} - paths.keys()))
+                raise AttachLimitError(
+                    f"Node has reached its volume attachment limit, rejecting pod. unmounted volumes=[{unmounted}], "
+                    f"unattached volumes=[{volume['name']}], failed to process volumes=[]: {error}"
+                ) from error
             except VolumeError as error:
                 failures.append(error.described(volume["name"]))
             except (StartError, TransportError, OSError, ValueError) as error:
