@@ -23,6 +23,7 @@ import pytest
 
 from harness import apiserver, fake_cri
 from harness.ports import free_port
+from kubette.api import csi
 from kubette.cri import api_pb2, services
 from kubette.stdx import id_maps
 
@@ -63,7 +64,7 @@ class Node:
         self.runtime = subprocess.Popen([sys.executable, fake_cri.__file__, self.socket])
         self.kubelet: subprocess.Popen[bytes] | None = None
 
-    def start(self, *flags: str) -> None:
+    def start(self, *flags: str, program: tuple[str, str] = ("-m", "kubette.kubelet")) -> None:
         argv = [
             f"--config={self.directory}/config.yaml",
             f"--kubeconfig={self.server.kubeconfig}",
@@ -72,8 +73,7 @@ class Node:
         with (self.directory / "kubelet.log").open("ab") as log:
             command = [
                 sys.executable,
-                "-m",
-                "kubette.kubelet",
+                *program,
                 *argv,
                 "--hostname-override=n1",
                 f"--node-ip={NODE_IP}",
@@ -876,3 +876,52 @@ def test_credential_providers_open_a_private_registry(node: Node) -> None:
     assert "exit status 3: no password" in (node.directory / "kubelet.log").read_text()
     for name in "abcd":
         node.delete(f"pull-{name}", 0)
+
+
+IMPATIENT_KUBELET = """
+from kubette.kubelet import __main__
+from kubette.kubelet.csi import attachments
+attachments.ATTACH_TIMEOUT_S = 0.1
+__main__.main()
+"""
+
+
+def test_a_pod_fails_when_its_node_cannot_attach_another_volume(node: Node) -> None:
+    node.stop()
+    node.start(program=("-c", IMPATIENT_KUBELET))
+    storage = "/apis/storage.k8s.io/v1"
+    # Only a driver that can correct its volume limit lets the pod fail. The pod of the other one keeps waiting.
+    for name, spec in (("correcting", {"nodeAllocatableUpdatePeriodSeconds": 10}), ("fixed", {})):
+        node.api("POST", f"{storage}/csidrivers", {"metadata": {"name": name}, "spec": spec})
+        create_bound_csi_claim(node, name)
+        attachment = csi.attachment_name(name, name, "n1")
+        spec = {"attacher": name, "nodeName": "n1", "source": {"persistentVolumeName": name}}
+        node.api("POST", f"{storage}/volumeattachments", {"metadata": {"name": attachment}, "spec": spec})
+        status = {"attachError": {"message": "no free slot", "errorCode": 8}}
+        node.api("PATCH", f"{storage}/volumeattachments/{attachment}/status", {"status": status})
+        mounts = {"volumeMounts": [{"name": "v", "mountPath": "/v"}]}
+        volumes = [{"name": "v", "persistentVolumeClaim": {"claimName": name}}]
+        node.create(pod(name, "true", container=mounts, volumes=volumes))
+
+    eventually(lambda: status_of(node, "correcting")["phase"] == "Failed")
+    status = status_of(node, "correcting")
+    assert status["reason"] == "VolumeAttachmentLimitExceeded"
+    assert status["message"].startswith("Pod was rejected: Node has reached its volume attachment limit")
+    assert status["message"].endswith("no free slot (CSI driver correcting)")
+    assert "CSI driver fixed to attach" in eventually(lambda: node.events("fixed", "FailedMount"))[0]
+    assert status_of(node, "fixed")["phase"] == "Pending"
+    for name in ("correcting", "fixed"):
+        node.delete(name, 0)
+
+
+def create_bound_csi_claim(node: Node, name: str) -> None:
+    """The claim, its volume, the volume's handle and its driver all have this name."""
+    size = {"storage": "1Gi"}
+    modes = {"accessModes": ["ReadWriteOnce"]}
+    claims = "/api/v1/namespaces/default/persistentvolumeclaims"
+    spec = {**modes, "resources": {"requests": size}, "volumeName": name}
+    claim = node.api("POST", claims, {"metadata": {"name": name}, "spec": spec})
+    node.api("PATCH", f"{claims}/{name}/status", {"status": {"phase": "Bound", "capacity": size}})
+    reference = {"name": name, "namespace": "default", "uid": claim["metadata"]["uid"]}
+    spec = {**modes, "capacity": size, "claimRef": reference, "csi": {"driver": name, "volumeHandle": name}}
+    node.api("POST", "/api/v1/persistentvolumes", {"metadata": {"name": name}, "spec": spec})

@@ -21,6 +21,7 @@ from kubette.client.resources import (
     STORAGECLASSES,
     VOLUMEATTACHMENTS,
 )
+from kubette.kube_controller_manager.attach_detach import controller as attach_detach
 
 pytestmark = pytest.mark.slow
 
@@ -50,7 +51,11 @@ async def until_used(cluster: Cluster, quota: str, used: Object) -> None:
     await cluster.until(lambda: cluster.status(RESOURCEQUOTAS, quota).get("used") == used)
 
 
-async def test_only_the_attachments_that_pods_needed_are_detached(tmp_path: Path) -> None:
+async def test_a_silent_attacher_is_named_and_only_needed_attachments_are_detached(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(attach_detach, "ATTACH_TIMEOUT_S", 0.2)
+    monkeypatch.setattr(attach_detach, "RETRY_S", 0.1)
     async with running(tmp_path, "serviceaccount", "attachdetach", "persistentvolume-binder") as cluster:
         await cluster.create(NODES, named("n"))
         spec = {"attacher": "other.example.com", "nodeName": "n", "source": {"persistentVolumeName": "absent"}}
@@ -62,6 +67,11 @@ async def test_only_the_attachments_that_pods_needed_are_detached(tmp_path: Path
             PODS, pod("user", nodeName="n", volumes=[{"name": "v", "persistentVolumeClaim": {"claimName": "data"}}])
         )
         await cluster.until(lambda: len(cluster.all(VOLUMEATTACHMENTS)) == 2)
+        messages = await cluster.until(lambda: cluster.messages("FailedAttachVolume"))
+        assert messages[0] == (
+            'AttachVolume.Attach failed for volume "disk" : '
+            "timed out waiting for external-attacher of disks.example.com CSI driver to attach volume disk"
+        )
         await cluster.delete(PODS, "user", grace_period_s=0)
         await cluster.until(lambda: list(map(meta.name, cluster.all(VOLUMEATTACHMENTS))) == ["foreign"])
 

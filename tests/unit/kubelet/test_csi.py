@@ -3,6 +3,7 @@
 import asyncio
 import contextlib
 import shutil
+import stat
 import tempfile
 import threading
 from collections.abc import AsyncIterator, Iterator
@@ -15,6 +16,7 @@ import pytest
 
 from harness import csi_driver
 from harness.controllers_in_process import Cluster, running
+from kubette.api import csi as csi_api
 from kubette.apimachinery import meta
 from kubette.apimachinery.objects import Object
 from kubette.client import resources
@@ -22,12 +24,14 @@ from kubette.client.events import Recorder
 from kubette.component_base import version
 from kubette.component_base.metrics import Registry
 from kubette.kubelet.configuration import config
+from kubette.kubelet.csi import attachments
 from kubette.kubelet.csi import client as csi_client
 from kubette.kubelet.csi.support import CsiSupport
 from kubette.kubelet.node.node_state import NodeState
 from kubette.kubelet.plugins.manager import PluginManager
 from kubette.kubelet.pods.recorder import EventRecorder
 from kubette.kubelet.volumes.claims import ClaimReader
+from kubette.kubelet.volumes.csi_volumes import AttachLimitError
 from kubette.kubelet.volumes.manager import VolumeManager
 from kubette.kubelet.volumes.tokens import TokenManager
 from kubette.stdx.clock import SYSTEM_CLOCK
@@ -127,13 +131,15 @@ def root() -> Iterator[Path]:
 
 
 @contextlib.asynccontextmanager
-async def world_of(directory: Path, root: Path) -> AsyncIterator[World]:
-    driver = Driver(NAME)
+async def world_of(
+    directory: Path, root: Path, driver_type: type[Driver] = Driver, **driver_spec: Any
+) -> AsyncIterator[World]:
+    driver = driver_type(NAME)
     server = csi_driver.serve(driver, f"{root}/plugins_registry/disks.sock")
     try:
         async with running(directory, "persistentvolume-binder") as cluster, asyncio.timeout(120):
             await cluster.create(resources.NODES, named("n"))
-            spec = {"attachRequired": False, "volumeLifecycleModes": ["Persistent", "Ephemeral"]}
+            spec = {"attachRequired": False, "volumeLifecycleModes": ["Persistent", "Ephemeral"], **driver_spec}
             await cluster.create(resources.CSIDRIVERS, named(NAME, spec=spec))
             yield World(cluster, root, driver)
     finally:
@@ -212,3 +218,66 @@ async def test_an_expansion_that_cannot_succeed_is_marked_and_not_tried_again(tm
             lambda: get_in(world.claim_status(), "allocatedResourceStatuses", "storage") == "NodeResizeInfeasible"
         )
         assert len(world.driver.called("NodeExpandVolume")) == 1
+
+
+async def test_a_driver_may_apply_the_fs_group_itself_and_ask_to_be_called_at_every_sync(
+    tmp_path: Path, root: Path
+) -> None:
+    class Grouping(Driver):
+        def NodeGetCapabilities(self, request: Any, context: Any) -> Object:
+            names = ("STAGE_UNSTAGE_VOLUME", "VOLUME_MOUNT_GROUP")
+            return {"capabilities": [{"rpc": {"type": name}} for name in names]}
+
+        def NodePublishVolume(self, request: Any, context: Any) -> None:
+            if len(self.called("NodePublishVolume")) == 2:
+                context.abort(grpc.StatusCode.INTERNAL, "the vault is sealed")
+            super().NodePublishVolume(request, context)
+
+    spec = {"requiresRepublish": True, "fsGroupPolicy": "File"}
+    async with world_of(tmp_path, root, Grouping, **spec) as world, world.kubelet() as volumes:
+        await world.claim()
+        user = pod("a")
+        user["spec"]["securityContext"] = {"fsGroup": 2000}
+        paths, _ = await volumes.set_up(user)
+        assert not paths["v"].stat().st_mode & stat.S_ISGID
+
+        # A failure to publish again leaves the volume to the running pod.
+        paths_after_failure, (failure,) = await volumes.set_up(user)
+        assert "the vault is sealed" in failure
+        assert paths_after_failure == paths
+        assert paths["v"].is_dir()
+
+        assert await volumes.set_up(user) == (paths, [])
+        calls = world.driver.called("NodeStageVolume") + world.driver.called("NodePublishVolume")
+        assert [call["volume_capability"]["mount"] for call in calls] == [{"volume_mount_group": "2000"}] * 4
+
+
+async def test_waiting_for_an_attachment_ends_when_the_node_is_full_or_none_is_needed(
+    tmp_path: Path, root: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    class Counting(Driver):
+        def NodeGetInfo(self, request: Any, context: Any) -> Object:
+            return {"node_id": "n", "max_volumes_per_node": len(self.called("NodeGetInfo"))}
+
+    spec = {"attachRequired": True, "nodeAllocatableUpdatePeriodSeconds": 3600}
+    async with world_of(tmp_path, root, Counting, **spec) as world, world.kubelet() as volumes:
+        cluster = world.cluster
+        await world.claim()
+        name = csi_api.attachment_name(NAME, "h", "n")
+        attachment = {"attacher": NAME, "nodeName": "n", "source": {"persistentVolumeName": "disk"}}
+        await cluster.create(resources.VOLUMEATTACHMENTS, named(name, spec=attachment))
+        status = {"attachError": {"message": "full", "errorCode": 8}}
+        await cluster.patch(resources.VOLUMEATTACHMENTS, name, {"status": status}, "status")
+        with monkeypatch.context() as patch:
+            patch.setattr(attachments, "ATTACH_TIMEOUT_S", 0.1)
+            with pytest.raises(AttachLimitError):
+                await volumes.set_up(pod("a"))
+        csi_node = await cluster.client.get(resources.CSINODES, "", "n")
+        assert csi_node["spec"]["drivers"][0]["allocatable"] == {"count": 2}
+
+        waiting = asyncio.create_task(volumes.set_up(pod("a")))
+        await cluster.until(lambda: cluster.status(resources.NODES, "n").get("volumesInUse"))
+        await cluster.delete(resources.CSIDRIVERS, NAME)
+        await cluster.create(resources.CSIDRIVERS, named(NAME, spec={"attachRequired": False}))
+        assert (await waiting)[1] == []
+        await cluster.until(lambda: not cluster.status(resources.NODES, "n").get("volumesInUse"))
