@@ -112,7 +112,7 @@ def _of_document(document: Object, features: feature_gates.FeatureGates) -> Conf
         name = given.get("schedulerName") or profiles.DEFAULT_SCHEDULER
         if name in policies:
             raise ShapeError(f'profiles[{index}].schedulerName: Duplicate value: "{name}"')
-        arguments = _arguments(given.get("pluginConfig", []), f"profiles[{index}].pluginConfig")
+        arguments = _arguments(given.get("pluginConfig", []), f"profiles[{index}].pluginConfig", features)
         if ignored:
             arguments.setdefault("NodeResourcesFit", {})["ignoredResources"] = ignored
         entry = {"percentageOfNodesToScore": document.get("percentageOfNodesToScore"), **given}
@@ -137,7 +137,7 @@ def _check_extenders(extenders: list[Object]) -> None:
         )
 
 
-def _arguments(entries: list[Object], path: str) -> dict[str, Object]:
+def _arguments(entries: list[Object], path: str, features: feature_gates.FeatureGates) -> dict[str, Object]:
     found: dict[str, Object] = {}
     for index, entry in enumerate(entries):
         name = entry["name"]
@@ -150,7 +150,8 @@ def _arguments(entries: list[Object], path: str) -> dict[str, Object]:
                 args, {"apiVersion": (_API_VERSION,), "kind": (f"{name}Args",), **config_fields.ARGUMENTS[name]}, at
             )
             _check_arguments(args, at)
-            _note_without_effect(args)
+            if name != "VolumeBinding" or not features["StorageCapacityScoring"]:
+                _note_without_effect(args)
         found[name] = args
     return found
 

@@ -78,7 +78,7 @@ WITHOUT_EFFECT = {
     **dict.fromkeys(("enableProfiling", "enableContentionProfiling"), "there is no Go runtime to profile"),
     **dict.fromkeys(("acceptContentTypes", "contentType"), "the client speaks JSON"),
     "filterTimeout": "the search for devices is limited by its number of steps",
-    "shape": "no driver reports its capacity",
+    "shape": "the feature gate StorageCapacityScoring is off; with the gate on, the field works",
 }
 
 _RESOURCES = [{"name": Required(str), "weight": _PERCENT}]

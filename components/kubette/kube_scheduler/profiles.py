@@ -58,7 +58,7 @@ _WEIGHTS = {
 }
 _MADE_OF_ARGUMENTS: tuple[type[Plugin], ...] = (
     *(NodeUnschedulable, NodeName, NodeAffinity, NodePorts, NodeResourcesFit, NodeDeclaredFeatures),
-    *(VolumeRestrictions, VolumeBinding, VolumeZone, InterPodAffinity, DynamicResources, ImageLocality),
+    *(VolumeRestrictions, VolumeZone, InterPodAffinity, DynamicResources, ImageLocality),
 )
 
 
@@ -88,6 +88,7 @@ def build(
     made = [kind(arguments.get(kind.__name__)) for kind in _MADE_OF_ARGUMENTS]
     made += [
         TaintToleration(release),
+        VolumeBinding(arguments.get("VolumeBinding"), scores_capacity=features["StorageCapacityScoring"]),
         NodeVolumeLimits(requires_drivers=features["VolumeLimitScaling"]),
         PodTopologySpread(arguments.get("PodTopologySpread"), features["MatchLabelKeysInPodTopologySpread"]),
     ]

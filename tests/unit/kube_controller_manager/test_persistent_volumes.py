@@ -242,6 +242,20 @@ def test_a_bound_claim_ties_the_pod_to_where_its_volume_is() -> None:
     )
 
 
+def test_existing_volumes_are_scored_by_the_share_that_the_claim_takes() -> None:
+    shelf = [
+        volume("tight", "1Gi", storageClassName="local", nodeAffinity=on("node01")),
+        volume("roomy", "4Gi", storageClassName="local", nodeAffinity=on("node02")),
+    ]
+    snapshot = Snapshot(
+        [node("node01"), node("node02")], storage=storage([claim(storageClassName="local")], shelf, LOCAL)
+    )
+    best_fit = [{"utilization": 0, "score": 0}, {"utilization": 100, "score": 10}]
+    for args, expected in (({}, [0, 75]), ({"shape": best_fit}, [100, 25])):
+        profile = Profile((), [(volume_binding.VolumeBinding(args, scores_capacity=True), 1)])
+        assert profile.totals(pod_with("data"), snapshot, snapshot.nodes) == expected
+
+
 def test_a_claim_that_waits_for_its_consumer_is_given_a_volume_of_the_nodes() -> None:
     waiting = claim(storageClassName="local")
     shelf = [volume("here", storageClassName="local", nodeAffinity=on("node01"))]

@@ -22,6 +22,7 @@ from kubette.client.resources import (
     VOLUMEATTACHMENTS,
 )
 from kubette.kube_controller_manager.attach_detach import controller as attach_detach
+from kubette.stdx.mappings import get_in
 
 pytestmark = pytest.mark.slow
 
@@ -113,6 +114,28 @@ async def test_a_volume_is_provisioned_only_where_its_driver_has_capacity(tmp_pa
 
         await cluster.create(CSISTORAGECAPACITIES, named("whole", **room))
         await cluster.until(lambda: "n" in meta.annotations(cluster.get(PERSISTENTVOLUMECLAIMS, "data")).values())
+
+
+async def test_a_pod_goes_to_the_node_whose_storage_has_the_most_room(tmp_path: Path) -> None:
+    async with running(tmp_path, "serviceaccount") as cluster:
+        await cluster.create(CSIDRIVERS, named("disks.example.com", spec={"storageCapacity": True}))
+        late = named("late", provisioner="disks.example.com", volumeBindingMode="WaitForFirstConsumer")
+        await cluster.create(STORAGECLASSES, late)
+        # By processors alone, the pod would go to the node with the small disk.
+        for name, cpu, size in (("small-disk", "5", "1Gi"), ("large-disk", "4", "9Gi")):
+            metadata = {"name": name, "labels": {"disk": name}}
+            await cluster.create(NODES, {"metadata": metadata, "status": {"allocatable": {"cpu": cpu, "pods": "9"}}})
+            await cluster.patch(NODES, name, {"spec": {"taints": None}})
+            room = {"storageClassName": "late", "nodeTopology": {"matchLabels": {"disk": name}}, "capacity": size}
+            await cluster.create(CSISTORAGECAPACITIES, named(name, **room))
+        await cluster.create(PERSISTENTVOLUMECLAIMS, claim("data", storageClassName="late"))
+        await cluster.until(lambda: cluster.get(SERVICEACCOUNTS, "default"))
+        await cluster.create(PODS, pod("user", volumes=[{"name": "v", "persistentVolumeClaim": {"claimName": "data"}}]))
+        cluster.start_scheduler()
+        annotations = await cluster.until(
+            lambda: get_in(cluster.get(PERSISTENTVOLUMECLAIMS, "data"), "metadata", "annotations")
+        )
+        assert annotations["volume.kubernetes.io/selected-node"] == "large-disk"
 
 
 async def test_a_claim_gets_the_least_versatile_volume_of_its_attributes_class_and_keeps_it(tmp_path: Path) -> None:

@@ -66,6 +66,7 @@ ResourceHealthStatus: 31 alpha off, 36 beta on
 ResourceHealthStatusMessage: 36 beta on
 RotateKubeletServerCertificate: 30 beta on
 ServiceAccountNodeAudienceRestriction: 32 beta off, 33 beta on
+StorageCapacityScoring: 33 alpha off, 37 beta on
 StructuredAuthenticationConfiguration: 30 beta on, 34 ga on locked, 37 removed
 StructuredAuthenticationConfigurationJWKSMetrics: 35 beta on
 StructuredAuthorizationConfiguration: 30 beta on, 32 ga on locked, 36 removed
@@ -165,7 +166,7 @@ DRASchedulerFilterTimeout: 34 beta on
 DevicePluginCDIDevices: 30 beta on, 31 ga on locked, 34 removed
 KubeletPodResourcesListUseActivePods: 34 deprecated on
 
-[idle] there are no in-tree cloud volumes, and volumes have no health monitoring or capacity scoring
+[idle] there are no in-tree cloud volumes, no volume health monitoring, and no capacity scoring before 1.33
 CSIMigrationPortworx: 30 beta off, 31 beta on, 33 ga on locked, 36 removed
 CSIMigrationRBD: 30 deprecated off, 31 removed
 CSIVolumeHealth: 30 alpha off
@@ -178,7 +179,6 @@ InTreePluginPortworxUnregister: 30 alpha off, 36 removed
 InTreePluginRBDUnregister: 30 deprecated off, 31 removed
 InTreePluginvSphereUnregister: 30 alpha off, 31 removed
 SkipReadOnlyValidationGCE: 30 deprecated on, 31 removed
-StorageCapacityScoring: 33 alpha off, 37 beta on
 VolumeCapacityPriority: 30 alpha off, 33 removed
 
 [idle] there are no cloud providers

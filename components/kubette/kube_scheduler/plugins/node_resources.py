@@ -21,7 +21,7 @@ def _weights(configured: list[Object] | None, wanted: Amounts) -> dict[str, int]
     return {name: weight for name, weight in weights.items() if name in _NATIVE or wanted.get(name)}
 
 
-def _on_shape(shape: list[Object], percent: int) -> int:
+def on_shape(shape: list[Object], percent: int) -> int:
     points: list[tuple[int, int]] = [
         (one.get("utilization", 0), one.get("score", 0) * MAX_SCORE // SHAPE_SCORE_MAX) for one in shape
     ]
@@ -38,7 +38,7 @@ class NodeResourcesFit(Plugin):
         self.strategy = self._scoring.get("type") or LEAST
         shape = get_in(self._scoring, "requestedToCapacityRatio", "shape") or []
         self.score_by_percent = [
-            _on_shape(shape, percent) if self.strategy == RATIO else percent for percent in range(101)
+            on_shape(shape, percent) if self.strategy == RATIO else percent for percent in range(101)
         ]
 
     def pre_filter(self, pod: Object, snapshot: Snapshot) -> Amounts:

@@ -5,6 +5,7 @@ matched here with a volume that the node can reach; `choice` says which, and `vo
 the pod is bound.
 """
 
+from collections.abc import Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
@@ -13,6 +14,7 @@ from kubette.apimachinery import meta, quantity, selectors
 from kubette.apimachinery.objects import Object
 from kubette.kube_scheduler.framework import SKIP, Plugin, Rejection, Snapshot, Storage, unresolvable
 from kubette.kube_scheduler.node_info import NodeInfo
+from kubette.kube_scheduler.plugins import storage_scores
 from kubette.stdx.mappings import get_in
 
 UNBOUND = "pod has unbound immediate PersistentVolumeClaims"
@@ -40,6 +42,12 @@ class Choice:
 
 
 class VolumeBinding(Plugin):
+    """`scores_capacity` is the feature gate StorageCapacityScoring."""
+
+    def __init__(self, args: Object | None = None, *, scores_capacity: bool = False) -> None:
+        super().__init__(args)
+        self.is_scorer = scores_capacity
+
     def pre_filter(self, pod: Object, snapshot: Snapshot) -> Any:
         if not volumes.claims_of(pod):
             return SKIP
@@ -91,6 +99,29 @@ class VolumeBinding(Plugin):
             return unresolvable(NO_SPACE)
         return None
 
+    def pre_score(self, pod: Object, snapshot: Snapshot, nodes: Sequence[NodeInfo]) -> Any:
+        state = self.pre_filter(pod, snapshot)
+        return state if isinstance(state, Wanted) and state.waiting else SKIP
+
+    def score(self, state: Wanted, pod: Object, node: NodeInfo) -> int:
+        """Volumes that have to be provisioned count only if the pod gets no existing volume on the node."""
+        found = choice(state, node) or Choice()
+        shape = self.args.get("shape") or storage_scores.DEFAULT_SHAPE
+        if found.reserve:
+            demands = [_demand(claim, volume["spec"]["capacity"]["storage"]) for claim, volume in found.reserve]
+            return storage_scores.compute_score(demands, shape, shares_capacity=False)
+        demands = []
+        for claim in found.provision:
+            if room := _room_for(claim, state.storage, node):
+                demands.append(_demand(claim, room.get("capacity") or "0"))
+        return storage_scores.compute_score(demands, shape, shares_capacity=True)
+
+
+def _demand(claim: Object, capacity: str) -> storage_scores.Demand:
+    return storage_scores.Demand(
+        volumes.class_of(claim), volumes.requested(claim).value, quantity.parse(capacity).value
+    )
+
 
 def chosen(pod: Object, node: str, snapshot: Snapshot) -> Choice | None:
     """What the pod's waiting claims get on the node that was chosen; None when none waits."""
@@ -139,10 +170,19 @@ def choice(state: Wanted, node: NodeInfo) -> Choice | None:
 
 def has_capacity(claim: Object, storage: Storage, node: NodeInfo) -> bool:
     """Whether the claim's driver has room for it on this node. Most drivers publish no capacity, and always have."""
+    return not _publishes_capacity(claim, storage) or _room_for(claim, storage, node) is not None
+
+
+def _publishes_capacity(claim: Object, storage: Storage) -> bool:
+    driver = storage.classes[volumes.class_of(claim)]["provisioner"]
+    return bool(get_in(storage.drivers, driver, "spec", "storageCapacity"))
+
+
+def _room_for(claim: Object, storage: Storage, node: NodeInfo) -> Object | None:
+    """The first CSIStorageCapacity from which the claim's volume can be provisioned on this node."""
+    if not _publishes_capacity(claim, storage):
+        return None
     class_name = volumes.class_of(claim)
-    driver = storage.classes[class_name]["provisioner"]
-    if not get_in(storage.drivers, driver, "spec", "storageCapacity"):
-        return True
     for capacity in storage.capacities.values():
         limit = capacity.get("maximumVolumeSize") or capacity.get("capacity")
         topology = capacity.get("nodeTopology")
@@ -150,8 +190,8 @@ def has_capacity(claim: Object, storage: Storage, node: NodeInfo) -> bool:
             continue
         is_large_enough = quantity.parse(limit) >= volumes.requested(claim)
         if is_large_enough and selectors.from_label_selector(topology).matches(node.labels):
-            return True
-    return False
+            return capacity
+    return None
 
 
 def can_provision(storage_class: Object | None, node: NodeInfo) -> bool:
