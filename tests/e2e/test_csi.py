@@ -150,6 +150,8 @@ def test_a_driver_serves_volumes_from_attaching_to_detaching(cluster: Cluster, k
     assert json.loads(context["csi.storage.k8s.io/serviceAccount.tokens"])["vault"]["token"]
     metric = 'persistentvolumeclaim="csi-one"} 4242'
     eventually(lambda: metric in kubectl("get", "--raw", f"/api/v1/nodes/{NODE}/proxy/metrics"))
+    failed = f'driver_name="{DRIVER}",grpc_status_code="Internal",method_name="/csi.v1.Node/NodePublishVolume"'
+    assert f"csi_operations_seconds_count{{{failed}" in kubectl("get", "--raw", f"/api/v1/nodes/{NODE}/proxy/metrics")
 
     # A restarted kubelet publishes the volume again, and finds that it has to grow.
     kubectl("patch", "pv/csi-one", "-p", json.dumps({"spec": {"capacity": {"storage": "2Gi"}}}))

@@ -146,6 +146,7 @@ async def _run(
             scope,
             lambda uid: agent.changed(uid),
             updates_limits=settings.features["MutableCSINodeAllocatableCount"],
+            registry=metrics,
         )
     claims = ClaimReader(client)
     volumes = VolumeManager(settings.root_dir, tokens, objects.of_pod, claims, node, metrics, recorder, csi)

@@ -5,12 +5,15 @@ from pathlib import Path
 
 from google.protobuf.message import Message
 
+from kubette.component_base.metrics import Histogram, Registry
 from kubette.kubelet.csi import csi_pb2
 from kubette.kubelet.csi.node_info import DriverInfo
 from kubette.kubelet.csi.volume import Identity, Volume
 from kubette.kubelet.plugins import rpc
 from kubette.kubelet.plugins.handler import PluginError
+from kubette.kubelet.volumes.measures import OPERATION_BUCKETS
 from kubette.kubelet.volumes.stats import Usage
+from kubette.stdx.clock import SYSTEM_CLOCK
 
 TIMEOUT_S = 120.0  # upstream's csiTimeout
 COUNT_MAX = 2**31 - 1
@@ -36,10 +39,21 @@ def is_final(error: PluginError) -> bool:
     return error.code not in _UNCERTAIN_CODES
 
 
-class NodeClient:
-    """The capabilities are those of the last call to `read_capabilities`."""
+def durations_in(registry: Registry) -> Histogram:
+    """Register the metric of the calls to all drivers."""
+    return registry.histogram(
+        "csi_operations_seconds",
+        "[ALPHA] Container Storage Interface operation duration with gRPC error code status total",
+        ("driver_name", "grpc_status_code", "method_name", "migrated"),
+        OPERATION_BUCKETS,
+    )
 
-    def __init__(self, name: str, endpoint: str) -> None:
+
+class NodeClient:
+    """The capabilities are those of the last call to `read_capabilities`. `durations` is from `durations_in`."""
+
+    def __init__(self, name: str, endpoint: str, durations: Histogram | None = None) -> None:
+        self._durations = durations or durations_in(Registry())
         self.name = name
         self.endpoint = endpoint
         self._capabilities: frozenset[int] = frozenset()
@@ -62,10 +76,18 @@ class NodeClient:
 
     async def _call(self, request: Message, response_type: type[rpc.Response]) -> rpc.Response:
         method = type(request).__name__.removesuffix("Request")
+        path = f"/csi.v1.Node/{method}"
+        began = SYSTEM_CLOCK.monotonic()
         try:
-            return await rpc.call(self.endpoint, f"/csi.v1.Node/{method}", request, response_type, TIMEOUT_S)
+            response = await rpc.call(self.endpoint, path, request, response_type, TIMEOUT_S)
         except PluginError as error:
+            self._observe(path, error.code, began)
             raise PluginError(f"{error} ({method} of CSI driver {self.name})", error.code) from error
+        self._observe(path, "OK", began)
+        return response
+
+    def _observe(self, path: str, code: str, began: float) -> None:
+        self._durations.observe(SYSTEM_CLOCK.monotonic() - began, self.name, code, path, "false")
 
     async def read_capabilities(self) -> None:
         response = await self._call(csi_pb2.NodeGetCapabilitiesRequest(), csi_pb2.NodeGetCapabilitiesResponse)

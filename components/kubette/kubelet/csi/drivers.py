@@ -11,7 +11,8 @@ from kubette.client import resources
 from kubette.client.informer import Informer
 from kubette.client.rest import FAILURES, Client
 from kubette.component_base import logs
-from kubette.kubelet.csi.client import NodeClient
+from kubette.component_base.metrics import Registry
+from kubette.kubelet.csi.client import NodeClient, durations_in
 from kubette.kubelet.csi.node_info import NodeInfo
 from kubette.kubelet.plugins.handler import Plugin, PluginError
 from kubette.stdx import cluster_time
@@ -36,8 +37,17 @@ class _Registered:
 class Drivers:
     """`updates_limits` is the feature gate MutableCSINodeAllocatableCount."""
 
-    def __init__(self, client: Client, node_info: NodeInfo, scope: Scope, *, updates_limits: bool = True) -> None:
+    def __init__(
+        self,
+        client: Client,
+        node_info: NodeInfo,
+        scope: Scope,
+        *,
+        updates_limits: bool = True,
+        registry: Registry | None = None,
+    ) -> None:
         self._updates_limits = updates_limits
+        self._durations = durations_in(registry or Registry())
         self._node_info = node_info
         self._scope = scope
         self._registered: dict[str, _Registered] = {}
@@ -74,7 +84,7 @@ class Drivers:
     async def register(self, plugin: Plugin) -> None:
         if not any(_VERSION_1.match(version) for version in plugin.versions):
             raise PluginError(f"CSI driver {plugin.name} supports no version 1.x, only {list(plugin.versions)}")
-        client = NodeClient(plugin.name, plugin.endpoint)
+        client = NodeClient(plugin.name, plugin.endpoint, self._durations)
         info = await client.info()
         await client.read_capabilities()
         if other := self._registered.get(plugin.name):

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING
 from kubette.apimachinery.objects import Object
 from kubette.client.rest import FAILURES, Client
 from kubette.component_base import logs
+from kubette.component_base.metrics import Registry
 from kubette.kubelet.csi.node_info import NodeInfo
 from kubette.kubelet.node.node_state import NodeState
 from kubette.kubelet.pods.recorder import EventRecorder
@@ -40,7 +41,9 @@ class CsiSupport:
         wake: Callable[[str], None],
         *,
         updates_limits: bool = True,
+        registry: Registry | None = None,
     ) -> None:
+        self._registry = registry
         self._updates_limits = updates_limits
         self._root_dir = root_dir
         self._client = client
@@ -57,7 +60,9 @@ class CsiSupport:
         from kubette.kubelet.csi.drivers import Drivers
 
         if self._drivers is None:
-            self._drivers = Drivers(self._client, self._node_info, self._scope, updates_limits=self._updates_limits)
+            self._drivers = Drivers(
+                self._client, self._node_info, self._scope, updates_limits=self._updates_limits, registry=self._registry
+            )
         return self._drivers
 
     def mounter(self) -> "Mounter":

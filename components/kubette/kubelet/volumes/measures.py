@@ -21,7 +21,7 @@ PLUGINS = {
     "projected": "kubernetes.io/projected",
     "secret": "kubernetes.io/secret",
 }
-_MOUNT_BUCKETS = (0.1, 0.25, 0.5, 1, 2.5, 5, 10, 15, 25, 50, 120, 300, 600)
+OPERATION_BUCKETS = (0.1, 0.25, 0.5, 1, 2.5, 5, 10, 15, 25, 50, 120, 300, 600)
 
 
 def plugin_of(source: Mapping[str, Any]) -> str | None:
@@ -46,7 +46,7 @@ class VolumeMeasures:
             "storage_operation_duration_seconds",
             "[ALPHA] Storage operation duration",
             ("migrated", "operation_name", "status", "volume_plugin"),
-            _MOUNT_BUCKETS,
+            OPERATION_BUCKETS,
         )
         registry.add(
             Table(
