@@ -220,6 +220,32 @@ async def test_an_expansion_that_cannot_succeed_is_marked_and_not_tried_again(tm
         assert len(world.driver.called("NodeExpandVolume")) == 1
 
 
+async def test_a_failing_expansion_is_given_up_when_the_user_asks_for_less(tmp_path: Path, root: Path) -> None:
+    async def request(size: str) -> None:
+        spec = {"resources": {"requests": {"storage": size}}}
+        await world.cluster.patch(claims, "data", {"spec": spec})
+
+    async def state_after_a_sync() -> str:
+        await volumes.set_up(pod("a"))
+        claim = await world.cluster.client.get(claims, "default", "data")
+        return claim["status"]["allocatedResourceStatuses"]["storage"]
+
+    claims = resources.PERSISTENTVOLUMECLAIMS
+    async with world_of(tmp_path, root) as world, world.kubelet() as volumes:
+        growing = named("growing", provisioner=NAME, allowVolumeExpansion=True)
+        await world.cluster.create(resources.STORAGECLASSES, growing)
+        await world.claim(storageClassName="growing")
+        await volumes.set_up(pod("a"))
+        world.driver.expansion_error = grpc.StatusCode.PERMISSION_DENIED
+        await request("9Gi")
+        await world.cluster.patch(resources.PERSISTENTVOLUMES, "disk", {"spec": {"capacity": {"storage": "9Gi"}}})
+        pending = {"allocatedResourceStatuses": {"storage": "NodeResizePending"}}
+        await world.cluster.patch(claims, "data", {"status": pending}, "status")
+        assert [await state_after_a_sync() for _ in range(2)] == ["NodeResizeInProgress"] * 2
+        await request("5Gi")
+        assert await state_after_a_sync() == "NodeResizeInfeasible"
+
+
 async def test_a_driver_may_apply_the_fs_group_itself_and_ask_to_be_called_at_every_sync(
     tmp_path: Path, root: Path
 ) -> None:

@@ -82,6 +82,7 @@ class Expander:
         self._claims = claims
         self._recorder = recorder
         self._grow = grow
+        self._failed: set[str] = set()  # The UIDs of the volumes whose last expansion ended in a final error.
 
     async def expand(
         self, pod: Object, held: Claimed, *, is_read_only: bool, grow: Callable[[int], Awaitable[None]] | None = None
@@ -107,11 +108,14 @@ class Expander:
             if not error.is_supported and not is_tracked:
                 return  # The driver's resizer finishes the work alone.
             if is_tracked and error.is_final:
-                await self._record_failure(claim, error)
+                is_infeasible = error.is_infeasible or self._is_given_up(held, size)
+                self._failed.add(meta.uid(held.volume))
+                await self._record_failure(claim, error, is_infeasible=is_infeasible)
             if error.is_in_use:
                 self._tell(pod, held, WARNING, "VolumeResizeFailed", "failed", str(error))
                 return
             raise VolumeError(str(error)) from error
+        self._failed.discard(meta.uid(held.volume))
         self._tell(pod, held, NORMAL, "FileSystemResizeSuccessful", "succeeded", pod["spec"]["nodeName"])
         finished = {
             "capacity": {"storage": size},
@@ -120,13 +124,21 @@ class Expander:
         }
         await self._claims.patch_status(claim, finished)
 
+    def _is_given_up(self, held: Claimed, size: str) -> bool:
+        """Whether the user has asked for another size after a failure.
+
+        The resizer takes up the new request only once the old one is marked as infeasible.
+        """
+        requested = _storage(held.claim["spec"]["resources"], "requests")
+        return meta.uid(held.volume) in self._failed and quantity.parse(requested) != quantity.parse(size)
+
     async def _grow_local(self, held: Claimed) -> None:
         try:
             await asyncio.to_thread(self._grow, held)
         except ToolError as error:
             raise GrowError(str(error)) from error
 
-    async def _record_failure(self, claim: Object, error: GrowError) -> None:
+    async def _record_failure(self, claim: Object, error: GrowError, *, is_infeasible: bool) -> None:
         condition = {
             "type": "NodeResizeError",
             "status": "True",
@@ -134,7 +146,7 @@ class Expander:
             "message": f"failed to expand pvc with {error}",
         }
         status: Object = {"conditions": [*_conditions_except(claim, "NodeResizeError"), condition]}
-        if error.is_infeasible:
+        if is_infeasible:
             status["allocatedResourceStatuses"] = {"storage": "NodeResizeInfeasible"}
         await self._claims.patch_status(claim, status)
 
