@@ -17,7 +17,7 @@ from pathlib import Path
 import psutil
 import pytest
 
-from harness import isolation
+from harness import isolation, judges, upstream
 from harness.cluster import Cluster
 from harness.eventually import eventually
 from harness.ports import free_port
@@ -304,6 +304,22 @@ def test_the_past_a_copy_and_the_clock_need_no_rights(mine: Cluster) -> None:
         copy("down", "--purge")
     mine.kubectl("config", "use-context", f"kubette-{mine.name}")
     assert mine.kubectl.jsonpath("{.data.today}", "configmap", "mood") == "fine"
+
+
+@pytest.mark.long
+@pytest.mark.needs("etcd", *upstream.KUBERNETES)
+def test_upstreams_programs_and_a_swap_need_no_rights(mine: Cluster, home: Path) -> None:
+    (home / "bin").mkdir()
+    for name in upstream.KUBERNETES:
+        shutil.copy(str(judges.find(name)), home / "bin")
+    theirs = dataclasses.replace(mine, name="theirs", api_port=free_port())
+    try:
+        theirs.up(f"--upstream={home}/bin", "--workers=0")
+        theirs("swap", "etcd", str(judges.find("etcd")), timeout_s=upstream.SWAP_TIMEOUT_S)
+        assert not upstream.is_python(theirs, "kube-apiserver")
+    finally:
+        theirs.run("down", "--purge")
+        mine.kubectl("config", "use-context", f"kubette-{mine.name}")
 
 
 def test_the_plugin_of_pytest_needs_no_rights(mine: Cluster, home: Path) -> None:

@@ -46,90 +46,97 @@ def assert_upstreams(cluster: Cluster, components: tuple[str, ...] = CONTROL_PLA
         eventually(lambda: not upstream.is_python(cluster, name), timeout_s=PATIENCE_S)
 
 
-class TestThreeControlPlanes:
-    @pytest.fixture(scope="class")
-    def ha(self, new_cluster: Callable[..., Cluster]) -> Iterator[Cluster]:
-        made = new_cluster("upstream")
-        made.up("--control-planes=3", "--workers=0", FOLDER)
-        start_web(made)
-        yield made
-        made.remove()
+@pytest.fixture(scope="module")
+def ha(new_cluster: Callable[..., Cluster]) -> Iterator[Cluster]:
+    made = new_cluster("upstream")
+    made.up("--control-planes=3", "--workers=0", FOLDER)
+    start_web(made)
+    yield made
+    made.remove()
 
-    def test_the_programs_are_upstreams_and_status_says_so(self, ha: Cluster) -> None:
-        assert '"upstream" (v1.34.3)' in ha.up_output
-        assert "from the PATH, because" in ha.up_output
-        assert_upstreams(ha)
-        assert '"compiler": "gc"' in ha.kubectl("get", "--raw", "/version")
-        rows = [line.split()[:3] for line in ha("status").splitlines()]
-        assert ["kube-apiserver", "upstream", "v1.34.3"] in rows
-        assert ["kubelet", "kubette", "-"] in rows
 
-    def test_doctor_finds_nothing_wrong(self, ha: Cluster) -> None:
-        eventually(lambda: ha.run("doctor").stdout, lambda report: "nothing is wrong" in report, PATIENCE_S)
+def test_the_programs_are_upstreams_and_status_says_so(ha: Cluster) -> None:
+    assert '"upstream" (v1.34.3)' in ha.up_output
+    assert "from the PATH, because" in ha.up_output
+    assert_upstreams(ha)
+    assert '"compiler": "gc"' in ha.kubectl("get", "--raw", "/version")
+    rows = [line.split()[:3] for line in ha("status").splitlines()]
+    assert ["kube-apiserver", "upstream", "v1.34.3"] in rows
+    assert ["kubelet", "kubette", "-"] in rows
 
-    def test_trace_reads_upstreams_records_and_says_what_they_lack(self, ha: Cluster) -> None:
-        done = ha.run("trace", "deployment/web")
-        assert "replicaset-controller" in done.stdout, done.stderr
-        assert ": index " in done.stdout
-        assert "does not record when it authenticated" in done.stderr
 
-    def test_the_clock_is_refused_with_the_reason(self, ha: Cluster) -> None:
-        for words in (("clock", "+5m"), ("clock", "--speed=10"), ("chaos", "clock", "controlplane", "+5m")):
-            done = ha.run(*words)
-            assert done.returncode == 1
-            assert "Go programs read the kernel's clock" in done.stderr
+def test_doctor_finds_nothing_wrong(ha: Cluster) -> None:
+    eventually(lambda: ha.run("doctor").stdout, lambda report: "nothing is wrong" in report, PATIENCE_S)
 
-    @pytest.mark.needs("chromium")
-    def test_the_page_shows_whose_program_each_component_is(self, ha: Cluster) -> None:
-        with pages.served(ha) as served, pages.chromium() as browser, pages.opened(browser, served.url) as page:
-            machine = page.get_by_role("region", name="controlplane", exact=True)
-            expect(machine.get_by_role("button", name="· upstream")).to_have_count(4)
-            machine.get_by_role("button", name="etcd · upstream").click()
-            expect(page.get_by_text("upstream's 3.")).to_be_visible()
-            machine.get_by_role("button", name="kubelet").click()
-            expect(page.get_by_text("kubette's", exact=True)).to_be_visible()
 
-    def test_faults_and_a_swap_lose_no_write_and_restart_no_pod(self, ha: Cluster, tmp_path: Path) -> None:
-        before = web_containers(ha)
-        history = tmp_path / "history.jsonl"
-        with upstream.checked(ha, history):
-            assert "ended by SIGKILL" in ha("chaos", "kill", "etcd", "--leader", "--for=1s", timeout_s=PATIENCE_S)
-            ha("swap", "etcd", str(judges.find("etcd")), timeout_s=SWAP_TIMEOUT_S)
-        assert upstream.owners(ha)["etcd"] == "custom"
-        assert web_containers(ha) == before
+def test_trace_reads_upstreams_records_and_says_what_they_lack(ha: Cluster) -> None:
+    done = ha.run("trace", "deployment/web")
+    assert "replicaset-controller" in done.stdout, done.stderr
+    assert ": index " in done.stdout
+    assert "does not record when it authenticated" in done.stderr
 
-    def test_a_swap_that_fails_on_the_second_machine_goes_back_on_both(self, ha: Cluster, tmp_path: Path) -> None:
-        """On the first machine, the script starts kubette's scheduler."""
-        commands = f'[ "$(uname -n)" = controlplane ] && exec /usr/bin/kube-scheduler "$@"; echo {upstream.LAST_WORDS}'
-        program = upstream.script(tmp_path / "my-scheduler", f'[ "$1" = --version ] && exit; {commands}')
-        with pytest.raises(kubette.PhaseError, match="on controlplane02 exited; the previous program runs") as failure:
-            kubette.Cluster.open(ha.name, home=ha.home).swap("kube-scheduler", program)
-        assert failure.value.tail == [upstream.LAST_WORDS]
-        assert upstream.owners(ha)["kube-scheduler"] == "upstream"
-        assert not any(upstream.is_python(ha, "kube-scheduler", machine) for machine in SERVERS)
 
-    def test_a_backup_is_restored(self, ha: Cluster) -> None:
-        ha.kubectl("create", "configmap", "kept")
-        assert "verified" in ha("backup", timeout_s=PATIENCE_S)
-        ha.kubectl("create", "configmap", "lost")
-        ha("restore", "--yes", timeout_s=PATIENCE_S)
-        names = eventually(lambda: ha.kubectl("get", "configmaps", "--output=name"), timeout_s=PATIENCE_S).split()
-        assert "configmap/kept" in names
-        assert "configmap/lost" not in names
+def test_the_clock_is_refused_with_the_reason(ha: Cluster) -> None:
+    for words in (("clock", "+5m"), ("clock", "--speed=10"), ("chaos", "clock", "controlplane", "+5m")):
+        done = ha.run(*words)
+        assert done.returncode == 1
+        assert "Go programs read the kernel's clock" in done.stderr
 
-    def test_a_fork_has_the_same_programs_and_outlives_its_original(self, ha: Cluster) -> None:
-        """This is the last test, because it removes the cluster."""
-        programs = ha.status()["programs"]
-        ha("down", timeout_s=PATIENCE_S)
-        copy = Cluster("upstream-fork", ha.directory)
-        try:
-            ha("fork", copy.name, f"--api-port={copy.api_port}", timeout_s=PATIENCE_S)
-            ha("down", "--purge")
-            assert copy.status()["programs"] == programs
-            assert "web" in eventually(lambda: copy.kubectl("get", "deployments"), timeout_s=PATIENCE_S)
-            assert not upstream.is_python(copy, "kube-apiserver")
-        finally:
-            copy.run("down", "--purge")
+
+@pytest.mark.needs("chromium")
+def test_the_page_shows_whose_program_each_component_is(ha: Cluster) -> None:
+    with pages.served(ha) as served, pages.chromium() as browser, pages.opened(browser, served.url) as page:
+        machine = page.get_by_role("region", name="controlplane", exact=True)
+        expect(machine.get_by_role("button", name="· upstream")).to_have_count(4)
+        machine.get_by_role("button", name="etcd · upstream").click()
+        expect(page.get_by_text("upstream's 3.")).to_be_visible()
+        machine.get_by_role("button", name="kubelet").click()
+        expect(page.get_by_text("kubette's", exact=True)).to_be_visible()
+
+
+def test_faults_and_a_swap_lose_no_write_and_restart_no_pod(ha: Cluster) -> None:
+    before = web_containers(ha)
+    with upstream.checked(ha):
+        assert "ended by SIGKILL" in ha("chaos", "kill", "etcd", "--leader", "--for=1s", timeout_s=PATIENCE_S)
+        ha("swap", "etcd", str(judges.find("etcd")), timeout_s=SWAP_TIMEOUT_S)
+    assert upstream.owners(ha)["etcd"] == "custom"
+    assert web_containers(ha) == before
+
+
+def test_a_swap_that_fails_on_the_second_machine_goes_back_on_both(ha: Cluster, tmp_path: Path) -> None:
+    """On the first machine, the script starts kubette's scheduler."""
+    commands = f'[ "$(uname -n)" = controlplane ] && exec /usr/bin/kube-scheduler "$@"; echo {upstream.LAST_WORDS}'
+    program = upstream.script(tmp_path / "my-scheduler", f'[ "$1" = --version ] && exit; {commands}')
+    with pytest.raises(kubette.PhaseError, match="on controlplane02 exited; the previous program runs") as failure:
+        kubette.Cluster.open(ha.name, home=ha.home).swap("kube-scheduler", program)
+    assert failure.value.tail == [upstream.LAST_WORDS]
+    assert upstream.owners(ha)["kube-scheduler"] == "upstream"
+    assert not any(upstream.is_python(ha, "kube-scheduler", machine) for machine in SERVERS)
+
+
+def test_a_backup_is_restored(ha: Cluster) -> None:
+    ha.kubectl("create", "configmap", "kept")
+    assert "verified" in ha("backup", timeout_s=PATIENCE_S)
+    ha.kubectl("create", "configmap", "lost")
+    ha("restore", "--yes", timeout_s=PATIENCE_S)
+    names = eventually(lambda: ha.kubectl("get", "configmaps", "--output=name"), timeout_s=PATIENCE_S).split()
+    assert "configmap/kept" in names
+    assert "configmap/lost" not in names
+
+
+def test_a_fork_has_the_same_programs_and_outlives_its_original(ha: Cluster) -> None:
+    """This is the last test of that cluster, because it removes it."""
+    programs = ha.status()["programs"]
+    ha("down", timeout_s=PATIENCE_S)
+    copy = Cluster("upstream-fork", ha.directory)
+    try:
+        ha("fork", copy.name, f"--api-port={copy.api_port}", timeout_s=PATIENCE_S)
+        ha("down", "--purge")
+        assert copy.status()["programs"] == programs
+        assert "web" in eventually(lambda: copy.kubectl("get", "deployments"), timeout_s=PATIENCE_S)
+        assert not upstream.is_python(copy, "kube-apiserver")
+    finally:
+        copy.run("down", "--purge")
 
 
 @pytest.mark.long

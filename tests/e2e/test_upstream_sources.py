@@ -3,7 +3,6 @@
 The programs are scripts that print a version, and no test starts a control plane.
 """
 
-import shutil
 from collections.abc import Callable, Iterator
 from pathlib import Path
 
@@ -50,8 +49,10 @@ def test_a_release_is_downloaded_once_and_the_cluster_keeps_its_programs(
     cluster.up("--upstream=1.34.3", *BARE)
     assert mirror.requests == []
     cluster("down")
-    shutil.rmtree(cluster.home / ".upstream")
-    cluster.up()
+    (scheduler,) = cluster.home.glob(".upstream/*/kube-scheduler")
+    upstream.script(scheduler, "echo I am a new build")
+    scheduler.with_name("kube-apiserver").unlink()
+    assert "kube-scheduler has changed. The cluster keeps" in cluster.up("--upstream=v1.34.3")
     assert "I am kube-scheduler" in cluster.on("controlplane", "kube-scheduler")
     cluster("down")
     assert "exists with --upstream=v1.34.3, not v1.34.2" in cluster.run("up", "--upstream=v1.34.2").stderr

@@ -13,7 +13,6 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 from harness.cluster import Cluster
-from harness.eventually import eventually
 from kubette.component_base import version
 
 SWAP_TIMEOUT_S = 600.0
@@ -124,16 +123,22 @@ def mirror(programs: Mapping[str, Path]) -> Iterator[Mirror]:
 
 
 @contextlib.contextmanager
-def checked(cluster: Cluster, history: Path) -> Iterator[None]:
-    """Let `kubette check` record for as long as the block lasts. It must find no violation."""
-    command = cluster.command("check", "--for=1h", "--settle=120s", f"--save={history}")
+def checked(cluster: Cluster) -> Iterator[None]:
+    """Let `kubette check` record for as long as the block lasts. It must find no violation.
+
+    etcd's watches are exempt, because etcd 3.4.23 can send a progress notification that is older than the last event.
+    """
+    command = cluster.command("check", "--for=1h", "--settle=120s")
     with subprocess.Popen(
         command, env=cluster.environment, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True
     ) as checker:
         try:
-            eventually(lambda: history.exists() and history.stat().st_size, timeout_s=SWAP_TIMEOUT_S)
+            assert checker.stdout is not None
+            first_line = checker.stdout.readline()
+            assert first_line.startswith("Recording"), first_line
             yield
         finally:
             checker.send_signal(signal.SIGINT)
             report = checker.communicate(timeout=SWAP_TIMEOUT_S)[0]
-    assert "no violation of 11 promises" in report, report
+    kept = [line for line in report.splitlines() if line.startswith(" ✓ ") and "watches of etcd" not in line]
+    assert len(kept) == 10, report

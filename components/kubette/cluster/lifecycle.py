@@ -83,6 +83,11 @@ def start(cluster_dir: layout.Layout, changes: Mapping[str, Any], progress: Prog
     cluster = resolve(cluster_dir.load(), changes)
     membership.planned(cluster, cluster_config.missing_machines(cluster, changes))  # It refuses before the boot.
     hollow = hollow_nodes.read(cluster_dir, cluster, wanted.hollow_config)
+    for component in replacements.outdated(cluster) if wanted.upstream else ():
+        progress.say(
+            f"note: {cluster.upstream_programs[component].source} has changed. The cluster keeps the program that "
+            "it was created with; kubette swap replaces it."
+        )
     with _prepared(cluster_dir, cluster, wanted.api_port) as api_socket:
         progress.say(f'Starting cluster "{cluster.name}" ({cluster.kubernetes_version}) ...')
         boot(cluster_dir, cluster, hollow, api_socket, progress, purge_on_failure=False)

@@ -44,6 +44,6 @@ def _update_hosts(cluster_dir: layout.Layout, machine: spec.Machine, before: spe
 
 def delete_disk(cluster_dir: layout.Layout, name: str) -> None:
     """Delete what a machine that is not in the list has left behind."""
-    for directory in (cluster_dir.machine_root(name), clocks.folder(cluster_dir, name)):
+    for directory in (cluster_dir.machine_root(name), clocks.folder(cluster_dir, name), cluster_dir.replacements(name)):
         if directory.exists():
             tree_removal.remove(directory)

@@ -5,6 +5,7 @@ Each machine has a directory of links to those copies, which it sees as `replace
 written again from `cluster.json` at each start.
 """
 
+import contextlib
 import dataclasses
 import hashlib
 import json
@@ -83,6 +84,16 @@ def select(cluster_dir: layout.Layout, machine: str, component: str, program: Fo
 def selected(cluster_dir: layout.Layout, machine: str, component: str) -> ForeignProgram | None:
     """Return the program that a machine starts for a component. None stands for ours."""
     return replacement.find(component, cluster_dir.replacements(machine))
+
+
+def outdated(cluster: spec.Cluster) -> list[str]:
+    """Return the components whose upstream program has been rebuilt since the cluster copied it."""
+    found = []
+    for component, program in cluster.upstream_programs.items():
+        with contextlib.suppress(OSError):  # The cluster does not need the original.
+            if checksum(Path(program.source)) != program.sha256:
+                found.append(component)
+    return found
 
 
 def _needed(cluster: spec.Cluster) -> set[str]:

@@ -34,7 +34,8 @@ def upstream(path: Path) -> ForeignProgram:
 def custom(path: Path) -> ForeignProgram:
     """Identify any executable file. Raises ConfigError if it is none."""
     sha256 = _checksum(path)
-    found = _VERSION.search(_version_output(path, CUSTOM_TIMEOUT_S))
+    # Our own programs take their release from the machine, so what they print here says nothing.
+    found = None if is_ours(path) else _VERSION.search(_version_output(path, CUSTOM_TIMEOUT_S))
     return ForeignProgram(CUSTOM, found[1] if found else "", str(path), sha256)
 
 

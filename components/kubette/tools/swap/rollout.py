@@ -10,6 +10,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from kubette.cluster import lifecycle
+from kubette.cluster.access import polling
 from kubette.cluster.errors import CommandError, PhaseError
 from kubette.cluster.progress import Progress
 from kubette.cluster.upstream import inspection, report
@@ -136,8 +137,14 @@ class _Rollout:
             self._check_etcd(instances)
 
     def _check_etcd(self, instances: list[_Instance]) -> None:
-        silent = [i.machine for i in instances if not health.serves(self._site, i.machine, names.ETCD)]
-        if 0 < len(silent) < len(instances):
+        silent: list[str] = []
+
+        def is_safe() -> bool:
+            """If no member serves, there is no quorum to lose, and the swap may be the repair."""
+            silent[:] = [i.machine for i in instances if not health.serves(self._site, i.machine, names.ETCD)]
+            return len(silent) in (0, len(instances))
+
+        if not polling.wait_for(is_safe, self._timeout_s):
             _refuse(names.ETCD, f"its member on {silent[0]} is not healthy, so stopping another could cost the quorum")
         if self._program is None:
             return

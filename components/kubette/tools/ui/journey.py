@@ -195,7 +195,7 @@ def _request(records: Records, machine: str, request: Object, effects: list[floa
             time + took,
             "API server",
             "Admitted",
-            f"defaults, admission and validation took {took * 1000:.1f} ms",
+            f"defaults, admission and validation took {took * 1000:.1f} ms" if took else "its time was not recorded",
             "admission",
         )
         in_etcd = sorted(_in_etcd(records, members, ref), key=lambda each: each.time)
