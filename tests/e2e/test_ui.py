@@ -231,7 +231,7 @@ def test_a_pending_pod_and_failing_ones_tell_why(page: Page, ha: Cluster) -> Non
 
 def test_an_exercise_is_done_beside_the_picture_and_graded(page: Page) -> None:
     button(page, "Lab").click()
-    page.get_by_role("button", name="A node that gets nothing").click()
+    page.get_by_role("button", name="A node gets no new pods").click()
     button(page, "Start").click()
     expect(region(page, "node01")).to_contain_text("Cordoned")
     button(page, "Check").click()

@@ -1,6 +1,6 @@
 """Pure: what a cluster consists of: its machines, their names and addresses. Written to `cluster.json`.
 
-A machine's address follows from its index (ARCHITECTURE, Addresses), from 192.168.56.11 on.
+A machine's address follows from its index (docs/protocols.md), from 192.168.56.11 on.
 """
 
 import ipaddress

@@ -1,15 +1,15 @@
-title: Two authorities, one of them wrong
+title: The API server trusts the wrong CA
 rows: [A08, E11, B14]
 doctor: certificate-not-trusted
 alone: true
 stacked: true
 task: |
-  After "tidying up the certificates" kube-apiserver cannot talk to etcd any more. Find the file that it should use to
-  verify etcd's certificate, and bring the API back. No certificate has to be made.
+  After somebody tidied up the certificates, kube-apiserver can no longer connect to etcd. Find the file that it
+  should use to verify etcd's certificate, and bring the API back. You do not need to create a certificate.
 hints:
-- There are at least two CAs on a control plane. `openssl x509 -in FILE -noout -issuer -subject` tells who signed what.
-- etcd's serving certificate was signed by etcd's own CA. Which flag of kube-apiserver names the CA it verifies etcd with?
-- --etcd-cafile must name etcd's CA, not the cluster's.
+- A control plane has at least two CAs. `openssl x509 -in FILE -noout -issuer -subject` shows who signed a certificate.
+- etcd's own CA signed its serving certificate. Which flag of kube-apiserver names the CA for etcd?
+- --etcd-cafile must name etcd's CA, and not the cluster's.
 setup:
   kubeadm: |
     keep /etc/kubernetes/manifests/kube-apiserver.yaml

@@ -1,13 +1,13 @@
-title: An API server that finds no database
+title: The API server cannot find etcd
 rows: [A01, A09]
 doctor: apiserver-etcd-endpoint-wrong
 alone: true
 stacked: true
 task: |
-  kubectl gets no answer any more. Nothing is wrong with etcd. Find out where kube-apiserver looks for it, and bring
-  the API back.
+  kubectl gets no response, but etcd is healthy. Find out where kube-apiserver looks for etcd, and bring the API
+  back.
 hints:
-- Without the API there are still the machine's own means. `crictl ps -a`, /var/log/pods, `ps -aux`, `journalctl`.
+- "Without the API, use the machine's own tools: `crictl ps -a`, /var/log/pods, `ps -aux` and `journalctl`."
 - Compare --etcd-servers of kube-apiserver with --listen-client-urls of etcd.
 - etcd listens on port 2379.
 setup:
@@ -25,7 +25,7 @@ check:
 - run: timeout 5 kubectl get --raw=/readyz
   missing: the API server is not ready
 - run: timeout 5 kubectl get nodes
-  missing: kubectl get nodes gets no answer
+  missing: kubectl get nodes gets no response
 solve:
   kubeadm: |
     sed -i 's/2389/2379/' /etc/kubernetes/manifests/kube-apiserver.yaml

@@ -8,7 +8,7 @@ task: |
   kubectl gets no response. Bring the API back, and finish the work: a list of Secrets must appear in
   /var/log/kubernetes/audit/audit.log at the level Metadata.
 hints:
-- "`crictl ps -a --name kube-apiserver` and `crictl logs ID` show why it ends. `--audit-policy-file` names the policy."
+- "`crictl ps -a --name kube-apiserver` and `crictl logs ID` show why it exits. `--audit-policy-file` names the policy."
 - The first rule that matches a request decides. Is there a rule above the new one that matches reads?
 - Correct the level, and move the rule to the top. The API server reads the policy only when it starts.
 setup: |

@@ -1,4 +1,4 @@
-title: The day before it expires
+title: A certificate is about to expire
 rows: [A08]
 doctor: certificate-expiring
 styles: [kubeadm]

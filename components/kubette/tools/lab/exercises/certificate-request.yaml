@@ -1,13 +1,13 @@
-title: A key for jane
+title: A client certificate for jane
 rows: [A02, C06]
 task: |
-  jane has a private key and a request (/opt/jane.key, /opt/jane.csr). Let the cluster sign her certificate through a
-  CertificateSigningRequest named jane (signer kubernetes.io/kube-apiserver-client), write it to /opt/jane.crt, and let
-  her list pods in namespace lab, and nothing else.
+  jane has the private key /opt/jane.key and the request /opt/jane.csr. Have the cluster sign it through a
+  CertificateSigningRequest named jane, with the signer kubernetes.io/kube-apiserver-client. Write the certificate
+  to /opt/jane.crt. Then allow her to list pods in the namespace lab, and nothing else.
 hints:
-- spec.request is the file in base64, on one line; spec.usages is [client auth].
-- kubectl certificate approve jane; the certificate is in status.certificate, in base64.
-- A Role and a RoleBinding in namespace lab. `kubectl auth can-i list pods -n lab --as=jane` tells.
+- spec.request is the file in base64, on one line. spec.usages is [client auth].
+- Run `kubectl certificate approve jane`. The certificate is then in status.certificate, in base64.
+- Create a Role and a RoleBinding in the namespace lab. Test them with `kubectl auth can-i list pods -n lab --as=jane`.
 setup: |
   fresh_namespace
   openssl req -new -newkey rsa:2048 -nodes -keyout /opt/jane.key -out /opt/jane.csr -subj /CN=jane

@@ -1,14 +1,14 @@
-title: A deployment without pods
+title: A Deployment without pods
 rows: [C06, C08]
 doctor: controllers-disabled
 alone: true
 task: |
-  In namespace lab the deployment blue exists, and no pod of it was made. kube-controller-manager runs, but not all
-  its controllers do. Find the one that was switched off, switch it on again, and blue has its two pods.
+  The Deployment blue in the namespace lab has no pods. kube-controller-manager is running, but one of its
+  controllers is disabled. Enable that controller, so that blue gets its two pods.
 hints:
-- Read the command line of kube-controller-manager; which flag says what runs?
-- A name with a minus in front is switched off. `*` means all that are on by default.
-- Take -replicaset-controller out of --controllers.
+- Read the command line of kube-controller-manager. Which flag chooses the controllers?
+- A name with a minus in front is disabled. `*` means all controllers that are on by default.
+- Remove -replicaset-controller from --controllers.
 setup:
   kubeadm: |
     keep /etc/kubernetes/manifests/kube-controller-manager.yaml
@@ -27,7 +27,7 @@ check:
 - run: ps -eo args | grep '^kube-controller-manager\|^/usr/[a-z/]*bin/kube-controller-manager' | grep -vq -- -replicaset-controller
   missing: the replicaset controller is switched off
 - run: test "$(kubectl -n lab get deployment blue -o jsonpath={.status.readyReplicas})" = 2
-  missing: blue has not two ready pods
+  missing: blue does not have two ready pods
 solve:
   kubeadm: sed -i 's/,-replicaset-controller//' /etc/kubernetes/manifests/kube-controller-manager.yaml
   systemd: |

@@ -1,20 +1,21 @@
-title: A drain that is refused
+title: kubectl refuses to drain a node
 rows: [O12, O13]
 needs: [node01, node02]
 task: |
-  node01 must be drained, but kubectl refuses: hr-app, in namespace lab, belongs to no controller and would be lost for
-  ever. Turn it into a deployment hr-app with one pod (image nginx, label app=hr-app), and drain node01.
+  node01 must be drained, but kubectl refuses. The pod hr-app in the namespace lab has no controller, so it would be
+  lost. Replace it with a Deployment named hr-app that has one pod, the image nginx and the label app=hr-app. Then
+  drain node01.
 hints:
-- What a drain evicts is made again elsewhere only if a controller does so.
-- Make the deployment first, then delete the bare pod, then drain.
-- The flag --ignore-daemonsets is needed too; --force would have lost the pod.
+- An evicted pod is recreated elsewhere only if it has a controller.
+- Create the Deployment first, then delete the old pod, and then drain the node.
+- You also need --ignore-daemonsets. With --force, the pod would have been lost.
 setup: |
   fresh_namespace
   kubectl -n lab run hr-app --image=nginx --labels=app=bare-hr-app --overrides='{"spec":{"nodeName":"node01"}}'
   kubectl -n lab wait --for=condition=Ready --timeout=60s pod/hr-app
 check:
 - run: test "$(kubectl get node node01 -o jsonpath={.spec.unschedulable})" = true
-  missing: node01 still takes new pods
+  missing: node01 is still schedulable
 - run: test "$(kubectl -n lab get deployment hr-app -o jsonpath={.status.readyReplicas})" = 1
   missing: there is no deployment hr-app with a ready pod
 - run: left=$(kubectl -n lab get pods --field-selector=spec.nodeName=node01 -o name) && test -z "$left"

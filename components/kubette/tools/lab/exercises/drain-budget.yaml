@@ -1,13 +1,13 @@
-title: A budget that allows nothing
+title: A disruption budget blocks every drain
 rows: [O05]
 needs: [node01, node02]
 doctor: budget-blocks-drain
 task: |
-  In namespace lab, a PodDisruptionBudget says that both pods of the deployment web must always be available, so that
-  no node with one of them can be drained. Keep the budget as it is, and make one disruption possible.
+  In the namespace lab, a PodDisruptionBudget requires both pods of the Deployment web to be available. So no node
+  with one of them can be drained. Make one disruption possible without changing the budget.
 hints:
 - "`kubectl -n lab get pdb` shows ALLOWED DISRUPTIONS."
-- minAvailable counts pods. How many are there?
+- minAvailable is a number of pods. How many pods are there?
 - A third replica makes one disruption possible.
 setup: |
   fresh_namespace

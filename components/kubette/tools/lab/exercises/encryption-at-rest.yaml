@@ -1,11 +1,12 @@
-title: Secrets that a backup does not give away
+title: Encrypt Secrets in etcd
 rows: [E10, A08]
 styles: [kubeadm]
 alone: true
 stacked: true
 task: |
-  Whoever reads etcd, or a snapshot of it, can read the Secret db of namespace lab. Make the API server encrypt Secrets
-  with aescbc, and keep the configuration in /etc/kubernetes/enc. The Secret db must end up encrypted too.
+  Anyone who can read etcd, or a snapshot of it, can read the Secret db in the namespace lab. Make the API server
+  encrypt Secrets with aescbc, and keep the configuration in /etc/kubernetes/enc. The existing Secret db must be
+  encrypted too.
 hints:
 - An EncryptionConfiguration lists providers. The first one writes, and all of them read, so `identity` comes last.
 - The flag is --encryption-provider-config. The API server's pod needs a hostPath volume for the directory.

@@ -1,19 +1,19 @@
-title: Where everything is written down
+title: List the keys in etcd
 rows: [E10, E13]
 stacked: true
 task: |
-  Every object is a key of etcd. Write the keys of all pods of namespace kube-system, one a line and nothing else, into
-  /opt/pod-keys.txt on the control plane.
+  Every object is stored under a key in etcd. Write the keys of all pods in the namespace kube-system to
+  /opt/pod-keys.txt on the control plane. The file must have one key on each line, and nothing else.
 hints:
-- The keys begin with /registry/, then the resource, then the namespace.
-- "`etcdctl get PREFIX --prefix --keys-only` prints empty lines too."
-- The prefix is /registry/pods/kube-system/; `grep .` leaves empty lines out.
+- A key begins with /registry/, followed by the resource and the namespace.
+- "`etcdctl get PREFIX --prefix --keys-only` also prints empty lines."
+- The prefix is /registry/pods/kube-system/. `grep .` removes the empty lines.
 setup: rm -f /opt/pod-keys.txt
 check:
 - run: test -s /opt/pod-keys.txt
   missing: there is no /opt/pod-keys.txt
 - run: "! grep -v '^/registry/pods/kube-system/[a-z0-9.-]*$' /opt/pod-keys.txt"
-  missing: the file has other lines than keys of pods of kube-system
+  missing: the file has lines that are not keys of pods in kube-system
 - run: |
     keys=$(kubectl -n kube-system get pods -o jsonpath='{range .items[*]}/registry/pods/kube-system/{.metadata.name}{"\n"}{end}') &&
     test "$(sort /opt/pod-keys.txt)" = "$(sort <<< "$keys")"

@@ -1,18 +1,19 @@
-title: The machine that lost everything
+title: The control plane lost etcd's data
 rows: [B15, B16, B17, B18]
 needs: [node01]
 alone: true
 stacked: true
 doctor: etcd-emptied
 task: |
-  The control plane was rebooted, and its disk came back without /var/lib/etcd: no deployment, no service, no pod, no
-  node01. Before the reboot somebody saved /opt/snapshot-pre-boot.db. Restore it into /var/lib/etcd-from-backup and let
-  etcd use that folder, so that the deployment shop of namespace lab is there again, and served.
+  The control plane was rebooted, and came back without /var/lib/etcd. All Deployments, Services and pods are gone,
+  and so is node01. Somebody saved /opt/snapshot-pre-boot.db before the reboot. Restore it into
+  /var/lib/etcd-from-backup, and make etcd use that directory. The Deployment shop in the namespace lab must run
+  again.
 hints:
-- An administrator is told Forbidden, for the rights were in etcd too. /etc/kubernetes/super-admin.conf needs none (kubeadm).
-- "`etcdctl snapshot restore FILE --data-dir FOLDER` needs no running etcd and no certificates."
-- What is restored is used when etcd is told so; in its manifest it is the hostPath of the volume etcd-data, in its unit --data-dir.
-- The manifest is read again by itself; a unit needs `systemctl daemon-reload` and `systemctl restart etcd`. Everybody else follows.
+- The administrator gets Forbidden, because the RBAC rules were in etcd too. With kubeadm, /etc/kubernetes/super-admin.conf works without them.
+- "`etcdctl snapshot restore FILE --data-dir DIRECTORY` needs no running etcd and no certificates."
+- Point etcd at the new directory. In its manifest, change the hostPath of the volume etcd-data. In its unit, change --data-dir.
+- The kubelet rereads a manifest by itself. A unit needs `systemctl daemon-reload` and `systemctl restart etcd`. The other components recover by themselves.
 setup:
   kubeadm:
   - |
@@ -38,11 +39,11 @@ check:
 - run: test -d /var/lib/etcd-from-backup/member
   missing: nothing was restored into /var/lib/etcd-from-backup
 - run: grep -qs 'path. /var/lib/etcd-from-backup' /etc/kubernetes/manifests/etcd.yaml || grep -qs 'data-dir=/var/lib/etcd-from-backup' /etc/systemd/system/etcd.service
-  missing: etcd is not told to use /var/lib/etcd-from-backup
+  missing: etcd is not configured to use /var/lib/etcd-from-backup
 - run: uid=$(timeout 5 kubectl -n lab get deployment shop -o jsonpath={.metadata.uid}) && grep -q "$uid" /opt/snapshot-pre-boot.db
   missing: the deployment shop that was saved is not there
 - run: kubectl -n lab rollout status deployment/shop --timeout=1s && kubectl wait --for=condition=Ready --timeout=1s node --all
-  missing: shop has not its pods yet, or a node is not Ready
+  missing: shop does not have its pods yet, or a node is not Ready
 solve:
   kubeadm: |
     PEER=$(ps -o args= -C etcd | grep -o 'initial-advertise-peer-urls[= ][^ ]*' | cut -c 29-)

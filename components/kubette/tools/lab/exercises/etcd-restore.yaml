@@ -1,15 +1,15 @@
-title: The day after
+title: Restore a deleted object from a snapshot
 rows: [B07, B16, B17, B18]
 alone: true
 stacked: true
 task: |
-  Somebody deleted the ConfigMap treasure of namespace lab. /opt/snapshot-yesterday.db still has it. Restore the
-  snapshot into /var/lib/etcd-from-backup and let etcd use that folder, so that treasure is there again.
+  Somebody deleted the ConfigMap treasure in the namespace lab, but /opt/snapshot-yesterday.db still has it. Restore
+  the snapshot into /var/lib/etcd-from-backup, and make etcd use that directory.
 hints:
-- A restore needs no running etcd and no certificates. It makes a new data directory.
-- On a kubeadm cluster it is the hostPath of the volume etcd-data in etcd's manifest that has to change; in a unit, --data-dir.
-- An API server remembers what it has seen. Stop it before etcd goes back in time, and start it afterwards.
-- The manifest is read again by itself; a unit needs daemon-reload and a restart. Then give the API server a moment.
+- A restore needs no running etcd and no certificates. It creates a new data directory.
+- In etcd's manifest, change the hostPath of the volume etcd-data. In a unit, change --data-dir.
+- The API server has a cache. Stop it before you switch etcd's data, and start it afterwards.
+- The kubelet rereads a manifest by itself. A unit needs daemon-reload and a restart. Then give the API server a moment.
 setup:
   kubeadm: |
     keep /etc/kubernetes/manifests/etcd.yaml /etc/kubernetes/manifests/kube-apiserver.yaml
@@ -27,7 +27,7 @@ check:
 - run: test -d /var/lib/etcd-from-backup/member
   missing: nothing was restored into /var/lib/etcd-from-backup
 - run: grep -qs 'path. /var/lib/etcd-from-backup' /etc/kubernetes/manifests/etcd.yaml || grep -qs 'data-dir=/var/lib/etcd-from-backup' /etc/systemd/system/etcd.service
-  missing: etcd is not told to use /var/lib/etcd-from-backup
+  missing: etcd is not configured to use /var/lib/etcd-from-backup
 - run: test "$(timeout 5 kubectl -n lab get configmap treasure -o jsonpath={.data.gold})" = yes
   missing: the ConfigMap treasure is not there
 solve:

@@ -1,13 +1,13 @@
-title: A kubelet that refuses its configuration
+title: A kubelet refuses its configuration
 rows: [K04]
 needs: [node01]
 doctor: kubelet-not-running
 task: |
-  The kubelet of node01 is started again and again, and ends at once. Read why, and repair what it names.
+  The kubelet on node01 exits right after each start. Find the reason in its log, and repair it.
 hints:
-- "`journalctl -u kubelet -n 20` on node01: the line before `Main process exited` counts."
-- A file that its configuration names is not there.
-- authentication.x509.clientCAFile must name the cluster's CA. The good path is in the same folder as before the typo.
+- Run `journalctl -u kubelet -n 20` on node01. Read the line before `Main process exited`.
+- The kubelet's configuration names a file that does not exist.
+- authentication.x509.clientCAFile must name the cluster's CA. The right file is in the directory that this setting already names.
 setup:
   kubeadm:
   - node01: |

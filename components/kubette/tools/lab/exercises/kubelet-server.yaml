@@ -1,13 +1,14 @@
-title: A kubelet that calls the wrong number
+title: A kubelet cannot reach the API server
 rows: [K04, A10]
 needs: [node01]
 doctor: kubeconfig-server-wrong
 task: |
-  The kubelet of node01 runs, and yet node01 will be NotReady soon. Find out whom it tries to reach, and repair that.
+  The kubelet on node01 is running, but the node will soon be NotReady. Find out which address the kubelet connects
+  to, and correct it.
 hints:
-- Its journal repeats one address. Where does a kubelet have the API server's address from?
-- The port of the API server is 6443.
-- It is the `server:` line of the kubeconfig that --kubeconfig names (`ps -aux | grep kubelet`).
+- The kubelet's journal repeats one address. Where does a kubelet get the API server's address?
+- The API server's port is 6443.
+- Edit the `server:` line in the file that --kubeconfig names. `ps -aux | grep kubelet` shows that flag.
 setup:
   kubeadm:
   - node01: |

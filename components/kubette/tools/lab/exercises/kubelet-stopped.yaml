@@ -1,12 +1,12 @@
-title: A worker that has fallen silent
+title: A worker stops reporting
 rows: [C02, K04, N02]
 needs: [node01]
 doctor: kubelet-not-running
 task: |
-  node01 stops reporting, and in 40 to 50 seconds it will be NotReady. Bring its kubelet back.
+  node01 has stopped reporting its status, and will be NotReady in 40 to 50 seconds. Bring its kubelet back.
 hints:
-- Go to the machine (`kubette ssh node01`). Is the service that reports a node's health running?
-- "`systemctl status kubelet` says inactive: it was stopped, it did not fail."
+- Log in with `kubette ssh node01`. Is the service that reports a node's health running?
+- "`systemctl status kubelet` says inactive, so the kubelet was stopped and did not fail."
 setup:
 - node01: systemctl stop kubelet
 check:

@@ -1,14 +1,14 @@
-title: Replicas that are never made
+title: Scaling has no effect
 rows: [C07, C09]
 doctor: component-file-missing
 alone: true
 task: |
-  A deployment was scaled and nothing happened. kube-controller-manager does not stay up. Find out which file it
-  misses, and repair its command line.
+  A Deployment was scaled, but nothing happened, because kube-controller-manager keeps exiting. Find out which file
+  it cannot find, and repair its command line.
 hints:
-- "`crictl ps -a` shows a container that has ended; a unit's last words are in its journal."
-- A path on its command line has a typo. Look at what really is in that folder.
-- On a kubeadm cluster it is /etc/kubernetes/controller-manager.conf, else /var/lib/kubernetes/kube-controller-manager.kubeconfig.
+- "`crictl ps -a` also shows exited containers. For a unit, read its journal."
+- A path on the command line has a typo. List the directory that it names.
+- With kubeadm, the file is /etc/kubernetes/controller-manager.conf. Otherwise it is /var/lib/kubernetes/kube-controller-manager.kubeconfig.
 setup:
   kubeadm: |
     keep /etc/kubernetes/manifests/kube-controller-manager.yaml

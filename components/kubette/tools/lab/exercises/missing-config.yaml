@@ -1,12 +1,12 @@
-title: A container that waits for its settings
+title: A container waits for its configuration
 rows: [K02]
 doctor: pod-config-missing
 task: |
-  In namespace lab, the pod shop does not start. Make what it waits for, with the key COLOUR and the value green; the pod
-  itself stays as it is.
+  The pod shop in the namespace lab does not start. Create the object that it is waiting for, with the key COLOUR
+  and the value green. Do not change the pod.
 hints:
-- "`kubectl -n lab describe pod shop`: the last event."
-- It takes its environment from a ConfigMap that does not exist.
+- Read the last event in `kubectl -n lab describe pod shop`.
+- The pod takes its environment from a ConfigMap that does not exist.
 - kubectl -n lab create configmap shop-settings --from-literal=COLOUR=green
 setup: |
   fresh_namespace

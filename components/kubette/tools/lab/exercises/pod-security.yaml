@@ -1,4 +1,4 @@
-title: Pods that admission turns away
+title: Pod Security rejects a pod
 rows: [A08]
 doctor: pods-refused
 task: |

@@ -1,13 +1,14 @@
-title: A node where no service can be reached
+title: No Service can be reached
 rows: [P03, P04]
 styles: [kubeadm]
 doctor: kube-proxy-missing
 needs: [node01]
 task: |
-  Pods on all nodes have lost the way to every Service. The DaemonSet kube-proxy should have one pod on each node.
+  Pods on all nodes can no longer reach any Service. The DaemonSet kube-proxy should have one pod on each node.
+  Repair it.
 hints:
-- "`kubectl -n kube-system get daemonset kube-proxy`: DESIRED and NODE SELECTOR."
-- Its node selector asks for a label that no node has. kubernetes.io/os=linux is upstream's.
+- Look at DESIRED and NODE SELECTOR in `kubectl -n kube-system get daemonset kube-proxy`.
+- The node selector asks for a label that no node has. kubeadm sets it to kubernetes.io/os=linux.
 setup: |
   kubectl -n kube-system patch daemonset kube-proxy --type=json -p='[{"op": "replace", "path": "/spec/template/spec/nodeSelector", "value": {"kubernetes.io/os": "linus"}}]'
   until [ "$(kubectl -n kube-system get pods -l k8s-app=kube-proxy -o name)" = "" ]; do sleep 0.3; done

@@ -1,9 +1,9 @@
-title: One pod too many
+title: A Deployment gets too few pods
 rows: [A08]
 doctor: pods-refused
 task: |
-  In namespace lab, the deployment web wants four pods and gets two. Whatever stops it is there by mistake: it should
-  allow five pods.
+  The Deployment web in the namespace lab wants four pods, but gets only two. The limit that stops it was set by
+  mistake. Change it to allow five pods.
 hints:
 - "`kubectl -n lab describe replicaset` ends with the reason."
 - A ResourceQuota counts the pods of a namespace.
@@ -17,7 +17,7 @@ check:
 - run: test "$(kubectl -n lab get quota few -o jsonpath={.spec.hard.pods})" = 5
   missing: the quota few does not allow five pods
 - run: test "$(kubectl -n lab get deployment web -o jsonpath={.status.readyReplicas})" = 4
-  missing: web has not four ready pods
+  missing: web does not have four ready pods
 solve: |
   kubectl -n lab patch resourcequota few -p '{"spec":{"hard":{"pods":"5"}}}'
   kubectl -n lab rollout restart deployment web

@@ -1,14 +1,14 @@
-title: A scheduler that ends as soon as it starts
+title: The scheduler exits at once
 rows: [S03, S04, S05]
 doctor: component-flag-invalid
 alone: true
 task: |
-  Somebody edited the scheduler's command line, and since then it does not stay up. Read what it says when it ends,
-  and repair the command line. Leader election must stay on.
+  Somebody edited the scheduler's command line, and now it exits right after each start. Read its log, and repair
+  the command line. Leader election must stay on.
 hints:
-- A container that has ended still has its log. `crictl ps -a`, then `crictl logs ID`; for a unit, `journalctl -u`.
-- One flag is misspelt. `kube-scheduler --help` has all of them.
-- It is --leader-elect=true.
+- An exited container still has its log. Use `crictl ps -a` and `crictl logs ID`, or `journalctl -u` for a unit.
+- One flag is misspelt. `kube-scheduler --help` lists all flags.
+- The flag should be --leader-elect=true.
 setup:
   kubeadm: |
     keep /etc/kubernetes/manifests/kube-scheduler.yaml
@@ -21,7 +21,7 @@ setup:
     systemctl restart kube-scheduler
 check:
 - run: ps -eo args | grep '^kube-scheduler\|^/usr/[a-z/]*bin/kube-scheduler' | grep -vq -- elekt
-  missing: kube-scheduler does not run with a good command line
+  missing: kube-scheduler does not run with a valid command line
 - run: "! ps -eo args | grep '^kube-scheduler\\|^/usr/[a-z/]*bin/kube-scheduler' | grep -q -- --leader-elect=false"
   missing: leader election is switched off
 - run: |

@@ -1,14 +1,14 @@
-title: A pod that nobody puts on a node
+title: A pod is never scheduled
 rows: [A03, S01, S04]
 doctor: leader-lost
 alone: true
 task: |
-  The pod web in namespace lab stays Pending; it has no node and no event. Find the component that should have
-  chosen a node, and bring it back, so that web runs.
+  The pod web in the namespace lab stays Pending, without a node and without events. Find the component that should
+  have chosen a node, and bring it back.
 hints:
-- Compare `kubectl get pods -n kube-system` (or the units of the control plane) with the components you know.
-- The one that picks nodes is missing. Its manifest, or its unit, has been put aside.
-- Its manifest is in /opt/aside and belongs to /etc/kubernetes/manifests; on a cluster of units, the unit was stopped.
+- Compare `kubectl get pods -n kube-system`, or the control plane's units, with the components that you expect.
+- The scheduler is missing. Its manifest was moved away, or its unit was stopped.
+- Move the manifest from /opt/aside back to /etc/kubernetes/manifests. In a cluster of units, start the unit.
 setup:
   kubeadm: |
     mkdir -p /opt/aside && mv /etc/kubernetes/manifests/kube-scheduler.yaml /opt/aside/
@@ -25,7 +25,7 @@ check:
 - run: kubectl -n lab wait --for=condition=Ready --timeout=1s pod/web
   missing: the pod web of namespace lab is not Ready
 - run: test "$(ps -eo args | grep -c '^kube-scheduler\|^/usr/[a-z/]*bin/kube-scheduler')" -ge 1
-  missing: no kube-scheduler runs on this control plane
+  missing: kube-scheduler does not run on this control plane
 solve:
   kubeadm: mv /opt/aside/kube-scheduler.yaml /etc/kubernetes/manifests/
   systemd: systemctl start kube-scheduler

@@ -1,11 +1,11 @@
-title: A service that knocks at the wrong door
+title: A Service refuses connections
 rows: [P01]
 doctor: service-target-port-wrong
 task: |
-  The Service web of namespace lab has an endpoint, and connections to it are refused. The container listens on port 80.
-  Repair the Service; clients go on using port 8080.
+  The Service web in the namespace lab has an endpoint, but connections to it are refused. The container listens on
+  port 80. Repair the Service so that clients can keep using port 8080.
 hints:
-- port is what clients use. What is targetPort?
+- Clients connect to the Service's port. What is its targetPort for?
 - kubectl -n lab edit service web
 setup: |
   fresh_namespace
@@ -16,7 +16,7 @@ check:
 - run: test "$(kubectl -n lab get service web -o jsonpath='{.spec.ports[0].port}')" = 8080
   missing: clients cannot use port 8080 any more
 - run: curl -s -m 2 "http://$(kubectl -n lab get service web -o jsonpath={.spec.clusterIP}):8080" | grep -qi nginx
-  missing: nothing answers at port 8080 of the Service
+  missing: nothing responds at port 8080 of the Service
 solve: |
   kubectl -n lab patch service web --type=json -p='[{"op": "replace", "path": "/spec/ports/0/targetPort", "value": 80}]'
 reset: drop_namespace

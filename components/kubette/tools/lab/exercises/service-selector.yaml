@@ -1,10 +1,11 @@
-title: A service without endpoints
+title: A Service without endpoints
 rows: [P01, O02]
 doctor: service-selects-nothing
 task: |
-  In namespace lab, nobody reaches the deployment web through its Service. Find out why, and repair the Service.
+  Nobody can reach the Deployment web in the namespace lab through its Service. Find out why, and repair the
+  Service.
 hints:
-- "`kubectl -n lab get endpointslices`: which addresses does it have?"
+- Which addresses does `kubectl -n lab get endpointslices` show?
 - A Service finds its pods by their labels. Compare its selector with `kubectl -n lab get pods --show-labels`.
 - The selector should be app=web.
 setup: |
@@ -18,6 +19,6 @@ check:
 - run: test -n "$(kubectl -n lab get endpointslices -l kubernetes.io/service-name=web -o jsonpath='{.items[*].endpoints[*].addresses[0]}')"
   missing: the Service web has no endpoints
 - run: curl -s -m 2 "http://$(kubectl -n lab get service web -o jsonpath={.spec.clusterIP})" | grep -qi nginx
-  missing: nothing answers at the Service's address
+  missing: nothing responds at the Service's address
 solve: kubectl -n lab set selector service web app=web
 reset: drop_namespace

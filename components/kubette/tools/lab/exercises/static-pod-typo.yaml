@@ -1,14 +1,14 @@
-title: A manifest that nobody can read
+title: A static pod does not appear
 rows: [K06]
 styles: [kubeadm]
 needs: [node01]
 doctor: manifest-unparsable
 task: |
-  /etc/kubernetes/manifests/status-page.yaml on node01 should be a static pod, and no such pod appears. Repair the
-  file; the pod status-page-node01 must become Ready.
+  /etc/kubernetes/manifests/status-page.yaml on node01 should define a static pod, but no such pod appears. Repair
+  the file, so that the pod status-page-node01 becomes Ready.
 hints:
-- Who reads that folder, and where does it write what it thinks of a file?
-- "`journalctl -u kubelet | grep manifest` on node01 names the line."
+- Which component reads that directory, and where does it log errors?
+- On node01, `journalctl -u kubelet | grep manifest` names the line.
 - The line with `containers:` is not indented like its neighbours.
 setup:
 - node01: |

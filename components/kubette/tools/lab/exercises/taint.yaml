@@ -1,13 +1,13 @@
-title: A node for blue things only
+title: Run a pod on a tainted node
 rows: [S02]
 needs: [node01]
 task: |
-  node01 has the taint team=blue:NoSchedule, and must keep it. In namespace lab, let a pod named blue with the image
-  nginx run on node01; no other way around the taint than a toleration.
+  node01 has the taint team=blue:NoSchedule, and must keep it. In the namespace lab, run a pod named blue with the
+  image nginx on node01. Use a toleration to get past the taint.
 hints:
-- A toleration allows a node, it does not choose it.
-- spec.tolerations has key, operator, value and effect; spec.nodeSelector can name kubernetes.io/hostname.
-- "nodeSelector {kubernetes.io/hostname: node01} and the toleration {key: team, value: blue, effect: NoSchedule}."
+- A toleration allows a node, but does not select it.
+- A toleration has a key, an operator, a value and an effect. spec.nodeSelector can name the label kubernetes.io/hostname.
+- "Use the nodeSelector {kubernetes.io/hostname: node01} and the toleration {key: team, value: blue, effect: NoSchedule}."
 setup: |
   fresh_namespace
   kubectl taint node node01 team=blue:NoSchedule

@@ -1,12 +1,12 @@
-title: A node that gets nothing
+title: A node gets no new pods
 rows: [O06, O07, O08]
 needs: [node01]
 doctor: node-cordoned
 task: |
-  node01 was serviced last night and is back, but no new pod is put on it. Put it into service again.
+  node01 is back from last night's maintenance, but no new pod is scheduled on it. Put it back into service.
 hints:
-- "`kubectl get nodes`: what stands beside Ready?"
-- A drained node stays cordoned until somebody takes that back.
+- What does `kubectl get nodes` show beside Ready?
+- A drained node stays cordoned until somebody uncordons it.
 - kubectl uncordon node01
 setup: kubectl cordon node01
 check:

@@ -1,14 +1,14 @@
-title: A flag that does not arrive
+title: A new flag has no effect
 rows: [U18, N02, K05]
 needs: [node01]
 doctor: unit-file-changed
 task: |
-  On node01 somebody asked the kubelet for a longer log (--v=4) in the files of its unit, but `ps -aux` shows the old
-  command line, even after a restart. Make it effective.
+  Somebody added --v=4 to the kubelet's unit files on node01, for a more detailed log. But `ps -aux` still shows the
+  old command line, even after a restart. Make the flag take effect.
 hints:
-- The file is right (`systemctl cat kubelet`). What has systemd read?
-- "`systemctl status kubelet` warns, and names the command that is missing."
-- "`systemctl daemon-reload`, then `systemctl restart kubelet`: the one without the other is not enough."
+- "`systemctl cat kubelet` shows that the file is right. Has systemd read it?"
+- "`systemctl status kubelet` prints a warning that names the missing command."
+- Run `systemctl daemon-reload` and then `systemctl restart kubelet`. You need both.
 setup:
   kubeadm:
   - node01: |
