@@ -74,8 +74,8 @@ async def test_kubectl_prints_what_there_was(command: list[str]) -> None:
 
 
 async def test_the_present_is_never_shown_as_the_past_nor_changed(command: list[str]) -> None:
-    assert "have no past" in await kubectl(command, "get componentstatuses")
-    assert "has no past" in await kubectl(command, "get --raw /metrics")
+    assert "have no history" in await kubectl(command, "get componentstatuses")
+    assert "has no history" in await kubectl(command, "get --raw /metrics")
     assert "the past cannot be changed" in await kubectl(command, "delete cm a")
     assert "You must be logged in" in await kubectl(command, "get --raw /api/v1/configmaps --token=another")
 

@@ -61,7 +61,7 @@ def test_a_partition_parts_the_machines_and_their_pods_and_nobody_else(
     with chaos.partition("w1", "w2") as fault:
         assert from_pod(0.3) == curl(cluster, "node02", f"https://{NODE01}:10250", 0.3) == 28
         assert curl(cluster, "controlplane", far) == 0
-        with pytest.raises(ChaosError, match="partition did not hit: nothing gets through"):
+        with pytest.raises(ChaosError, match="partition did not hit: that traffic is already blocked"):
             chaos.partition("w2", "w1")
         (listed,) = json.loads(cluster("chaos", "list", "-o", "json"))
         assert (listed["id"], listed["machines"], listed["peers"]) == (fault.id, ["node01"], ["node02"])
@@ -83,7 +83,7 @@ def test_a_bad_link_delays_corrupts_and_resets_real_connections(cluster: Cluster
     kubelet = f"https://{NODE02}:10250"
     with chaos.link("w1", "w2", delay=0.1, reorder=0.2, duplicate=0.2):
         assert float(cluster.on("node01", "curl", "-sk", "-o", "/dev/null", "-w", "%{time_connect}", kubelet)) >= 0.2
-        with pytest.raises(ChaosError, match="bad already"):
+        with pytest.raises(ChaosError, match="already has a fault"):
             chaos.link("w2", loss=0.1)
     with chaos.link("w1", "w2", reset=1):
         assert "reset by peer" in cluster.refused("node01", f"curl -sSk {kubelet}")

@@ -56,7 +56,7 @@ def test_a_node_that_has_stopped_listening_has_a_twin_an_orphan_and_old_rules(
     }
     assert f"container web of pod {kubectl.namespace}/twin runs twice" in found["twins"]
     assert "/twin runs on node01, where the API has no such pod" in found["orphans"]
-    assert re.search(r"node01 leads tcp \S+:80 of Service \S+/twin astray", found["rules"])
+    assert re.search(r"node01 sends tcp \S+:80 of Service \S+/twin to the wrong endpoints", found["rules"])
     assert Path(done.stderr.rpartition("The whole history: ")[2].strip()).is_file()
 
 

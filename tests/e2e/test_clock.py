@@ -100,7 +100,7 @@ def test_a_year_ends_the_certificates_and_their_renewal_heals(own: Cluster) -> N
     stepped = own.run("clock", "+1y")
 
     # the kubelets have renewed theirs on the way
-    assert re.fullmatch(r"warning: \d+ certificates have ended.*\n", stepped.stderr)
+    assert re.fullmatch(r"warning: \d+ certificates have expired.*\n", stepped.stderr)
     assert "You must be logged in to the server" in own.kubectl.refused("get", "nodes")
     assert re.search(
         r"^apiserver .* <invalid> ", own.on("controlplane", "kubeadm", "certs", "check-expiration"), re.MULTILINE
@@ -121,7 +121,7 @@ def test_a_cluster_whose_certificates_ended_while_it_was_down_comes_up_at_its_ow
     before = offset_s(own)
     own("down")
     assert "Speed:   1\n" in own("clock", "+11y")
-    assert "certificates that had ended" in own.up()
+    assert "certificates that had expired" in own.up()
     assert offset_s(own) >= before + 11 * 365 * DAY_S
     own.kubectl("create", "deployment", "later", "--image=nginx")
     own.kubectl.wait("condition=Available", "deployment/later", timeout_s=120)

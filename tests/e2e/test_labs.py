@@ -116,8 +116,8 @@ def test_the_line_that_fails_is_named(labs: Callable[[str], Cluster], style: str
     lab("lab", "start", "uncordon")
     lab.kubectl("delete", "node", "node01")
     for verb, words in (
-        ("solve", 'the solution of "uncordon" ended at a line that failed'),
-        ("reset", "did not take everything back"),
+        ("solve", 'a command in the solution of "uncordon" failed'),
+        ("reset", "did not undo everything"),
     ):
         failed = lab.run("lab", verb)
         assert failed.returncode == 1

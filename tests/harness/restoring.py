@@ -51,8 +51,8 @@ def story(cluster: Cluster, folder: Path) -> None:
     # What would be lost is said, and nothing done without a yes.
     said = cluster("restore", str(file), "--dry-run")
     assert "configmaps default/later" in section(said, "Newer than the snapshot, and lost")
-    assert "configmaps default/changed" in section(said, "Changed since, and taken back")
-    assert "configmaps default/treasure" in section(said, "Deleted since, and there again")
+    assert "configmaps default/changed" in section(said, "Changed since, and reverted")
+    assert "configmaps default/treasure" in section(said, "Deleted since, and brought back")
     assert "Stopping etcd (" in said
     refused = cluster.run("restore", str(file), stdin="n\n")
     assert (refused.returncode, refused.stdout.endswith("aborted: nothing was changed\n")) == (1, True), refused.stdout

@@ -19,7 +19,7 @@ _LEADS_ELSEWHERE = re.compile(
 
 
 def flags() -> FlagSet:
-    description = f"Show the API as it was at a revision of etcd, which is any resourceVersion: {USAGE}"
+    description = f"Show the API as it was at an etcd revision. Any resourceVersion is a revision: {USAGE}"
     return common_flags.flag_set("at", description, positional=True)
 
 
@@ -45,11 +45,11 @@ def parse(words: Sequence[str]) -> common_flags.ClusterOptions:
 def run(options: common_flags.ClusterOptions) -> int:
     revision, *words = options.args
     if not re.fullmatch(r"[0-9]{1,18}", revision) or words[0] not in VERBS:
-        raise FlagError(f"expected '{USAGE}', where REVISION is a resourceVersion, as 1234")
+        raise FlagError(f"expected '{USAGE}', where REVISION is a resourceVersion such as 1234")
     for found in filter(None, map(_LEADS_ELSEWHERE.fullmatch, words)):
         raise FlagError(
-            f"{found[1] or found[2]} has no meaning here: the past is shown to the administrator of the cluster "
-            "that --name names"
+            f"{found[1] or found[2]} does not apply here, because this command always reads the cluster in "
+            "--name as its administrator"
         )
     spec.check_name(options.name)
     cluster_dir = layout.of(options.name)

@@ -20,7 +20,7 @@ class Options(common_flags.ClusterOptions):
 
 
 def flags() -> FlagSet:
-    description = "Hold a running cluster against the CIS Kubernetes Benchmark: audit cis [NUMBER...]"
+    description = "Check a running cluster against the CIS Kubernetes Benchmark: audit cis [NUMBER...]"
     return common_flags.flag_set("audit", description, positional=True, options=Options)
 
 
@@ -37,7 +37,7 @@ def run(options: Options) -> int:
     cluster = cluster_dir.load()
     if not cluster_dir.is_running():
         raise CommandError(
-            f'cannot audit cluster "{options.name}": it is stopped, and it is its processes that are judged'
+            f'cannot audit cluster "{options.name}": it is stopped, and the audit inspects running processes'
         )
     facts = gather.gather(cluster_dir, cluster)
     results = check.examine(facts, [one for one in benchmark.CHECKS if not numbers or any(map(one.is_under, numbers))])

@@ -12,8 +12,8 @@ USAGE = "kubette backup [FILE]"
 
 def flags() -> FlagSet:
     description = (
-        "Save a snapshot of etcd to FILE (or among the cluster's files), and restore it into a scratch "
-        "member as a proof."
+        "Save a snapshot of etcd to FILE, or else in the cluster's directory. The snapshot is verified by "
+        "restoring it into a temporary member."
     )
     return common_flags.flag_set("backup", description, positional=True)
 

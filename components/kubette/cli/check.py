@@ -28,10 +28,14 @@ _OF_A_RECORDING = ("for", "settle", "save")
 
 class Options(common_flags.ClusterOptions):
     settle: float = option.duration(
-        30.0, "How long servers get to answer at the end, and controllers to remove orphans and mend rules."
+        30.0, "How long to wait at the end for servers to respond, and for orphans and proxy rules to be fixed."
     )
     save: str = option.string(
-        "", "Keep the history in this file. One with a violation is kept in the cluster's folder anyway."
+        "",
+        (
+            "Save the history to this file. A history with a violation is always saved, by default in the "
+            "cluster's directory."
+        ),
     )
     output: str = common_flags.output()
 
@@ -43,11 +47,11 @@ class Options(common_flags.ClusterOptions):
 
 def flags() -> FlagSet:
     description = (
-        f"Judge a running cluster, or the history that was saved of one: {USAGE}. Exit code 1: a violation; 2: not all "
-        "could be checked."
+        f"Check a running cluster or a saved history: {USAGE}. Exit code 1 means a violation, and 2 means an "
+        "incomplete check."
     )
     flag_set = common_flags.flag_set("check", description, positional=True, options=Options)
-    flag_set.duration("for", 3.0, "How long clients read, write and watch; Ctrl-C ends that earlier.")
+    flag_set.duration("for", 3.0, "How long the clients read, write and watch. Ctrl-C stops them early.")
     return flag_set
 
 
@@ -97,7 +101,7 @@ def _recorded(options: Options) -> Iterator[IO[str]]:
                 )
                 errand.wait()
             except KeyboardInterrupt:
-                print("\nJudging what was seen so far; Ctrl-C again gives that up.", file=sys.stderr)
+                print("\nChecking what was recorded so far. Press Ctrl-C again to give up.", file=sys.stderr)
         if options.save:
             file.seek(0)
             _write(Path(options.save), file)

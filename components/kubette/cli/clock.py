@@ -22,14 +22,13 @@ USAGE = "kubette clock [+DURATION] [--speed N]"
 
 
 class Options(common_flags.ClusterOptions):
-    speed: float = option.number(0.0, "From now on, let so many seconds pass in each real one: 1 to 1000.")
+    speed: float = option.number(0.0, "Run the clock this many times faster than real time, from 1 to 1000.")
     output: str = common_flags.output()
 
 
 def flags() -> FlagSet:
     description = (
-        "Show the cluster's time; with +DURATION (90s, 5m, 1h30m, 7d, 1y) let that much pass at once. It "
-        "never goes back."
+        "Show the cluster's time, or advance it by +DURATION (90s, 5m, 1h30m, 7d, 1y). The clock never goes back."
     )
     return common_flags.flag_set("clock", description, positional=True, options=Options)
 
@@ -52,7 +51,10 @@ def run(options: Options) -> int:
     for seconds in steps:
         for machine in clock.step(seconds):
             print(
-                f"warning: the kubelet of {machine} did not renew its certificate on the way, and that has ended now",
+                (
+                    f"warning: the kubelet of {machine} did not rotate its certificate in time, and the "
+                    "certificate has expired"
+                ),
                 file=sys.stderr,
             )
     if steps:
@@ -67,8 +69,8 @@ def _warn_of_certificates(cluster_dir: layout.Layout) -> None:
     if ended := certificates.ended(cluster_dir):
         print(
             (
-                f"warning: {len(ended)} certificates have ended; renew them as on any cluster, or let the next "
-                "kubette up do it"
+                f"warning: {len(ended)} certificates have expired; renew them as on any cluster, or let the "
+                "next kubette up do it"
             ),
             file=sys.stderr,
         )

@@ -15,7 +15,7 @@ __path__: list[str] = []  # This was a package, and its modules stay importable:
 
 class Options(common_flags.ClusterOptions):
     output: str = common_flags.output()
-    list: bool = option.boolean(False, "List the conditions that are looked for.")
+    list: bool = option.boolean(False, "List the problems that the doctor looks for.")
     host: bool = option.boolean(
         False, "Check which features work on this computer. Without a cluster this is the default."
     )
@@ -23,7 +23,7 @@ class Options(common_flags.ClusterOptions):
 
 
 def flags() -> FlagSet:
-    description = "Find what is wrong with a cluster, the reason, and what to do about it."
+    description = "Diagnose a cluster. Each problem is printed with its cause and its remedy."
     return common_flags.flag_set("doctor", description, options=Options)
 
 

@@ -14,7 +14,8 @@ USAGE = "kubette fork NAME"
 
 class Options(common_flags.ClusterOptions):
     api_port: int = option.integer(
-        0, "The host's loopback port of the copy's API (default: the next free one after the original's)."
+        0,
+        ("The port of the copy's API on the host's loopback. The default is the next free port after the original's."),
     )
 
 

@@ -14,11 +14,11 @@ from kubette.stdx.tables import table
 
 
 class Options(BaseOptions):
-    prune: bool = option.boolean(False, "Remove every image of which no cluster has a container.")
+    prune: bool = option.boolean(False, "Remove every image that no container of any cluster uses.")
 
 
 def flags() -> FlagSet:
-    description = "Show the images that were pulled or loaded; all clusters share them."
+    description = "List the images that were pulled or loaded. All clusters share them."
     return common_flags.flag_set("images", description, options=Options)
 
 

@@ -24,11 +24,11 @@ SITUATION_WITHIN_S = 30.0
 
 
 class Options(common_flags.ClusterOptions):
-    wait: float = option.duration(0.0, "How long check waits for the cluster to follow what was typed.")
+    wait: float = option.duration(0.0, "How long check waits for your changes to take effect.")
 
 
 def flags() -> FlagSet:
-    description = f"Exercises on a running cluster: {USAGE}"
+    description = f"Practise with graded exercises on a running cluster: {USAGE}"
     return common_flags.flag_set("lab", description, positional=True, options=Options)
 
 
@@ -85,16 +85,16 @@ def _start(lab_session: "Session", one: "Exercise", active: str) -> int:
     lab_session.save(one.name)
     if failed := lab_session.run(one, "setup"):
         raise CommandError(
-            f'the situation of "{one.name}" did not come about; kubette lab reset {one.name} takes it back\n{failed}'
+            f'cannot set up exercise "{one.name}"; kubette lab reset {one.name} undoes the attempt\n{failed}'
         )
     if not lab_session.wait(one, bool, SITUATION_WITHIN_S):
         raise CommandError(
-            f'the situation of "{one.name}" did not come about: nothing is missing; kubette lab reset '
-            f"{one.name} takes it back"
+            f'cannot set up exercise "{one.name}", because its checks already pass; kubette lab reset '
+            f"{one.name} undoes the attempt"
         )
     print(
-        f"{one.title}\n\n{one.task}\n\nkubette lab hint: a hint ({len(one.hints)} there are); kubette lab check: what "
-        "is still missing."
+        f"{one.title}\n\n{one.task}\n\nRun kubette lab hint for a hint (there are {len(one.hints)}), and "
+        "kubette lab check to see what is still missing."
     )
     return 0
 
@@ -125,7 +125,7 @@ def _grade(one: "Exercise", missing: list[str]) -> int:
 
 def _solve(lab_session: "Session", one: "Exercise") -> int:
     if failed := lab_session.run(one, "solve", lambda text: print(text, end="", flush=True)):
-        raise CommandError(f'the solution of "{one.name}" ended at a line that failed\n{failed}')
+        raise CommandError(f'a command in the solution of "{one.name}" failed\n{failed}')
     return _grade(one, lab_session.wait(one, lambda seen: not seen, SOLVED_WITHIN_S))
 
 
@@ -134,6 +134,6 @@ def _reset(lab_session: "Session", one: "Exercise") -> int:
     lab_session.save("")
     if failed:
         again = f"kubette lab reset {one.name} tries again, kubette doctor says what is wrong with the cluster"
-        raise CommandError(f'the reset of "{one.name}" did not take everything back; {again}\n{failed}')
+        raise CommandError(f'the reset of "{one.name}" did not undo everything; {again}\n{failed}')
     print(f"{one.name}: reset")
     return 0

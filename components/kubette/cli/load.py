@@ -14,14 +14,14 @@ from kubette.oci import reference
 
 
 class Options(common_flags.ClusterOptions):
-    tag: str = option.string("", "The image's name, in place of those in the archive.", shorthand="t")
+    tag: str = option.string("", "Give the image this name instead of the names in the archive.", shorthand="t")
 
 
 def flags() -> FlagSet:
     description = (
-        "Put images on all machines, from Docker's or OCI's archives or an OCI folder: kubette load FILE... (- "
-        "is standard input)\n"
-        "Or take them from a container engine: kubette load --from docker|podman IMAGE..."
+        "Put images on all machines, from Docker or OCI archives or an OCI directory: kubette load FILE... "
+        "(- is standard input)\nOr take them from a container engine: kubette load --from docker|podman "
+        "IMAGE..."
     )
     flag_set = common_flags.flag_set("load", description, positional=True, options=Options)
     # This name is a keyword of Python, so it cannot be an attribute of the class.

@@ -14,7 +14,7 @@ from kubette.library.cluster import Cluster
 
 class Options(common_flags.ClusterOptions):
     follow: bool = option.boolean(False, "Show new lines as they come.", shorthand="f")
-    tail: int = option.integer(0, "Show this many last lines (0: all).", shorthand="n")
+    tail: int = option.integer(0, "Show only this many of the last lines. 0 shows all.", shorthand="n")
     export: str = option.string("", "Write all journals, pod logs, events and the doctor's report to this directory.")
 
 

@@ -24,13 +24,17 @@ _VERBS_OF_FLAG = {
 class Options(common_flags.ClusterOptions):
     timeout: float = option.duration(
         power.STOP_TIMEOUT_S,
-        "How long stop and reboot wait for the machine's own shutdown before the plug is pulled. "
-        "For remove it limits the drain, and the default is 5m.",
+        (
+            "How long stop and reboot wait for a clean shutdown before they cut the power. For remove, it limits "
+            "the drain, and the default is 5m."
+        ),
     )
     force: bool = option.boolean(
         False,
-        "Stop, kill or pause a machine without which etcd has no quorum. "
-        "Remove a machine despite local volumes, pods without a controller and disruption budgets.",
+        (
+            "Stop, kill or pause a machine even if etcd loses its quorum. Remove a machine despite local "
+            "volumes, pods without a controller and disruption budgets."
+        ),
     )
     control_plane: bool = option.boolean(False, "Add a control plane instead of a worker.")
     label: dict[str, str] = option.mapping(help="Labels of the added node, as KEY=VALUE.")

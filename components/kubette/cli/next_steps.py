@@ -45,7 +45,7 @@ def by_hand(cluster: spec.Cluster, typed: Typed) -> list[str]:
             f"    kubeadm init --pod-network-cidr={cluster.pod_network} "
             f"--kubernetes-version={cluster.kubernetes_version}{several}"
         ),
-        "  and on the other machines the line that kubeadm join begins; then on the host",
+        "  then run the kubeadm join command that it prints on the other machines, and on the host:",
         f"  {kubette} kubeconfig{name} > config && {kubectl} --kubeconfig=config get nodes",
     ]
 

@@ -15,13 +15,13 @@ USAGE = "kubette restore [FILE]"
 
 class Options(common_flags.ClusterOptions):
     yes: bool = option.boolean(False, "Do not ask.", shorthand="y")
-    dry_run: bool = option.boolean(False, "Say what would be lost and what would be done, and do nothing.")
+    dry_run: bool = option.boolean(False, "Print what would be lost and the steps, but change nothing.")
 
 
 def flags() -> FlagSet:
     description = (
-        "Take etcd back to a snapshot (FILE, or the newest backup); an interrupted restore is finished by "
-        "typing it again."
+        "Restore etcd from the snapshot FILE, or from the newest backup. Run the command again to finish an "
+        "interrupted restore."
     )
     return common_flags.flag_set("restore", description, positional=True, options=Options)
 

@@ -22,9 +22,9 @@ USAGE = "kubette scale-test FILE"
 
 
 class Options(common_flags.ClusterOptions):
-    report_dir: str = option.string("scale-report", "Where report.json and plot.svg are written.")
-    kubeconfig: str = option.string("", "Test the cluster of this file instead.")
-    keep: bool = option.boolean(False, "Leave the test's namespace and what is in it.")
+    report_dir: str = option.string("scale-report", "The directory for report.json and plot.svg.")
+    kubeconfig: str = option.string("", "Test the cluster of this kubeconfig instead.")
+    keep: bool = option.boolean(False, "Keep the test's namespace and its objects afterwards.")
 
 
 def flags() -> FlagSet:

@@ -12,7 +12,7 @@ from kubette.component_base.flags import FlagError, FlagSet
 
 
 def flags() -> FlagSet:
-    description = "A login shell, or a command, on a machine: kubette ssh NAME [-- COMMAND...]"
+    description = "Open a login shell or run a command on a machine: kubette ssh NAME [-- COMMAND...]"
     return common_flags.flag_set("ssh", description, positional=True)
 
 

@@ -21,7 +21,7 @@ class Options(common_flags.ClusterOptions):
 
 
 def flags() -> FlagSet:
-    description = f"What happened to a pod, step by step: {USAGE}"
+    description = f"Show what happened to a pod, step by step: {USAGE}"
     return common_flags.flag_set("trace", description, positional=True, options=Options)
 
 

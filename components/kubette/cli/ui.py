@@ -9,14 +9,14 @@ __path__: list[str] = []  # This was a package, and its modules stay importable:
 
 
 class Options(common_flags.ClusterOptions):
-    port: int = option.integer(0, "The port on 127.0.0.1; a free one unless told.")
-    open: bool = option.boolean(True, "Open the page in the desktop's browser, where there is one.")
+    port: int = option.integer(0, "The port on 127.0.0.1. The default is any free port.")
+    open: bool = option.boolean(True, "Open the page in a browser, if there is a desktop.")
 
 
 def flags() -> FlagSet:
     description = (
-        "Show the cluster live in a browser, until Ctrl-C. Whoever has the address that is printed is "
-        "its administrator."
+        "Show the cluster live in a browser, until Ctrl-C. Anyone who has the printed address is the "
+        "cluster's administrator."
     )
     return common_flags.flag_set("ui", description, options=Options)
 

@@ -38,7 +38,9 @@ _SETTING_OF_FLAG = {"mount": "mounts", "port": "ports"}
 class Options(common_flags.ClusterOptions):
     """The fields of `ClusterConfig` that are short enough for a flag. The others need `--config`."""
 
-    config: str = option.string("", "A configuration file, kubette's or kind's, or - for standard input. Flags win.")
+    config: str = option.string(
+        "", "A configuration file in kubette's or kind's format, or - for standard input. Flags override it."
+    )
     control_planes: int = option.integer(_DEFAULT.control_planes, _help("control_planes"))
     workers: int = option.integer(_DEFAULT.workers, _help("workers"))
     kubernetes_version: str = option.string(_DEFAULT.kubernetes_version, _help("kubernetes_version"))
@@ -70,9 +72,7 @@ class Options(common_flags.ClusterOptions):
 
 
 def flags() -> FlagSet:
-    description = (
-        "Start a cluster. The first time it is created; later its machines are booted. It remembers its flags."
-    )
+    description = "Create a cluster, or boot the machines of an existing one. The cluster remembers its flags."
     flag_set = common_flags.flag_set("up", description, options=Options)
     flag_set.rename("way-out", "egress", "use --egress instead")
     return flag_set

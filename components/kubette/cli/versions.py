@@ -18,7 +18,7 @@ class Options(BaseOptions):
 
 
 def flags() -> FlagSet:
-    description = "List the releases of Kubernetes that clusters can be of: kubette versions [LINE]"
+    description = "List the Kubernetes releases that a cluster can run: kubette versions [LINE]"
     return common_flags.flag_set("versions", description, positional=True, options=Options)
 
 

@@ -20,7 +20,7 @@ class Options(common_flags.ClusterOptions):
 
 
 def flags() -> FlagSet:
-    description = f"Which nodes refuse a pod, and how the others are scored: {USAGE}"
+    description = f"Show which nodes reject a pod, and how the others score: {USAGE}"
     return common_flags.flag_set("why", description, positional=True, options=Options)
 
 

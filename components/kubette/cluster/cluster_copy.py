@@ -60,7 +60,7 @@ def copy(source: layout.Layout, target: layout.Layout) -> spec.Cluster:
 
 def _cause(error: Exception) -> str:
     if isinstance(error, RecursionError):
-        return "its folders are nested too deeply"
+        return "its directories are nested too deeply"
     return f"{error.filename}: {errors.cause(error)}" if isinstance(error, OSError) and error.filename else str(error)
 
 

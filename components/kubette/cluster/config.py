@@ -43,8 +43,10 @@ class ClusterConfig:
     """
 
     name: str | None = setting(None, "The cluster's name.", is_fixed=True)
-    control_planes: int = setting(1, "Number of control-plane machines. A higher one adds machines.")
-    workers: int = setting(2, "Number of worker machines. A higher one adds machines.")
+    control_planes: int = setting(
+        1, "Number of control-plane machines. A higher number adds machines to an existing cluster."
+    )
+    workers: int = setting(2, "Number of worker machines. A higher number adds machines to an existing cluster.")
     kubernetes_version: str = setting(
         version.DEFAULT_VERSION, "The Kubernetes release of a new cluster.", is_fixed=True
     )
@@ -95,7 +97,7 @@ class ClusterConfig:
     service_network: str = setting(spec.SERVICE_NETWORK, "The addresses of Services.", is_fixed=True)
     dns_domain: str = setting(spec.DNS_DOMAIN, "The DNS domain of Services.", is_fixed=True)
     dns_search: Sequence[str] = setting((), "The search domains of the machines.", is_fixed=True)
-    proxy_mode: ProxyMode = setting("auto", "The mode of kube-proxy: auto takes one that works here.", is_fixed=True)
+    proxy_mode: ProxyMode = setting("auto", "The mode of kube-proxy. With auto, it takes the first that works.", is_fixed=True)
     feature_gates: Mapping[str, bool] = setting({}, "Feature gates of all components.", is_fixed=True)
     runtime_config: Mapping[str, Text] = setting({}, "The API server's --runtime-config.", is_fixed=True)
     extra_args: Mapping[Component, Mapping[str, Text]] = setting(

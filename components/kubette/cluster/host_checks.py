@@ -23,15 +23,16 @@ def check_folder(folder: Path) -> None:
         folder.mkdir(parents=True, exist_ok=True, mode=0o700)
     except OSError as error:
         raise CommandError(
-            f"cannot create {folder}: {(error.strerror or str(error)).lower()}; KUBETTE_HOME names another place"
+            f"cannot create {folder}: {(error.strerror or str(error)).lower()}; set KUBETTE_HOME to use "
+            "another directory"
         ) from error
     if not os.access(folder, os.W_OK | os.X_OK):
-        raise CommandError(f"cannot write to {folder}: permission denied; KUBETTE_HOME names another place")
+        raise CommandError(f"cannot write to {folder}: permission denied; set KUBETTE_HOME to use another directory")
     free = shutil.disk_usage(folder).free
     if free < SPACE_BYTES_MIN:
         raise CommandError(
-            f"no space: {folder} has {free >> 20} MB free, a cluster needs at least {SPACE_BYTES_MIN >> 20} MB; "
-            "KUBETTE_HOME names another place"
+            f"no space: {folder} has {free >> 20} MB free, a cluster needs at least {SPACE_BYTES_MIN >> 20} "
+            "MB; set KUBETTE_HOME to use another directory"
         )
 
 
@@ -39,8 +40,8 @@ def check_memory(machines: int) -> None:
     total = os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE")
     if machines * MACHINE_BYTES_MIN > total:
         raise CommandError(
-            f"{machines} machines need more than {machines * MACHINE_BYTES_MIN >> 20} MB of memory, and this computer "
-            f"has {total >> 20} MB; --hollow-nodes need next to none"
+            f"{machines} machines need more than {machines * MACHINE_BYTES_MIN >> 20} MB of memory, and this "
+            f"computer has {total >> 20} MB; --hollow-nodes need almost none"
         )
 
 

@@ -57,6 +57,10 @@ def _write(path: Path, commands: str) -> None:
         path.parent.mkdir(parents=True, exist_ok=True)
         files.write_atomic(path, script, 0o755)
     except OSError as error:
-        raise CommandError(f"cannot write {path}: {error.strerror}; KUBETTE_HOME names another place") from error
+        raise CommandError(
+            f"cannot write {path}: {error.strerror}; set KUBETTE_HOME to use another directory"
+        ) from error
     if not os.access(path, os.X_OK):
-        raise CommandError(f"cannot execute {path}: its file system forbids it; KUBETTE_HOME names another place")
+        raise CommandError(
+            f"cannot execute {path}: its file system forbids it; set KUBETTE_HOME to use another directory"
+        )

@@ -24,6 +24,6 @@ def refusal(verb: str, machine: str, members: Sequence[str], serving: Collection
     away = [name for name in members if name not in serving]
     already = f" ({', '.join(away)} {'are' if len(away) > 1 else 'is'} away already)" if away else ""
     return (
-        f'cannot {verb} machine "{machine}": etcd would lose its quorum: {counted}{already}; '
-        f"without a quorum nothing can be written and the API server stops answering; --force does it nevertheless"
+        f'cannot {verb} machine "{machine}": etcd would lose its quorum: {counted}{already}; without a '
+        "quorum, nothing can be written and the API server stops responding; use --force to do it anyway"
     )

@@ -75,7 +75,7 @@ class Api:
                 if not is_passing(error):
                     raise
                 if SYSTEM_CLOCK.monotonic() >= deadline:
-                    raise TimeoutError(f"no answer to GET {path} within {timeout_s:g} s: {error}") from None
+                    raise TimeoutError(f"no response to GET {path} within {timeout_s:g} s: {error}") from None
             time.sleep(PAUSE_S)
 
     def open(self, path: str, params: Mapping[str, str], silence_s: float) -> Answer:

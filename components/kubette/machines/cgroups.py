@@ -43,14 +43,14 @@ def make_with_controllers(cluster: str) -> Path:
     if base is not None and not cgroup_controllers.hierarchies():
         if missing := [name for name in cgroup_controllers.NEEDED if name not in cgroup_controllers.hand_down(base)]:
             raise OSError(
-                f"cannot enable {', '.join(missing)} in {base}; in a container, first move its processes from there "
-                "into a group below"
+                f"cannot enable {', '.join(missing)} in {base}; in a container, first move that cgroup's "
+                "processes into a child cgroup"
             )
         group = _make_in(base, cluster)
     else:
         group = make(cluster)
     if group is None:
-        raise OSError("containerd's machines need control groups, and none of version 2 can be made on this host")
+        raise OSError("containerd's machines need cgroups, and kubette cannot create a cgroup v2 on this host")
     return group
 
 

@@ -61,11 +61,11 @@ class Control:
         try:
             line = self._file.readline()
         except TimeoutError:
-            raise ControlError("the cluster's supervisor does not answer") from None
+            raise ControlError("the cluster's supervisor does not respond") from None
         except OSError:
             line = b""
         if not line:
-            raise ControlError("the cluster's supervisor went away")
+            raise ControlError("the cluster's supervisor closed the connection")
         answer: dict[str, Any] = json.loads(line)
         return answer
 

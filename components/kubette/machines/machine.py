@@ -111,7 +111,7 @@ def _build(boot: Boot, channel: socket.socket) -> None:
         kinds |= namespaces.CLONE_NEWCGROUP
         hierarchies = cgroup_controllers.join_wanted(boot.cgroup.parts[-2:], for_runc=boot.cluster.has_containerd)
     elif boot.cluster.has_containerd:  # runc would make its groups among the host's
-        raise OSError(f"cannot enter the control group {boot.cgroup}")
+        raise OSError(f"cannot enter the cgroup {boot.cgroup}")
     namespaces.unshare(kinds)
     network.connect(switch, boot.machine, os.getpid())
     switch.close()

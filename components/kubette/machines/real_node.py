@@ -55,8 +55,8 @@ def refusal() -> str:
     if missing:
         packages = " ".join(dict.fromkeys(missing.values()))
         return (
-            f"--runtime=containerd needs {', '.join(missing)} in the system's folders; on Debian and Ubuntu: apt "
-            f"install {packages}"
+            f"--runtime=containerd needs {', '.join(missing)} in the system's directories; on Debian and "
+            f"Ubuntu: apt install {packages}"
         )
     return ""
 

@@ -384,7 +384,7 @@ def parse_host_ports(text: str) -> tuple[int, ...]:
         raise SpecError("ports are numbers between 1 and 65535")
     ports = {int(word) for word in words}
     if 53 in ports:
-        raise SpecError("port 53 is the machines' name server, which asks the host's own")
+        raise SpecError("port 53 belongs to the machines' DNS server, which forwards to the host's")
     return tuple(sorted(ports))
 
 

@@ -56,7 +56,7 @@ def _wait_still(name: str, pids: list[int]) -> None:
         if _is_frozen(pids[0]) or all(_is_stopped(task) for pid in pids for task in _tasks(pid)):
             return
         time.sleep(SETTLE_PAUSE_S)
-    raise client.ControlError(f'machine "{name}" does not come to a standstill')
+    raise client.ControlError(f'cannot pause machine "{name}" for the copy')
 
 
 def _is_frozen(init_pid: int) -> bool:

@@ -38,7 +38,7 @@ def _looks(cluster: Cluster) -> Iterator[tuple[str, list[str]]]:
         try:
             done = cluster.kubectl.run("get", *words, timeout=ANSWER_TIMEOUT_S)
         except subprocess.TimeoutExpired:
-            yield words[0], [f"no answer within {ANSWER_TIMEOUT_S:.0f} s"]
+            yield words[0], [f"no response within {ANSWER_TIMEOUT_S:.0f} s"]
             return
         lines = (done.stdout + done.stderr).splitlines()
         yield words[0], lines[-1:] if done.returncode else lines[:1] + lines[1:][-ROWS_MAX:]

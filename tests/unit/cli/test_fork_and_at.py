@@ -39,8 +39,8 @@ def original(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> layout.Layout:
         ("at 5 delete pods", "expected 'kubette at REVISION"),
         ("at get pods", "where REVISION is a resourceVersion"),
         ("at yesterday get pods", "where REVISION is a resourceVersion"),
-        ("at 5 get pods --context=other", "--context has no meaning here"),
-        ("at 5 get pods -shttps://127.0.0.1:1", "-s has no meaning here"),
+        ("at 5 get pods --context=other", "--context does not apply here"),
+        ("at 5 get pods -shttps://127.0.0.1:1", "-s does not apply here"),
         ("at 5 get pods", 'cluster "kubette" is not running'),
     ],
 )

@@ -38,5 +38,5 @@ def test_the_refusal_counts_and_names_those_away() -> None:
         'cannot stop machine "a": etcd would lose its quorum: 1 of its 3 members would run, and 2 must (c '
         "is away already)"
     ) in said
-    assert said.endswith("--force does it nevertheless")
+    assert said.endswith("use --force to do it anyway")
     assert "this is its only member" in quorum.refusal("kill", "a", ["a"], ["a"])

@@ -224,7 +224,7 @@ def test_a_default_role_that_was_widened_fails() -> None:
     role["rules"].append({"verbs": ["*"], "apiGroups": [""], "resources": ["secrets"]})
     found = results(objects)
     assert having(Status.FAIL, found) == {"5.1.2", "5.1.3"}
-    assert found["5.1.2"].shortfalls[0].remedy == "take the rule away: kubectl edit clusterrole system:basic-user"
+    assert found["5.1.2"].shortfalls[0].remedy == "remove the rule: kubectl edit clusterrole system:basic-user"
 
 
 def test_nothing_passes_for_not_having_been_seen() -> None:

@@ -139,7 +139,7 @@ def test_a_snapshot_that_is_not_what_etcd_has_is_told() -> None:
     assert "at revision 99" in plan.difference(status, live, plan.Sum(99, 0xCD, 10, 30))
     assert "29 keys" in plan.difference(status, live, plan.Sum(100, 0xCD, 10, 29))
     assert "hash ce" in plan.difference(status, live, plan.Sum(100, 0xCE, 10, 30))
-    assert "compacted meanwhile" in plan.difference(status, live, plan.Sum(100, 0xCE, 9, 30))
+    assert "compacted to revision" in plan.difference(status, live, plan.Sum(100, 0xCE, 9, 30))
 
 
 def test_a_members_answers_are_read() -> None:
@@ -201,7 +201,7 @@ def test_a_member_that_would_come_back_with_old_data_is_in_the_way() -> None:
 
 def test_the_snapshot_is_taken_of_a_member_that_answers() -> None:
     assert plan.chosen(THREE, {"cp1": False, "cp2": True, "cp3": True}).machine == "cp2"
-    with pytest.raises(CommandError, match="no member of etcd answers"):
+    with pytest.raises(CommandError, match="no member of etcd responds"):
         plan.chosen(THREE, {})
 
 

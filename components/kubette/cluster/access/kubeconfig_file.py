@@ -155,7 +155,7 @@ def check_writable(path: Path) -> None:
     while not folder.exists() and folder != folder.parent:
         folder = folder.parent
     if not os.access(path if path.exists() else folder, os.W_OK):
-        raise CommandError(f"cannot write kubeconfig {path}: permission denied; KUBECONFIG names another file")
+        raise CommandError(f"cannot write kubeconfig {path}: permission denied; set KUBECONFIG to use another file")
 
 
 @contextlib.contextmanager

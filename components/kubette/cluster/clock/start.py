@@ -12,4 +12,4 @@ def renew_certificates(cluster_dir: layout.Layout, cluster: spec.Cluster, progre
     from kubette.cluster.clock import certificates
 
     if count := certificates.renew(cluster_dir, cluster):
-        progress.say(f"Renewed {count} certificates that had ended by the cluster's clock.")
+        progress.say(f"Renewed {count} certificates that had expired by the cluster's clock.")

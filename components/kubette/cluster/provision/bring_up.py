@@ -211,7 +211,7 @@ class BringUp:
         with self._progress.phase("Starting the control plane"):
             failure = readiness.wait_api(self._cluster_dir.kubeconfig, API_TIMEOUT_S, self._processes)
             if failure:
-                raise PhaseError("kube-apiserver", f"the API server did not answer in time: {failure}", [])
+                raise PhaseError("kube-apiserver", f"the API server did not respond in time: {failure}", [])
             leader_leases.release(self._cluster_dir.kubeconfig, self._started)
 
     def _wait_runtimes(self, machines: Sequence[spec.Machine]) -> None:

@@ -86,7 +86,7 @@ class Past:
         # What is not stored (metrics, component statuses) is shown as it is now, whatever was asked for.
         if get_in(answer, "metadata", "resourceVersion") != str(self.revision):
             raise status.bad_request(
-                f"{path.rpartition('/')[2]} of {path.rpartition('/')[0]} are not stored in etcd, and have no past"
+                f"{path.rpartition('/')[2]} of {path.rpartition('/')[0]} are not stored in etcd, and have no history"
             )
         return answer
 

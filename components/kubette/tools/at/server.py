@@ -71,7 +71,7 @@ async def _answer(past: Past, request: web.BaseRequest) -> web.StreamResponse:
     if target is None and paths.describes_the_api(path):
         return await _pass_on(past, request, path, params, accept)
     if target is None or target.subresource not in ("", "status"):
-        raise status.bad_request(f"{path} is not stored in etcd, and has no past")
+        raise status.bad_request(f"{path} is not stored in etcd, and has no history")
     accept = ",".join(one for one in accept.split(",") if "application/json" in one)
     if params.get("watch") in ("true", "1"):
         return await _replay(past, request, target, params, accept)

@@ -37,11 +37,11 @@ SECTIONS = {
 _ON = "enable-admission-plugins"
 _OFF = "disable-admission-plugins"
 _NO_PROFILING = switch("profiling", False, default=True)
-_NO_PROFILER = "upstream's program then serves profiles to who is authorized; kubette's has none"
+_NO_PROFILER = "upstream's program then serves profiles to authorized users; kubette's has no profiler"
 _ROTATION = without_item("feature-gates", "RotateKubeletServerCertificate=false")
 _LOOPBACK = r"127\.0\.0\.1|::1"
-_SHARED_DISK = "the benchmark allows what suits the place, and all machines share your disk"
-_OPENSSL = "without a list the suites are those of the TLS library, CBC among them"
+_SHARED_DISK = "the benchmark allows any suitable value, and all machines share your disk"
+_OPENSSL = "without a list, the TLS library's default suites apply, including CBC suites"
 _NO_SECRET = "it holds no secret"
 _RBAC = "rbac.authorization.k8s.io"
 _CERTIFICATES = "certificates.k8s.io"
@@ -66,11 +66,11 @@ _CONTROL_PLANE_FILES = (
         judgement="whether it holds a secret depends on the plugin",
     ),
     Check("1.1.11", "Data of etcd: mode 700 at most", mode("etcd data", 0o700)),
-    Check("1.1.12", "Data of etcd: owned by a user of its own", file_checks.etcd_owns_its_data),
+    Check("1.1.12", "Data of etcd: owned by a dedicated user", file_checks.etcd_owns_its_data),
     *_private(("1.1.13", "1.1.14"), "Kubeconfigs of administrators", "admin"),
     *_private(("1.1.15", "1.1.16"), "Kubeconfig of the scheduler", f"{SCHEDULER} kubeconfig"),
     *_private(("1.1.17", "1.1.18"), "Kubeconfig of the controller manager", f"{CONTROLLER_MANAGER} kubeconfig"),
-    Check("1.1.19", "Certificates, keys and their folders: owned by root", owner("pki")),
+    Check("1.1.19", "Certificates, keys and their directories: owned by root", owner("pki")),
     Check("1.1.20", "Certificates: mode 644 at most", mode("pki", 0o644, ".crt")),
     Check("1.1.21", "Keys: mode 600 at most", mode("keys", 0o600)),
 )
@@ -78,11 +78,11 @@ _CONTROL_PLANE_FILES = (
 _API_SERVER = (
     Check(
         "1.2.1",
-        "Nobody is served without credentials",
+        "Anonymous requests are refused",
         told(
             API_SERVER,
             switch("anonymous-auth", False, default=True),
-            judgement="probes and kubeadm join ask so; RBAC limits what they get",
+            judgement="probes and kubeadm join make anonymous requests, and RBAC limits what they get",
         ),
     ),
     Check("1.2.2", "There is no file of static tokens", told(API_SERVER, absent("token-auth-file"))),
@@ -97,7 +97,7 @@ _API_SERVER = (
     ),
     Check(
         "1.2.4",
-        "It shows kubelets a certificate",
+        "It presents a client certificate to kubelets",
         told(API_SERVER, given("kubelet-client-certificate"), given("kubelet-client-key")),
     ),
     Check(
@@ -106,7 +106,7 @@ _API_SERVER = (
         told(
             API_SERVER,
             given("kubelet-certificate-authority"),
-            kubeadm="kubelets sign their own; give them serverTLSBootstrap first",
+            kubeadm="kubelets have self-signed certificates; set their serverTLSBootstrap first",
         ),
     ),
     Check(
@@ -146,7 +146,7 @@ _API_SERVER = (
     Check(
         "1.2.16",
         "There is an audit log",
-        told(API_SERVER, given("audit-log-path"), kubeadm="only kubette up asks for one"),
+        told(API_SERVER, given("audit-log-path"), kubeadm="kubeadm does not set this, but kubette up does"),
     ),
     Check(
         "1.2.17",
@@ -169,39 +169,45 @@ _API_SERVER = (
         told(
             API_SERVER,
             matching("request-timeout", r"|.*[1-9].*", "60s"),
-            judgement="how long a request may take is yours to say",
+            judgement="the right timeout depends on your workloads",
         ),
     ),
     Check(
-        "1.2.21", "A token ends with its Secret", told(API_SERVER, switch("service-account-lookup", True, default=True))
+        "1.2.21",
+        "A token stops working when its Secret is deleted",
+        told(API_SERVER, switch("service-account-lookup", True, default=True)),
     ),
-    Check("1.2.22", "Tokens are verified by a key of their own", told(API_SERVER, given("service-account-key-file"))),
-    Check("1.2.23", "It shows etcd a certificate", told(API_SERVER, given("etcd-certfile"), given("etcd-keyfile"))),
+    Check("1.2.22", "Tokens are verified with a dedicated key", told(API_SERVER, given("service-account-key-file"))),
+    Check(
+        "1.2.23",
+        "It presents a client certificate to etcd",
+        told(API_SERVER, given("etcd-certfile"), given("etcd-keyfile")),
+    ),
     Check(
         "1.2.24",
-        "It serves with a certificate that it was given",
+        "It has a configured serving certificate",
         told(API_SERVER, given("tls-cert-file"), given("tls-private-key-file")),
     ),
-    Check("1.2.25", "It knows the authority of its clients", told(API_SERVER, given("client-ca-file"))),
+    Check("1.2.25", "It has a CA for client certificates", told(API_SERVER, given("client-ca-file"))),
     Check("1.2.26", "It verifies the certificate of etcd", told(API_SERVER, given("etcd-cafile"))),
     Check(
         "1.2.27",
-        "What it stores can be encrypted",
+        "Encryption at rest is configured",
         told(
             API_SERVER,
             given("encryption-provider-config"),
-            judgement="kubeadm stores Secrets in the clear; a key is yours to keep",
+            judgement="kubeadm stores Secrets in the clear, and you would have to manage the key",
         ),
     ),
     Check("1.2.28", "Secrets are encrypted by a strong provider", flag_checks.secrets_are_encrypted),
-    Check("1.2.29", "It speaks strong cipher suites only", told(API_SERVER, strong_ciphers(), judgement=_OPENSSL)),
+    Check("1.2.29", "It allows only strong cipher suites", told(API_SERVER, strong_ciphers(), judgement=_OPENSSL)),
     Check(
         "1.2.30",
-        "Tokens of pods live no longer than was asked",
+        "Tokens of pods are not extended",
         told(
             API_SERVER,
             switch("service-account-extend-token-expiration", False, default=True),
-            kubeadm="upstream's program then makes them good for a year; kubette's does not",
+            kubeadm="upstream's program then extends them to a year; kubette's does not",
         ),
     ),
 )
@@ -209,11 +215,11 @@ _API_SERVER = (
 _MANAGERS = (
     Check(
         "1.3.1",
-        "Pods that have ended are collected",
+        "Terminated pods are garbage-collected",
         told(
             CONTROLLER_MANAGER,
             given("terminated-pod-gc-threshold", "NUMBER"),
-            judgement="without it 12500 are kept, which may suit you",
+            judgement="the default keeps 12500 pods, which may suit you",
         ),
     ),
     Check("1.3.2", "Profiling is off", told(CONTROLLER_MANAGER, _NO_PROFILING, kubeadm=_NO_PROFILER)),
@@ -225,30 +231,36 @@ _MANAGERS = (
     Check(
         "1.3.4", "It has the key that signs tokens", told(CONTROLLER_MANAGER, given("service-account-private-key-file"))
     ),
-    Check("1.3.5", "Pods are given the authority of the API", told(CONTROLLER_MANAGER, given("root-ca-file"))),
+    Check("1.3.5", "Pods get the API server's CA certificate", told(CONTROLLER_MANAGER, given("root-ca-file"))),
     Check("1.3.6", "Serving certificates of kubelets can be renewed", told(CONTROLLER_MANAGER, _ROTATION)),
     Check(
         "1.3.7",
-        "It listens on loopback alone",
+        "It listens only on loopback",
         told(CONTROLLER_MANAGER, matching("bind-address", _LOOPBACK, "127.0.0.1")),
     ),
     Check("1.4.1", "Profiling is off", told(SCHEDULER, _NO_PROFILING, kubeadm=_NO_PROFILER)),
-    Check("1.4.2", "It listens on loopback alone", told(SCHEDULER, matching("bind-address", _LOOPBACK, "127.0.0.1"))),
+    Check("1.4.2", "It listens only on loopback", told(SCHEDULER, matching("bind-address", _LOOPBACK, "127.0.0.1"))),
 )
 
 _ETCD = (
-    Check("2.1", "Clients are served by TLS", told(ETCD, given("cert-file"), given("key-file"))),
-    Check("2.2", "Clients must show a certificate", told(ETCD, switch("client-cert-auth", True, default=False))),
-    Check("2.3", "It makes itself no certificate for clients", told(ETCD, switch("auto-tls", False, default=False))),
-    Check("2.4", "Members speak TLS", told(ETCD, given("peer-cert-file"), given("peer-key-file"))),
-    Check("2.5", "Members must show a certificate", told(ETCD, switch("peer-client-cert-auth", True, default=False))),
+    Check("2.1", "Client connections use TLS", told(ETCD, given("cert-file"), given("key-file"))),
+    Check("2.2", "Clients must present a certificate", told(ETCD, switch("client-cert-auth", True, default=False))),
     Check(
-        "2.6", "It makes itself no certificate for members", told(ETCD, switch("peer-auto-tls", False, default=False))
+        "2.3",
+        "It generates no self-signed certificate for clients",
+        told(ETCD, switch("auto-tls", False, default=False)),
     ),
-    Check("2.7", "It has an authority of its own", flag_checks.etcd_has_its_own_authority),
+    Check("2.4", "Members speak TLS", told(ETCD, given("peer-cert-file"), given("peer-key-file"))),
+    Check("2.5", "Peers must present a certificate", told(ETCD, switch("peer-client-cert-auth", True, default=False))),
+    Check(
+        "2.6",
+        "It generates no self-signed certificate for peers",
+        told(ETCD, switch("peer-auto-tls", False, default=False)),
+    ),
+    Check("2.7", "It has its own CA", flag_checks.etcd_has_its_own_authority),
 )
 
-_LOG_IN = "give each person a credential of a short life, and rights by a binding, which can be taken away"
+_LOG_IN = "give each person a short-lived credential, and grant permissions with a binding that you can delete"
 _USERS = (
     Check(
         "3.1.1",
@@ -260,13 +272,13 @@ _USERS = (
     Check(
         "3.2.1",
         "There is an audit policy",
-        told(API_SERVER, given("audit-policy-file"), kubeadm="only kubette up asks for one"),
+        told(API_SERVER, given("audit-policy-file"), kubeadm="kubeadm does not set this, but kubette up does"),
     ),
     Check(
         "3.2.2",
         "The audit policy records what matters",
         by_hand(
-            "that of kubette up records who changed what, and no reads",
+            "the policy of kubette up records changes, but no reads",
             "add a rule of level Metadata for reads of Secrets to the policy",
         ),
     ),
@@ -281,18 +293,16 @@ _NODES = (
     ),
     *_private(("4.1.3", "4.1.4"), "Kubeconfig of kube-proxy", f"{PROXY} kubeconfig"),
     *_private(("4.1.5", "4.1.6"), "Kubeconfig of the kubelet", f"{KUBELET} kubeconfig"),
-    Check("4.1.7", "Authority of the kubelet's clients: mode 644 at most", mode("kubelet authority", 0o644)),
-    Check("4.1.8", "Authority of the kubelet's clients: owned by root", owner("kubelet authority")),
+    Check("4.1.7", "Client CA of the kubelet: mode 644 at most", mode("kubelet authority", 0o644)),
+    Check("4.1.8", "Client CA of the kubelet: owned by root", owner("kubelet authority")),
     *_private(("4.1.9", "4.1.10"), "Configuration of the kubelet", f"{KUBELET} config", kubeadm=_NO_SECRET),
-    Check(
-        "4.2.1", "Nobody is served without credentials", told(KUBELET, switch("anonymous-auth", False, default=False))
-    ),
+    Check("4.2.1", "Anonymous requests are refused", told(KUBELET, switch("anonymous-auth", False, default=False))),
     Check(
         "4.2.2",
         "Not every request is allowed",
         told(KUBELET, without_item("authorization-mode", "AlwaysAllow", instead="Webhook")),
     ),
-    Check("4.2.3", "It knows the authority of its clients", told(KUBELET, given("client-ca-file"))),
+    Check("4.2.3", "It has a CA for client certificates", told(KUBELET, given("client-ca-file"))),
     Check("4.2.4", "The read-only port is closed", told(KUBELET, matching("read-only-port", "0?", "0"))),
     Check(
         "4.2.5",
@@ -301,25 +311,23 @@ _NODES = (
     ),
     Check(
         "4.2.6",
-        "It may make its chains of iptables",
+        "It may create its iptables chains",
         told(KUBELET, switch("make-iptables-util-chains", True, default=True)),
     ),
     Check(
         "4.2.7",
         "A node has the name of its machine",
-        told(
-            KUBELET, absent("hostname-override"), judgement="another name is right where the certificates have it too"
-        ),
+        told(KUBELET, absent("hostname-override"), judgement="another name is fine if the certificates have it too"),
     ),
-    Check("4.2.8", "Events are not throttled away", told(KUBELET, at_least("event-qps", 0, default=50))),
+    Check("4.2.8", "Events are not dropped by a rate limit", told(KUBELET, at_least("event-qps", 0, default=50))),
     Check(
         "4.2.9",
-        "It serves with a certificate that it was given",
+        "It has a configured serving certificate",
         told(
             KUBELET,
             given("tls-cert-file"),
             given("tls-private-key-file"),
-            judgement="it signs its own, or with serverTLSBootstrap asks for one",
+            judgement="it has a self-signed certificate, or requests one with serverTLSBootstrap",
         ),
     ),
     Check(
@@ -328,11 +336,11 @@ _NODES = (
         told(
             KUBELET,
             switch("rotate-certificates", True, default=False),
-            unset="the benchmark asks it of kubelets that got theirs by request",
+            unset="the benchmark requires this only of kubelets whose certificate came from a signing request",
         ),
     ),
     Check("4.2.11", "Its serving certificate can be renewed", told(KUBELET, _ROTATION)),
-    Check("4.2.12", "It speaks strong cipher suites only", told(KUBELET, strong_ciphers(), judgement=_OPENSSL)),
+    Check("4.2.12", "It allows only strong cipher suites", told(KUBELET, strong_ciphers(), judgement=_OPENSSL)),
     Check(
         "4.2.13",
         "Pods have a limit of processes",
@@ -340,7 +348,7 @@ _NODES = (
     ),
     Check(
         "4.2.14",
-        "Containers get a seccomp filter unasked",
+        "Containers get a seccomp filter by default",
         told(
             KUBELET,
             switch("seccomp-default", True, default=False),
@@ -364,16 +372,16 @@ _ROLES = (
         "5.1.6",
         "Only pods that need a token have one",
         by_hand(
-            "which programs speak to the API is not known",
+            "kubette cannot tell which programs use the API",
             "set automountServiceAccountToken: false in the pods that do not",
         ),
     ),
     Check("5.1.7", "The group system:masters is for emergencies", role_checks.masters),
     Check(
         "5.1.8",
-        "Few bind, escalate or impersonate",
+        "Few subjects may bind, escalate or impersonate",
         any_of(
-            right("bind escalate", _RBAC, "roles clusterroles", "hand out rights that it has not"),
+            right("bind escalate", _RBAC, "roles clusterroles", "grant permissions that it does not have"),
             right("impersonate", "", "users groups serviceaccounts", "impersonate"),
         ),
     ),

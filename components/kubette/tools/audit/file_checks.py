@@ -22,7 +22,7 @@ def mode(purpose: str, most: int, *endings: str, kubeadm: str = "", judgement: s
     """No right beyond `most`. The excuses hold for a file that others can read, never for one that they can change."""
 
     def look(facts: Facts) -> Iterator[Shortfall | None]:
-        excuse = f"kubeadm leaves it so: {kubeadm}" if kubeadm and facts.style == "kubeadm" else judgement
+        excuse = f"this is kubeadm's default: {kubeadm}" if kubeadm and facts.style == "kubeadm" else judgement
         for machine, file in _files(facts, purpose, endings or ("",)):
             seen = f"{file.path} has mode {file.mode:o}"
             remedy = _chmod(file.path, most)
@@ -67,7 +67,7 @@ def etcd_owns_its_data(facts: Facts) -> Iterator[Shortfall | None]:
             if folder.owner != process.user:
                 yield _owned(machine.name, folder, f"chown -R {process.user}: {path}")
             elif process.user == "root":
-                remedy = f"run etcd as a user of its own, and give it {path} and its keys"
+                remedy = f"run etcd as a dedicated user, and make that user the owner of {path} and its keys"
                 yield _owned(machine.name, folder, remedy, "etcd runs as root, as kubeadm and the hard way set it up")
             else:
                 yield None

@@ -86,7 +86,7 @@ def told(component: str, *wishes: Wish, judgement: str = "", unset: str = "", ku
         for machine, process in facts.running(component):
             for wish in wishes:
                 value = process.settings.get(wish.flag, "")
-                left_open = f"kubeadm leaves it so: {kubeadm}" if kubeadm and facts.style == "kubeadm" else unset
+                left_open = f"this is kubeadm's default: {kubeadm}" if kubeadm and facts.style == "kubeadm" else unset
                 excuse = judgement or ("" if value else left_open)
                 yield None if wish.holds(value) else _shortfall(machine, process, wish.flag, wish.mended(value), excuse)
 
@@ -148,11 +148,11 @@ def etcd_has_its_own_authority(facts: Facts) -> Iterator[Shortfall | None]:
         if not process.settings.get("trusted-ca-file"):
             yield _shortfall(machine, process, "trusted-ca-file", "FILE", "")
         elif of_the_api.intersection(machine.authorities.get(ETCD, ())):
-            seen = "etcd trusts the authority of the API's clients: every kubelet's certificate opens it"
+            seen = "etcd trusts the CA of the API's clients, so every kubelet's certificate gives access to it"
             yield Shortfall(
                 machine.name,
                 seen,
-                "issue the certificates of etcd and of its clients by an authority that signs nothing else",
+                "issue the certificates of etcd and its clients from a CA that signs nothing else",
             )
         else:
             yield None

@@ -42,7 +42,7 @@ def gather(cluster_dir: layout.Layout, cluster: spec.Cluster) -> Facts:
             unexamined.append(f"machine {machine.name} is {states[machine.name]['state']}")
         elif done.code:
             unexamined.append(
-                f"machine {machine.name} did not answer: {done.output.strip().rpartition(chr(10))[2] or 'time is up'}"
+                f"machine {machine.name} did not respond: {done.output.strip().rpartition(chr(10))[2] or 'time is up'}"
             )
         else:
             machines.append(survey.read(done.output))

@@ -18,7 +18,7 @@ _EVERYBODY = (
     "Group system:serviceaccounts",
     "User system:anonymous",
 )
-_NEEDED = "whether it is needed is yours to judge"
+_NEEDED = "only you can tell whether this is needed"
 _ADMIN = "cluster-admin"
 _MASTERS = "system:masters"
 
@@ -72,7 +72,7 @@ def _added_grants(facts: Facts) -> list[Grant]:
 
 
 def _granted(grant: Grant, what: str) -> Shortfall:
-    remedy = f"bind a narrower role to whoever needs one, then take that subject away: kubectl edit {grant.binding}"
+    remedy = f"bind a narrower role where one is needed, then remove that subject: kubectl edit {grant.binding}"
     return Shortfall(str(grant.binding), f"{grant.subject} {what}", remedy, "" if grant.is_to_everybody else _NEEDED)
 
 
@@ -82,7 +82,7 @@ def _widened(facts: Facts, has: Callable[[Object], bool], what: str) -> Iterator
     for name, role in _roles(facts.objects or ()).items():
         if name in defaults and "aggregationRule" not in defaults[name] and has(role) and not has(defaults[name]):
             yield Shortfall(
-                str(name), f"this default role was changed, and {what}", f"take the rule away: kubectl edit {name}"
+                str(name), f"this default role was changed, and {what}", f"remove the rule: kubectl edit {name}"
             )
 
 
@@ -162,7 +162,7 @@ def default_accounts(facts: Facts) -> Iterator[Shortfall]:
                 name.namespace,
                 "pods get the token of the account default",
                 remedy,
-                "Kubernetes makes these accounts so",
+                "this is Kubernetes' default for these accounts",
             )
 
 
@@ -170,7 +170,10 @@ def masters(facts: Facts) -> Iterator[Shortfall | None]:
     """kubeadm's super-admin.conf is the one for emergencies."""
     for machine in facts.machines:
         for path, groups in machine.admin_groups.items():
-            remedy = f"issue its certificate for another group, and bind that to {_ADMIN}: a binding can be taken away"
+            remedy = (
+                f"issue its certificate for another group, and bind that group to {_ADMIN}, because a binding "
+                "can be deleted"
+            )
             excuse = "without a second, ordinary administrator this one is also the one for emergencies"
             is_wrong = _MASTERS in groups and not path.endswith("/super-admin.conf")
             yield Shortfall(machine.name, f"{path} is of {_MASTERS}", remedy, excuse) if is_wrong else None

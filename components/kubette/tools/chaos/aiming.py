@@ -20,7 +20,7 @@ def machines(site: Site, request: Request) -> tuple[str, ...]:
         return tuple(site.running())
     words = [*([] if request.target == names.MACHINE else request.target.split(",")), *request.machines]
     if not words:
-        raise names.ChaosError("which machine? name one, or say --leader or --all")
+        raise names.ChaosError("no machine was given; name one, or pass --leader or --all")
     return names.machines(site.cluster, words)
 
 
@@ -65,5 +65,5 @@ def processes(site: Site, request: Request) -> list[Process]:
         )
     if len(where) > 1 and not named and not request.all:
         choices = "--leader or --all" if request.target in (names.ETCD, *names.ELECTED) else "--all"
-        raise names.ChaosError(f"{request.target} runs on {', '.join(where)}: name a machine, or say {choices}")
+        raise names.ChaosError(f"{request.target} runs on {', '.join(where)}: name a machine, or pass {choices}")
     return found

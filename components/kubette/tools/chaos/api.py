@@ -272,7 +272,7 @@ class Chaos:
                 daemon.sendall(json.dumps({"method": method, "params": params}).encode() + b"\n")
                 answer = json.loads(lines.readline())
             except TimeoutError:
-                raise ChaosError("the chaos daemon does not answer") from None
+                raise ChaosError("the chaos daemon does not respond") from None
             except (OSError, ValueError):
                 raise ChaosError("the chaos daemon went away: the cluster went down, or it was killed") from None
         if "error" in answer:

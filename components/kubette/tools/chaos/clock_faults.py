@@ -53,7 +53,7 @@ class WrongClock(Fault):
                 -self.request.step_s - self.request.drift * (SYSTEM_CLOCK.host_wall() - since),
                 -self.request.drift,
             )
-        return f"the clock of {', '.join(self.machines)} is as it was"
+        return f"the clock of {', '.join(self.machines)} did not change"
 
 
 def _seen_by(init_pid: int) -> clock_setting.Setting:

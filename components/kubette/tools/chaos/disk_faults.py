@@ -57,10 +57,10 @@ class BadDisk(DiskFault):
             )
         self._init_pid = self.site.init_pid(self.machines[0])
         if not (folder := self.on_host(self.request.path or "/")).is_dir():
-            raise names.ChaosError(f"{self.machines[0]} has no folder {self.request.path} on its disk")
+            raise names.ChaosError(f"{self.machines[0]} has no directory {self.request.path} on its disk")
         self._folder = posixpath.normpath(f"/{folder.relative_to(self.root)}")
         if "TracerPid:\t0\n" not in Path(f"/proc/{self._init_pid}/status").read_text():
-            raise names.ChaosError(f"the disk of {self.machines[0]} is bad already")
+            raise names.ChaosError(f"the disk of {self.machines[0]} already has a fault")
 
     def hit(self) -> str:
         mode = self.request.mode
@@ -92,7 +92,7 @@ class BadDisk(DiskFault):
         )
         told = f"{probe['doing']} a file in {self._folder} on {self.machines[0]} {met}"
         if probe["error"] != disk_calls.ERRORS[mode] or (mode == "slow" and probe["seconds"] < delay_s):
-            raise names.ChaosError(f"{told}; is that folder on its disk?")
+            raise names.ChaosError(f"{told}; is that directory on its disk?")
         return told
 
     def undo(self) -> str:
@@ -110,14 +110,14 @@ class BadDisk(DiskFault):
             f"{count} of {name}" for name, count in sorted(hits.items(), key=lambda hit: -hit[1]) if name != "kubette"
         )
         return (
-            f"the disk is well; calls that {'waited' if self.request.mode == 'slow' else 'failed'}: "
+            f"the disk works again; calls that {('waited' if self.request.mode == 'slow' else 'failed')}: "
             f"{counted or 'none but the probe'}"
         )
 
     def ended(self) -> str:
         if self._tracer is None or (code := self._tracer.poll()) is None:
             return ""
-        return f"its tracer ended with status {code}" if code else "it ended with the machine's power"
+        return f"its tracer ended with status {code}" if code else "it ended when the machine lost power"
 
 
 def written_bytes(fd: int) -> int:

@@ -55,7 +55,7 @@ class NetworkFault(Fault):
         self.ways += [] if self.request.one_way else [(receiver, sender) for sender, receiver in self.ways]
         self.open_before = probes.open_ways(self.ways, ARRIVAL_TIMEOUT_S)
         if not self.open_before:
-            raise names.ChaosError("nothing gets through there as it is")
+            raise names.ChaosError("that traffic is already blocked")
         self.memo["number"] = random.getrandbits(24)  # in the names of its table and its cable
 
     def in_switch(self, work: Callable[[], T]) -> T:
@@ -91,7 +91,7 @@ class NetworkFault(Fault):
         table = self._table()
         table.delete_table()
         self.in_switch(table.commit)
-        return "the switch lets everything through again"
+        return "the switch forwards all packets again"
 
 
 class Partition(NetworkFault):
@@ -116,7 +116,7 @@ class Link(NetworkFault):
             number != self.memo["number"] and sides.overlap(other, self._directions)
             for number, other in list(self.site.links.items())
         ):
-            raise names.ChaosError("that link is bad already; one command can have several effects")
+            raise names.ChaosError("that link already has a fault; one command can combine several effects")
         sender, receiver = next(way for way in self.ways if f"{way[0].name} to {way[1].name}" in self.open_before)
         with contextlib.ExitStack() as stack:
             is_reset = (

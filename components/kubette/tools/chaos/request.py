@@ -126,7 +126,7 @@ def usage(verb: str) -> str:
 
 def flags() -> FlagSet:
     lines = [
-        "Break something on purpose. A fault that did not hit is an error.",
+        "Inject a fault. If its effect cannot be observed, the command fails.",
         "",
         *(f"  {usage(verb)}" for verb in VERBS),
         "",
@@ -143,56 +143,59 @@ def flags() -> FlagSet:
         "for",
         0.0,
         _positive_duration,
-        "Heal the fault after this time; of a storm: how long it lasts (1m unless told).",
+        "Heal the fault after this time. For a storm, this is its length, and the default is 1m.",
         "duration",
     )
     made.custom("seed", None, _natural, "The same seed makes the same choices.", "uint")
-    made.strings("machine", (), "The machines on which the target is meant.")
+    made.strings("machine", (), "The machines on which to look for the target.")
     made.bool(
         "leader",
         False,
         (
-            "The leader among etcd, kube-controller-manager or kube-scheduler; with the target machine, that "
-            "of etcd's leader."
+            'Target the leader of etcd, kube-controller-manager or kube-scheduler. The target "machine" then '
+            "means the machine of etcd's leader."
         ),
     )
-    made.bool("all", False, "The target on every machine that has it; with list, the healed faults too.")
+    made.bool("all", False, "Target every machine that runs the target. With list, also show healed faults.")
     made.string("namespace", "default", "The namespace of pod/NAME.", shorthand="n")
     made.custom("signal", "KILL", _signal, f"What kill sends: {', '.join(SIGNALS)}.", "string")
-    made.bool("one-way", False, "Only what the machines before the slash send to those behind it.")
+    made.bool("one-way", False, "Affect only the packets from the machines before the slash to those after it.")
     made.custom("loss", 0.0, _share, "The share of packets that a link loses.", "percent")
     made.custom(
         "delay",
         0.0,
         _delay,
-        "How long a link holds each packet, or a slow disk each sync (500ms unless told).",
+        ("The delay of each packet on a link, or of each sync on a slow disk. For a disk, the default is 500ms."),
         "duration",
     )
-    made.custom("jitter", 0.0, _delay, "A link holds each packet up to this much longer, by chance.", "duration")
-    made.custom("reorder", 0.0, _share, "The share of packets that later ones overtake.", "percent")
+    made.custom("jitter", 0.0, _delay, "The largest random delay that a link adds to each packet.", "duration")
+    made.custom("reorder", 0.0, _share, "The share of packets that arrive out of order.", "percent")
     made.custom("duplicate", 0.0, _share, "The share of packets that arrive twice.", "percent")
     made.custom("corrupt", 0.0, _share, "The share of packets with a flipped bit that no checksum notices.", "percent")
-    made.custom(
-        "reset", 0.0, _share, "The share of TCP packets with data at which their connection is reset.", "percent"
-    )
+    made.custom("reset", 0.0, _share, "The share of TCP data packets that reset their connection.", "percent")
     made.string(
         "path",
         "",
-        "The folder of the machine that a disk fault is limited to; the file of flip and cut (etcd's log unless told).",
+        (
+            "The directory that a disk fault is limited to. For flip and cut, it is the file to damage, by "
+            "default etcd's log."
+        ),
     )
-    made.custom("offset", None, _natural, "The byte in which flip flips a bit; by chance unless told.", "uint")
-    made.custom("bytes", 1, _size, "How much cut takes from the end of what was written.", "quantity")
-    made.custom("drift", 0.0, _drift, "By how much a clock runs fast (10%) or slow (-10%).", "percent")
+    made.custom("offset", None, _natural, "The position of the byte that flip damages. The default is random.", "uint")
+    made.custom("bytes", 1, _size, "How many bytes cut removes from the end of the written data.", "quantity")
+    made.custom("drift", 0.0, _drift, "How much a clock runs fast (10%) or slow (-10%).", "percent")
     made.custom("cpu", 0.0, _share, "The share of the time in which the target may run.", "percent")
-    made.custom("memory", 0, _size, "The target is killed when it uses more.", "quantity")
+    made.custom("memory", 0, _size, "Kill the target when it uses more memory than this.", "quantity")
     made.custom("descriptors", 0, _size, "How many files and sockets the target may have open.", "uint")
     made.strings(
         "faults",
         (),
         "The kinds that a storm chooses from: kill, pause, restart, machine, partition, link, disk, clock, limit.",
     )
-    made.bool("lose-quorum", False, "A storm may also take the majority of etcd's members away.")
-    made.bool("dry-run", False, "Print the plan of a storm or a file, with every choice made, and break nothing.")
+    made.bool("lose-quorum", False, "Allow a storm to break etcd's quorum.")
+    made.bool(
+        "dry-run", False, "Print the plan of a storm or a file with all random choices made, but inject no fault."
+    )
     return made
 
 
@@ -219,7 +222,7 @@ def parse(words: Sequence[str]) -> Request:
     """Raises FlagError."""
     options = parse_options(words)
     if options.verb not in FAULTS:
-        raise FlagError(f'"{options.verb}" is no fault: there are {", ".join(FAULTS)}')
+        raise FlagError(f'''"{options.verb}" is not a fault; the faults are {", ".join(FAULTS)}''')
     given = {
         field.name: getattr(options, field.name) for field in dataclasses.fields(Request) if field.name in vars(options)
     }

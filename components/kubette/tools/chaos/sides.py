@@ -54,7 +54,7 @@ def resolve(
     if both := [name for name in one if name in other]:
         raise names.ChaosError(f"{both[0]} is on both sides")
     if not other:
-        raise names.ChaosError("nobody is left for the other side")
+        raise names.ChaosError("no machine is left for the other side")
     return one, other
 
 

@@ -95,7 +95,7 @@ def plan_storm(
     dice = random.Random(seed)
     makers = Dice(cluster, dice).kinds
     if unknown := [kind for kind in kinds if kind not in makers]:
-        raise names.ChaosError(f'a storm knows no fault "{unknown[0]}": there are {", ".join(makers)}')
+        raise names.ChaosError(f'''a storm has no fault "{unknown[0]}"; its faults are {", ".join(makers)}''')
     if "clock" in kinds:
         clock_refusal.check(cluster, "make a clock wrong")
     if cluster.foreign_programs:

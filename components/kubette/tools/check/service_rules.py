@@ -37,7 +37,7 @@ def misfits(node: str, routes: Routes, services: Iterable[Object], slices: Seque
             if found:
                 wrong[f"{node} has rules for {entrance}, which is no Service's"] = [leads]
         elif not want.must <= found <= want.may or (want.needs_any and not found):
-            wrong[f"{node} leads {entrance} of Service {want.service} astray"] = [
+            wrong[f"{node} sends {entrance} of Service {want.service} to the wrong endpoints"] = [
                 leads,
                 f"its EndpointSlices say {_listed(want.may)}",
             ]

@@ -117,7 +117,7 @@ class Survey:
                 why = (
                     (done.output.strip().splitlines() or ["no answer"])[-1]
                     if done.code
-                    else "it has no rules, and no kube-proxy answers"
+                    else "it has no rules, and no kube-proxy responds"
                 )
                 sight.unseen.append(f"{name}: {why}")
             for mode, routes in told.items():

@@ -75,7 +75,7 @@ def _of_store(
     unanswered = sum(call.ret is None for call in calls)
     undecided: list[str] = []
     disorder = _first(_registers(calls, undecided)) or _first(_revisions(calls, replay))
-    seen = f"{count(len(calls), 'call')}, {unanswered} without an answer"
+    seen = f"{count(len(calls), 'call')}, {unanswered} without a response"
     yield Verdict(f"{store}-order", f"{name} is linearizable", seen, disorder, undecided if calls else trouble)
     acknowledged = sum(call.ret is not None and call.may_have_changed for call in calls)
     yield Verdict(
@@ -116,7 +116,7 @@ def _registers(calls: Sequence[Call], undecided: list[str]) -> Iterator[Violatio
         try:
             refused = linearizability.refusal(operations)
         except UndecidedError:
-            undecided.append(f"{key} has too many calls without an answer at once")
+            undecided.append(f"{key} has too many concurrent calls without a response")
             continue
         if refused is not None:
             part = [
@@ -125,7 +125,9 @@ def _registers(calls: Sequence[Call], undecided: list[str]) -> Iterator[Violatio
                 if isinstance(each.client, int)
             ]
             yield Violation(
-                refused.operation.ret or 0.0, f"no order of these calls explains the answers about {key}", _lines(*part)
+                refused.operation.ret or 0.0,
+                f"no order of these calls explains the responses about {key}",
+                _lines(*part),
             )
 
 
@@ -138,7 +140,7 @@ def _revisions(calls: Sequence[Call], replay: Replay) -> Iterator[Violation]:
         if before and call.revision and call.kind != "peek" and call.revision < before.revision + call.may_have_changed:
             yield Violation(
                 call.call,
-                f"an answer of revision {call.revision} came after one of {before.revision}",
+                f"a response at revision {call.revision} came after one at {before.revision}",
                 _lines(before, call),
             )
     for revision, write in replay.writes.items():

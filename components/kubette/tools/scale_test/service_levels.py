@@ -17,7 +17,7 @@ LEVELS = {
     "readCalls": ("reads of one object, p99", 1.0),
     "listCalls": ("lists, p99", 30.0),
     "podStartup": ("pod startup, p99", 5.0),
-    "newClient": ("a new client's answer, slowest", 1.0),
+    "newClient": ("a new client's slowest response", 1.0),
 }
 _LEVEL_OF_VERB = {
     **dict.fromkeys(("POST", "PUT", "PATCH", "APPLY", "DELETE"), "mutatingCalls"),

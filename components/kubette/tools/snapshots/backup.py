@@ -21,11 +21,11 @@ def save(cluster_dir: layout.Layout, file: str | None, progress: Progress) -> st
     identity = f"backup-{SYSTEM_CLOCK.wall():.0f}-{os.getpid()}"
     target = Path(file).absolute() if file is not None else folder(cluster_dir) / f"{identity.split('-')[1]}.db"
     if target.is_dir():
-        raise CommandError(f"cannot save a snapshot as {target}: it is a folder")
+        raise CommandError(f"cannot save a snapshot as {target}: it is a directory")
     if file is None:
         target.parent.mkdir(mode=0o700, exist_ok=True)
     elif not target.parent.is_dir():
-        raise CommandError(f"cannot save a snapshot as {target}: {target.parent} is no folder")
+        raise CommandError(f"cannot save a snapshot as {target}: {target.parent} is not a directory")
     members = machines.members()
     chosen = plan.chosen(members, machines.healthy(members))
     work = plan.folder(identity)
@@ -34,7 +34,7 @@ def save(cluster_dir: layout.Layout, file: str | None, progress: Progress) -> st
             machines.carry_out({chosen.machine: plan.save_script(chosen, work)})
             status = machines.status(chosen.machine, work)
             machines.carry_out({chosen.machine: plan.sum_calls(chosen, work, plan.LIVE, status.revision)})
-        with progress.phase("Restoring it into a scratch member, and comparing"):
+        with progress.phase("Restoring it into a temporary member, and comparing"):
             machines.carry_out({chosen.machine: plan.scratch_script(chosen, work, status.revision)})
             live, scratch = (machines.sum(chosen.machine, work, of) for of in (plan.LIVE, plan.SCRATCH))
             if reason := plan.difference(status, live, scratch):

@@ -84,8 +84,8 @@ def text(loss: Loss) -> str:
     parts = []
     for title, names in (
         ("Newer than the snapshot, and lost", loss.created),
-        ("Changed since, and taken back", loss.changed),
-        ("Deleted since, and there again", loss.deleted),
+        ("Changed since, and reverted", loss.changed),
+        ("Deleted since, and brought back", loss.deleted),
     ):
         if names:
             parts += [f"{title} ({len(names)}):", *(f"  {name}" for name in names)]

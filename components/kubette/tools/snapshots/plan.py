@@ -137,7 +137,7 @@ def difference(status: Status, live: Sum, scratch: Sum) -> str:
     if scratch.keys != live.keys:
         return f"restored it has {scratch.keys} keys at revision {status.revision}, and etcd has {live.keys}"
     if live.compacted != scratch.compacted:
-        return f"etcd was compacted meanwhile (to revision {live.compacted}): nothing can be said; try again"
+        return f"etcd was compacted to revision {live.compacted} during the check; try again"
     if scratch.hash != live.hash:
         return (
             f"restored its keys have hash {scratch.hash:x} at revision {status.revision}, and etcd's have {live.hash:x}"
@@ -172,7 +172,7 @@ def restore(members: Sequence[Member], servers: Sequence[str], are_units: bool, 
         Step("stop-etcd", "Stopping etcd", {m.machine: _stop("etcd", m.is_unit) for m in members}),
         Step(
             "switch",
-            "Putting the new data directories in the place of the old",
+            "Replacing the old data directories with the new ones",
             {m.machine: _switch_script(m, identity) for m in members},
         ),
         Step(
@@ -264,4 +264,4 @@ def chosen(members: Sequence[Member], healthy: Mapping[str, bool]) -> Member:
         if healthy.get(member.machine):
             return member
     names = ", ".join(member.machine for member in members)
-    raise CommandError(f"no member of etcd answers (on {names}): there is nothing to take a snapshot of")
+    raise CommandError(f"cannot take a snapshot, because no member of etcd responds (on {names})")

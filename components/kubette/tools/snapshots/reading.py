@@ -21,7 +21,7 @@ def read(machine: str, files: Mapping[str, File]) -> Member:
         (name for name in ("name", "data-dir", "initial-advertise-peer-urls") if not flags.get(name)), ""
     ):
         raise CommandError(
-            f'etcd of machine "{machine}" is started without --{lacking}: where it is, and who, cannot be known'
+            f'etcd of machine "{machine}" is started without --{lacking}, which kubette needs to identify it'
         )
     if flags.get("wal-dir"):
         raise CommandError(f'etcd of machine "{machine}" keeps its log elsewhere (--wal-dir): not supported')

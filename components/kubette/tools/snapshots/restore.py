@@ -98,7 +98,7 @@ def _begin(
     names = [member.machine for member in members]
     goes_on = False
     try:
-        with progress.phase("Reading the snapshot, in a scratch member"):
+        with progress.phase("Reading the snapshot in a temporary member"):
             for name in names:
                 machines.bring(snapshot, name, work)
             machines.carry_out({first.machine: [plan.status_call(work)]})
@@ -118,7 +118,7 @@ def _begin(
         _save(cluster_dir, journal)
         return journal
     except OSError as error:
-        raise CommandError(f"cannot bring {snapshot} to the machines: {error.strerror or error}") from error
+        raise CommandError(f"cannot copy {snapshot} to the machines: {error.strerror or error}") from error
     finally:
         if not goes_on:
             machines.clean(names, work)
@@ -128,7 +128,7 @@ def _lost(machines: shell.Machines, members: list[Member], work: str) -> str:
     """What the cluster has and the snapshot has not, and the reverse."""
     answering = [member for member in members if machines.healthy(members).get(member.machine)]
     if not answering:
-        return "etcd does not answer: what would be lost cannot be said."
+        return "etcd does not respond, so kubette cannot list what would be lost."
     machines.carry_out({answering[0].machine: plan.now_script(answering[0], work)})
     now = loss.revisions(machines.read(answering[0].machine, work, plan.NOW))
     then = loss.revisions(machines.read(members[0].machine, work, plan.THEN))
@@ -163,4 +163,4 @@ def _carry_out(
     _file(cluster_dir).unlink()
     machines.clean([member.machine for member in members], plan.folder(journal.identity))
     kept = ", ".join(f"{member.machine}:{plan.old(member, journal.identity)}" for member in members)
-    print(f"Restored {journal.keys} keys of {journal.snapshot}. The data from before are in {kept}.")
+    print(f"Restored {journal.keys} keys of {journal.snapshot}. The previous data is in {kept}.")

@@ -203,7 +203,7 @@ def _why_missing(records: Records) -> str:
 def _place(written: Written | None) -> str:
     """Where in etcd."""
     if written is None:
-        return "etcd's log has let go of it"
+        return "etcd's log no longer has this entry"
     return f"index {written.index}, revision {written.revision}"
 
 

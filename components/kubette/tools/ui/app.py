@@ -81,8 +81,8 @@ async def _serve(
             await web.SockSite(runner, listener).start()
             print(
                 (
-                    f'Cluster "{cluster.name}" is shown at\n{url}\n'
-                    "Whoever has this address can do all that you can. Ctrl-C ends it."
+                    f'Cluster "{cluster.name}" is shown at\n{url}\nAnyone with this address has full control '
+                    "of the cluster. Press Ctrl-C to stop."
                 ),
                 flush=True,
             )

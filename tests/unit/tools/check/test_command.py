@@ -27,7 +27,7 @@ def test_a_violation_is_shown_by_its_shortest_history_and_the_faults_before_it(
     assert main(["check", str(EXAMPLE)]) == 1
     assert [" ".join(line.split()) for line in capsys.readouterr().out.splitlines()[3:]] == [
         "Not true: etcd is linearizable.",
-        "no order of these calls explains the answers about color",
+        "no order of these calls explains the responses about color",
         '0.300 to 0.310 client 1@controlplane put color = "green" → done',
         '2.600 to 2.610 client 2@controlplane02 put color = "blue" → done',
         '2.800 to 2.810 client 1@controlplane get color → "green"',

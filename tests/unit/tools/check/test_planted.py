@@ -194,7 +194,7 @@ async def test_old_registers_are_deleted() -> None:
         (ETCD, "a read is stale", "order", "no order of these calls"),
         (API, "a read is stale", "order", "no order of these calls"),
         (API, "an update is lost", "order", "no order of these calls"),
-        (API, "a list is stale", "order", "came after one of"),
+        (API, "a list is stale", "order", "came after one at"),
         (ETCD, "a revision is used twice", "order", "two writes were given revision"),
         (ETCD, "a write is forgotten", "writes", "at revision"),
         (API, "a write is forgotten", "writes", "at revision"),

@@ -412,7 +412,7 @@ STORIES: list[tuple[str, Break, str]] = [
             on(0, etcd=Etcd(error="context deadline exceeded")),
             flag("etcd", "initial-cluster", "a=https://1:2380,b=https://2:2380,c=https://3:2380"),
         ),
-        "1 of 3 members run, and a majority is 2",
+        "1 of 3 members run, and the quorum is 2",
     ),
     (
         "etcd-unavailable",
@@ -421,7 +421,7 @@ STORIES: list[tuple[str, Break, str]] = [
             etcd=Etcd(error="context deadline exceeded"),
             commands=lambda m: {c: words for c, words in m.commands.items() if c != "etcd"},
         ),
-        "etcd is elsewhere and does not answer at https://127.0.0.1:2379",
+        "the external etcd does not respond at https://127.0.0.1:2379",
     ),
     ("etcd-data-dir-wrong", on(0, folders={}), "no such directory"),
     (
@@ -695,7 +695,7 @@ STORIES: list[tuple[str, Break, str]] = [
         ),
         "team and the pod does not tolerate",
     ),
-    ("pod-not-noticed", listed("pods", pending()), "no scheduler is at work"),
+    ("pod-not-noticed", listed("pods", pending()), "no scheduler is running"),
     ("pod-not-noticed", listed("pods", pending(schedulerName="mine")), '"mine"'),
     (
         "pod-image-not-found",

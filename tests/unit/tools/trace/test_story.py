@@ -184,7 +184,7 @@ def test_an_effect_is_not_before_its_cause() -> None:
 
 def test_without_etcds_log_the_places_are_not_known() -> None:
     what = {step.name: step.what for step in told(writes=())}
-    assert what["written"] == f"{KEY}: etcd's log has let go of it"
+    assert what["written"] == f"{KEY}: etcd's log no longer has this entry"
 
 
 def test_a_pod_that_has_no_node_yet_ends_its_story_there() -> None:

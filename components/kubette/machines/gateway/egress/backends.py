@@ -80,4 +80,4 @@ async def _run(name: str, host: sockets.Host, ready: Callable[[], None]) -> None
         os.close(ended)
         process.kill()
         process.wait()
-    raise OSError(f"it ended with status {process.returncode}, and logs/gateway.log has its words")
+    raise OSError(f"it exited with status {process.returncode}; logs/gateway.log has its output")

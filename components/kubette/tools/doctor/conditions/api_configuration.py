@@ -63,7 +63,7 @@ def refusals(facts: Facts) -> Iterator[Refusal]:
 def invalid(facts: Facts) -> Iterator[Seen]:
     for refusal in refusals(facts):
         path = refusal.machine.flags(_SERVER)[refusal.flag]
-        why = f"{_SERVER} ends at each start, because it refuses the file of --{refusal.flag}"
+        why = f"{_SERVER} exits at each start, because it refuses the file of --{refusal.flag}"
         yield Seen(refusal.machine.name, refusal.error, why, f"vi {path}; the next start reads it again")
 
 

@@ -124,7 +124,7 @@ def expiring(facts: Facts) -> Iterator[Seen]:
                 yield Seen(
                     machine.name,
                     what,
-                    f"in {int(left // 86400)} days nobody accepts it any more",
+                    f"it expires in {int(left // 86400)} days, and is then rejected",
                     _renewal(facts, certificate.path),
                 )
 
@@ -184,7 +184,10 @@ def key_mismatch(facts: Facts) -> Iterator[Seen]:
             if certificate in known and machine.keys.get(key) and machine.keys[key] != known[certificate].key:
                 what = f"{certificate}, {key}: tls: private key does not match public key"
                 yield Seen(
-                    machine.name, what, "certificate and key are of two different pairs", _renewal(facts, certificate)
+                    machine.name,
+                    what,
+                    "the certificate and the key belong to different key pairs",
+                    _renewal(facts, certificate),
                 )
 
 
@@ -260,8 +263,8 @@ def kubeconfig_server(facts: Facts) -> Iterator[Seen]:
             if server.rstrip("/") not in allowed:
                 what = f"{path}: server: {server}"
                 why = (
-                    f"the API server answers at https://{facts.endpoint}: whoever uses this file is told connection "
-                    "refused, or nothing"
+                    f"the API server is at https://{facts.endpoint}, so clients with this file get "
+                    "connection refused or a timeout"
                 )
                 yield Seen(
                     machine.name,
@@ -314,7 +317,7 @@ CONDITIONS = (
     Condition("certificate-expired", ERROR, "a certificate has expired", expired),
     Condition("certificate-expiring", WARNING, "a certificate expires soon", expiring),
     Condition(
-        "certificate-signer-wrong", ERROR, "a certificate was signed by another CA than its readers trust", wrong_signer
+        "certificate-signer-wrong", ERROR, "a certificate is signed by a CA that its peers do not trust", wrong_signer
     ),
     Condition("certificate-not-trusted", ERROR, "a flag names a certificate that the other side does not trust", trust),
     Condition(
@@ -329,7 +332,7 @@ CONDITIONS = (
     Condition(
         "apiserver-certificate-names",
         ERROR,
-        "kube-apiserver's certificate lacks an address it is asked by",
+        "kube-apiserver's certificate lacks an address that clients use",
         serving_names,
     ),
     Condition("key-permissions", WARNING, "a private key or kubeconfig can be read by everybody", permissions),

@@ -11,7 +11,7 @@ from kubette.tools.doctor.finding import ERROR, WARNING, Condition, Seen
 
 LEADERS = ("kube-controller-manager", "kube-scheduler")
 _EFFECTS = {
-    "kube-controller-manager": "no replica is made or replaced, no lost node is noticed, no endpoint is listed",
+    "kube-controller-manager": "no replica is created or replaced, no lost node is noticed, and no endpoint is updated",
     "kube-scheduler": "new pods stay Pending without a node and without an event",
 }
 
@@ -31,7 +31,7 @@ def apiserver_down(facts: Facts) -> Iterator[Seen]:
                 states.append(f"{machine.name}: its unit is {unit.get('ActiveState')}")
         why = "; ".join(states) or "no kube-apiserver was started: the kubelet or its manifest is the cause"
         remedy = (
-            "look at the findings beside this one first; kubette ssh CONTROLPLANE -- crictl ps -a"
+            "look at the other findings first; kubette ssh CONTROLPLANE -- crictl ps -a"
             if facts.style == "kubeadm"
             else "journalctl -u kube-apiserver -n 20"
         )
@@ -46,8 +46,8 @@ def administrator_forbidden(facts: Facts) -> Iterator[Seen]:
     ):
         binding = "clusterrolebinding kubeadm:cluster-admins --clusterrole=cluster-admin --group=kubeadm:cluster-admins"
         why = (
-            "no binding gives the group in the administrator's certificate its rights: ClusterRoleBinding "
-            "kubeadm:cluster-admins does on a kubeadm cluster"
+            "no binding grants permissions to the group in the administrator's certificate; with kubeadm, "
+            "the ClusterRoleBinding kubeadm:cluster-admins does that"
         )
         yield Seen(
             "kube-apiserver",
@@ -79,7 +79,7 @@ def leader_lost(facts: Facts) -> Iterator[Seen]:
             if facts.style == "kubeadm"
             else f"systemctl status {name}"
         )
-        yield Seen(name, what, f"no {name} is at work: {_EFFECTS[name]}", where)
+        yield Seen(name, what, f"no {name} is active: {_EFFECTS[name]}", where)
 
 
 def _version(text: str) -> releases.Release | None:
@@ -193,10 +193,7 @@ def apiservice_unavailable(facts: Facts) -> Iterator[Seen]:
         condition = reading.condition(service, "Available")
         if condition.get("status") == "False":
             name = reading.name(service)
-            why = (
-                "an API served by somebody else cannot be reached: kubectl warns, and namespaces cannot be "
-                "deleted meanwhile"
-            )
+            why = "an aggregated API cannot be reached, so kubectl prints warnings and namespaces cannot be deleted"
             yield Seen(
                 f"apiservice/{name}",
                 f"{condition.get('reason')}: {condition.get('message')}",
@@ -229,7 +226,9 @@ def webhook_down(facts: Facts) -> Iterator[Seen]:
                     else f'no endpoints available for service "{service.get("name")}"'
                 )
                 what = f'Internal error occurred: failed calling webhook "{webhook.get("name")}": {told}'
-                why = "its failurePolicy is Fail: every request its rules match is refused while nobody answers"
+                why = (
+                    "its failurePolicy is Fail, so every matching request is refused while the webhook does not respond"
+                )
                 remedy = f"bring the webhook's pods up, or: kubectl delete {resource} {reading.name(configuration)}"
                 yield Seen(f"{resource}/{reading.name(configuration)}", what, why, remedy)
 
@@ -262,13 +261,13 @@ def token_expired(facts: Facts) -> Iterator[Seen]:
 
 
 CONDITIONS = (
-    Condition("apiserver-unreachable", ERROR, "the API server does not answer", apiserver_down),
-    Condition("administrator-forbidden", ERROR, "the administrator has no rights", administrator_forbidden),
-    Condition("leader-lost", ERROR, "no scheduler or no controller manager is at work", leader_lost),
+    Condition("apiserver-unreachable", ERROR, "the API server does not respond", apiserver_down),
+    Condition("administrator-forbidden", ERROR, "the administrator has no permissions", administrator_forbidden),
+    Condition("leader-lost", ERROR, "no scheduler or no controller manager is active", leader_lost),
     Condition(
         "component-version-skew",
         ERROR,
-        "a controller manager or scheduler is of a version that does not go with the API server",
+        "a controller manager or scheduler has a version that the API server does not support",
         component_skew,
     ),
     Condition("apiserver-version-skew", ERROR, "API servers are more than one minor version apart", apiservers_skew),
@@ -277,7 +276,7 @@ CONDITIONS = (
         "kube-proxy-version-skew", ERROR, "a kube-proxy is newer, or much older, than the API server", proxy_skew
     ),
     Condition("apiservice-unavailable", ERROR, "an aggregated API cannot be reached", apiservice_unavailable),
-    Condition("webhook-unavailable", ERROR, "requests are refused since a webhook does not answer", webhook_down),
+    Condition("webhook-unavailable", ERROR, "requests are refused because a webhook does not respond", webhook_down),
     Condition("csr-pending", WARNING, "a certificate signing request waits for approval", csr_pending),
     Condition("bootstrap-token-expired", WARNING, "a bootstrap token has expired", token_expired),
 )

@@ -40,8 +40,8 @@ def down(facts: Facts) -> Iterator[Seen]:
     ]
     if running and len(running) <= size // 2:
         why = (
-            f"{len(running)} of {size} members run, and a majority is {size // 2 + 1}: without it etcd neither elects "
-            "a leader nor takes a write"
+            f"{len(running)} of {size} members run, and the quorum is {size // 2 + 1}; without it, etcd "
+            "cannot elect a leader or accept a write"
         )
         remedy = (
             "start the other members; if their machines are lost for good, restore a snapshot: etcdctl snapshot restore"
@@ -51,14 +51,15 @@ def down(facts: Facts) -> Iterator[Seen]:
     for machine, etcd in answers:
         if not machine.flags("etcd"):
             why = (
-                f"etcd is elsewhere and does not answer at {machine.flags('kube-apiserver').get('etcd-servers')}: "
-                "kube-apiserver cannot read or write"
+                "the external etcd does not respond at "
+                f"{machine.flags('kube-apiserver').get('etcd-servers')}, so kube-apiserver cannot read or "
+                "write"
             )
             yield Seen(
                 machine.name, etcd.error, why, "on the machine of etcd: systemctl status etcd; journalctl -u etcd -n 20"
             )
             continue
-        why = "etcd does not answer on this machine: kube-apiserver cannot read or write anything"
+        why = "etcd does not respond on this machine, so kube-apiserver cannot read or write"
         yield Seen(
             machine.name,
             etcd.error,
@@ -72,8 +73,8 @@ def emptied(facts: Facts) -> Iterator[Seen]:
     for machine, etcd in _answers(facts):
         if etcd.lacks:
             why = (
-                "etcd began anew with an empty data directory: what the cluster had is gone, all rights too, so that "
-                "its administrator is told Forbidden"
+                "etcd started with an empty data directory, so all objects are gone; that includes the RBAC "
+                "rules, so the administrator gets Forbidden"
             )
             new = "/var/lib/etcd-from-backup"
             remedy = (
@@ -93,14 +94,14 @@ def split(facts: Facts) -> Iterator[Seen]:
     if len(clusters) > 1:
         seen = "; ".join(f"{', '.join(names)}: cluster {identity}" for identity, names in clusters.items())
         why = (
-            "a member that was restored alone is a cluster of its own: each API server reads what its own etcd has, "
-            "and they drift apart"
+            "a member that was restored alone forms its own cluster; each API server reads its own etcd, so "
+            "their data drift apart"
         )
         others = (
-            "decide whose data are right; on the others: stop etcd, move its data directory away, etcdctl member add "
-            "there, start it as existing"
+            "choose the member with the right data; for each other member, stop etcd, move its data "
+            "directory away, run etcdctl member add, and start it with --initial-cluster-state=existing"
         )
-        yield Seen("etcd", seen, why, f"kubette restore takes all of them back to one snapshot. By hand: {others}")
+        yield Seen("etcd", seen, why, f"kubette restore restores all members from one snapshot. By hand: {others}")
 
 
 def member_unreachable(facts: Facts) -> Iterator[Seen]:
@@ -113,8 +114,8 @@ def member_unreachable(facts: Facts) -> Iterator[Seen]:
             voters = len(_voters(etcd))
             left = sum(1 for m in _voters(etcd) if m.get("ID") in alive)
             why = (
-                f"{left} of {voters} voting members answer, {voters // 2 + 1} must: {left - voters // 2 - 1} "
-                "more may be lost"
+                f"{left} of {voters} voting members respond, and the quorum is {voters // 2 + 1}, so "
+                f"{left - voters // 2 - 1} more may be lost"
             )
             yield Seen(
                 str(member.get("name")),
@@ -142,7 +143,7 @@ def learner(facts: Facts) -> Iterator[Seen]:
     etcd = _told(facts)
     for member in etcd.members if etcd else ():
         if member.get("isLearner"):
-            why = "it gets the log but has no vote, and serves no reads; when it has caught up it must be promoted"
+            why = "a learner receives the log, but has no vote and serves no reads; promote it when it has caught up"
             yield Seen(
                 str(member.get("name") or "etcd"),
                 f"{_id(member)}: learner, not promoted",
@@ -217,21 +218,21 @@ def data_dir(facts: Facts) -> Iterator[Seen]:
         if folder is None or (not answered and "member" not in folder.text.split()):
             snapshot = f"etcdctl snapshot restore FILE --data-dir {path}"
             why = (
-                "etcd is to begin with this folder: an empty one makes a new, empty cluster, and what was "
-                "restored lies elsewhere"
+                "etcd is configured with this directory; if it is empty, etcd starts a new, empty cluster "
+                "and ignores what was restored elsewhere"
             )
             yield Seen(
                 machine.name,
                 f"--data-dir {path}: {'no such directory' if folder is None else 'it is empty'}",
                 why,
-                f"point --data-dir (or the hostPath) to the right folder, or: {snapshot}",
+                f"point --data-dir (or the hostPath) to the right directory, or: {snapshot}",
             )
         elif (user := get_in(machine.units, "etcd", "User")) and user != "root" and folder.owner == 0:
             what = f"cannot access data directory: open {path}: permission denied"
             yield Seen(
                 machine.name,
                 what,
-                f"the unit runs as {user}, the folder belongs to root",
+                f"the unit runs as {user}, but the directory belongs to root",
                 f"chown -R {user}:{user} {path} && systemctl restart etcd",
             )
 
@@ -287,12 +288,14 @@ def _restart(facts: Facts, name: str) -> str:
 
 
 CONDITIONS = (
-    Condition("etcd-unavailable", ERROR, "no etcd answers, or too few members for a majority", down),
-    Condition("etcd-data-dir-wrong", ERROR, "etcd's data directory is missing, empty, or somebody else's", data_dir),
-    Condition("etcd-emptied", ERROR, "etcd has lost what the cluster had", emptied),
+    Condition("etcd-unavailable", ERROR, "etcd does not respond, or has no quorum", down),
+    Condition(
+        "etcd-data-dir-wrong", ERROR, "etcd's data directory is missing or empty, or has the wrong owner", data_dir
+    ),
+    Condition("etcd-emptied", ERROR, "etcd has lost the cluster's data", emptied),
     Condition("etcd-split", ERROR, "etcd's members belong to different clusters", split),
     Condition("etcd-alarm", ERROR, "etcd has raised an alarm (NOSPACE, CORRUPT)", alarm),
-    Condition("etcd-member-unreachable", ERROR, "a member of etcd does not answer", member_unreachable),
+    Condition("etcd-member-unreachable", ERROR, "a member of etcd does not respond", member_unreachable),
     Condition("etcd-member-unstarted", ERROR, "a member was added and never started", unstarted),
     Condition("etcd-learner-not-promoted", WARNING, "a learner waits to be promoted", learner),
     Condition("etcd-members-even", WARNING, "an even number of members", even),

@@ -21,7 +21,7 @@ def cluster_stopped(facts: Facts) -> Iterator[Seen]:
         yield Seen(
             "cluster",
             "the cluster is stopped",
-            "its supervisor does not run, so that no machine has power",
+            "its supervisor is not running, so all machines are off",
             "kubette up",
         )
 
@@ -66,7 +66,7 @@ def _stopped(machine: Machine, name: str, unit: dict[str, str], effect: str) -> 
         return Seen(
             machine.name, _state(name, unit), f"it was stopped, or never started: {effect}", f"systemctl start {name}"
         )
-    why = f"it ends as soon as it is started: {told or 'its journal says why'}"
+    why = f"it exits as soon as it starts: {told or 'its journal says why'}"
     return Seen(
         machine.name,
         _state(name, unit),
@@ -87,7 +87,7 @@ def kubelet_config(facts: Facts) -> Iterator[Seen]:
             yield Seen(
                 machine.name,
                 found[1],
-                f"the kubelet refuses {path} and ends, again and again",
+                f"the kubelet refuses {path} and exits at each start",
                 f"vi {path}, then: systemctl restart kubelet",
             )
 
@@ -127,7 +127,7 @@ def runtime_down(facts: Facts) -> Iterator[Seen]:
 def unit_down(facts: Facts) -> Iterator[Seen]:
     """The components of a cluster set up by hand."""
     for machine, name, unit in _units(facts, *CONTROL_PLANE, "kube-proxy"):
-        yield _stopped(machine, name, unit, "on this machine it is a unit, and nobody else starts it")
+        yield _stopped(machine, name, unit, "on this machine it is a unit, and nothing else starts it")
 
 
 def unit_not_reloaded(facts: Facts) -> Iterator[Seen]:
@@ -137,7 +137,7 @@ def unit_not_reloaded(facts: Facts) -> Iterator[Seen]:
                 what = (
                     f"Warning: The unit file, source configuration file or drop-ins of {name}.service changed on disk."
                 )
-                why = "systemd still has the old text: a restart alone starts the old command line"
+                why = "systemd has not reloaded the files, so a restart alone uses the old command line"
                 yield Seen(machine.name, what, why, f"systemctl daemon-reload && systemctl restart {name}")
 
 
@@ -155,7 +155,7 @@ def unit_disabled(facts: Facts) -> Iterator[Seen]:
                 yield Seen(
                     machine.name,
                     f"{name}.service: {state}",
-                    "it will not be there after the next reboot of this machine",
+                    "it will not start after the next reboot of this machine",
                     remedy,
                 )
 
@@ -182,7 +182,10 @@ def not_joined(facts: Facts) -> Iterator[Seen]:
             machine.name,
             what,
             why,
-            f"on a control plane: kubeadm token create --print-join-command; what it prints is typed on {machine.name}",
+            (
+                "run kubeadm token create --print-join-command on a control plane, and run the printed command "
+                f"on {machine.name}"
+            ),
         )
 
 
@@ -198,7 +201,9 @@ def _what_a_join_needs(facts: Facts) -> str:
         return ""
     tokens = [token.id for token in reading.bootstrap_tokens(facts.listed("secrets")) if token.expires > facts.now]
     valid = (
-        f"valid tokens begin with {' or '.join(tokens)}" if tokens else "no token is valid now, each lives for 24 hours"
+        f"valid tokens begin with {' or '.join(tokens)}"
+        if tokens
+        else "no token is valid now; a token expires after 24 hours"
     )
     return f"; the --discovery-token-ca-cert-hash of this cluster is {' or '.join(sorted(pins))}, and {valid}"
 
@@ -213,8 +218,8 @@ def static_pod_path(facts: Facts) -> Iterator[Seen]:
         if path != MANIFESTS:
             what = f'staticPodPath: "{path}"' if path else "staticPodPath is not set"
             why = (
-                f"the control plane's manifests are in {MANIFESTS}: this kubelet does not look there, so that its "
-                "pods are stopped"
+                f"the control plane's manifests are in {MANIFESTS}, but this kubelet looks elsewhere, so it "
+                "has stopped those pods"
             )
             yield Seen(
                 machine.name,
@@ -238,22 +243,24 @@ def cluster_dns(facts: Facts) -> Iterator[Seen]:
                     "resolve no Service"
                 )
                 remedy = (
-                    f"clusterDNS: [{address}] in {path}, then: systemctl restart kubelet; pods that run keep the old "
-                    "address until they are made anew"
+                    f"clusterDNS: [{address}] in {path}, then: systemctl restart kubelet; running pods keep "
+                    "the old address until they are recreated"
                 )
                 yield Seen(machine.name, what, why, remedy)
 
 
 CONDITIONS = (
     Condition("cluster-stopped", ERROR, "the cluster is stopped", cluster_stopped),
-    Condition("machine-off", ERROR, "a machine has no power or is paused", machine_off),
+    Condition("machine-off", ERROR, "a machine is off or paused", machine_off),
     Condition("node-not-joined", ERROR, "a machine never became a node, or was reset", not_joined),
     Condition("kubelet-config-invalid", ERROR, "the kubelet refuses its configuration file", kubelet_config),
     Condition("kubelet-flag-unknown", ERROR, "the kubelet is started with a flag it does not know", kubelet_flags),
     Condition("kubelet-not-running", ERROR, "the kubelet does not run", kubelet_down),
     Condition("container-runtime-not-running", ERROR, "the container runtime does not run", runtime_down),
     Condition("unit-not-running", ERROR, "a component that is a unit does not run", unit_down),
-    Condition("unit-file-changed", WARNING, "a unit file was changed and systemd was not told", unit_not_reloaded),
+    Condition(
+        "unit-file-changed", WARNING, "a unit file has changed, and systemd has not reloaded it", unit_not_reloaded
+    ),
     Condition(
         "unit-disabled", WARNING, "a unit that must be there after a reboot is disabled or masked", unit_disabled
     ),

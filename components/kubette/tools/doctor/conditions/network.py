@@ -29,11 +29,11 @@ def _corefile_fault(container: Container) -> Iterator[Seen]:
     if container.state == "CONTAINER_EXITED":
         told = reading.last_error(container.log) or "".join(container.log[-1:])
         if "plugin/loop" in told:
-            why = "the Corefile forwards to a server that forwards back to CoreDNS, which ends at each start"
+            why = "the Corefile forwards to a server that forwards back to CoreDNS, so CoreDNS exits at each start"
             yield Seen(where, "plugin/loop: Loop detected", why, _EDIT_COREFILE)
         elif _COREFILE_ERROR.search(told):
             remedy = f"{_EDIT_COREFILE}; kubectl -n kube-system rollout restart deployment coredns"
-            yield Seen(where, told, "CoreDNS refuses the Corefile, and ends at each start", remedy)
+            yield Seen(where, told, "CoreDNS refuses the Corefile, and exits at each start", remedy)
         return
     reloads = [line for line in container.log if _RELOAD.search(line)]
     if reloads and "failed" in reloads[-1]:
@@ -104,5 +104,5 @@ def _covers_dns(port: Object) -> bool:
 CONDITIONS = (
     Condition("cni-broken", ERROR, "a node's network plugin is missing or fails", cni_broken),
     Condition("corefile-invalid", ERROR, "CoreDNS refuses its Corefile", corefile_invalid),
-    Condition("network-policy-blocks-dns", WARNING, "an egress policy has forgotten DNS", policy_blocks_dns),
+    Condition("network-policy-blocks-dns", WARNING, "an egress policy does not allow DNS", policy_blocks_dns),
 )

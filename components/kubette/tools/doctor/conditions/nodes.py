@@ -67,7 +67,7 @@ def cordoned(facts: Facts) -> Iterator[Seen]:
     for node in facts.listed("nodes"):
         if get_in(node, "spec", "unschedulable"):
             name = reading.name(node)
-            why = "it was cordoned or drained: what runs on it goes on, nothing new is put there"
+            why = "it was cordoned or drained, so its pods keep running but no new ones are scheduled on it"
             yield Seen(
                 f"node/{name}",
                 "Ready,SchedulingDisabled"
@@ -113,7 +113,7 @@ def dns_down(facts: Facts) -> Iterator[Seen]:
     remedy = "kubectl -n kube-system describe deployment coredns"
     if service is None:
         what = 'services "kube-dns" not found'
-        why = "pods ask an address that nobody has"
+        why = "pods send DNS queries to an address that no Service has"
         remedy = "kubeadm init phase addon coredns"
     elif deployment is None:
         what = 'deployments.apps "coredns" not found'
@@ -134,7 +134,7 @@ def proxy_missing(facts: Facts) -> Iterator[Seen]:
     if not facts.knows("daemonsets") or facts.style != "kubeadm":
         return
     if not any(reading.name(d) == "kube-system/kube-proxy" for d in facts.listed("daemonsets")):
-        why = "Services have no rules: their addresses lead nowhere (unless something else does kube-proxy's work)"
+        why = "Services have no proxy rules, so their addresses do not work, unless something else replaces kube-proxy"
         yield Seen(
             "kube-system/kube-proxy",
             'daemonsets.apps "kube-proxy" not found',
@@ -176,7 +176,7 @@ def _is_proxy(pod: Object) -> bool:
 
 
 CONDITIONS = (
-    Condition("node-missing", ERROR, "a machine that has joined is no node", missing),
+    Condition("node-missing", ERROR, "a machine has joined, but has no Node", missing),
     Condition("node-not-ready", ERROR, "a node is NotReady", not_ready),
     Condition("node-pressure", ERROR, "a node is short of memory, disk, processes or network", pressure),
     Condition("node-without-pod-cidr", ERROR, "a node has no range of pod addresses", pod_cidr),

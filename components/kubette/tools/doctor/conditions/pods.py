@@ -16,7 +16,7 @@ _STUCK_S = 60.0
 _SETUP_FAILURES = ("FailedMount", "FailedAttachVolume", "FailedCreatePodSandBox")
 _SANDBOX_ID = re.compile(r"[0-9a-f]{64}")
 _EXIT_CODES = {
-    1: "the program ended with an error of its own",
+    1: "the program exited with an error",
     2: "the program was called wrongly",
     126: "the command cannot be executed",
     127: "the command was not found",
@@ -52,8 +52,8 @@ _PHRASES = (
     (r"were unschedulable", "nodes are cordoned", "kubectl get nodes; kubectl uncordon NODE"),
     (
         r"untolerated taint \{([^}:,]+)",
-        "nodes have the taint {0} and the pod does not tolerate it",
-        "kubectl describe nodes; add a toleration, or take the taint away",
+        "nodes have the taint {0}, and the pod does not tolerate it",
+        "kubectl describe nodes; add a toleration, or remove the taint",
     ),
     (
         r"didn't match Pod's node affinity/selector",
@@ -135,13 +135,13 @@ def unnoticed(facts: Facts) -> Iterator[Seen]:
         ):
             scheduler = spec.get("schedulerName", "default-scheduler")
             if spec.get("schedulingGates"):
-                why = "it has scheduling gates: somebody must take them away"
+                why = "it has scheduling gates, which must be removed first"
                 remedy = "look at spec.schedulingGates"
             elif scheduler != "default-scheduler":
-                why = f'its schedulerName is "{scheduler}", and no scheduler of that name is at work'
+                why = f'its schedulerName is "{scheduler}", and no scheduler with that name is running'
                 remedy = "leave schedulerName out, or start that scheduler"
             else:
-                why = "no scheduler is at work, or none has come to it yet"
+                why = "no scheduler is running, or none has processed the pod yet"
                 remedy = "kubectl get pods -n kube-system | grep scheduler"
             yield Seen(_where(pod), "Pending, and no Scheduled or FailedScheduling event", why, remedy)
 
@@ -181,7 +181,7 @@ def crash_loop(facts: Facts) -> Iterator[Seen]:
         why = (
             _EXIT_CODES.get(code, "the program ends")
             if code
-            else "the program ends by itself, and a pod's container is to run for ever (restartPolicy Always)"
+            else "the program exits by itself, but restartPolicy Always expects it to keep running"
         )
         if ended.get("reason") == "OOMKilled":
             why = "it used more memory than its limit"
@@ -285,7 +285,7 @@ def stuck_terminating(facts: Facts) -> Iterator[Seen]:
             ready = next((reading.condition(n, "Ready") for n in facts.listed("nodes") if reading.name(n) == node), {})
             if metadata.get("finalizers"):
                 why = f"finalizers hold it: {', '.join(metadata['finalizers'])}"
-                remedy = "whoever set them must take them away"
+                remedy = "the controller that set them must remove them"
             elif ready.get("status") != "True":
                 why = f"its node {node} is not Ready: only its kubelet can say that the containers have ended"
                 remedy = (
@@ -320,13 +320,13 @@ def claim_pending(facts: Facts) -> Iterator[Seen]:
 
 CONDITIONS = (
     Condition("pod-unschedulable", ERROR, "a pod fits on no node", unschedulable),
-    Condition("pod-not-noticed", ERROR, "no scheduler looks at a pod", unnoticed),
+    Condition("pod-not-noticed", ERROR, "no scheduler processes a pod", unnoticed),
     Condition("pod-image-not-found", ERROR, "a pod's image cannot be pulled", image),
-    Condition("pod-crash-loop", ERROR, "a container ends after each start", crash_loop),
+    Condition("pod-crash-loop", ERROR, "a container exits after each start", crash_loop),
     Condition("pod-config-missing", ERROR, "a container needs a ConfigMap or Secret that is not there", config_error),
     Condition("pod-volume-missing", ERROR, "a pod's volume or sandbox cannot be set up", mount),
     Condition("pod-not-ready", WARNING, "a pod's readiness probe fails", not_ready),
     Condition("pod-liveness-failing", WARNING, "a pod is killed by its liveness probe", restarting),
-    Condition("pod-stuck-terminating", WARNING, "a pod does not go away", stuck_terminating),
+    Condition("pod-stuck-terminating", WARNING, "a pod is stuck in Terminating", stuck_terminating),
     Condition("claim-pending", ERROR, "a claim finds no volume", claim_pending),
 )

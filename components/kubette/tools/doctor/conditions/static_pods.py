@@ -22,8 +22,8 @@ _FILE_FLAG = re.compile(
 _DANGEROUS_PLUGINS = {
     "NamespaceLifecycle": "objects can be made in namespaces that do not exist or are being deleted",
     "ServiceAccount": "pods get no service account and no token: what talks to the API from a pod fails",
-    "MutatingAdmissionWebhook": "no mutating webhook is asked",
-    "ValidatingAdmissionWebhook": "no validating webhook is asked",
+    "MutatingAdmissionWebhook": "no mutating webhook is called",
+    "ValidatingAdmissionWebhook": "no validating webhook is called",
     "DefaultTolerationSeconds": "pods on a lost node are not replaced after 300 s",
     "Priority": "pods with a priority class are refused or have no priority",
 }
@@ -43,8 +43,8 @@ def unparsable(facts: Facts) -> Iterator[Seen]:
             if manifest.error:
                 what = f'"Could not process manifest file" err="{manifest.error}" path="{manifest.path}"'
                 why = (
-                    "the kubelet cannot read this file: a pod it described before runs on as it was, a new "
-                    "one is not started"
+                    "the kubelet cannot parse this file; a pod from its earlier version keeps running, but "
+                    "no new pod is started"
                 )
                 yield Seen(
                     machine.name, what, why, f"vi {manifest.path}; the kubelet reads it again by itself within 20 s"
@@ -56,8 +56,8 @@ def unknown_field(facts: Facts) -> Iterator[Seen]:
         for manifest in machine.manifests:
             for path in manifest.unknown:
                 why = (
-                    f"{manifest.path} has a field that a Pod does not have: it is misspelt or indented wrongly, and is "
-                    "dropped without a word"
+                    f"{manifest.path} has a field that a Pod does not have; it is misspelt or wrongly "
+                    "indented, and is silently dropped"
                 )
                 yield Seen(
                     machine.name, f'unknown field "{path}"', why, f"kubectl explain pod.spec, then: vi {manifest.path}"
@@ -94,9 +94,12 @@ def missing(facts: Facts) -> Iterator[Seen]:
         for component in CONTROL_PLANE:
             if component not in present and not (component == "etcd" and external):
                 what = f"{MANIFESTS}/{component}.yaml: no such file or directory"
-                why = f"the kubelet runs what is in this folder: {component} was stopped when its file went away"
+                why = (
+                    f"the kubelet runs the manifests in this directory, so it stopped {component} when that file "
+                    "was removed"
+                )
                 phase = "etcd local" if component == "etcd" else f"control-plane {component.removeprefix('kube-')}"
-                yield Seen(machine.name, what, why, f"move the file back, or write it anew: kubeadm init phase {phase}")
+                yield Seen(machine.name, what, why, f"move the file back, or recreate it: kubeadm init phase {phase}")
 
 
 def _broken(machine: Machine) -> Iterator[Container]:
@@ -143,8 +146,8 @@ def crash_loop(facts: Facts) -> Iterator[Seen]:
                 told = reading.last_error(container.log) or (container.log[-1] if container.log else "it wrote nothing")
                 what = f"{container.name}: {told}"
                 why = (
-                    f"the container of {container.name} ends after each start (attempt {container.attempt}) and is "
-                    "started again later and later"
+                    f"the container of {container.name} exits after each start (attempt "
+                    f"{container.attempt}), and is restarted with a growing back-off"
                 )
                 yield Seen(
                     machine.name,
@@ -219,8 +222,8 @@ def host_path_missing(facts: Facts) -> Iterator[Seen]:
                 ):
                     what = f"open {value}: no such file or directory"
                     why = (
-                        f"--{flag} names a file of the machine, but no hostPath volume of {manifest.path} mounts its "
-                        "folder into the container"
+                        f"--{flag} names a file of the machine, but no hostPath volume of {manifest.path} "
+                        "mounts its directory into the container"
                     )
                     yield Seen(
                         machine.name,
@@ -285,7 +288,7 @@ def authorization(facts: Facts) -> Iterator[Seen]:
         if "AlwaysAllow" in modes:
             yield Seen(machine.name, what, "everybody who can log in may do everything", remedy)
         elif "RBAC" not in modes:
-            why = "without RBAC the rights of users, controllers and nodes are gone: they are told Forbidden"
+            why = "without RBAC, users, controllers and nodes lose their permissions and get Forbidden"
             yield Seen(machine.name, what, why, remedy)
         elif "Node" not in modes:
             yield Seen(
@@ -319,7 +322,7 @@ def controllers_disabled(facts: Facts) -> Iterator[Seen]:
 
 
 CONDITIONS = (
-    Condition("manifest-unparsable", ERROR, "a static pod's manifest is no valid YAML, or no Pod", unparsable),
+    Condition("manifest-unparsable", ERROR, "a static pod's manifest is not valid YAML, or is not a Pod", unparsable),
     Condition("manifest-unknown-field", ERROR, "a static pod's manifest has a misspelt field", unknown_field),
     Condition("manifest-duplicate", WARNING, "a copy of a static pod's manifest hides the manifest", duplicate),
     Condition("manifest-missing", ERROR, "a control plane component has no manifest", missing),
@@ -332,11 +335,9 @@ CONDITIONS = (
         "a file a component needs is not mounted into its container",
         host_path_missing,
     ),
-    Condition("static-pod-crash-loop", ERROR, "a control plane container ends after each start", crash_loop),
-    Condition(
-        "apiserver-etcd-endpoint-wrong", ERROR, "kube-apiserver looks for etcd where none listens", etcd_endpoint
-    ),
-    Condition("admission-plugin-disabled", WARNING, "an admission plugin everybody relies on is off", plugin_disabled),
+    Condition("static-pod-crash-loop", ERROR, "a control plane container exits after each start", crash_loop),
+    Condition("apiserver-etcd-endpoint-wrong", ERROR, "kube-apiserver has a wrong address for etcd", etcd_endpoint),
+    Condition("admission-plugin-disabled", WARNING, "an essential admission plugin is off", plugin_disabled),
     Condition(
         "authorization-mode-wrong",
         ERROR,

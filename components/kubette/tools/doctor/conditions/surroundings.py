@@ -11,15 +11,20 @@ from kubette.tools.doctor.finding import WARNING, Condition, Seen
 def port_taken(facts: Facts) -> Iterator[Seen]:
     for port in facts.surroundings.get("failedNodePorts") or ():
         where = f"node port {port['port']}/{port['protocol']}"
-        remedy = "end the other one: the port is opened as soon as it is free; or take another nodePort"
-        yield Seen(where, "it does not answer on the host", port["error"], remedy)
+        remedy = "stop the other program, and the port opens as soon as it is free; or choose another nodePort"
+        yield Seen(where, "it does not respond on the host", port["error"], remedy)
 
 
 def policies_without_effect(facts: Facts) -> Iterator[Seen]:
     refusal = facts.surroundings.get("policyRefusal")
     if refusal and facts.listed("networkpolicies"):
         remedy = "modprobe nf_tables on the host, as root; then kubectl rollout restart -n kube-system ds/kube-proxy"
-        yield Seen("networkpolicies", "they are stored, and every pod can reach every other", refusal, remedy)
+        yield Seen(
+            "networkpolicies",
+            "the policies are stored but not enforced, so every pod can reach every other",
+            refusal,
+            remedy,
+        )
 
 
 CONDITIONS = (

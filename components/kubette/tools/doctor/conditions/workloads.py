@@ -146,8 +146,8 @@ def budget_blocks(facts: Facts) -> Iterator[Seen]:
             name = f"poddisruptionbudget/{budget['metadata']['name']}{reading.in_namespace(budget)}"
             what = "Cannot evict pod as it would violate the pod's disruption budget."
             why = (
-                f"{rule} of {expected} pods ({healthy} healthy) allows no disruption at all: kubectl drain tries for "
-                "ever on the nodes of these pods"
+                f"{rule} of {expected} pods ({healthy} healthy) allows no disruption at all, so kubectl "
+                "drain retries for ever on the nodes of these pods"
             )
             yield Seen(name, what, why, "more replicas, or a smaller minAvailable")
 
@@ -176,8 +176,8 @@ def default_account(facts: Facts) -> Iterator[Seen]:
         if active and f"{name}/default" not in accounts and reading.age_s(namespace, facts.now) > _YOUNG_S:
             what = f'error looking up service account {name}/default: serviceaccount "default" not found'
             why = (
-                "every pod needs one; kube-controller-manager makes it: it is down, or its serviceaccount "
-                "controller is switched off"
+                "every pod needs one; kube-controller-manager creates it, so that is down or its "
+                "serviceaccount controller is disabled"
             )
             yield Seen(
                 f"namespace/{name}",
@@ -222,7 +222,7 @@ CONDITIONS = (
     ),
     Condition("rollout-stuck", ERROR, "a rollout exceeded its deadline", progress),
     Condition("service-account-missing", ERROR, "a namespace has no default service account", default_account),
-    Condition("namespace-stuck", WARNING, "a namespace does not go away", namespace_stuck),
+    Condition("namespace-stuck", WARNING, "a namespace is stuck in Terminating", namespace_stuck),
     Condition("budget-blocks-drain", WARNING, "a PodDisruptionBudget allows no disruption at all", budget_blocks),
     Condition("quota-used-up", WARNING, "a ResourceQuota is used up", quota_full),
 )

@@ -33,7 +33,7 @@ function makeView(parent, onHelp) {
   async function help({ state, docChanged, selectionSet }) {
     if (!docChanged && !selectionSet) return;
     const place = await placeOf(state, state.selection.main.head);
-    if (!place?.schema.root) return onHelp({ path: "", text: "The cluster knows no such apiVersion and kind." });
+    if (!place?.schema.root) return onHelp({ path: "", text: "The cluster does not serve this apiVersion and kind." });
     const path = place.key ? [...place.parents, place.key] : place.parents;
     const field = place.schema.at(path);
     const text = field ? (field.description ?? "") : "The schema has no such field.";

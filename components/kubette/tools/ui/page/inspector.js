@@ -139,7 +139,7 @@ function Overview() {
   const faults = store.things.list("fault");
   const marks = store.marks.slice(-MARKS_LISTED).reverse();
   return html`<h2>This cluster</h2>
-    <p class="quiet">Choose a machine, a process or a pod to look into it, or to break it. Every button shows the command that it runs.</p>
+    <p class="quiet">Choose a machine, a process or a pod to inspect it or to break it. Every button shows the command that it runs.</p>
     <${Action} label="New object" action="apply" bench="editor" />
     ${faults.length > 0 && html`<h3>Faults in force</h3><${Faults} faults=${faults} />`}
     <h3>What has happened</h3>

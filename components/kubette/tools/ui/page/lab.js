@@ -29,7 +29,7 @@ export function Lab() {
         <div class="controls">${Object.entries(VERBS).map(([verb, label]) => button(verb, label, active))}</div>
         ${last?.code === 0 && last.line.includes(" start ") ? null : word}`;
     }
-    return html`<p class="quiet">Each sets up a situation in this cluster, and grades what you do about it.</p>
+    return html`<p class="quiet">Each exercise sets up a problem in this cluster, and grades your solution.</p>
       ${word}
       <ul class="exercises">
         ${exercises.map((each) => html`<li key=${each.name}>

@@ -53,7 +53,7 @@ function App() {
     <${Tabs} />
     <main>
       <div class="stage">
-        ${!isConnected && html`<p class="banner"><${Icon} name="failing" />kubette ui does not answer. If it was ended, start it again and open the address that it prints.</p>`}
+        ${!isConnected && html`<p class="banner"><${Icon} name="failing" />kubette ui does not respond. If it was stopped, start it again and open the address that it prints.</p>`}
         <${Picture} />
       </div>
       <section class="panel" aria-label="Details" tabindex="0" onKeyDown=${(event) => event.key === "Escape" && store.selected && deselect()}><${TABS[tab][1]} /></section>

@@ -67,7 +67,7 @@ function Step({ step, previous, zero }) {
     ${isOpen && html`<div class="opened">
       <h4>Object</h4>
       <${Yaml} kind=${step.about.resource} name=${step.about.name} namespace=${step.about.namespace} />
-      <h4>As it was written down${step.machine && `, on ${step.machine}`}</h4>
+      <h4>As it was logged${step.machine && `, on ${step.machine}`}</h4>
       <${Text} label="Log line">${step.record}<//>
       ${process && html`<${ProcessLog} process=${process} />`}
       <${Source} name=${step.source} />

@@ -94,7 +94,7 @@ export function Why() {
       <p class="quiet">${pods[0].message}</p>
       <${Pods} pods=${pods} />
     </details>`)}
-    <h3>The doctor, on the present</h3>
+    <h3>Current findings of the doctor</h3>
     <${Doctor} key=${round} round=${round} />
     <div class="action"><div class="controls"><button onClick=${() => setRound(round + 1)}>Ask again</button></div><${Line} text=${lineOf("doctor").replace(" -o json", "")} /></div>`;
 }
