@@ -125,10 +125,13 @@ def test_rules_that_have_missed_a_change_are_found(mode: str) -> None:
     assert done.returncode == 0, done.stderr
     modes, same, moved, deleted, added = json.loads(done.stdout)
     assert (modes, same) == ([mode], {})
-    assert moved["n1 leads tcp :30080 of Service default/web astray"] == [
+    assert moved["n1 sends tcp :30080 of Service default/web to the wrong endpoints"] == [
         "the rules lead to 10.244.1.2:8080, 10.244.2.2:8080",
         "its EndpointSlices say 10.244.1.2:8080, 10.244.3.2:8080",
     ]
     assert len(moved) == 5  # two ports at two addresses, and the node port
     assert deleted["n1 has rules for udp 10.96.0.7:53, which is no Service's"] == ["the rules lead to 10.244.1.2:5353"]
-    assert added["n1 leads tcp 10.96.0.6:80 of Service default/empty astray"][0] == "the rules lead to nothing"
+    assert (
+        added["n1 sends tcp 10.96.0.6:80 of Service default/empty to the wrong endpoints"][0]
+        == "the rules lead to nothing"
+    )

@@ -97,7 +97,9 @@ class ClusterConfig:
     service_network: str = setting(spec.SERVICE_NETWORK, "The addresses of Services.", is_fixed=True)
     dns_domain: str = setting(spec.DNS_DOMAIN, "The DNS domain of Services.", is_fixed=True)
     dns_search: Sequence[str] = setting((), "The search domains of the machines.", is_fixed=True)
-    proxy_mode: ProxyMode = setting("auto", "The mode of kube-proxy. With auto, it takes the first that works.", is_fixed=True)
+    proxy_mode: ProxyMode = setting(
+        "auto", "The mode of kube-proxy. With auto, it takes the first that works.", is_fixed=True
+    )
     feature_gates: Mapping[str, bool] = setting({}, "Feature gates of all components.", is_fixed=True)
     runtime_config: Mapping[str, Text] = setting({}, "The API server's --runtime-config.", is_fixed=True)
     extra_args: Mapping[Component, Mapping[str, Text]] = setting(

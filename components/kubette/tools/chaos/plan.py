@@ -85,7 +85,7 @@ def from_document(given: Any, cluster: spec.Cluster, seed: int | None, spare_see
 def _chosen(words: Sequence[str], cluster: spec.Cluster, dice: random.Random) -> tuple[str, ...]:
     """Checked as far as that can be done before the plan begins."""
     if {"-h", "--help", "--version"} & set(words):
-        raise FlagError("that is no fault")
+        raise FlagError("that is not a fault")
     asked = request.parse(words)
     if asked.for_s or asked.words != tuple(words):
         raise FlagError("--for, --name and --output have no place in a step")

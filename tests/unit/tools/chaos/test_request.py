@@ -70,7 +70,7 @@ def test_a_mistake_is_named(line, said, capsys, monkeypatch, tmp_path):
 
 
 def test_only_faults_can_be_injected():
-    with pytest.raises(FlagError, match='"heal" is no fault'):
+    with pytest.raises(FlagError, match='"heal" is not a fault'):
         request.parse(["heal"])
 
 

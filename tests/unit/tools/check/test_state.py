@@ -73,7 +73,7 @@ def misfits(leads: list[int], *endpoints: dict[str, Any], **spec: Any) -> list[s
 
 
 def test_rules_lead_to_the_endpoints_that_may_have_traffic() -> None:
-    astray = ["n1 leads tcp 10.96.0.5:80 of Service default/web astray"]
+    astray = ["n1 sends tcp 10.96.0.5:80 of Service default/web to the wrong endpoints"]
     unready, leaving = (
         {"conditions": {"ready": False}},
         {"conditions": {"ready": False, "serving": True, "terminating": True}},

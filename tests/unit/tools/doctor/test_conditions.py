@@ -434,7 +434,7 @@ STORIES: list[tuple[str, Break, str]] = [
     ("etcd-data-dir-wrong", unit(0, "etcd", User="etcd"), "chown -R etcd:etcd /var/lib/etcd"),
     ("etcd-split", restored_alone, "cp10: cluster a; cp11: cluster b"),
     ("etcd-alarm", etcd(1, 1, alarms=("memberID:1 alarm:NOSPACE ",)), "etcdctl alarm disarm"),
-    ("etcd-member-unreachable", etcd(3, 2), "2 of 3 voting members answer, 2 must: 0 more may be lost"),
+    ("etcd-member-unreachable", etcd(3, 2), "2 of 3 voting members respond, and the quorum is 2"),
     (
         "etcd-member-unstarted",
         etcd(1, 1, members=({"ID": 0, "name": "m0"}, {"ID": 255, "name": "", "peerURLs": ["https://x:2380"]})),

@@ -52,7 +52,7 @@ _PHRASES = (
     (r"were unschedulable", "nodes are cordoned", "kubectl get nodes; kubectl uncordon NODE"),
     (
         r"untolerated taint \{([^}:,]+)",
-        "nodes have the taint {0}, and the pod does not tolerate it",
+        "nodes have the taint {0} and the pod does not tolerate it",
         "kubectl describe nodes; add a toleration, or remove the taint",
     ),
     (
