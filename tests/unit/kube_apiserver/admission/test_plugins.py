@@ -412,6 +412,7 @@ def build(*argv: str, release: str = "v1.37.0") -> Chain:
 def test_flags_and_releases_say_which_plugins_are_on() -> None:
     assert [plugin.name for plugin in build().plugins] == [
         "DeviceAdminAccess",
+        "ClaimStatusAccess",
         "PodCertificateSigning",
         "ParamAccess",
         *(
