@@ -159,7 +159,10 @@ async def test_a_device_stays_staged_until_its_last_pod_is_gone_even_across_a_re
         (stage,) = world.driver.called("NodeStageVolume")
         assert stage["volume_capability"] == {"block": {}, "access_mode": {"mode": "SINGLE_NODE_WRITER"}}
 
+        device.unlink()  # A reboot undoes the driver's work, but leaves the kubelet's records.
         async with world.kubelet() as volumes:
+            assert await volumes.set_up(pod("b")) == ({"v": device}, [])
+            assert len(world.driver.called("NodeStageVolume")) == 2
             await volumes.tear_down("a")
             assert device.exists()
             assert not world.driver.called("NodeUnstageVolume")
