@@ -11,7 +11,7 @@ import pytest
 from harness import upstream
 from harness.cluster import Cluster
 
-HINT = "pass their directory: --upstream FOLDER"
+HINT = "pass their directory: --upstream DIRECTORY"
 BARE = ("--machines-only", "--workers=0")
 
 

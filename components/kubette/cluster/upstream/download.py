@@ -33,7 +33,7 @@ KUBERNETES_SITE = "https://dl.k8s.io/release"
 ETCD_SITE = "https://github.com/etcd-io/etcd/releases/download"
 CACHE = ".upstream"  # No cluster can have this name.
 
-_HINT = "to use programs that you already have, pass their directory: --upstream FOLDER"
+_HINT = "to use programs that you already have, pass their directory: --upstream DIRECTORY"
 _REDIRECTS_MAX = 10
 _CHECKSUMS_BYTES_MAX = 1 << 16
 _FILE_BYTES_MAX = 1 << 30
