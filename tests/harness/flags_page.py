@@ -39,9 +39,8 @@ dependencies between gates, which Kubernetes checks from 1.35 on, are not checke
 Nodes keep their configuration files, and must start with them. So a kubelet only logs a refused field of its file, and
 most refused gates in that file. `kubette up` refuses both for a new cluster.
 
-The gates of dynamic resource allocation, `ClusterTrustBundleProjection`, `CoordinatedLeaderElection`
-and `PodCertificateRequest` switch their fields of the API on and off. Nothing acts on
-those fields: see [FIELDS.md](../components/kubette/api/FIELDS.md#without-effect).
+The gates `ClusterTrustBundleProjection`, `CoordinatedLeaderElection` and `PodCertificateRequest` switch their fields of
+the API on and off. Nothing acts on those fields: see [FIELDS.md](../components/kubette/api/FIELDS.md#without-effect).
 
 `--runtime-config` switches off any stable API, by `api/all`, `api/ga`, a group-version or a resource. Alpha and beta
 APIs are not served. Naming one with `true` is refused, and `api/all=true`, `api/beta=true` and `api/alpha=true` write

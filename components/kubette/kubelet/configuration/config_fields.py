@@ -44,8 +44,8 @@ class Field(NamedTuple):
 
 
 _NO_NUMA = "pods share the host's processors and memory nodes"
-_NO_GROUPS = "only pods and containers have control groups"
-_NO_SWAP = "swap is the host's business"
+_NO_GROUPS = "only pods and containers have cgroups"
+_NO_SWAP = "swap is left to the host"
 _NO_CREDENTIALS = "all images are those of one user of the host, and every pod may use what a machine has"
 _ASKED = "it is computed when somebody asks"
 _PROFILE = "there is no Go runtime to profile"
