@@ -23,6 +23,7 @@ from kubette.apimachinery.objects import Object
 
 MANAGER = "kube-controller-manager"
 NAMESPACE = "c06"
+DRA = "resource.k8s.io/v1"
 LONG_AGO = "2020-01-01T00:00:00Z"
 LOOKS = "node_collector_update_all_nodes_health_duration_seconds_count"
 MACHINES = ("controlplane", "node01", "node02")
@@ -403,6 +404,44 @@ def says_who_expands_a_claim(world: World) -> None:
 def keeps_attributes_that_are_in_use(world: World) -> None:
     world.see('["kubernetes.io/vac-protection"]', "{.metadata.finalizers}", "volumeattributesclass", "c06-gold")
     world.kubectl("delete", "volumeattributesclass", "c06-gold")  # nobody does
+
+
+def ask_for_a_device(world: World, name: str) -> None:
+    """Create a pod with a claim for one device of the class `name`."""
+    devices = {"requests": [{"name": "one", "exactly": {"deviceClassName": name}}]}
+    claims = [{"name": "device", "resourceClaimTemplateName": name}]
+    world.kubectl.apply(
+        thing(DRA, "ResourceClaimTemplate", name, spec={"spec": {"devices": devices}}),
+        thing("v1", "Pod", name, spec=pod_spec(resourceClaims=claims)),
+    )
+
+
+@does("resourceclaim-controller")
+def makes_a_claim_from_a_pods_template(world: World) -> None:
+    ask_for_a_device(world, "c06-unknown")
+    world.see("device", "{.status.resourceClaimStatuses[0].name}", "pod", "c06-unknown")
+    name = world.kubectl.jsonpath("{.status.resourceClaimStatuses[0].resourceClaimName}", "pod", "c06-unknown")
+    world.see("c06-unknown", "{.metadata.ownerReferences[0].name}", "resourceclaim", name)
+    world.kubectl("delete", "pod", "c06-unknown")
+
+
+@does("device-taint-eviction-controller")
+def evicts_the_pod_of_a_tainted_device(world: World) -> None:
+    name = "c06-tainted"
+    pool = {"name": name, "generation": 1, "resourceSliceCount": 1}
+    offered = {"driver": "c06.example.com", "pool": pool, "allNodes": True, "devices": [{"name": "only"}]}
+    selectors = [{"cel": {"expression": "device.driver == 'c06.example.com'"}}]
+    world.kubectl.apply(
+        thing(DRA, "DeviceClass", name, spec={"selectors": selectors}), thing(DRA, "ResourceSlice", name, spec=offered)
+    )
+    try:
+        ask_for_a_device(world, name)
+        world.kubectl.wait("condition=PodScheduled", f"pod/{name}")
+        tainted = [{"name": "only", "taints": [{"key": "example.com/broken", "effect": "NoExecute"}]}]
+        world.kubectl("patch", "resourceslice", name, "--type=merge", "-p", json.dumps({"spec": {"devices": tainted}}))
+        world.kubectl.wait("delete", f"pod/{name}")
+    finally:
+        world.kubectl("delete", "deviceclass,resourceslice", name)
 
 
 @does("node-ipam-controller")

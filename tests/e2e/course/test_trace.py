@@ -132,8 +132,9 @@ def test_s01_the_scheduler_writes_bindings_and_nothing_else_of_pods(
         for event in events
     }
     assert ("create", "pods/binding") in did
-    # Besides: that it could not place a pod yet is a condition of it; events; and who leads.
-    assert did <= {("create", "pods/binding"), ("patch", "pods/status"), ("create", "events"), ("patch", "events")}
+    # A pod that cannot be placed yet gets a condition. Other tests on this cluster make the scheduler bind claims.
+    to_pods = {(verb, resource) for verb, resource in did if resource.partition("/")[0] == "pods"}
+    assert to_pods <= {("create", "pods/binding"), ("patch", "pods/status")}
     bound = {
         event["objectRef"]["name"]
         for event in events
