@@ -1,26 +1,31 @@
 """The warm parent's memory: modules imported once, shared by every process forked from it.
 
 Importing asyncio, aiohttp, grpc and cryptography costs half a second and 60 MB in every process. `kubette up` imports
-them, and all of our programs, before it forks the supervisor, and that the machines; `gc.freeze` keeps the collector
-from touching (and so copying) those pages.
+them and all of our programs before it forks the supervisor, which forks the machines. `stdx/shared_heap.py` keeps the
+children from copying more of those pages than they must.
 """
 
+import contextlib
+import functools
 import gc
 import importlib
 import importlib.util
 import os
 import subprocess
 import sys
+from collections.abc import Iterator
 from pathlib import Path
 
 import kubette
 from kubette.component_base import logs, programs
+from kubette.stdx import shared_heap
 
 log = logs.logger(__name__)
 
 LIBRARIES = (
     "asyncio",
     "concurrent.futures",
+    "encodings.ascii",
     "encodings.idna",
     "multiprocessing.connection",
     "ssl",
@@ -38,6 +43,7 @@ LIBRARIES = (
     "pyroute2",
     "jwt",
     "cryptography.x509",
+    "cryptography.hazmat.backends.openssl.backend",
     "cryptography.hazmat.primitives.serialization",
     "cryptography.hazmat.primitives.asymmetric.rsa",
     "cryptography.hazmat.primitives.asymmetric.ec",
@@ -48,9 +54,14 @@ AT_WORK = (
     "kubette.etcd.app",
     "kubette.kube_apiserver.app",
     "kubette.kubeadm.cli.init_join",
+    "kubette.kubeadm.phases.init",
+    "kubette.kubeadm.phases.join",
     "kubette.kubelet.app",
+    "kubette.kubelet.serving.server",
+    "kubette.machines.gateway.api_session",
     "kubette.machines.gateway.local_path.provisioner",
     "kubette.machines.gateway.resource_metrics.server",
+    "kubette.machines.gateway.service_balancers.controller",
     "kubette.runtime.app",
 )
 
@@ -77,16 +88,40 @@ def compile_sources() -> None:
         log.warning("Compiling failed", output=done.stdout or done.stderr)
 
 
+@functools.cache
 def load() -> None:
-    """Import everything. A program that cannot be imported is named in the log and starts cold."""
+    """Import everything, once. A program that cannot be imported is named in the log and starts cold."""
     compile_sources()
     # Collecting would leave holes between the objects, which every child fills with its own, and so copies the page.
     gc.disable()
-    modules = [*LIBRARIES, *AT_WORK, *sorted({value.partition(":")[0] for value in programs.PROGRAMS.values()})]
-    for module in modules:
-        try:
-            importlib.import_module(module)
-        except Exception as error:
-            log.warning("Warm import failed", module=module, err=error)
-    gc.freeze()
+    with _without_ca_bundle():
+        _import("aiohttp")
+    entry_modules = sorted({target.partition(":")[0] for target in programs.PROGRAMS.values()})
+    for module in (*LIBRARIES, *AT_WORK, *entry_modules):
+        _import(module)
+    shared_heap.seal()
     gc.enable()
+
+
+def _import(module: str) -> None:
+    try:
+        importlib.import_module(module)
+    except Exception as error:
+        log.warning("Warm import failed", module=module, err=error)
+
+
+@contextlib.contextmanager
+def _without_ca_bundle() -> Iterator[None]:
+    """aiohttp parses the host's CA bundle twice when it is imported, for two default TLS contexts.
+
+    That takes longer than the rest of its import. Our programs always pass a context of their own.
+    """
+    previous = os.environ.get("SSL_CERT_FILE")
+    os.environ["SSL_CERT_FILE"] = os.devnull
+    try:
+        yield
+    finally:
+        if previous is None:
+            del os.environ["SSL_CERT_FILE"]
+        else:
+            os.environ["SSL_CERT_FILE"] = previous
