@@ -1,17 +1,22 @@
 """kube-apiserver."""
 
+import gc
 import sys
 from collections.abc import Sequence
 
 from kubette.component_base import replacement, run
 from kubette.kube_apiserver import config
 
+# A few large requests hold tens of thousands of objects for a moment, and leave no cycles behind. With a lower first
+# threshold the collector walks those objects again and again. The second one keeps the older generation's pauses short.
+COLLECTION_THRESHOLDS = (50_000, 1, 10)
+
 
 def main(argv: Sequence[str] | None = None) -> int:
     replacement.exec_if_replaced("kube-apiserver", argv)
     from kubette.kube_apiserver.app import serve  # everything heavy is behind this import; --help does not need it
 
-    run.collect_seldom()
+    gc.set_threshold(*COLLECTION_THRESHOLDS)
     return run.run(config.flag_set(), argv, serve)
 
 

@@ -114,6 +114,14 @@ class RequestMetrics:
         )
 
     def observe(self, info: RequestInfo, request: web.BaseRequest, code: int, seconds: float, queued_s: float) -> None:
+        labels = self.count(info, request, code)
+        if labels[0] not in ("WATCH", "CONNECT"):
+            whole, without_queue = self._durations
+            whole.observe(seconds, *labels)
+            without_queue.observe(seconds - queued_s, *labels)
+
+    def count(self, info: RequestInfo, request: web.BaseRequest, code: int) -> tuple[str, ...]:
+        """Count a request without its duration. Return the labels that the duration would have."""
         verb = info.verb.upper() if info.is_resource else request.method
         verb = _VERBS.get(verb, verb)
         scope = (
@@ -125,9 +133,7 @@ class RequestMetrics:
         self._total.inc(verb, "All" if request.query.get("dryRun") else "", *what, str(code))
         if code in _TERMINATED:
             self._terminations.inc(verb, *what, str(code))
-        if verb not in ("WATCH", "CONNECT"):
-            for histogram, counted_s in zip(self._durations, (seconds, seconds - queued_s), strict=True):
-                histogram.observe(counted_s, verb, *what)
+        return (verb, *what)
 
     def _objects(self) -> Iterator[tuple[str, str, float]]:
         for store in self._catalogue.current.stores():

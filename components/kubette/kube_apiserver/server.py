@@ -6,10 +6,10 @@ failure becomes a Status.
 """
 
 import asyncio
-import contextlib
 import math
 import traceback
-from collections.abc import AsyncIterator, Awaitable, Callable, Mapping
+from collections.abc import Awaitable, Callable, Mapping
+from dataclasses import dataclass, field
 
 from aiohttp import web
 
@@ -19,6 +19,7 @@ from kubette.component_base import flags, logs
 from kubette.etcd_client import EtcdError
 from kubette.kube_apiserver import request_info
 from kubette.kube_apiserver.audit import auditor as audit
+from kubette.kube_apiserver.audit.trail import UNRECORDED, Trail
 from kubette.kube_apiserver.auth import request_selectors
 from kubette.kube_apiserver.auth.interfaces import PRIVILEGED_GROUP, Authenticator, AuthzAttributes, UserInfo
 from kubette.kube_apiserver.catalogue.definition import Definition
@@ -26,9 +27,9 @@ from kubette.kube_apiserver.core import Call, Core
 from kubette.kube_apiserver.extensions.custom_resources.serving import Serving
 from kubette.kube_apiserver.filters import answer, authentication, negotiation
 from kubette.kube_apiserver.filters.answer import Answer
-from kubette.kube_apiserver.filters.in_flight import InFlight
+from kubette.kube_apiserver.filters.in_flight import RETRY_AFTER_S, InFlight
 from kubette.kube_apiserver.filters.long_running import LongRunning
-from kubette.kube_apiserver.flow_control.gate import Gate
+from kubette.kube_apiserver.flow_control.gate import Class, Gate
 from kubette.kube_apiserver.non_resources import NonResources
 from kubette.kube_apiserver.request_info import RequestInfo
 from kubette.kube_apiserver.request_metrics import RequestMetrics
@@ -58,8 +59,22 @@ LONG_SUBRESOURCES = frozenset({"attach", "exec", "log", "portforward", "proxy"})
 # how much of its time a request may wait for a seat
 QUEUE_SHARE = 0.25
 QUEUE_S_MAX = 60.0
-_QUEUED_S = web.RequestKey("queued_s", float)
-_CLASSIFIED = web.RequestKey("classified", dict)
+
+
+@dataclass(slots=True)
+class _Progress:
+    """What the stages of a request have found out, for its response and its metrics."""
+
+    audit_id: str
+    trail: Trail = UNRECORDED
+    warnings: list[str] = field(default_factory=list)
+    classified: Mapping[str, str] | None = None  # the headers that name its FlowSchema and priority level
+    queued_s: float = 0.0
+    is_refused: bool = False
+
+    def refuse(self, retry_after_s: int) -> Answer:
+        self.is_refused = True
+        return answer.refusal(retry_after_s)
 
 
 class Server:
@@ -103,10 +118,10 @@ class Server:
         request = _as_text(request)
         audit_id = request.headers.get("Audit-Id", "")[:AUDIT_ID_MAX] or core.new_uid()
         started = core.clock.monotonic()
-        warnings: list[str] = []
+        progress = _Progress(audit_id)
         info = request_info.resolve(request.method, request.rel_url.raw_path, request.query)
         try:
-            result = await self._serve(request, info, audit_id, warnings)
+            result = await self._serve(request, info, progress)
         except ApiError as error:
             result = answer.error(error)
         except EtcdError as error:
@@ -134,21 +149,25 @@ class Server:
             trail.answered(result)
         trail.completed()
         await trail.wait_sent()
-        self._metrics.observe(info, request, code, core.clock.monotonic() - started, request.get(_QUEUED_S, 0.0))
+        if progress.is_refused:
+            self._metrics.count(info, request, code)  # As upstream, a refusal does not count towards the latencies.
+        else:
+            self._metrics.observe(info, request, code, core.clock.monotonic() - started, progress.queued_s)
         if isinstance(result, Answer):
-            result.headers.update(request.get(_CLASSIFIED, ()))
+            result.headers.update(progress.classified or ())
             # What has a form of its own (keys, OpenAPI) keeps it.
             if (code >= 400 or info.path.startswith("/api")) and answer.is_read_by_people(request):
                 result = answer.indented(result)
             return answer.response(
-                result, request, audit_id, warnings, is_compressed=core.features["APIResponseCompression"]
+                result, request, audit_id, progress.warnings, is_compressed=core.features["APIResponseCompression"]
             )
         return result
 
     async def _serve(
-        self, request: web.BaseRequest, info: RequestInfo, audit_id: str, warnings: list[str]
+        self, request: web.BaseRequest, info: RequestInfo, progress: _Progress
     ) -> Answer | web.StreamResponse:
         core = self._core
+        audit_id = progress.audit_id
         long_running = is_long_running(info)
         received = core.clock.wall()
         began = core.clock.monotonic()
@@ -160,7 +179,7 @@ class Server:
             ).unauthenticated(request, error)
             raise
         attrs = attributes(request, info, user)
-        trail = core.auditor.begin(request, attrs, audit_id, received, long_running)
+        trail = progress.trail = core.auditor.begin(request, attrs, audit_id, received, long_running)
         trail.took("authentication", core.clock.monotonic() - began)
         if not await trail.wait_sent():
             raise trail.rejection()
@@ -170,14 +189,28 @@ class Server:
         if long_running:
             self._long_running.enter(user.name)  # not whom it impersonates: it could be any number of those
             try:
-                return await self._authorized(request, info, attrs, audit_id, warnings)
+                return await self._authorized(request, info, attrs, progress)
             finally:
                 self._long_running.leave(user.name)
         deadline_s = self._deadline_of(request.query)
+        kind = None
+        if self._gate is not None:
+            kind = self._gate.classify(attrs)
+            progress.classified = kind.headers
+            if retry_after_s := self._gate.maybe_refuse(kind, attrs):
+                return progress.refuse(retry_after_s)
+        mutating = request.method not in READ_METHODS
         core.requests_under_way += 1
         try:
-            async with asyncio.timeout(deadline_s), self._seat(request, attrs, deadline_s):
-                return await self._authorized(request, info, attrs, audit_id, warnings)
+            async with asyncio.timeout(deadline_s):
+                try:
+                    await self._take_seat(kind, attrs, mutating, deadline_s, progress)
+                except ApiError as error:
+                    return progress.refuse(error.retry_after_s or RETRY_AFTER_S)
+                try:
+                    return await self._authorized(request, info, attrs, progress)
+                finally:
+                    self._leave_seat(kind, mutating)
         except TimeoutError:
             raise status.timeout(
                 "request did not complete within requested timeout - context deadline exceeded"
@@ -185,27 +218,21 @@ class Server:
         finally:
             core.requests_under_way -= 1
 
-    @contextlib.asynccontextmanager
-    async def _seat(
-        self, request: web.BaseRequest, attrs: AuthzAttributes, deadline_s: float | None
-    ) -> AsyncIterator[None]:
-        """Leave to work, from priority and fairness or else by plain counting. Raises TooManyRequests."""
-        gate = self._gate
-        mutating = request.method not in READ_METHODS
-        if gate is not None:
-            kind = gate.classify(attrs)
-            request[_CLASSIFIED] = kind.headers
+    async def _take_seat(
+        self, kind: Class | None, attrs: AuthzAttributes, mutating: bool, deadline_s: float | None, progress: _Progress
+    ) -> None:
+        """Get leave to work, from priority and fairness or else by plain counting. Raises TooManyRequests."""
+        if self._gate is not None and kind is not None:
             came = self._core.clock.monotonic()
-            await gate.enter(kind, attrs, min((deadline_s or math.inf) * QUEUE_SHARE, QUEUE_S_MAX))
-            request[_QUEUED_S] = self._core.clock.monotonic() - came
-        self._in_flight.enter(mutating, gate is not None or PRIVILEGED_GROUP in attrs.user.groups)
+            await self._gate.enter(kind, attrs, min((deadline_s or math.inf) * QUEUE_SHARE, QUEUE_S_MAX))
+            progress.queued_s = self._core.clock.monotonic() - came
+        self._in_flight.enter(mutating, kind is not None or PRIVILEGED_GROUP in attrs.user.groups)
         self._current.set(self._in_flight.current[mutating], "mutating" if mutating else "readOnly")
-        try:
-            yield
-        finally:
-            self._in_flight.leave(mutating)
-            if gate is not None:
-                gate.leave(kind)
+
+    def _leave_seat(self, kind: Class | None, mutating: bool) -> None:
+        self._in_flight.leave(mutating)
+        if self._gate is not None and kind is not None:
+            self._gate.leave(kind)
 
     def _deadline_of(self, query: Mapping[str, str]) -> float | None:
         """--request-timeout, or less if the client says so (`?timeout=5s`, kubectl's --request-timeout).
@@ -222,11 +249,11 @@ class Server:
         return min(seconds, self._deadline_s or seconds) if seconds > 0 else self._deadline_s or None
 
     async def _authorized(
-        self, request: web.BaseRequest, info: RequestInfo, attrs: AuthzAttributes, audit_id: str, warnings: list[str]
+        self, request: web.BaseRequest, info: RequestInfo, attrs: AuthzAttributes, progress: _Progress
     ) -> Answer | web.StreamResponse:
         core = self._core
         user = attrs.user
-        trail = audit.of(request)
+        trail = progress.trail
         began = core.clock.monotonic()
         decision = await core.authorizer.authorize(attrs)
         trail.took("authorization", core.clock.monotonic() - began)
@@ -250,12 +277,14 @@ class Server:
             return await self._others.unknown_resource(request, info, user)
         handler = self._handler(info, resource)
         if resource.deprecation:
-            warnings.append(resource.deprecation)
+            progress.warnings.append(resource.deprecation)
         transforms = info.verb in ("get", "list", "watch", "create", "update", "patch")
         form = negotiation.negotiate(
             request.headers.get("Accept", ""), transforms, resource.kind.is_custom, has_table(info, resource)
         )
-        call = Call(core, request, info, user, resource, audit_id, request.query, form, warnings, trail)
+        call = Call(
+            core, request, info, user, resource, progress.audit_id, request.query, form, progress.warnings, trail
+        )
         return await handler(call)
 
     def _may_be_behind(self, info: RequestInfo, custom: Serving) -> bool:
@@ -315,7 +344,7 @@ def _as_text(request: web.BaseRequest) -> web.BaseRequest:
 
     They could not be written to the audit log, and a request would go unrecorded.
     """
-    if request.path_qs.isascii() and all(name.isascii() and value.isascii() for name, value in request.headers.items()):
+    if "".join((request.path_qs, *request.headers.keys(), *request.headers.values())).isascii():
         return request
 
     def mended(text: str) -> str:
@@ -328,7 +357,7 @@ def _as_text(request: web.BaseRequest) -> web.BaseRequest:
 def attributes(request: web.BaseRequest, info: RequestInfo, user: UserInfo) -> AuthzAttributes:
     """What the request asks for, as authorizers and the audit policy see it."""
     name = request_info.authorized_name(info, request.query)
-    selectors: Mapping[str, str] = request.query if request_info.has_selectors(info) else {}
+    has_selectors = request_info.has_selectors(info)
     return AuthzAttributes(
         user,
         info.verb,
@@ -340,8 +369,8 @@ def attributes(request: web.BaseRequest, info: RequestInfo, user: UserInfo) -> A
         name,
         info.path,
         info.is_resource,
-        request_selectors.of_fields(selectors.get("fieldSelector", "")),
-        request_selectors.of_labels(selectors.get("labelSelector", "")),
+        request_selectors.of_fields(request.query.get("fieldSelector", "")) if has_selectors else (),
+        request_selectors.of_labels(request.query.get("labelSelector", "")) if has_selectors else (),
     )
 
 

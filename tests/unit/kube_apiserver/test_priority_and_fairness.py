@@ -1,18 +1,28 @@
 """Requests are sorted into priority levels, and none can take the seats of another."""
 
 import asyncio
+import json
 import random
 
 import pytest
 
 from harness import api_in_process
 from kubette.apimachinery.status import ApiError
+from kubette.component_base import shipped_files
 from kubette.component_base.metrics import Registry
 from kubette.kube_apiserver.auth.interfaces import AuthzAttributes, UserInfo
 from kubette.kube_apiserver.bootstrap import flow_control as defaults
 from kubette.kube_apiserver.flow_control import controller
 from kubette.kube_apiserver.flow_control.gate import Gate
-from kubette.kube_apiserver.flow_control.seats import BEGUN_A_TURN_ALONE, BEGUN_A_TURN_SHARED, Rejected, Seats
+from kubette.kube_apiserver.flow_control.retry_after import RetryAfter
+from kubette.kube_apiserver.flow_control.seats import (
+    BEGUN_A_TURN_ALONE,
+    BEGUN_A_TURN_MAX,
+    BEGUN_A_TURN_SHARED,
+    TURN_S,
+    Rejected,
+    Seats,
+)
 
 API = "/apis/flowcontrol.apiserver.k8s.io/v1"
 LEASE = {"verb": "update", "group": "coordination.k8s.io", "resource": "leases"}
@@ -87,6 +97,60 @@ def test_turns_are_short_while_another_level_has_work():
     made.release(heartbeats)
     begun.append(len(list(made.next_turn())))
     assert begun == [BEGUN_A_TURN_ALONE, BEGUN_A_TURN_SHARED, BEGUN_A_TURN_ALONE]
+
+
+def begun_in_each_turn(made, request_s, turns):
+    """Keep one level's queues full of requests that take `request_s` each, beside a level that has work too."""
+    level = made.levels["workload-high"]
+    counts = [0]
+    for _ in range(turns):
+        while not level.is_full_for("flow"):
+            level.enqueue("flow", "ticket")
+        counts.append(len(list(made.next_turn(counts[-1] * request_s))))
+        for _ in range(counts[-1]):
+            made.release(level)
+    return counts
+
+
+def test_a_turn_takes_many_cheap_requests_and_few_costly_ones():
+    made = seats(600)
+    assert made.maybe_take(made.levels["node-high"])
+    assert begun_in_each_turn(made, TURN_S / 1000, turns=50)[-1] == BEGUN_A_TURN_MAX
+    assert begun_in_each_turn(made, TURN_S, turns=7)[-1] == BEGUN_A_TURN_SHARED
+    assert set(begun_in_each_turn(made, TURN_S / 10.5, turns=50)[-20:]) <= {9, 10, 11}
+
+
+def test_retry_after_doubles_while_refusals_go_on_and_then_shrinks():
+    retry_after = RetryAfter()
+    told = {}
+    for second in range(100):
+        for _ in range(3):
+            told[second] = retry_after.refused(1000 + second)
+    assert [told[second] for second in (0, 1, 2, 3, 6, 7, 14, 15, 30, 31, 99)] == [1, 2, 2, 4, 4, 8, 8, 16, 16, 32, 32]
+    assert [retry_after.refused(2000 + second * 60) for second in range(3)] == [31, 30, 29]
+
+
+async def test_a_request_whose_queues_are_full_is_refused_counted_and_audited_as_upstream(tmp_path):
+    log = tmp_path / "audit.log"
+    flags = [f"--audit-log-path={log}", f"--audit-policy-file={shipped_files.MANIFESTS / 'audit-policy.yaml'}"]
+    path = "/api/v1/namespaces/default/configmaps"
+    async with api_in_process.serving(tmp_path, flags) as api:
+        level = api.app.gate.classify(asks("noisy")).level
+        while not level.is_full_for("global-default/noisy"):
+            level.enqueue("global-default/noisy", asyncio.Event())
+        refused = await api("POST", path, {}, **{"Impersonate-User": "noisy"})
+        level.queues.clear()
+        metrics = (await api("GET", "/metrics")).body.splitlines()
+    assert (refused.status, refused.body) == (429, "Too many requests, please try again later.\n")
+    assert refused.headers["Content-Type"] == "text/plain; charset=utf-8"
+    assert refused.headers["Retry-After"] == "1"
+    assert "X-Kubernetes-Pf-Prioritylevel-Uid" in refused.headers
+    event = json.loads(log.read_text().splitlines()[-1])
+    assert event["auditID"] == refused.headers["Audit-Id"]
+    assert event["responseStatus"] == {"metadata": {}, "code": 429}
+    counted = [line.partition("{")[0] for line in metrics if '"configmaps"' in line and '"POST"' in line]
+    assert counted == ["apiserver_request_terminations_total", "apiserver_request_total"]
+    assert any(line.endswith('priority_level="global-default",reason="queue-full"} 1') for line in metrics)
 
 
 @pytest.mark.parametrize("seed", range(5))

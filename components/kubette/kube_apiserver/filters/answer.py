@@ -9,10 +9,12 @@ from aiohttp import web
 
 from kubette.apimachinery import protobuf_encoding
 from kubette.apimachinery.status import ApiError
-from kubette.kube_apiserver.filters import negotiation
+from kubette.kube_apiserver.filters import in_flight, negotiation
 from kubette.kube_apiserver.request_info import is_true
 
 JSON = "application/json"
+TEXT = "text/plain; charset=utf-8"
+_TOO_MANY = f"{in_flight.MESSAGE}\n".encode()
 GZIP_FROM_BYTES = 128 * 1024  # upstream's defaultGzipThresholdBytes
 GZIP_LEVEL = 1  # likewise: the level that costs least
 _HAND_TOOLS = ("curl", "Wget", "Mozilla/5.0")
@@ -38,7 +40,7 @@ def of(obj: Any, status: int = 200) -> Answer:
 
 
 def text(body: str, status: int = 200) -> Answer:
-    return Answer(body.encode(), status, "text/plain; charset=utf-8")
+    return Answer(body.encode(), status, TEXT)
 
 
 def error(failure: ApiError) -> Answer:
@@ -47,6 +49,12 @@ def error(failure: ApiError) -> Answer:
     if failure.retry_after_s is not None:
         answer.headers["Retry-After"] = str(failure.retry_after_s)
     return answer
+
+
+def refusal(retry_after_s: int) -> Answer:
+    """The response to a request that gets no seat. As upstream, it is plain text and not a Status."""
+    headers = {"Retry-After": str(retry_after_s), "X-Content-Type-Options": "nosniff"}
+    return Answer(_TOO_MANY, 429, TEXT, headers)
 
 
 def is_read_by_people(request: web.BaseRequest) -> bool:
@@ -86,13 +94,12 @@ def response(
     """The aiohttp response of a response, compressed if it is long and the client can read that."""
     answer = _as_preferred(answer, request)
     body = answer.body
-    out = web.Response(status=answer.status)
+    out = web.Response(body=body, status=answer.status)
     headers = out.headers
     headers["Audit-Id"] = audit_id
     headers["Cache-Control"] = "no-cache, private"
     headers["Content-Type"] = answer.content_type
-    for name, value in answer.headers.items():
-        headers[name] = value
+    headers.update(answer.headers)
     for message in warnings:
         headers.add("Warning", warning_header(message))
     if (
@@ -102,8 +109,7 @@ def response(
         and "Content-Encoding" not in headers
     ):
         packer = zlib.compressobj(GZIP_LEVEL, zlib.DEFLATED, 16 + zlib.MAX_WBITS)
-        body = packer.compress(body) + packer.flush()
+        out.body = packer.compress(body) + packer.flush()
         headers["Content-Encoding"] = "gzip"
         headers["Vary"] = "Accept-Encoding"
-    out.body = body
     return out

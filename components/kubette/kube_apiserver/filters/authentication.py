@@ -34,11 +34,8 @@ log = logs.logger(__name__)
 def credentials_of(request: web.BaseRequest) -> Credentials:
     transport = request.transport
     tls = transport.get_extra_info("ssl_object") if transport is not None else None
-    peer = transport.get_extra_info("peername") if transport is not None else None
     certificate = tls.getpeercert(True) if tls is not None else None
-    return Credentials(
-        request.headers, certificate, str(peer[0]) if peer else "", request.query, request.rel_url.raw_path
-    )
+    return Credentials(request.headers, certificate, request.remote or "", request.query, request.rel_url.raw_path)
 
 
 async def authenticate(authenticator: Authenticator, request: web.BaseRequest) -> UserInfo:
@@ -54,7 +51,7 @@ async def authenticate(authenticator: Authenticator, request: web.BaseRequest) -
 
 
 def is_impersonating(request: web.BaseRequest) -> bool:
-    return any(name.lower().startswith(PREFIX) for name in request.headers)
+    return f"\n{PREFIX}" in "\n".join(("", *request.headers)).lower()
 
 
 async def impersonate(authorizer: Authorizer, request: web.BaseRequest, user: UserInfo) -> UserInfo:

@@ -10,6 +10,11 @@ RETRY_AFTER_S = 1
 MESSAGE = "Too many requests, please try again later."
 
 
+def too_many(retry_after_s: int = RETRY_AFTER_S) -> status.ApiError:
+    """Return the error for a request that gets no seat."""
+    return status.too_many_requests(MESSAGE, retry_after_s)
+
+
 class InFlight:
     """Counts; `enter` and `leave` come in pairs. A limit of 0 is no limit."""
 
@@ -23,7 +28,7 @@ class InFlight:
         limit = self._limits[mutating]
         if limit and self.current[mutating] >= limit and not privileged:
             self.dropped[mutating] += 1
-            raise status.too_many_requests(MESSAGE, RETRY_AFTER_S)
+            raise too_many()
         self.current[mutating] += 1
 
     def leave(self, mutating: bool) -> None:

@@ -4,14 +4,16 @@ import asyncio
 from collections.abc import Sequence
 from typing import NamedTuple
 
-from kubette.apimachinery import meta, status
+from kubette.apimachinery import meta
 from kubette.apimachinery.objects import Object
 from kubette.component_base.metrics import Registry
 from kubette.kube_apiserver.auth.interfaces import AuthzAttributes
 from kubette.kube_apiserver.bootstrap import flow_control as defaults
 from kubette.kube_apiserver.filters import in_flight
 from kubette.kube_apiserver.flow_control import matching
+from kubette.kube_apiserver.flow_control.retry_after import RetryAfter
 from kubette.kube_apiserver.flow_control.seats import Level, Rejected, Seats
+from kubette.stdx.clock import SYSTEM_CLOCK
 
 CATCH_ALL = "catch-all"
 MANDATORY = ("exempt", CATCH_ALL)
@@ -34,6 +36,7 @@ class Gate:
     def __init__(self, seats: int, registry: Registry) -> None:
         self._seats = Seats(seats)
         self._has_turn_coming = False
+        self._retry_after: dict[str, RetryAfter] = {}  # by level
         prefix = "apiserver_flowcontrol_"
         by = ("flow_schema", "priority_level")
         self._dispatched = registry.counter(
@@ -58,6 +61,7 @@ class Gate:
         """A schema whose level does not exist is passed over."""
         named = _with_mandatory(levels, defaults.priority_levels())
         self._seats.configure(named.values())
+        self._retry_after = {name: self._retry_after.get(name) or RetryAfter() for name in named}
         self._nominal.clear()
         for name in named:
             self._nominal.set(self._seats.levels[name].nominal, name)
@@ -85,6 +89,21 @@ class Gate:
                 return found
         return next((each for each in self._classes if each.labels[0] == CATCH_ALL), self._classes[-1])
 
+    def maybe_refuse(self, kind: Class, asked: AuthzAttributes) -> int:
+        """If the request's queues are full, count it as refused and return its Retry-After. Otherwise return 0.
+
+        Most requests of a flood end here, which costs much less than the exception of `enter`.
+        """
+        if kind.level.queues and kind.level.is_full_for(matching.flow(kind.schema, asked)):
+            return self._refuse(kind, "queue-full")
+        return 0
+
+    def _refuse(self, kind: Class, reason: str) -> int:
+        self._rejected.inc(*kind.labels, reason)
+        # The level may have been deleted while the request waited.
+        retry_after = self._retry_after.get(kind.level.name) or RetryAfter()
+        return retry_after.refused(SYSTEM_CLOCK.monotonic())
+
     async def enter(self, kind: Class, asked: AuthzAttributes, patience_s: float) -> None:
         """Take a seat, which `leave` gives back. Raises TooManyRequests."""
         self._plan_turn()
@@ -92,8 +111,7 @@ class Gate:
             try:
                 await self._wait(kind, matching.flow(kind.schema, asked), patience_s)
             except Rejected as reason:
-                self._rejected.inc(*kind.labels, str(reason))
-                raise status.too_many_requests(in_flight.MESSAGE, in_flight.RETRY_AFTER_S) from None
+                raise in_flight.too_many(self._refuse(kind, str(reason))) from None
         else:
             self._waited.observe(0, "true", *kind.labels)
         self._dispatched.inc(*kind.labels)
@@ -130,11 +148,11 @@ class Gate:
     def _plan_turn(self) -> None:
         if not self._has_turn_coming:
             self._has_turn_coming = True
-            asyncio.get_running_loop().call_soon(self._turn)
+            asyncio.get_running_loop().call_soon(self._turn, SYSTEM_CLOCK.monotonic())
 
-    def _turn(self) -> None:
+    def _turn(self, planned_at: float) -> None:
         self._has_turn_coming = False
-        for seated in self._seats.next_turn():
+        for seated in self._seats.next_turn(SYSTEM_CLOCK.monotonic() - planned_at):
             seated.set()
             self._plan_turn()
 

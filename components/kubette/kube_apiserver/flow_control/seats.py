@@ -6,8 +6,11 @@ fills its own hand only.
 
 Seats alone would not protect a server of one thread, where a request that never waits holds no seat while the next one
 arrives. So a level that has queues begins only a few requests in each turn of the event loop, and the other levels get
-theirs in between. A request needs five turns or so, and longer turns do more for the same time: they are long while one
-level is alone, and short while another has work too.
+theirs in between. A request needs five turns or more, so the length of a turn decides its latency.
+
+Longer turns do more in the same time, because their requests share writes to etcd and to watchers. So the number of
+requests that a level may begin follows the measured length of the turns. It grows while requests are cheap, and falls
+to a minimum when they are costly. That minimum is lower while another level has work too.
 """
 
 import functools
@@ -23,6 +26,8 @@ from kubette.stdx.mappings import get_in
 
 BEGUN_A_TURN_ALONE = 4
 BEGUN_A_TURN_SHARED = 2
+BEGUN_A_TURN_MAX = 32
+TURN_S = 0.04  # Turns are kept about this long while requests wait.
 
 
 class Rejected(Exception):
@@ -44,6 +49,16 @@ class Level:
     begun: int = 0  # in this turn
     # those in which somebody waits; whose turn it is comes first
     queues: dict[int, deque[Any]] = field(default_factory=dict)
+
+    def is_full_for(self, flow: str) -> bool:
+        """Whether all queues that the flow may use are full."""
+        if self.queuing is None or not self.queues:
+            return False
+        length_max = self.queuing["queueLengthLimit"]
+        for number in _hand(flow, self.queuing["queues"], self.queuing["handSize"]):
+            if len(self.queues.get(number, ())) < length_max:
+                return False
+        return True
 
     def enqueue(self, flow: str, ticket: Any) -> int:
         """Returns the number of the queue. Raises Rejected."""
@@ -78,6 +93,7 @@ class Seats:
         self._total = total
         self.levels: dict[str, Level] = {}
         self._begun_max = BEGUN_A_TURN_ALONE
+        self._affordable = 0.0  # how many requests of one level fit into a turn
 
     def configure(self, configurations: Iterable[Object]) -> None:
         """Requests under way keep their seats; a level that is gone stays while some are."""
@@ -106,10 +122,17 @@ class Seats:
     def release(self, level: Level) -> None:
         level.executing -= 1
 
-    def next_turn(self) -> Iterator[Any]:
-        """The tickets that have a seat now."""
+    def next_turn(self, last_turn_s: float = math.inf) -> Iterator[Any]:
+        """Yield the tickets that have a seat now. `last_turn_s` is how long the turn took that has just ended."""
         at_work = sum(1 for level in self.levels.values() if level.executing or level.queues)
-        self._begun_max = BEGUN_A_TURN_SHARED if at_work > 1 else BEGUN_A_TURN_ALONE
+        if not at_work:
+            self._affordable = 0.0  # The next burst may be of costlier requests.
+        elif last_turn_s > TURN_S:
+            self._affordable *= max(TURN_S / last_turn_s, 0.5)
+        elif any(level.queues and level.begun >= self._begun_max for level in self.levels.values()):
+            self._affordable = min(self._affordable + 1, BEGUN_A_TURN_MAX)
+        begun_min = BEGUN_A_TURN_SHARED if at_work > 1 else BEGUN_A_TURN_ALONE
+        self._begun_max = max(int(self._affordable), begun_min)
         for level in self.levels.values():
             level.begun = 0
             while level.queues and self._maybe_seat(level):
