@@ -3,6 +3,7 @@
 Each check returns a list of complaints, empty when the value is fine.
 """
 
+import functools
 import random
 import re
 
@@ -67,8 +68,11 @@ def regex_error(text: str, pattern: str, *examples: str) -> str:
     return f"{text} (e.g. {shown}, regex used for validation is '{pattern}')"
 
 
+_compiled = functools.cache(re.compile)  # faster than the cache inside `re`
+
+
 def _matches(pattern: str, value: str) -> bool:
-    return re.fullmatch(pattern, value) is not None and not value.endswith("\n")
+    return _compiled(pattern).fullmatch(value) is not None and not value.endswith("\n")
 
 
 def dns1123_label(value: str) -> list[str]:

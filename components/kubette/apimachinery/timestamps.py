@@ -24,7 +24,9 @@ def _format_whole(seconds: int) -> str:
 
 def format_micro_time(seconds: float) -> str:
     """metav1.MicroTime: always six decimals, `2026-01-02T03:04:05.000006Z`."""
-    return datetime.fromtimestamp(seconds, UTC).isoformat(timespec="microseconds").replace("+00:00", "Z")
+    whole = int(seconds // 1)
+    carry, microseconds = divmod(round((seconds - whole) * 1e6), 1_000_000)
+    return f"{_format_whole(whole + carry)[:-1]}.{microseconds:06}Z"
 
 
 def parse_time(text: str) -> float:

@@ -12,6 +12,7 @@ from kubette.apimachinery.field_set import MEMBER, Trie
 from kubette.apimachinery.schema import ANY, Schema
 
 _ABSENT: Any = object()
+_CONTAINERS = (dict, list)
 
 
 class TypedError(ValueError):
@@ -195,10 +196,12 @@ def _compare(old: Any, new: Any, schema: Schema) -> tuple[Trie, Trie, Trie]:
     is_map = _is_map(schema)
     before, after = walked
     for name in (*before, *(name for name in after if name not in before)):
-        field = _field(schema, name) if is_map else schema.items or ANY
-        element = "f:" + name if is_map else name
         one = before.get(name, _ABSENT)
         other = after.get(name, _ABSENT)
+        if one == other:
+            continue
+        field = _field(schema, name) if is_map else schema.items or ANY
+        element = "f:" + name if is_map else name
         one_added, one_modified, one_removed = (
             _compare(one, other, field) if is_map else _compare_items(one, other, field)
         )
@@ -215,7 +218,9 @@ def _whole(value: Any, schema: Schema) -> Trie:
     """A value that comes or goes as a whole: it and all that is in it."""
     below: Trie = {}
     if isinstance(value, dict) and _is_map(schema):
-        below = {"f:" + name: _whole(item, _field(schema, name)) for name, item in value.items()}
+        for name, item in value.items():
+            # Most values are scalars, for which the schema does not matter.
+            below["f:" + name] = _whole(item, _field(schema, name)) if isinstance(item, _CONTAINERS) else {MEMBER: {}}
     elif isinstance(value, list) and _is_list(schema):
         with contextlib.suppress(TypedError):
             grouped = _grouped(value, schema).items()

@@ -130,13 +130,20 @@ class Client:
         """Put if the key's mod_revision is still this one (0: the key does not exist); otherwise the response carries
         the key as it is.
         """
-        put = pb.PutRequest(key=key, value=value, lease=lease)
-        return await self.txn(_guarded(key, mod_revision, pb.RequestOp(request_put=put)))
+        request = _guarded(key, mod_revision)
+        put = request.success.add().request_put
+        put.key = key
+        put.value = value
+        put.lease = lease
+        return await self.txn(request)
 
     async def delete_if(self, key: bytes, mod_revision: int) -> pb.TxnResponse:
         """Delete if the key's mod_revision is still this one; otherwise the response carries the key as it is."""
-        delete = pb.DeleteRangeRequest(key=key, prev_kv=True)
-        return await self.txn(_guarded(key, mod_revision, pb.RequestOp(request_delete_range=delete)))
+        request = _guarded(key, mod_revision)
+        delete = request.success.add().request_delete_range
+        delete.key = key
+        delete.prev_kv = True
+        return await self.txn(request)
 
     async def compact(self, revision: int) -> pb.CompactionResponse:
         request = pb.CompactionRequest(revision=revision)
@@ -195,7 +202,12 @@ class Client:
         )
 
 
-def _guarded(key: bytes, mod_revision: int, operation: pb.RequestOp) -> pb.TxnRequest:
-    unchanged = pb.Compare(result=pb.Compare.EQUAL, target=pb.Compare.MOD, key=key, mod_revision=mod_revision)
-    read = pb.RequestOp(request_range=pb.RangeRequest(key=key))
-    return pb.TxnRequest(compare=[unchanged], success=[operation], failure=[read])
+def _guarded(key: bytes, mod_revision: int) -> pb.TxnRequest:
+    """Return a transaction that reads the key if it has changed. The caller adds what happens otherwise.
+
+    The parts are filled in place, because a constructor copies every message that it is given.
+    """
+    request = pb.TxnRequest()
+    request.compare.add(result=pb.Compare.EQUAL, target=pb.Compare.MOD, key=key, mod_revision=mod_revision)
+    request.failure.add().request_range.key = key
+    return request

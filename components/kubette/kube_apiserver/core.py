@@ -5,7 +5,6 @@ Built in `app.py`, read everywhere.
 
 import asyncio
 import random
-import uuid
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 
@@ -32,6 +31,9 @@ from kubette.kube_apiserver.proxying.node_proxy import Dialer
 from kubette.kube_apiserver.request_info import RequestInfo
 from kubette.kube_apiserver.storage.feed import Feed
 from kubette.stdx.clock import Clock
+
+_UUID_FIXED_BITS = 0x00000000_0000_F000_C000_000000000000
+_UUID_VERSION_4 = 0x00000000_0000_4000_8000_000000000000
 
 
 @dataclass(slots=True)
@@ -74,7 +76,10 @@ class Core:
         return timestamps.format_time(self.clock.wall())
 
     def new_uid(self) -> str:
-        return str(uuid.UUID(int=self.rng.getrandbits(128), version=4))
+        """Return a random UUID (RFC 9562 §5.4). Every request needs one, and `uuid.UUID` is several times slower."""
+        bits = self.rng.getrandbits(128) & ~_UUID_FIXED_BITS | _UUID_VERSION_4
+        text = f"{bits:032x}"
+        return f"{text[:8]}-{text[8:12]}-{text[12:16]}-{text[16:20]}-{text[20:]}"
 
 
 @dataclass(slots=True)

@@ -9,7 +9,7 @@ which the handler responds with 404.
 """
 
 from collections.abc import Mapping
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from urllib.parse import unquote
 
 from kubette.apimachinery import selectors
@@ -21,7 +21,7 @@ SPECIAL_VERBS = frozenset({"proxy", "watch"})
 _VERBS = {"POST": "create", "GET": "get", "HEAD": "get", "PUT": "update", "PATCH": "patch", "DELETE": "delete"}
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(slots=True, unsafe_hash=True)  # Not frozen, which would make every request pay for eleven slow assignments.
 class RequestInfo:
     """`path` is the decoded path.
 
@@ -51,17 +51,18 @@ def is_true(text: str | None) -> bool:
 def resolve(method: str, raw_path: str, query: Mapping[str, str]) -> RequestInfo:
     """Read one request. `raw_path` is the path as sent (percent-encoded, no query)."""
     path = unquote(raw_path) if "%" in raw_path else raw_path
-    non_resource = RequestInfo(False, path, method.lower())
     # Split before decoding, so that an encoded slash stays inside its segment.
-    parts = [unquote(p) if "%" in p else p for p in raw_path.strip("/").split("/")]
+    parts = raw_path.strip("/").split("/")
+    if "%" in raw_path:
+        parts = [unquote(part) for part in parts]
     if len(parts) < 3 or parts[0] not in ("api", "apis"):
-        return non_resource
+        return _non_resource(method, path)
     prefix = parts[0]
     group = ""
     rest = parts[1:]
     if prefix == "apis":
         if len(parts) < 4:
-            return non_resource
+            return _non_resource(method, path)
         group = rest[0]
         rest = rest[1:]
     version = rest[0]
@@ -69,7 +70,7 @@ def resolve(method: str, raw_path: str, query: Mapping[str, str]) -> RequestInfo
     verb = _VERBS.get(method, "")
     if rest[0] in SPECIAL_VERBS:
         if len(rest) < 2:
-            return non_resource
+            return _non_resource(method, path)
         verb = rest[0]
         rest = rest[1:]
     namespace = ""
@@ -86,9 +87,14 @@ def resolve(method: str, raw_path: str, query: Mapping[str, str]) -> RequestInfo
         sent = raw_path.lstrip("/").split("/")[len(parts) - len(rest[3:]) :]
         tail = "".join(f"/{part}" for part in sent)
     if len(rest) > 3 and subresource != "proxy":
-        return non_resource
-    info = RequestInfo(True, path, verb, prefix, group, version, namespace, resource, subresource, name, tail)
-    return replace(info, verb=_collection_verb(verb, name, query)) if verb in ("get", "delete") else info
+        return _non_resource(method, path)
+    if verb in ("get", "delete"):
+        verb = _collection_verb(verb, name, query)
+    return RequestInfo(True, path, verb, prefix, group, version, namespace, resource, subresource, name, tail)
+
+
+def _non_resource(method: str, path: str) -> RequestInfo:
+    return RequestInfo(False, path, method.lower())
 
 
 def _collection_verb(verb: str, name: str, query: Mapping[str, str]) -> str:

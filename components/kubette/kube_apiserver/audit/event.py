@@ -24,7 +24,8 @@ def source_ips(headers: Mapping[str, str], remote: str) -> list[str]:
 
     All but the last can be made up by the client.
     """
-    found = [part.strip() for part in headers.get("X-Forwarded-For", "").split(",") if part.strip()]
+    forwarded = headers.get("X-Forwarded-For")
+    found = [part.strip() for part in forwarded.split(",") if part.strip()] if forwarded else []
     real = headers.get("X-Real-Ip", "").strip()
     if real and real not in found:
         found.append(real)

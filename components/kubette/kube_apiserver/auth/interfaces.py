@@ -74,7 +74,7 @@ class SelectorRequirement:
     values: tuple[str, ...] = ()
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(slots=True)  # Not frozen, which would make every request pay for twelve slow assignments.
 class AuthzAttributes:
     """What is asked for (authorizer.Attributes). For a non-resource request only user, verb and path count."""
 

@@ -3,7 +3,9 @@
 An object that uses the feature already keeps it.
 """
 
-from collections.abc import Iterator, Mapping
+import functools
+from collections.abc import Mapping
+from dataclasses import dataclass, field
 from typing import Any
 
 from kubette.apimachinery.objects import Object
@@ -25,31 +27,62 @@ def drop_disabled(gated: Gated, obj: Object, old: Object | None, features: Featu
 def drop_newer(introduced: Introduced, obj: Object, old: Object | None, minor: int) -> None:
     for since, paths in introduced.items():
         if minor < since:
-            for path in paths:
-                _drop_unless_in_use((path,), obj, old)
+            _drop_each_unless_in_use(paths, obj, old)
 
 
 def drop_alpha(paths: tuple[str, ...], obj: Object, old: Object | None) -> None:
     """Drop fields whose feature is off by default upstream, and cannot be switched on here."""
-    for path in paths:
-        _drop_unless_in_use((path,), obj, old)
+    _drop_each_unless_in_use(paths, obj, old)
+
+
+def _drop_each_unless_in_use(paths: tuple[str, ...], obj: Object, old: Object | None) -> None:
+    if _places(obj, paths):  # Most objects have none of the fields.
+        for path in paths:
+            _drop_unless_in_use((path,), obj, old)
 
 
 def _drop_unless_in_use(paths: tuple[str, ...], obj: Object, old: Object | None) -> None:
-    if not _places(old, paths):
-        for holder, name in _places(obj, paths):
+    places = _places(obj, paths)
+    if places and not _places(old, paths):
+        for holder, name in places:
             del holder[name]
 
 
 def _places(obj: Object | None, paths: tuple[str, ...]) -> list[tuple[Object, str]]:
-    return [place for path in paths for place in _below(obj, *path.split("."))]
+    """Return each field that is at one of the paths, as the mapping that holds it and its name."""
+    places: list[tuple[Object, str]] = []
+    _collect(obj, _tree(paths), places)
+    return places
 
 
-def _below(value: Any, name: str, *rest: str) -> Iterator[tuple[Object, str]]:
+@dataclass(slots=True)
+class _Tree:
+    """Paths with their common beginnings merged, so that one walk over an object finds them all."""
+
+    ends: set[str] = field(default_factory=set)
+    branches: dict[str, "_Tree"] = field(default_factory=dict)
+
+
+@functools.cache  # The paths are constants of the strategies.
+def _tree(paths: tuple[str, ...]) -> _Tree:
+    root = _Tree()
+    for path in paths:
+        *steps, end = path.split(".")
+        tree = root
+        for step in steps:
+            tree = tree.branches.setdefault(step, _Tree())
+        tree.ends.add(end)
+    return root
+
+
+def _collect(value: Any, tree: _Tree, places: list[tuple[Object, str]]) -> None:
     if isinstance(value, list):
         for item in value:
-            yield from _below(item, name, *rest)
-    elif value and rest:
-        yield from _below(list(value.values()) if name == "*" else value.get(name), *rest)
-    elif value and name in value:
-        yield value, name
+            _collect(item, tree, places)
+    elif value:
+        if tree.ends:
+            places += [(value, name) for name in tree.ends if name in value]
+        for name, branch in tree.branches.items():
+            below = list(value.values()) if name == "*" else value.get(name)
+            if below:
+                _collect(below, branch, places)

@@ -26,10 +26,12 @@ class Field:
     def __getitem__(self, name: str | int) -> "Field":
         if isinstance(name, int):
             return Field(self.value[name] if name < len(self.value or ()) else None, child(self.path, name))
-        return Field(self.value.get(name) if self.value else None, child(self.path, name))
+        return Field(self.value.get(name) if self.value else None, f"{self.path}.{name}" if self.path else name)
 
     def __iter__(self) -> Iterator["Field"]:
-        return (Field(item, child(self.path, index)) for index, item in enumerate(self.value or ()))
+        if not self.value:
+            return iter(())
+        return (Field(item, child(self.path, index)) for index, item in enumerate(self.value))
 
     def __bool__(self) -> bool:
         """Neither absent nor empty."""
