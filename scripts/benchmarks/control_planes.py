@@ -14,7 +14,7 @@ from pathlib import Path
 import psutil
 
 from benchmarks import table
-from benchmarks.apiserver import Row
+from benchmarks.apiserver import Row, audit_flags
 from harness import apiserver, judges
 
 PROGRAMS = ("etcd", "kube-apiserver", "kube-scheduler", "kube-controller-manager")
@@ -40,13 +40,15 @@ class ControlPlane:
 
 
 @contextlib.contextmanager
-def running(is_real: bool, *flags: str) -> Iterator[ControlPlane]:
-    """etcd and the API server."""
+def running(is_real: bool, *flags: str, audits: bool = False) -> Iterator[ControlPlane]:
+    """Run etcd and the API server. With `audits`, the server writes the audit log of a default cluster."""
     program, etcd = (
         (apiserver.real(), apiserver.real("etcd")) if is_real else (apiserver.ours_of_its_release(), apiserver.OURS)
     )
     with contextlib.ExitStack() as stack:
         folder = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="kubette-bench-")))
+        if audits:
+            flags = (*flags, *audit_flags(folder))
         server = stack.enter_context(apiserver.running(folder, flags, etcd_program=etcd, program=program))
         stack.callback(server.process.kill)
         yield ControlPlane(is_real, server, stack)

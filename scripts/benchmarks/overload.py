@@ -1,176 +1,220 @@
-"""An API server is asked ten times what it can do, by one user whose clients obey Retry-After; beside them a node and a
-scheduler renew their leases.
+"""One user floods an API server, while a node and a scheduler renew their leases.
 
-The flood has a process of its own and sends bytes that are ready, so that the leases' times are the server's and not
-this program's.
+Both servers have RBAC, the audit log and priority and fairness turned on, and both are sent the same number of requests
+a second. That rate is a multiple of our server's capacity. The flood ignores Retry-After, and does not wait for
+responses as long as it has an idle connection. So a server cannot lower its load. The table shows what was really sent.
+
+The flood has a process of its own, so that the leases' times are the server's and not this program's.
 """
 
 import asyncio
 import math
 import multiprocessing
-import ssl
 import time
-from collections import Counter
+from collections import Counter, deque
 from concurrent.futures import ProcessPoolExecutor
+from dataclasses import dataclass, field
 from typing import Any
-from urllib.parse import urlsplit
 
 import aiohttp
 import orjson
 import psutil
 import uvloop
 
-from benchmarks import control_planes
-from benchmarks.apiserver import CLIENTS, Row
+from benchmarks import control_planes, raw_http
+from benchmarks.apiserver import CLIENTS, USER, USER_TOKEN, Row, grant_everything
+from harness import apiserver
 
-Rates = Counter[str]
-
-TIMES = 10
-SEATS_AND_QUEUES = 600  # so many of the flood's clients wait inside the server, and ask nothing meanwhile
-CLIENTS_MAX = 5000
-CAPACITY_S, RECOVERY_S = 4.0, 5.0
+SEATS_AND_QUEUES = 600  # So many of the flood's clients may wait inside the server.
+RESPONSE_S = 2.0  # There are enough connections to keep the rate while the other responses take this long.
+TICK_S = 0.005
+SCHEDULER = "system:kube-scheduler"
+SERVED = "201"
+REFUSED = "429"
 _CONTAINER = {"image": "nginx", "env": [{"name": f"V{number}", "value": "x"} for number in range(20)]}
-# Costly, so that two cores can ask ten times too many; a dry run, so that the cluster is afterwards what it was before.
+# Costly, so that two cores can ask for too many. It is sent as a dry run, so that the cluster stays the same.
 POD = {
     "metadata": {"name": "flood"},
     "spec": {"containers": [{"name": f"c{number}", **_CONTAINER} for number in range(20)]},
 }
+REQUEST = raw_http.request(
+    "POST",
+    "/api/v1/namespaces/default/pods?dryRun=All",
+    {"Authorization": f"Bearer {USER_TOKEN}", "Content-Type": "application/json"},
+    orjson.dumps(POD),
+)
 LEASES = {
     "heartbeat": ("kube-node-lease", {"Impersonate-User": "system:node:n1", "Impersonate-Group": "system:nodes"}),
-    "leader election": ("kube-system", {"Impersonate-User": "system:kube-scheduler"}),
+    "leader election": ("kube-system", {"Impersonate-User": SCHEDULER}),
 }
 
 
-async def _flood(url: str, token: str, clients: int, seconds: float, began: Any) -> Rates:
-    """Answers a second, by their code; a 429 without Retry-After counts apart."""
-    where, body, answers = urlsplit(url), orjson.dumps(POD), Counter[str]()
-    head = (
-        f"POST /api/v1/namespaces/default/pods?dryRun=All HTTP/1.1\r\nHost: {where.netloc}\r\n"
-        f"Authorization: Bearer {token}\r\n"
-    )
-    request = (
-        f"{head}Impersonate-User: flood\r\nContent-Type: application/json\r\nContent-Length: {len(body)}\r\n\r\n"
-    ).encode() + body
-    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-    context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
-    dialling = asyncio.Semaphore(8)
+@dataclass(frozen=True, slots=True)
+class Load:
+    times: int  # our server's capacity
+    served_percent_min: float = 0.0
 
-    async def connect() -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:
-        async with dialling:
-            reader, writer = await asyncio.open_connection(where.hostname, where.port, ssl=context)
-        # a connection that never spoke is closed early
-        writer.write(f"GET /livez/ping HTTP/1.1\r\nHost: {where.netloc}\r\n\r\n".encode())
-        await _answer(reader)
-        return reader, writer
 
-    async def client(reader: asyncio.StreamReader, writer: asyncio.StreamWriter, delay_s: float) -> None:
-        await asyncio.sleep(delay_s)
-        while True:
-            try:
-                writer.write(request)
-                code, headers = await _answer(reader)
-            except (OSError, EOFError):
-                answers["closed"] += 1
-                reader, writer = await connect()
-                continue
-            answers["429 without Retry-After" if code == "429" and b"retry-after" not in headers else code] += 1
-            await asyncio.sleep(int(headers.get(b"retry-after", 0)))
+@dataclass(frozen=True, slots=True)
+class Sizes:
+    loads: tuple[Load, ...] = (Load(5, served_percent_min=80), Load(10))
+    capacity_s: float = 5.0
+    flood_s: float = 10.0
+    recovery_s: float = 2.0
+    clients_max: int = 8000
 
-    connections = await asyncio.gather(*(connect() for _ in range(clients)))
+
+QUICK = Sizes(loads=(Load(5),), capacity_s=1.0, flood_s=2.0, recovery_s=0.0, clients_max=50)
+
+
+@dataclass(slots=True)
+class Tally:
+    """What a flood has sent, and the responses by their code."""
+
+    sent: int = 0
+    responses: Counter[str] = field(default_factory=Counter)
+    seconds: float = 0.0
+
+
+async def _capacity(url: str, seconds: float) -> float:
+    """Return how many requests a second the server serves to clients that it does not have to refuse."""
+    connections = await raw_http.connect(url, CLIENTS)
+    began = time.monotonic()
+
+    async def client(connection: raw_http.Connection) -> int:
+        served = 0
+        while not served or time.monotonic() < began + seconds:
+            response = await connection.send(REQUEST)
+            if response.code != int(SERVED):
+                raise SystemExit(f"cannot create a pod: {response.code} {response.body[:500]!r}")
+            served += 1
+        connection.close()
+        return served
+
+    counts = await asyncio.gather(*map(client, connections))
+    return sum(counts) / (time.monotonic() - began)
+
+
+async def _flood(url: str, rate: float, sizes: Sizes, began: Any) -> Tally:
+    """Send `rate` requests a second. Each needs a connection that is not waiting for a response."""
+    clients = min(math.ceil(rate * RESPONSE_S) + SEATS_AND_QUEUES, sizes.clients_max)
+    connections = await raw_http.connect(url, clients)
+    idle = deque(connections)
+    tally = Tally()
+    requests: set[asyncio.Task[None]] = set()
+
+    async def send(connection: raw_http.Connection) -> None:
+        try:
+            response = await connection.send(REQUEST)
+        except ConnectionError:
+            tally.responses["closed"] += 1
+            return
+        retry_after_s = int(response.header(b"retry-after") or 0)
+        is_incomplete = response.code == int(REFUSED) and not retry_after_s
+        tally.responses["429 without Retry-After" if is_incomplete else str(response.code)] += 1
+        idle.append(connection)
+
     began.set()
-    tasks = [
-        asyncio.create_task(client(*connection, number / CLIENTS_MAX)) for number, connection in enumerate(connections)
-    ]
     since = time.monotonic()
-    await asyncio.sleep(seconds)
-    while answers.total() < CLIENTS:  # noqa: ASYNC110  # on a busy machine
-        await asyncio.sleep(0.1)
-    took_s = time.monotonic() - since
-    for task, (_, writer) in zip(tasks, connections, strict=True):
+    while tally.seconds < sizes.flood_s:
+        await asyncio.sleep(TICK_S)
+        tally.seconds = time.monotonic() - since
+        while idle and tally.sent < rate * tally.seconds:
+            tally.sent += 1
+            task = asyncio.create_task(send(idle.popleft()))
+            requests.add(task)
+            task.add_done_callback(requests.discard)
+    for task in requests:
         task.cancel()
-        writer.transport.abort()
-    return Counter({code: count / took_s for code, count in answers.items()})
+    for connection in connections:
+        connection.close()
+    return tally
 
 
-async def _answer(reader: asyncio.StreamReader) -> tuple[str, dict[bytes, bytes]]:
-    first, *lines = (await reader.readuntil(b"\r\n\r\n")).lower().rstrip().split(b"\r\n")
-    headers = dict(line.split(b": ", 1) for line in lines)
-    if b"content-length" in headers:
-        await reader.readexactly(int(headers[b"content-length"]))
-    else:
-        while len(await reader.readexactly(int(await reader.readline(), 16) + 2)) > 2:
-            pass
-    return first.split()[1].decode(), headers
-
-
-def _run_flood(*arguments: Any) -> Rates:
-    return uvloop.run(_flood(*arguments))
+def _run_flood(url: str, rate: float, sizes: Sizes, began: Any) -> Tally:
+    return uvloop.run(_flood(url, rate, sizes, began))
 
 
 async def _renew(
     session: aiohttp.ClientSession, namespace: str, who: dict[str, str], until: asyncio.Future[Any]
 ) -> float:
-    """The 99th percentile, in seconds."""
-    path, taken_s = f"/apis/coordination.k8s.io/v1/namespaces/{namespace}/leases", []
-    async with session.post(path, json={"metadata": {"name": "n1"}, "spec": {}}, headers=who) as answer:
-        lease = await answer.json()
+    """Renew a lease again and again, and return the 99th percentile of the times in seconds."""
+    path = f"/apis/coordination.k8s.io/v1/namespaces/{namespace}/leases"
+    taken_s: list[float] = []
+    async with session.post(path, json={"metadata": {"name": "n1"}, "spec": {}}, headers=who) as response:
+        lease = await response.json()
     while not (taken_s and until.done()):
-        lease["spec"]["leaseTransitions"], began = len(taken_s), time.monotonic()
-        async with session.put(f"{path}/n1", json=lease, headers=who) as answer:
-            lease = await answer.json()
+        lease["spec"]["leaseTransitions"] = len(taken_s)
+        began = time.monotonic()
+        async with session.put(f"{path}/n1", json=lease, headers=who) as response:
+            lease = await response.json()
         taken_s.append(time.monotonic() - began)
         await asyncio.wait([until], timeout=0.1)
+    async with session.delete(f"{path}/n1"):
+        pass
     return sorted(taken_s)[math.ceil(0.99 * len(taken_s)) - 1]
 
 
-async def _figures(is_real: bool, seconds: float, clients_max: int) -> list[tuple[Row, float]]:
-    flags = ("--authorization-mode=AlwaysAllow", "--disable-admission-plugins=ServiceAccount")
-    spawn, loop = multiprocessing.get_context("spawn"), asyncio.get_running_loop()
-    with (
-        control_planes.running(is_real, *flags) as plane,
-        ProcessPoolExecutor(1, spawn) as pool,
-        spawn.Manager() as manager,
-    ):
-        server, process, began = plane.server, psutil.Process(plane.server.process.pid), manager.Event()
-
-        def flood(clients: int, for_s: float) -> asyncio.Future[Rates]:
-            began.clear()
-            return loop.run_in_executor(pool, _run_flood, server.url, server.token, clients, for_s, began)
-
-        async def capacity() -> float:
-            answers = await flood(CLIENTS, CAPACITY_S)
-            if not answers["201"]:
-                raise SystemExit(f"no pod was taken; the answers were {', '.join(answers)}")
-            return answers["201"]
-
-        await capacity()  # what is loaded at its first use
-        before, resident_before = await capacity(), process.memory_info().rss
-        flooding = flood(min(math.ceil(TIMES * before * 1.2) + SEATS_AND_QUEUES, clients_max), seconds)
-        await asyncio.to_thread(began.wait, 300)
-        headers, connector = {"Authorization": f"Bearer {server.token}"}, aiohttp.TCPConnector(ssl=False)
-        async with aiohttp.ClientSession(
-            server.url, headers=headers, connector=connector, raise_for_status=True
-        ) as session:
+async def _figures_of_flood(
+    server: apiserver.Server, sizes: Sizes, load: Load, rate: float, capacity: float
+) -> list[tuple[Row, float]]:
+    spawn = multiprocessing.get_context("spawn")
+    process = psutil.Process(server.process.pid)
+    resident_max = 0
+    headers = {"Authorization": f"Bearer {server.token}"}
+    connector = aiohttp.TCPConnector(ssl=False)
+    session = aiohttp.ClientSession(server.url, headers=headers, connector=connector, raise_for_status=True)
+    async with session:
+        with ProcessPoolExecutor(1, spawn) as pool, spawn.Manager() as manager:
+            began = manager.Event()
+            flooding = asyncio.get_running_loop().run_in_executor(pool, _run_flood, server.url, rate, sizes, began)
+            while not (began.is_set() or flooding.done()):
+                await asyncio.wait([flooding], timeout=0.05)
             leases = asyncio.gather(*(_renew(session, *each, flooding) for each in LEASES.values()))
-            resident_max = 0
-            while not (await asyncio.wait([flooding], timeout=0.2))[0]:
+            while not flooding.done():
+                await asyncio.wait([flooding], timeout=0.2)
                 resident_max = max(resident_max, process.memory_info().rss)
-            answers, slowest_s = flooding.result(), await leases
-        await asyncio.sleep(RECOVERY_S)
-        return [
-            (Row("capacity, 32 clients", "1/s"), before),
-            (Row("asked, of the capacity", "%"), 100 * answers.total() / before),
-            (Row("served, of the capacity", "%"), 100 * answers["201"] / before),
-            (Row("429 with Retry-After", "1/s"), answers["429"]),
-            (Row("any other answer", "1/s"), sum(rate for code, rate in answers.items() if code not in ("201", "429"))),
-            *((Row(f"{title}, p99", "s", most=1.0), took_s) for title, took_s in zip(LEASES, slowest_s, strict=True)),
-            (Row("resident before", "MB"), resident_before / 2**20),
-            (Row("resident at most", "MB"), resident_max / 2**20),
-            (Row(f"capacity {RECOVERY_S:g} s afterwards, of that before", "%"), 100 * await capacity() / before),
-        ]
+            tally = flooding.result()
+            slowest_s = await leases
+    offered = tally.sent / tally.seconds
+    served = tally.responses[SERVED] / tally.seconds
+    others = sum(count for code, count in tally.responses.items() if code not in (SERVED, REFUSED))
+    at = f"{load.times} times:"
+    return [
+        (Row(f"{at} offered load", "1/s"), offered),
+        (Row(f"{at} offered load, as a share of the capacity", "%"), 100 * offered / capacity),
+        (Row(f"{at} served, as a share of the capacity", "%", least=load.served_percent_min), 100 * served / capacity),
+        (Row(f"{at} 429 with Retry-After", "1/s"), tally.responses[REFUSED] / tally.seconds),
+        (Row(f"{at} any other response", "1/s"), others / tally.seconds),
+        *((Row(f"{at} {title}, p99", "s", most=1.0), took_s) for title, took_s in zip(LEASES, slowest_s, strict=True)),
+        (Row(f"{at} resident at most", "MB"), resident_max / 2**20),
+    ]
+
+
+async def _figures(server: apiserver.Server, sizes: Sizes, capacities: list[float]) -> list[tuple[Row, float]]:
+    """The server's capacity is appended to `capacities`. The first one in that list sets the rates."""
+    await grant_everything(server, [USER, SCHEDULER])
+    await _capacity(server.url, sizes.capacity_s / 4)  # Some code is loaded at its first use.
+    capacity = await _capacity(server.url, sizes.capacity_s)
+    capacities.append(capacity)
+    figures = [
+        (Row(f"capacity, {CLIENTS} clients", "1/s"), capacity),
+        (Row("resident before", "MB"), psutil.Process(server.process.pid).memory_info().rss / 2**20),
+    ]
+    for load in sizes.loads:
+        figures += await _figures_of_flood(server, sizes, load, load.times * capacities[0], capacity)
+        await asyncio.sleep(sizes.recovery_s)
+    afterwards = await _capacity(server.url, sizes.capacity_s)
+    return [*figures, (Row("capacity afterwards, as a share of that before", "%"), 100 * afterwards / capacity)]
 
 
 def measure(quick: bool) -> bool:
-    seconds, clients_max = (3.0, 50) if quick else (20.0, CLIENTS_MAX)
-    title = f"kube-apiserver at {TIMES} times its capacity for {seconds:g} s, one run"
-    return control_planes.compare(title, lambda is_real: uvloop.run(_figures(is_real, seconds, clients_max)))
+    sizes = QUICK if quick else Sizes()
+    capacities: list[float] = []
+
+    def figures_of(is_real: bool) -> list[tuple[Row, float]]:
+        with control_planes.running(is_real, "--disable-admission-plugins=ServiceAccount", audits=True) as plane:
+            return uvloop.run(_figures(plane.server, sizes, capacities))
+
+    title = f"kube-apiserver under floods of {sizes.flood_s:g} s, at multiples of our server's capacity, one run"
+    return control_planes.compare(title, figures_of)

@@ -89,7 +89,7 @@ def test_bench_apiserver_prints_ours_beside_the_real_one() -> None:
     [
         ("scheduler", "pods bound, 30 nodes"),
         ("scale", "20 nodes Ready"),
-        ("overload", "heartbeat, p99"),
+        ("overload", "5 times: heartbeat, p99"),
         ("growth", "patch among 300 pods"),
         pytest.param(
             "node", "3 pods at once, all Running", marks=[pytest.mark.root, pytest.mark.needs("kubelet", "ctr", "runc")]
