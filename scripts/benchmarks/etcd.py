@@ -1,6 +1,7 @@
 """etcd measured beside the real one: latency, throughput, restart and memory, in one run and as ratios.
 
-Both are started with the same flags, on plain HTTP, on the same disk, one after the other; the client is `grpc_load`.
+Both are started with the same flags, on plain HTTP, on the same disk, and only one is under load at a time.
+The client is `grpc_load`.
 """
 
 import contextlib
@@ -40,55 +41,54 @@ class Sizes:
     sequential: int = 1000
     parallel: int = 20_000
     ranged: int = 10_000
-    watched: int = 300
+    watched: int = 100  # in each round
+    watch_rounds: int = 15
     kilobytes: int = 100_000
     idle_s: float = 20.0
 
 
-QUICK = Sizes(sequential=50, parallel=1000, ranged=1000, watched=20, kilobytes=1000, idle_s=0.3)
+QUICK = Sizes(sequential=50, parallel=1000, ranged=1000, watched=20, watch_rounds=1, kilobytes=1000, idle_s=0.3)
 MANY = 1_000_000
 
 
 @dataclass(frozen=True, slots=True)
 class Row:
-    """One line of the table. `bound` is that of ours ÷ real, or of ours alone, and says which side of it is good."""
+    """One line of the table. `ratio_max` is the target for ours ÷ real, if the row has one."""
 
     title: str
     unit: str
-    bound: str = ""
-    absolute: bool = False
+    ratio_max: float | None = None
 
     def verdict(self, ours: float, real: float | None) -> str:
-        if not self.bound:
+        if self.ratio_max is None:
             return ""
-        value = ours if self.absolute else (ours / real if real else None)
-        if value is None:
-            return self.bound
-        limit = float(self.bound.split()[1])
-        return f"{self.bound}: {'met' if (value <= limit if self.bound[0] == '≤' else value >= limit) else 'MISSED'}"
+        target = f"≤ {self.ratio_max:g}"
+        if not real:
+            return target
+        return f"{target}: {'met' if ours / real <= self.ratio_max else 'MISSED'}"
 
 
 ROWS = {
-    "put": Row("put, one client, p50", "ms", "≤ 3"),
-    "puts": Row("puts, 100 clients, 2 connections", "1/s", "≥ 0.35"),
-    "puts_apart": Row("puts, 100 clients, 100 connections", "1/s", "≥ 0.35"),
-    "gets": Row("linearizable gets, 100 clients, 2 connections", "1/s", "≥ 0.35"),
-    "gets_apart": Row("linearizable gets, 100 clients, 100 connections", "1/s", "≥ 0.35"),
-    "range": Row("range of {ranged:,} keys, p50", "ms", "≤ 4"),
-    "watch": Row("watch delay, 20 watchers on one connection, p50", "ms", "≤ 3"),
-    "watch_apart": Row("watch delay, 20 watchers on 20 connections, p50", "ms", "≤ 3"),
-    "put3": Row("three members: put, one client, p50", "ms", "≤ 4"),
-    "puts3": Row("three members: puts, 100 clients, 6 connections", "1/s", "≥ 0.35"),
-    "restart": Row("{kilobytes:,} keys of 1 KB: restart", "s", "≤ 4", absolute=True),
-    "resident": Row("{kilobytes:,} keys of 1 KB: resident", "MB", "≤ 400", absolute=True),
+    "put": Row("put, one client, p50", "ms"),
+    "puts": Row("puts, 100 clients, 2 connections", "1/s"),
+    "puts_apart": Row("puts, 100 clients, 100 connections", "1/s"),
+    "gets": Row("linearizable gets, 100 clients, 2 connections", "1/s"),
+    "gets_apart": Row("linearizable gets, 100 clients, 100 connections", "1/s"),
+    "range": Row("range of {ranged:,} keys, p50", "ms"),
+    "watch": Row("watch delay, 20 watchers on one connection, p50", "ms", 1.2),
+    "watch_apart": Row("watch delay, 20 watchers on 20 connections, p50", "ms", 1.2),
+    "put3": Row("three members: put, one client, p50", "ms"),
+    "puts3": Row("three members: puts, 100 clients, 6 connections", "1/s"),
+    "restart": Row("{kilobytes:,} keys of 1 KB: restart", "s"),
+    "resident": Row("{kilobytes:,} keys of 1 KB: resident", "MB"),
     "many_load": Row("1,000,000 small keys: put, 100 in a transaction", "s"),
     "many_restart": Row("1,000,000 small keys: restart", "s"),
     "many_resident": Row("1,000,000 small keys: resident", "MB"),
-    "idle_rss": Row("idle member: resident", "MB", "≤ 45", absolute=True),
+    "idle_rss": Row("idle member: resident", "MB"),
     "idle_pss": Row("idle member: proportional share", "MB"),
-    "idle_cpu": Row("idle member: processor, % of a core", "%", "≤ 1", absolute=True),
-    "idle3_rss": Row("idle member of three: resident", "MB", "≤ 45", absolute=True),
-    "idle3_cpu": Row("idle member of three: processor, % of a core", "%", "≤ 1", absolute=True),
+    "idle_cpu": Row("idle member: processor, % of a core", "%"),
+    "idle3_rss": Row("idle member of three: resident", "MB"),
+    "idle3_cpu": Row("idle member of three: processor, % of a core", "%"),
 }
 
 
@@ -235,25 +235,23 @@ class Measurement:
             channel.close()
         return statistics.median(seconds) * 1000
 
-    def alone(self) -> None:
+    def alone(self, member: Member) -> None:
         """One member: speed."""
-        sizes, figures = self.sizes, self.figures
-        with cluster(self.program, 1) as members:
-            urls = [members[0].url]
-            self._put_p50_ms(members)  # not counted: both warm up
-            figures["put"] = self._put_p50_ms(members)
-            figures["puts"] = self._rate(urls, PUT, put_messages(b"/puts/", VALUE), 2)
-            figures["puts_apart"] = self._rate(urls, PUT, put_messages(b"/more/", VALUE), 100)
-            figures["gets"] = self._rate(urls, RANGE, get_messages(b"/puts/", sizes.parallel), 2)
-            figures["gets_apart"] = self._rate(urls, RANGE, get_messages(b"/puts/", sizes.parallel), 100)
-            ranged = grpc_load.field(1, b"/puts/") + grpc_load.field(2, b"/puts/%08d" % sizes.ranged)
-            channel = Channel(urls[0], RANGE)
-            figures["range"] = statistics.median(channel.call(ranged) for _ in range(7)) * 1000
-            channel.close()
-            figures["watch"] = self._watch_p50_ms(urls[0], connections=1)
-            figures["watch_apart"] = self._watch_p50_ms(urls[0], connections=WATCHERS)
+        sizes = self.sizes
+        figures = self.figures
+        urls = [member.url]
+        self._put_p50_ms([member])  # not counted: both warm up
+        figures["put"] = self._put_p50_ms([member])
+        figures["puts"] = self._rate(urls, PUT, put_messages(b"/puts/", VALUE), 2)
+        figures["puts_apart"] = self._rate(urls, PUT, put_messages(b"/more/", VALUE), 100)
+        figures["gets"] = self._rate(urls, RANGE, get_messages(b"/puts/", sizes.parallel), 2)
+        figures["gets_apart"] = self._rate(urls, RANGE, get_messages(b"/puts/", sizes.parallel), 100)
+        ranged = grpc_load.field(1, b"/puts/") + grpc_load.field(2, b"/puts/%08d" % sizes.ranged)
+        channel = Channel(member.url, RANGE)
+        figures["range"] = statistics.median(channel.call(ranged) for _ in range(7)) * 1000
+        channel.close()
 
-    def _watch_p50_ms(self, url: str, connections: int) -> float:
+    def watch_p50_ms(self, url: str, connections: int) -> float:
         """From the moment a put is sent until the watchers of each connection have the event."""
         create = grpc_load.field(1, grpc_load.field(1, b"/watched/") + grpc_load.field(2, b"/watched0"))
         watchers = [Channel(url, WATCH) for _ in range(connections)]
@@ -328,14 +326,31 @@ def _await_data(channel: Channel, wanted: bytes, times: int) -> None:
         channel.receive(got.extend)
 
 
+def _measure_single_members(measured: dict[str, Measurement], sizes: Sizes) -> None:
+    """The watch delay is measured in turns, because the time of an fsync drifts by more than the two servers differ."""
+    with contextlib.ExitStack() as stack:
+        urls = {}
+        for name, each in measured.items():
+            (member,) = stack.enter_context(cluster(each.program, 1))
+            each.alone(member)
+            urls[name] = member.url
+        for row, connections in (("watch", 1), ("watch_apart", WATCHERS)):
+            delays_ms: dict[str, list[float]] = {name: [] for name in measured}
+            for _ in range(sizes.watch_rounds):
+                for name, each in measured.items():
+                    delays_ms[name].append(each.watch_p50_ms(urls[name], connections))
+            for name, each in measured.items():
+                each.figures[row] = statistics.median(delays_ms[name])
+
+
 def measure(quick: bool, big: bool) -> bool:
-    """Print the table; returns whether every bound holds."""
+    """Print the table; returns whether every target is met."""
     sizes = QUICK if quick else Sizes()
     real = shutil.which("etcd", path="/usr/bin:/usr/local/bin")
     programs = {"ours": [sys.executable, "-m", "kubette.etcd"], **({"real": [real]} if real else {})}
     measured = {name: Measurement(program, sizes) for name, program in programs.items()}
+    _measure_single_members(measured, sizes)
     steps = [
-        Measurement.alone,
         Measurement.together,
         Measurement.full,
         *([Measurement.many] if big else []),

@@ -39,7 +39,7 @@ from kubette.stdx.tasks import Scope
 from simulation.invariants import Violation
 from simulation.virtual_disk import VirtualDisk
 from simulation.virtual_network import Pipe, VirtualNetwork
-from simulation.virtual_time import ProcessLoop, Scheduler
+from simulation.virtual_time import ProcessLoop, Scheduler, VirtualDiskThread
 
 TOKEN = "simulation"
 VERSION, CLUSTER_VERSION = "3.6.0", "3.6.0"
@@ -195,7 +195,7 @@ class Machine:
         )
         scope = self._scope = Scope()
         self._snapshots_to: dict[int, None] = {}
-        raft = RaftLoop(booted.node, self.wal, self, self.send, options.heartbeat_s)  # type: ignore[arg-type]
+        raft = RaftLoop(booted.node, self.wal, self, self.send, options.heartbeat_s, VirtualDiskThread())  # type: ignore[arg-type]
         server.attach(raft)
         kv, lease = KV(server), Lease(server, self.ask_leader)
         watch = self.watch = Watch(server, options.progress_notify_s)

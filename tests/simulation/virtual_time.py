@@ -218,3 +218,13 @@ class ProcessLoop(asyncio.AbstractEventLoop):
 
     def is_closed(self) -> bool:
         return self.closed
+
+
+class VirtualDiskThread:
+    """The `DiskWorker` of a simulated member. Its jobs take virtual time."""
+
+    def submit(self, work: Callable[..., Any], *args: object) -> asyncio.Future[Any]:
+        return asyncio.get_running_loop().run_in_executor(self, work, *args)  # type: ignore[arg-type]
+
+    def shutdown(self) -> None:
+        pass

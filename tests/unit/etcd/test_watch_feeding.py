@@ -14,7 +14,7 @@ from kubette.etcd.mvcc import watchers
 from kubette.etcd.mvcc.store import Change, Store
 from kubette.etcd.mvcc.watchers import Watcher, WatcherHub
 from kubette.etcd.services.watch import QUEUE_BYTES, Watch
-from kubette.etcd.state.apply import empty_state
+from kubette.etcd.state.apply import State, empty_state
 from kubette.etcd_api import rpc_pb2 as pb
 from kubette.stdx.tasks import Scope
 
@@ -94,6 +94,7 @@ class Client:
         self.requests.put_nowait(pb.WatchRequest(create_request=pb.WatchCreateRequest(key=b"key")).SerializeToString())
         self.pending = 0
         self.events = 0
+        self.responses: list[pb.WatchResponse] = []
 
     def header(self, name: bytes) -> bytes:
         return b""
@@ -102,7 +103,9 @@ class Client:
         return await self.requests.get()
 
     def send(self, message: bytes) -> None:
-        self.events += len(pb.WatchResponse.FromString(message).events)
+        response = pb.WatchResponse.FromString(message)
+        self.responses.append(response)
+        self.events += len(response.events)
 
     async def wait_drained(self) -> None:
         pass
@@ -111,16 +114,45 @@ class Client:
         pytest.fail(str(error))
 
 
-async def test_nothing_is_looked_up_for_a_client_that_does_not_read() -> None:
-    state = empty_state(1)
-    state.store = state.hub.store = store = CountingStore()
-    server: Any = SimpleNamespace(
+def server_of(state: State) -> Any:
+    return SimpleNamespace(
         state=state,
         limits=Limits(),
         sync_watchers=asyncio.Event(),
-        header=lambda revision: b"",
+        header=lambda revision: pb.ResponseHeader(revision=revision).SerializeToString(),
         callers=SimpleNamespace(check_readable=lambda *_: None),
     )
+
+
+async def test_watches_that_share_an_event_each_get_it_as_they_asked() -> None:
+    state = empty_state(1)
+    put(state.store, b"old")
+    client = Client()
+    for request in (
+        pb.WatchCreateRequest(key=b"key", watch_id=1, prev_kv=True),
+        pb.WatchCreateRequest(key=b"key", watch_id=2, fragment=True),
+        pb.WatchCreateRequest(key=b"key", watch_id=3, filters=[pb.WatchCreateRequest.NOPUT]),
+    ):
+        client.requests.put_nowait(pb.WatchRequest(create_request=request).SerializeToString())
+    async with Scope() as scope:
+        scope.start(Watch(server_of(state), 600.0).watch(client))
+        await asyncio.sleep(0)
+        for value, previous in ((b"new", b"old"), (b"newer", b"new")):
+            client.responses.clear()
+            state.hub.notify(put(state.store, value))
+            previous_by_watch = {}
+            for response in client.responses:
+                (event,) = response.events
+                assert response.header.revision == state.store.current
+                assert event.kv.value == value
+                previous_by_watch[response.watch_id] = event.prev_kv.value
+            assert previous_by_watch == {0: b"", 1: previous, 2: b""}
+
+
+async def test_nothing_is_looked_up_for_a_client_that_does_not_read() -> None:
+    state = empty_state(1)
+    state.store = state.hub.store = store = CountingStore()
+    server = server_of(state)
     client = Client()
     async with Scope() as scope:
         scope.start(Watch(server, 600.0).watch(client))

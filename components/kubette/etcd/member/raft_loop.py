@@ -8,11 +8,11 @@ no leader; whoever made them times out.
 import asyncio
 from collections import deque
 from collections.abc import Callable, Sequence
-from concurrent.futures import ThreadPoolExecutor
 from itertools import takewhile
 from typing import Any, Protocol, TypeVar
 
 from kubette.component_base import logs
+from kubette.etcd.member.disk_thread import DiskThread, DiskWorker
 from kubette.etcd.storage.wal import Wal
 from kubette.raft.member import Role
 from kubette.raft.messages import (
@@ -69,6 +69,7 @@ class RaftLoop:
         machine: StateMachine,
         send: Callable[[Sequence[Message]], Sequence[Message]],
         tick_s: float,
+        disk: DiskWorker | None = None,
     ) -> None:
         self.node = node
         self._wal = wal
@@ -86,7 +87,7 @@ class RaftLoop:
         self._deferred_state: HardState | None = None
         self._finished_snapshot: tuple[Snapshot, int, Callable[[], None]] | None = None
         self._failure: BaseException | None = None
-        self._disk = ThreadPoolExecutor(max_workers=1, thread_name_prefix="wal")
+        self._disk = disk or DiskThread()
         self._disk_work: asyncio.Future[Any] | None = None  # what the disk was given last
         self._disk_ticks = 0  # since then
 
@@ -215,12 +216,16 @@ class RaftLoop:
                         self.node.campaign()
                         self._wake.set()
                 if self._deferred_state is not None and not self._proposals:
-                    # A commit index alone can be learnt again: written, but not synced.
-                    self._wal.save(self._deferred_state, ())
-                    self._wal.flush()
-                    self._deferred_state = None
+                    await self._write_commit_index()
         finally:
-            self._disk.shutdown(wait=True)
+            self._disk.shutdown()
+
+    async def _write_commit_index(self) -> None:
+        """A commit index alone can be learnt again, so it is written but not synced."""
+        await asyncio.sleep(0)  # The events of what was just applied leave first.
+        self._wal.save(self._deferred_state, ())
+        self._wal.flush()
+        self._deferred_state = None
 
     def _propose_batch(self) -> None:
         # Also without a leader: what has timed out must not count as waiting.
@@ -321,7 +326,7 @@ class RaftLoop:
     def _on_disk(self, work: Callable[..., Result], *args: object) -> "asyncio.Future[Result]":
         """In a thread, one after the other. Under way when this returns."""
         self._disk_ticks = 0
-        self._disk_work = working = asyncio.get_running_loop().run_in_executor(self._disk, work, *args)
+        self._disk_work = working = self._disk.submit(work, *args)
         return working
 
     @property

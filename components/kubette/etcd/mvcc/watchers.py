@@ -8,7 +8,7 @@ Counterpart of etcd's watchableStore with its watcher groups. Promises: to one w
 order, none twice, none left out, and all of one revision together.
 """
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 
 from kubette.etcd.mvcc import revision
@@ -94,18 +94,7 @@ class WatcherHub:
         if not self._by_key and not self._by_range:
             return
         main = revision.main_of(changes[0].revision)
-        given: dict[Watcher, list[Change]] = {}
-        for change in changes:
-            key = change.key
-            for watcher in self._by_key.get(key, ()):
-                if watcher.wants(change):
-                    given.setdefault(watcher, []).append(change)
-            for (start, end), group in self._by_range.items():
-                if start <= key and (key < end or end == FROM_KEY):
-                    for watcher in group:
-                        if watcher.wants(change):
-                            given.setdefault(watcher, []).append(change)
-        for watcher, wanted in given.items():
+        for watcher, wanted in self._distribute(changes).items():
             if watcher.next_revision > main:
                 continue  # it starts in the future
             if watcher.deliver(main, wanted):
@@ -115,6 +104,26 @@ class WatcherHub:
                 self._remove_synced(watcher)
                 watcher.next_revision = main
                 self._unsynced[watcher] = None
+
+    def _distribute(self, changes: Sequence[Change]) -> Mapping[Watcher, Sequence[Change]]:
+        if len(changes) == 1:
+            # All watchers get the same list, which lets their receivers encode it once.
+            return dict.fromkeys(self._watchers_of(changes[0]), changes)
+        given: dict[Watcher, list[Change]] = {}
+        for change in changes:
+            for watcher in self._watchers_of(change):
+                given.setdefault(watcher, []).append(change)
+        return given
+
+    def _watchers_of(self, change: Change) -> list[Watcher]:
+        key = change.key
+        covering = list(self._by_key.get(key, ()))
+        for (start, end), group in self._by_range.items():
+            if start <= key and (key < end or end == FROM_KEY):
+                covering += group
+        if change.deleted:
+            return [watcher for watcher in covering if not watcher.no_delete]
+        return [watcher for watcher in covering if not watcher.no_put]
 
     def replace_store(self, store: Store) -> None:
         """The store was replaced by a snapshot: every watcher goes on from history, where it stopped."""

@@ -5,7 +5,9 @@ from history when it reads again (see mvcc/watchers.py).
 """
 
 import asyncio
-from collections.abc import Sequence
+import functools
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass
 
 from kubette.etcd.member.limits import REQUEST_OVERHEAD_BYTES
 from kubette.etcd.member.server import Server
@@ -25,12 +27,31 @@ _CACHE_BYTES = 16 << 20
 _NO_WATCH_ID = -1
 
 
+@dataclass(slots=True)
+class _Batch:
+    """The parts of a WatchResponse that do not depend on the watch's ID."""
+
+    changes: Sequence[Change]
+    prev_kv: bool
+    header: bytes
+    events: list[bytes]
+
+
 class EventCache:
     """Each event is encoded once, however many watchers get it."""
 
     def __init__(self) -> None:
         self._events: dict[tuple[int, bool], bytes] = {}
         self._bytes = 0
+        self._last: _Batch | None = None
+
+    def batch(self, at: int, changes: Sequence[Change], prev_kv: bool, header: Callable[[int], bytes]) -> _Batch:
+        """The hub gives the same list to many watchers in a row, and they share its encoding."""
+        last = self._last
+        if last is None or last.changes is not changes or last.prev_kv != prev_kv:
+            events = [self.event(change, prev_kv) for change in changes]
+            last = self._last = _Batch(changes, prev_kv, header(at), events)
+        return last
 
     def event(self, change: Change, prev_kv: bool) -> bytes:
         key = (change.revision, prev_kv)
@@ -45,6 +66,7 @@ class EventCache:
     def clear(self) -> None:
         """The store was replaced: revisions may mean something else."""
         self._events.clear()
+        self._last = None
         self._bytes = 0
 
 
@@ -173,7 +195,7 @@ class _Stream:
                 self._next_id += 1
             watch_id = self._next_id
             self._next_id += 1
-        watch = _Watch(self, self._cache, watch_id, request)
+        watch = _Watch(self, watch_id, request)
         self._watches[watch_id] = watch
         self._call.send(self._header(current) + int_field(2, watch_id) + int_field(3, 1))
         start = request.start_revision if request.start_revision > 0 else current + 1
@@ -197,13 +219,22 @@ class _Stream:
     def full(self) -> bool:
         return self._call.pending > QUEUE_BYTES
 
-    def send(self, watch_id: int, at: int, events: Sequence[bytes], fragment: bool) -> None:
-        head = self._header(at) + int_field(2, watch_id)
-        self.sent_events += len(events)
+    def deliver(self, watch: "_Watch", at: int, changes: Sequence[Change]) -> bool:
+        """Send the changes, unless too much waits for the client already."""
+        if self._call.pending > QUEUE_BYTES:
+            return False
+        watch.quiet = False
+        batch = self._cache.batch(at, changes, watch.prev_kv, self._header)
+        head = batch.header + watch.id_field
+        self.sent_events += len(changes)
+        if watch.fragment:
+            self._send_in_fragments(head, batch.events)
+        else:
+            self._call.send(head + b"".join(batch.events))
+        return True
+
+    def _send_in_fragments(self, head: bytes, events: Sequence[bytes]) -> None:
         limit = self._server.limits.max_request_bytes + REQUEST_OVERHEAD_BYTES - len(head)
-        if not fragment or sum(map(len, events)) < limit:
-            self._call.send(head + b"".join(events))
-            return
         part: list[bytes] = []
         size = 0
         for event in events:
@@ -250,14 +281,13 @@ class _Stream:
 
 
 class _Watch:
-    """One watch: turns changes into a WatchResponse."""
+    """One watch, as its client asked for it."""
 
-    def __init__(self, stream: _Stream, cache: EventCache, watch_id: int, request: pb.WatchCreateRequest) -> None:
+    def __init__(self, stream: _Stream, watch_id: int, request: pb.WatchCreateRequest) -> None:
         self.id = watch_id
-        self._stream = stream
-        self._cache = cache
-        self._prev_kv = request.prev_kv
-        self._fragment = request.fragment
+        self.id_field = int_field(2, watch_id)
+        self.prev_kv = request.prev_kv
+        self.fragment = request.fragment
         self.progress_notify = request.progress_notify
         self.quiet = True
         # An empty key with a range end means "from the first key on".
@@ -265,17 +295,9 @@ class _Watch:
             request.key or b"\0",
             request.range_end,
             0,
-            self._deliver,
+            functools.partial(stream.deliver, self),
             lambda compacted: stream.cancel_compacted(watch_id, compacted),
             no_put=pb.WatchCreateRequest.NOPUT in request.filters,
             no_delete=pb.WatchCreateRequest.NODELETE in request.filters,
             has_room=lambda: not stream.full(),
         )
-
-    def _deliver(self, at: int, changes: Sequence[Change]) -> bool:
-        if self._stream.full():
-            return False
-        self.quiet = False
-        event = self._cache.event
-        self._stream.send(self.id, at, [event(change, self._prev_kv) for change in changes], self._fragment)
-        return True

@@ -139,7 +139,7 @@ class Stream:
         if fits and self._pending is None and not connection.paused:
             self._window -= length
             connection.window -= length
-            connection.write(frame(DATA, 0, self.id, data))
+            connection.write(_FRAME.pack(length >> 16, length & 0xFFFF, DATA, 0, self.id) + data)
             return
         if self._pending is None:
             self._pending = deque()
