@@ -40,7 +40,7 @@ def test_bench_etcd_prints_ours_beside_the_real_one_with_ratios() -> None:
     rows = {
         cells[0]: cells[1:]
         for line in done.stdout.splitlines()
-        if len(cells := [cell.strip() for cell in line.strip("| ").split("|")]) >= 4
+        if len(cells := [cell.strip() for cell in line.strip("| ").split("|")]) >= 3
     }
     for title in TITLES:
         ours, real = rows[title][:2]

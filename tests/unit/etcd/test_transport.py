@@ -48,7 +48,11 @@ class Other:
         self.url = ""
 
     async def answer(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-        head = (await reader.readuntil(b"\r\n\r\n")).decode()
+        try:
+            head = (await reader.readuntil(b"\r\n\r\n")).decode()
+        except asyncio.IncompleteReadError:  # The test ended while the transport was connecting.
+            writer.close()
+            return
         path = head.split(" ")[1]
         length = int(head.partition("Content-Length: ")[2].partition("\r\n")[0] or 0)
         body = await reader.readexactly(length)
