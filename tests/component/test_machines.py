@@ -169,6 +169,15 @@ def test_a_killed_machine_is_off_with_all_in_it_and_its_files_survive(cluster_di
     assert ssh(cluster_dir, "node01", "cat /var/lib/kept; ls /tmp/gone 2>/dev/null || echo fresh") == (0, "kept\nfresh")
 
 
+def test_a_client_can_wait_for_a_boot_that_another_has_begun(cluster_dir: layout.Layout) -> None:
+    switch(cluster_dir, "KillMachine", "node01")
+    assert switch(cluster_dir, "WaitMachine", "node01")["state"] == "off"
+    with client.Control(cluster_dir) as control:
+        control.send("StartMachine", name="node01")
+        control.send("WaitMachine", name="node01")
+        assert [control.result(control.receive())["state"] for _ in range(2)] == ["running", "running"]
+
+
 def test_the_switch_does_not_borrow_its_hardware_address_from_a_machine_that_may_go(cluster_dir: layout.Layout) -> None:
     _, neighbours = ssh(
         cluster_dir,

@@ -169,7 +169,7 @@ def _sponsor_pid(cluster_dir: layout.Layout, cluster: spec.Cluster, leaver: str)
 
 def _power_off(cluster_dir: layout.Layout, name: str) -> None:
     with client.Control(cluster_dir) as control:
-        state = control.machine(name)["state"]
+        state = control.call("WaitMachine", name=name)["state"]
         if state == "running":
             control.call("StopMachine", name=name)
         elif state != "off":

@@ -99,7 +99,7 @@ class Slot:
     reboots: list[float] = field(default_factory=list)
     reboot_asked: bool = False
     killed: bool = False
-    waiters: list[tuple[Call, State]] = field(default_factory=list)
+    waiters: list[tuple[Call, State | None]] = field(default_factory=list)  # None accepts any state at rest
     timer: Timer | None = None
 
     def status(self) -> dict[str, Any]:
@@ -137,6 +137,7 @@ class Supervisor:
         self._is_closing = False
         self._methods: dict[str, Callable[[Call, dict[str, Any]], None]] = {
             "Status": self._status,
+            "WaitMachine": self._wait_machine,
             "StartMachine": self._start_machine,
             "StopMachine": self._stop_machine,
             "RebootMachine": self._reboot_machine,
@@ -277,6 +278,14 @@ class Supervisor:
                 "gateway": {"pid": self._gateway_pid, **self._gateway_status},
             }
         )
+
+    def _wait_machine(self, call: Call, params: dict[str, Any]) -> None:
+        """Respond with the machine's status once it is neither starting nor stopping."""
+        slot = self._slot(params)
+        if slot.state in (State.STARTING, State.STOPPING):
+            slot.waiters.append((call, None))
+        else:
+            call.answer(slot.status())
 
     def _start_machine(self, call: Call, params: dict[str, Any]) -> None:
         slot = self._slot(params)
@@ -457,7 +466,7 @@ class Supervisor:
         waiters = slot.waiters
         slot.waiters = []
         for call, wanted in waiters:
-            if slot.state is wanted:
+            if wanted in (slot.state, None):
                 call.answer(slot.status())
             else:
                 call.fail(f'machine "{slot.machine.name}" is {slot.state}: {slot.reason}')
