@@ -154,7 +154,7 @@ async def _hand_over(server: Server, peers: Transport, election_s: float) -> Non
     if server.is_leader and others.get(heard):
         with contextlib.suppress(TimeoutError, RpcError):
             async with asyncio.timeout(election_s):
-                await server.move_leader(heard)
+                await server.move_leader(heard, is_in_vain=lambda: not peers.active_s(heard))
 
 
 class _Port:

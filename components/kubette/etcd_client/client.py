@@ -52,6 +52,10 @@ class Client:
         self._timeout_s = timeout_s
         self._patience_s = patience_s
 
+    def limit_patience(self, patience_s: float) -> None:
+        """Give up on an unreachable etcd after this time at the latest, also in the calls that are waiting now."""
+        self._patience_s = min(self._patience_s, patience_s)
+
     async def close(self) -> None:
         await self._channels.close()
 
@@ -73,7 +77,7 @@ class Client:
         """One unary call, tried again wherever that is safe."""
         body = request.SerializeToString()
         failures = 0
-        give_up = 0.0
+        failing_since = 0.0
         while True:
             at = self._channels.current
             try:
@@ -85,8 +89,8 @@ class Client:
                 if failure.code is not Code.UNAVAILABLE or not (idempotent or failure.never_sent):
                     raise
                 now = SYSTEM_CLOCK.monotonic()
-                give_up = give_up or now + (self._patience_s if patience_s is None else patience_s)
-                if now >= give_up:
+                failing_since = failing_since or now
+                if now >= failing_since + (self._patience_s if patience_s is None else patience_s):
                     raise
             failures += 1
             if failures >= len(self._channels):

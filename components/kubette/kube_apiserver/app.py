@@ -64,6 +64,7 @@ log = logs.logger(__name__)
 
 CERTIFICATES_PERIOD_S = 60.0
 WITHDRAW_TIMEOUT_S = 3.0
+STOPPING_PATIENCE_S = 0.05
 ETCD_CHECK_TIMEOUT_S = 2.0  # when the flag says 0
 ETCD_START_TIMEOUT_S = 20.0
 
@@ -338,6 +339,8 @@ class App:
 
     async def _stop(self) -> None:
         self._stopping = True
+        # When a machine is powered off, its etcd stops too. Waiting for it would hold up the server and its clients.
+        self.client.limit_patience(STOPPING_PATIENCE_S)
         with contextlib.suppress(TimeoutError):  # without etcd its lease runs out by itself
             async with asyncio.timeout(WITHDRAW_TIMEOUT_S):
                 await self.post_start.withdraw()

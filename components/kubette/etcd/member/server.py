@@ -232,7 +232,7 @@ class Server:
         self.is_leader = is_leader
         self.leases.wake.set()
 
-    async def move_leader(self, target: int) -> None:
+    async def move_leader(self, target: int, is_in_vain: Callable[[], bool] = lambda: False) -> None:
         """Have another voter lead instead of this one. Raises RpcError when it does not come to that."""
         who = {"local_member_id": f"{self.member_id:x}", "transferee_member_id": f"{target:x}"}
         log.info("leadership transfer starting", **who)
@@ -240,7 +240,7 @@ class Server:
         self.raft.nudge()
         deadline = self.clock.monotonic() + self.limits.request_timeout_s
         while self.lead != target:
-            if self.clock.monotonic() > deadline:
+            if self.clock.monotonic() > deadline or is_in_vain():
                 raise errors.error(errors.TIMEOUT)
             await asyncio.sleep(LEADER_LOOK_S)
         log.info("leadership transfer finished", **who)

@@ -37,6 +37,7 @@ class Peer:
     # there was no outlet for them
     posts: asyncio.Queue[Message] = field(default_factory=lambda: asyncio.Queue(MAX_POSTS))
     tasks: list[asyncio.Task[None]] = field(default_factory=list)
+    has_called: asyncio.Event = field(default_factory=asyncio.Event)  # it has opened a stream since our last dial
     inlets: int = 0  # streams of its messages that are open
     active_since: float = 0.0
     at: int = 0  # which of its URLs is in use

@@ -261,6 +261,7 @@ class Transport:
         failures = 0
         while True:
             at = peer.at
+            peer.has_called.clear()
             try:
                 async with self._open(peer, kind) as pieces:
                     failures = 0
@@ -271,7 +272,11 @@ class Transport:
             if self._forget_stranger(peer):
                 return
             peer.turn_from(at)
-            await asyncio.sleep(_REDIAL.delay(failures))
+            with contextlib.suppress(TimeoutError):
+                async with asyncio.timeout(_REDIAL.delay(failures)):
+                    # A peer that has just reached us is up, so the rest of the back-off would be wasted.
+                    await asyncio.sleep(_REDIAL.base_s)
+                    await peer.has_called.wait()
             failures += 1
 
     @contextlib.asynccontextmanager
@@ -382,6 +387,7 @@ class Transport:
             if kind in peer.outlets:
                 peer.outlets[kind].connection.close()
             outlet = peer.outlets[kind] = Outlet(writer, peer_streams.writer(kind))
+            peer.has_called.set()
             try:
                 # The other side sends nothing more: reading tells when it is gone.
                 await reader.read(1)
