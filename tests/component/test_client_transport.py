@@ -2,14 +2,16 @@
 
 import asyncio
 import dataclasses
+from pathlib import Path
 
 import pytest
 from aiohttp import web
 
+from harness import pki
 from kubette.client import kubeconfig
 from kubette.client.rest import Client
 from kubette.client.transport import TransportError
-from kubette.component_base import http_server
+from kubette.component_base import http_server, tls, tls_resumption
 
 
 async def test_a_kubeconfig_that_impersonates_sends_the_user_and_every_group() -> None:
@@ -86,3 +88,34 @@ async def test_a_write_whose_kept_connection_breaks_is_sent_once_and_may_have_ha
                 with pytest.raises(TransportError, match="connection refused") as refused:
                     await client.request(method, "/thing", body={})
                 assert refused.value.definite
+
+
+async def test_further_connections_resume_a_recent_session_as_the_same_user(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    authority = pki.Authority(tmp_path, "ca")
+    server, alice = authority.issue("server", addresses=["127.0.0.1"]), authority.issue("alice")
+    all_connected = asyncio.Barrier(2)
+
+    async def answer(request: web.Request) -> web.Response:
+        connection = request.get_extra_info("ssl_object")
+        if "together" in request.query:
+            await all_connected.wait()
+        name = connection.getpeercert()["subject"][0][0][1]
+        response = web.json_response({"name": name, "resumed": connection.session_reused})
+        if "together" in request.query:
+            response.force_close()
+        return response
+
+    app = web.Application()
+    app.router.add_get("/", answer)
+    monkeypatch.setattr(tls_resumption, "SESSION_LIFE_S", 600)
+    context = tls.server_context(server.cert, server.key, authority.cert)
+    async with http_server.serving(app, "127.0.0.1", 0, context) as port:
+        files = {"ca_file": authority.cert, "cert_file": alice.cert, "key_file": alice.key}
+        async with Client(kubeconfig.ClientConfig(f"https://127.0.0.1:{port}", **files)) as client:
+            await client.request("GET", "/")
+            both = await asyncio.gather(*(client.request("GET", "/?together") for _ in range(2)))
+            assert sorted((one["name"], one["resumed"]) for one in both) == [("alice", False), ("alice", True)]
+            monkeypatch.setattr(tls_resumption, "SESSION_LIFE_S", 0)
+            assert await client.request("GET", "/") == {"name": "alice", "resumed": False}

@@ -19,7 +19,7 @@ from multidict import CIMultiDict
 
 from kubette.client.kubeconfig import ClientConfig
 from kubette.client.request_metrics import NO_ANSWER, RequestMetrics
-from kubette.component_base import tls, tls_words, version
+from kubette.component_base import tls, tls_resumption, tls_words, version
 from kubette.stdx import descriptors, saved_text
 from kubette.stdx.clock import SYSTEM_CLOCK
 
@@ -82,8 +82,9 @@ class _FileCredentials:
         verify = not config.insecure_skip_tls_verify
         has_pair_data = bool(config.cert_data and config.key_data)
         files = ("", "") if has_pair_data else (config.cert_file, config.key_file)
+        ca_file = "" if config.ca_data else config.ca_file
         context = tls.client_context(
-            config.ca_file if not config.ca_data else "", *files, verify=verify, ca_data=config.ca_data
+            ca_file, *files, verify=verify, ca_data=config.ca_data, kind=tls_resumption.Context
         )
         if has_pair_data:
             _load_pair(context, config.cert_data, config.key_data)

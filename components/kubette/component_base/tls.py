@@ -169,10 +169,15 @@ def trusting(ca_file: str = "") -> ssl.SSLContext:
 
 
 def client_context(
-    ca_file: str = "", cert_file: str = "", key_file: str = "", verify: bool = True, ca_data: str = ""
+    ca_file: str = "",
+    cert_file: str = "",
+    key_file: str = "",
+    verify: bool = True,
+    ca_data: str = "",
+    kind: type[Context] = Context,
 ) -> ssl.SSLContext:
     """A client's context. `ca_data` is PEM text; without any CA the system's are used."""
-    context = Context(ssl.PROTOCOL_TLS_CLIENT)
+    context = kind(ssl.PROTOCOL_TLS_CLIENT)
     context.minimum_version = ssl.TLSVersion.TLSv1_2
     if not verify:
         context.check_hostname = False
