@@ -169,7 +169,7 @@ spec:
           timeoutSeconds: 5
           successThreshold: 1
           failureThreshold: 5
-        # Names work a second after the lists are here, not at the readiness probe's next turn, up to 10 s later.
+        # Names work within a second of the first lists. The readiness probe alone could take 10 s more.
         startupProbe:
           httpGet:
             path: /ready

@@ -571,6 +571,16 @@ def test_probes_and_hooks_of_a_host_network_pod_ask_the_nodes_address(node: Node
     assert "hosted" not in node.ask("/metrics/probes")[1]
 
 
+def test_a_startup_probe_that_is_refused_counts_only_after_the_first_second(node: Node) -> None:
+    probe = {"tcpSocket": {"port": free_port()}, "periodSeconds": 600, "failureThreshold": 2}
+    created_at = time.monotonic()
+    node.create(pod("deaf", "exec sleep 1000", hostNetwork=True, container={"startupProbe": probe}))
+    [failure] = eventually(lambda: node.events("deaf", "Unhealthy"))
+    assert time.monotonic() - created_at >= 1
+    assert failure.endswith("connect: connection refused")
+    node.delete("deaf", 0)
+
+
 def test_a_sidecar_in_back_off_does_not_keep_the_others_from_starting(node: Node, tmp_path: Path) -> None:
     sidecar = shell("sidecar", f"until test -e {tmp_path}/crash; do sleep 0.1; done; exit 1", restartPolicy="Always")
     init = shell("init", f"touch {tmp_path}/crash; until test -e {tmp_path}/go; do sleep 0.1; done")

@@ -55,7 +55,7 @@ from kubette.stdx.token_bucket import TokenBucket
 
 log = logs.logger(__name__)
 
-RUNTIME_WAIT_S = 0.2
+RUNTIME_WAIT_S = 0.05
 
 
 async def serve(options: config.Options) -> None:

@@ -30,6 +30,16 @@ log = logs.logger(__name__)
 
 ATTEMPTS_MAX = 3  # upstream's maxProbeRetries: for errors of the probing itself
 OUTPUT_BYTES_MAX = handlers.OUTPUT_BYTES_MAX
+LISTEN_GRACE_S = 1.0  # the shortest period of a probe
+LISTEN_PAUSE_S = 0.05
+
+
+def _is_premature(kind: Kind, outcome: handlers.Outcome, running_s: float) -> bool:
+    """Whether a startup probe came before a new container could listen, and does not count.
+
+    Upstream's first probe comes at any moment of the first period, so it could just as well have come later.
+    """
+    return kind is Kind.STARTUP and running_s < LISTEN_GRACE_S and outcome.message.endswith("connection refused")
 
 
 class Prober:
@@ -204,6 +214,10 @@ class Prober:
     async def _probe_once(self, uid: str, worker: "_Worker", container: Container) -> None:
         began = self._clock.monotonic()
         outcome = await self._attempts(worker, container)
+        while outcome is not None and _is_premature(worker.kind, outcome, self._clock.monotonic() - worker.seen_at):
+            await asyncio.sleep(LISTEN_PAUSE_S)
+            began = self._clock.monotonic()
+            outcome = await self._attempts(worker, container)
         pod = worker.pod
         name = worker.container["name"]
         kind = worker.kind

@@ -8,6 +8,7 @@ to the newest, and the kubeconfig points at that link. Rotation does the same wi
 """
 
 import asyncio
+import base64
 import datetime
 import hashlib
 import os
@@ -26,7 +27,7 @@ from kubette.client.transport import TransportError
 from kubette.component_base import logs, private_keys
 from kubette.component_base.run import StartupError
 from kubette.kubelet.configuration.config import Config
-from kubette.stdx import cluster_time, files, patience
+from kubette.stdx import cluster_time, files
 from kubette.stdx.clock import Clock
 
 if TYPE_CHECKING:
@@ -35,7 +36,6 @@ if TYPE_CHECKING:
 log = logs.logger(__name__)
 
 CERTIFICATE_WAIT_S = 15 * 60.0  # upstream's certificateWaitTimeout
-POLL_S = 0.5
 RETRY_S = 2.0
 ROTATION_RETRY_S = 60.0
 SERVING_DAYS = 365
@@ -47,7 +47,6 @@ class _Certificates:
     role = ""
     signer = ""
     usages: tuple[str, ...] = ()
-    poll_s = POLL_S
 
     def __init__(self, config: Config, clock: Clock) -> None:
         self._config = config
@@ -96,8 +95,6 @@ class _Certificates:
 
         Raises ApiError, TransportError; StartupError if it is denied.
         """
-        import base64
-
         digest = hashlib.sha256(request_pem).digest()
         spec = {
             "request": base64.b64encode(request_pem).decode(),
@@ -113,23 +110,13 @@ class _Certificates:
         created = await client.create(resources.CERTIFICATESIGNINGREQUESTS, "", body)
         name = created["metadata"]["name"]
         log.info("Certificate signing request was sent", csr=name)
-        started = self._clock.monotonic()
-        while (waited_s := self._clock.monotonic() - started) < CERTIFICATE_WAIT_S:
-            status = created.get("status") or {}
-            if status.get("certificate"):
-                return base64.b64decode(status["certificate"])
-            for condition in status.get("conditions") or []:
-                if condition["type"] in ("Denied", "Failed"):
-                    reason = condition.get("reason", "")
-                    message = condition.get("message", "")
-                    raise StartupError(
-                        f"certificate signing request is not approved, reason: {reason}, message: {message}"
-                    )
-            await asyncio.sleep(patience.pause_s(waited_s, self.poll_s))
-            created = await client.get(resources.CERTIFICATESIGNINGREQUESTS, "", name)
-        raise TransportError(
-            f"timed out waiting for the certificate signing request {name} to be approved and signed", definite=True
-        )
+        try:
+            async with asyncio.timeout(CERTIFICATE_WAIT_S):
+                return await _certificate_of(client, name)
+        except TimeoutError:
+            raise TransportError(
+                f"timed out waiting for the certificate signing request {name} to be approved and signed", definite=True
+            ) from None
 
     def _store(self, pem: bytes) -> None:
         """A new file, then the link: who reads the link sees the old pair or the new one."""
@@ -269,7 +256,6 @@ class ServingCertificates(_Certificates):
     role = "server"
     signer = "kubernetes.io/kubelet-serving"
     usages = ("digital signature", "server auth")
-    poll_s = 3.0
 
     def __init__(self, config: Config, clock: Clock, addresses: tuple[str, ...]) -> None:
         super().__init__(config, clock)
@@ -293,6 +279,30 @@ class ServingCertificates(_Certificates):
         load()
         log.info("The server has a certificate of the cluster", certificate=str(self.current))
         await self.rotate(client, load)
+
+
+async def _certificate_of(client: Client, name: str) -> bytes:
+    """Watch a signing request until it has a certificate. Raises StartupError if it is denied."""
+    resource = resources.CERTIFICATESIGNINGREQUESTS
+    while True:
+        async with client.watch(resource, field_selector=f"metadata.name={name}", bookmarks=False) as events:
+            async for kind, request in events:
+                if certificate := _issued(request):
+                    return certificate
+                if kind == "DELETED":
+                    break
+        await client.get(resource, "", name)  # This raises NotFound if the request is gone.
+        await asyncio.sleep(RETRY_S)
+
+
+def _issued(request: dict[str, Any]) -> bytes:
+    status = request.get("status") or {}
+    for condition in status.get("conditions") or []:
+        if condition["type"] in ("Denied", "Failed"):
+            reason = condition.get("reason", "")
+            message = condition.get("message", "")
+            raise StartupError(f"certificate signing request is not approved, reason: {reason}, message: {message}")
+    return base64.b64decode(status.get("certificate") or "")
 
 
 def _alternatives(hostname: str, addresses: Iterable[str]) -> "list[x509.GeneralName]":
