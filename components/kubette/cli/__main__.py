@@ -6,6 +6,7 @@ import importlib
 import os
 import sys
 from collections.abc import Sequence
+from typing import NoReturn
 
 import kubette
 from kubette.cluster.errors import CommandError, PhaseError
@@ -48,6 +49,7 @@ COMMANDS = {
     "list": "List the clusters",
     "versions": "List the Kubernetes releases that a cluster can run: versions [LINE]",
 }
+_BOOTING = ("up", "fork")
 
 
 def main(argv: Sequence[str] | None = None) -> int:
@@ -72,13 +74,23 @@ def main(argv: Sequence[str] | None = None) -> int:
         print(f"error: {what}\nSee 'kubette --help' for usage.", file=sys.stderr)
         return 1
     try:
-        return _run(name, words[1:])
+        code = _run(name, words[1:])
+        if argv is None and name in _BOOTING:
+            _exit_at_once(code)
+        return code
     except BrokenPipeError:
         # `kubette logs node01 | head`: nobody reads on, and the interpreter must not complain when it flushes.
         os.dup2(os.open(os.devnull, os.O_WRONLY), 1)
         return 1
     except KeyboardInterrupt:
         return 130
+
+
+def _exit_at_once(code: int) -> NoReturn:
+    """Skip the interpreter's teardown, which takes a noticeable time once a boot has imported every component."""
+    sys.stdout.flush()
+    sys.stderr.flush()
+    os._exit(code)
 
 
 def _run(name: str, words: list[str]) -> int:

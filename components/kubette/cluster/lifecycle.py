@@ -24,7 +24,7 @@ from kubette.cluster.errors import CommandError, ConfigError, PhaseError
 from kubette.cluster.machine_config import MachineConfig
 from kubette.cluster.progress import Progress
 from kubette.component_base.flags import parse_bool
-from kubette.machines import cgroups, client, clocks, layout, own_python, power, real_node, replacements, spec
+from kubette.machines import cgroups, client, clocks, layout, own_python, power, real_node, replacements, spec, warm
 from kubette.stdx import descriptors
 
 if TYPE_CHECKING:
@@ -41,6 +41,7 @@ def locate(name: str) -> layout.Layout:
 
 def create(config: ClusterConfig, progress: Progress, *, retain: bool = False) -> spec.Cluster:
     """Create a cluster and wait until its nodes are Ready. If that fails, it is removed unless `retain` is set."""
+    warm.import_http()
     from kubette.cluster.provision import component_checks, hollow_nodes
 
     cluster = resolve(cluster_config.plan(config), config.to_dict())
@@ -72,6 +73,7 @@ def start(cluster_dir: layout.Layout, changes: Mapping[str, Any], progress: Prog
 
     Machines that the changes ask for are added. That is also the only change that a running cluster takes.
     """
+    warm.import_http()
     from kubette.cluster import membership
     from kubette.cluster.provision import hollow_nodes
 

@@ -17,7 +17,7 @@ from kubette.kubeadm.phases.context import Context, PhaseError
 from kubette.stdx import patience
 
 _ANNOTATION = "kubeadm.kubernetes.io/etcd.advertise-client-urls"
-_PAUSE_S = 0.2
+_PAUSE_S = 0.1
 _HEALTH_TIMEOUT_S = 30.0
 _ANSWER_TIMEOUT_S = 5.0
 _LEAVE_TIMEOUT_S = 15.0

@@ -3,15 +3,16 @@
 All cryptography is the library's. Keys are made in threads, because it works outside the interpreter's lock.
 """
 
+import contextlib
 import datetime
 import hashlib
 import ipaddress
 import os
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from concurrent import futures
 from dataclasses import dataclass
 from pathlib import Path
-from typing import TypeVar
+from typing import TypeVar, cast
 
 from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
@@ -28,6 +29,8 @@ LEAF_VALIDITY = datetime.timedelta(days=365)
 
 Key = rsa.RSAPrivateKey | ec.EllipticCurvePrivateKey
 _CURVES = {"ECDSA-P256": ec.SECP256R1, "ECDSA-P384": ec.SECP384R1}
+DEFAULT_ALGORITHM = config.ENCRYPTION_ALGORITHMS[0]
+_spare_keys: list[bytes] = []
 
 
 @dataclass(frozen=True, slots=True)
@@ -94,16 +97,30 @@ def validities(cluster: Cluster) -> tuple[datetime.timedelta, datetime.timedelta
     return authority, leaf
 
 
-def new_keys(count: int, algorithm: str = config.ENCRYPTION_ALGORITHMS[0]) -> list[Key]:
-    """Keys of ClusterConfiguration's `encryptionAlgorithm`, made on all cores."""
+def new_key(algorithm: str = DEFAULT_ALGORITHM) -> Key:
+    """Generate a key of ClusterConfiguration's `encryptionAlgorithm`."""
+    if curve := _CURVES.get(algorithm):
+        return ec.generate_private_key(curve())
+    return rsa.generate_private_key(public_exponent=65537, key_size=int(algorithm.removeprefix("RSA-")))
 
-    def new(_index: int) -> Key:
-        if curve := _CURVES.get(algorithm):
-            return ec.generate_private_key(curve())
-        return rsa.generate_private_key(public_exponent=65537, key_size=int(algorithm.removeprefix("RSA-")))
 
+def new_keys(count: int, algorithm: str = DEFAULT_ALGORITHM) -> list[Key]:
+    """Return unused keys: first those that were generated ahead, then new ones, which are made on all cores."""
+    keys: list[Key] = []
+    while _spare_keys and algorithm == DEFAULT_ALGORITHM and len(keys) < count:
+        keys.append(cast(Key, private_keys.load(_spare_keys.pop())))
     with futures.ThreadPoolExecutor(max_workers=os.cpu_count() or 1) as pool:
-        return list(pool.map(new, range(count)))
+        return [*keys, *pool.map(new_key, [algorithm] * (count - len(keys)))]
+
+
+@contextlib.contextmanager
+def spare_keys(pems: Sequence[bytes]) -> Iterator[None]:
+    """Give unused keys of the default algorithm to the one kubeadm that is forked inside this block."""
+    _spare_keys.extend(pems)
+    try:
+        yield
+    finally:
+        _spare_keys.clear()
 
 
 def _name(common_name: str, *organizations: str) -> x509.Name:

@@ -88,14 +88,19 @@ def compile_sources() -> None:
         log.warning("Compiling failed", output=done.stdout or done.stderr)
 
 
+def import_http() -> None:
+    """Import aiohttp in the quick way. A boot calls this before its first import of an API client."""
+    with _without_ca_bundle():
+        _import("aiohttp")
+
+
 @functools.cache
 def load() -> None:
     """Import everything, once. A program that cannot be imported is named in the log and starts cold."""
     compile_sources()
     # Collecting would leave holes between the objects, which every child fills with its own, and so copies the page.
     gc.disable()
-    with _without_ca_bundle():
-        _import("aiohttp")
+    import_http()
     entry_modules = sorted({target.partition(":")[0] for target in programs.PROGRAMS.values()})
     for module in (*LIBRARIES, *AT_WORK, *entry_modules):
         _import(module)

@@ -1,13 +1,17 @@
 """What `kubette up` hands to kubeadm."""
 
+import contextlib
+import os
+
 import yaml
 
-from kubette.cluster.provision import bring_up, hard_way_files, kubeadm_config
+from harness.eventually import eventually
+from kubette.cluster.provision import bring_up, hard_way_files, kubeadm_config, spare_keys
 from kubette.kube_apiserver import config as apiserver_config
 from kubette.kube_apiserver.audit import policy
 from kubette.kube_apiserver.audit.policy import Level
 from kubette.kube_apiserver.auth.interfaces import AuthzAttributes, UserInfo
-from kubette.kubeadm import documents
+from kubette.kubeadm import documents, pki
 from kubette.kubelet.decisions import eviction
 from kubette.machines import spec
 
@@ -82,3 +86,23 @@ def test_the_policy_records_what_is_changed_and_never_what_is_in_it() -> None:
     assert POLICY.evaluate(AuthzAttributes(ann, "watch", "", "v1", "pods")).level is Level.METADATA
     assert POLICY.evaluate(AuthzAttributes(ann, "get", "", "v1", "secrets")).level is Level.NONE
     assert POLICY.evaluate(AuthzAttributes(ann, "update", "coordination.k8s.io", "v1", "leases")).level is Level.NONE
+
+
+def test_the_first_of_several_etcd_members_joins_alone() -> None:
+    def order(control_planes: int) -> list[list[str]]:
+        cluster = spec.plan("dev", control_planes, 1, "v1.37.0", "kubeadm")
+        return [[machine.name for machine in group] for group in bring_up.join_order(cluster, cluster.machines[1:])]
+
+    assert order(2) == [["controlplane02", "node01"]]
+    assert order(3) == [["controlplane02"], ["controlplane03", "node01"]]
+
+
+def test_a_key_that_was_generated_ahead_is_used_once_and_only_for_its_algorithm(monkeypatch) -> None:
+    monkeypatch.setattr(os, "sched_getaffinity", lambda _: {0, 1})
+    monkeypatch.setattr(os, "nice", lambda _: 0)  # On a busy computer, the key would never be ready.
+    with contextlib.closing(spare_keys.SpareKeys(1)) as spare:
+        [ahead] = eventually(lambda: spare.take(2))
+        assert spare.take(2) == []
+    with pki.spare_keys([ahead]):
+        assert pki.new_keys(1, "ECDSA-P256")[0].key_size == 256
+        assert [pki.key_pem(key) == ahead for key in pki.new_keys(2)] == [True, False]

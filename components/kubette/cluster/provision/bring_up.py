@@ -24,9 +24,11 @@ from kubette.cluster.provision import (
     leader_leases,
     node_labels,
     readiness,
+    spare_keys,
     tree_writer,
 )
 from kubette.cluster.provision.hard_way_files import Tree
+from kubette.kubeadm import pki
 from kubette.machines import client, clocks, launch, layout, processes, spec
 from kubette.stdx import go_yaml
 from kubette.stdx.clock import SYSTEM_CLOCK
@@ -87,6 +89,18 @@ def join_command(cluster: spec.Cluster, machine: spec.Machine, token: str, pin: 
     return command
 
 
+def join_order(cluster: spec.Cluster, machines: Sequence[spec.Machine]) -> list[list[spec.Machine]]:
+    """Return the groups of machines that join at the same time.
+
+    etcd accepts a further member only five seconds after the last one has connected. So the first of several members
+    gets the processor to itself, and all other machines do their work during that wait.
+    """
+    members = [m for m in machines if m.role == "control-plane" and not cluster.external_etcd]
+    if len(members) < 2:
+        return [list(machines)]
+    return [[members[0]], [m for m in machines if m is not members[0]]]
+
+
 class BringUp:
     """One run of `kubette up`. Each phase can be told to go on where an earlier run stopped."""
 
@@ -99,9 +113,22 @@ class BringUp:
         self._token_is_known = False
         self._pids: dict[str, int] = {}
         self._started: dict[str, float] = {}
+        self._spare_keys: spare_keys.SpareKeys | None = None
 
     def run(self, api_socket: socket.socket) -> None:
         """Everything up to Ready nodes. Raises PhaseError."""
+        if self.cluster.initialized or self.cluster.by_hand:
+            self._run(api_socket)
+            return
+        joining = len(self.cluster.control_planes) - 1
+        self._spare_keys = spare_keys.SpareKeys(spare_keys.FOR_INIT + joining * spare_keys.FOR_JOINING_CONTROL_PLANE)
+        try:
+            self._run(api_socket)
+        finally:
+            self._spare_keys.close()
+            self._spare_keys = None
+
+    def _run(self, api_socket: socket.socket) -> None:
         names = ", ".join(m.name for m in self.cluster.machines)
         if not (self.cluster.initialized or self.cluster.by_hand):
             self._write_configuration()
@@ -179,6 +206,9 @@ class BringUp:
         """Start those of the machines that are off, and note the PID 1 of every machine that runs."""
         names = {machine.name for machine in machines}
         with client.Control(self._cluster_dir) as control:
+            # An interrupted command may have left a machine in the middle of its boot.
+            for name in names:
+                control.call("WaitMachine", name=name)
             statuses = control.status()["machines"]
             off = [status["name"] for status in statuses if status["name"] in names and status["state"] == "off"]
             for name in off:
@@ -228,14 +258,16 @@ class BringUp:
                 )
             batch.wait_all()
 
-    def _batch_start(self, batch: Batch, machine: spec.Machine, command: list[str]) -> None:
+    def _batch_start(self, batch: Batch, machine: spec.Machine, command: list[str], keys: int) -> None:
+        """Start kubeadm on a machine, with up to `keys` of the keys that were generated ahead."""
         log = self._cluster_dir.root / "logs" / f"kubeadm-{machine.name}.log"
-        batch.start(machine.name, self._pids[machine.name], " ".join(command[:2]), command, log)
+        with pki.spare_keys(self._spare_keys.take(keys) if self._spare_keys else ()):
+            batch.start(machine.name, self._pids[machine.name], " ".join(command[:2]), command, log)
 
     def _initialize(self) -> None:
         first = self.cluster.control_planes[0]
         with self._progress.phase(f"Starting the control plane: kubeadm init on {first.name}"), Batch() as batch:
-            self._batch_start(batch, first, init_command(self.cluster))
+            self._batch_start(batch, first, init_command(self.cluster), spare_keys.FOR_INIT)
             batch.wait_all()
             self._token_is_known = True
             self._prepare_root(batch, first)
@@ -267,8 +299,7 @@ class BringUp:
     def _admit(
         self, machines: Sequence[spec.Machine], meanwhile: Callable[[], None], joined: Callable[[spec.Machine], None]
     ) -> None:
-        """All at once, and `meanwhile` here. The control planes agree among themselves on who joins etcd next: it takes
-        one learner at a time.
+        """Join the machines, and call `meanwhile` while they do.
 
         No thread does it: a program that is forked while a thread is in the middle of a TLS handshake may wait for its
         locks for ever.
@@ -276,20 +307,31 @@ class BringUp:
         with self._progress.phase(f"Joining: {', '.join(m.name for m in machines)}"), Batch() as batch:
             pin = ca_hash(kubeconfig_file.ca_certificate(go_yaml.load(self._cluster_dir.kubeconfig.read_bytes())))
             self._make_secrets_known(batch, machines)
-            for machine in machines:
-                if kubeadm_config.joins_by_file(self.cluster, machine):
-                    self._write_join_configuration(machine, pin)
-                command = join_command(self.cluster, machine, self._token, pin, self._certificate_key)
-                self._batch_start(batch, machine, command + self._resuming_flags(machine))
+            *earlier, last = join_order(self.cluster, machines)
+            for group in earlier:
+                self._start_joins(batch, group, pin)
+                self._finish_joins(batch, joined)
+            self._start_joins(batch, last, pin)
             meanwhile()
-            while one := batch.wait_any():
-                if one.title == ROOT_KUBECONFIG:
-                    continue
-                machine = self.cluster.machine(one.machine)
-                node_labels.apply(self._cluster_dir.kubeconfig, machine.name, machine.labels)
-                joined(machine)
-                if machine.role == "control-plane":
-                    self._prepare_root(batch, machine)
+            self._finish_joins(batch, joined)
+
+    def _start_joins(self, batch: Batch, machines: Sequence[spec.Machine], pin: str) -> None:
+        for machine in machines:
+            if kubeadm_config.joins_by_file(self.cluster, machine):
+                self._write_join_configuration(machine, pin)
+            command = join_command(self.cluster, machine, self._token, pin, self._certificate_key)
+            keys = spare_keys.FOR_JOINING_CONTROL_PLANE if machine.role == "control-plane" else 0
+            self._batch_start(batch, machine, command + self._resuming_flags(machine), keys)
+
+    def _finish_joins(self, batch: Batch, joined: Callable[[spec.Machine], None]) -> None:
+        while one := batch.wait_any():
+            if one.title == ROOT_KUBECONFIG:
+                continue
+            machine = self.cluster.machine(one.machine)
+            node_labels.apply(self._cluster_dir.kubeconfig, machine.name, machine.labels)
+            joined(machine)
+            if machine.role == "control-plane":
+                self._prepare_root(batch, machine)
 
     def _resuming_flags(self, machine: spec.Machine) -> list[str]:
         """Return the flags with which `kubeadm join` goes on after an interrupted one. Its other phases can repeat."""

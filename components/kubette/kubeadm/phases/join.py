@@ -214,8 +214,8 @@ PHASES = (
     ),
     Phase("check-etcd", "", _check_etcd),
     Phase("kubelet-start", "Write kubelet settings, certificates and (re)start the kubelet", _kubelet_start),
-    Phase("kubelet-wait-bootstrap", "Wait for the kubelet to bootstrap itself", _kubelet_wait_bootstrap),
     Phase("etcd-join", "Join etcd for control plane nodes", _etcd_join),
+    Phase("kubelet-wait-bootstrap", "Wait for the kubelet to bootstrap itself", _kubelet_wait_bootstrap),
     Phase(
         "control-plane-join",
         "Join a machine as a control plane instance",

@@ -80,11 +80,9 @@ async def move_to_its_server(context: Context) -> None:
 
 
 async def run(context: Context) -> None:
-    """Stop the kubelet that waits for its configuration, write that, start it."""
-    if context.dry_run:
-        write(context)
-        return
-    await systemctl("stop", "kubelet")
+    """Write the kubelet's configuration, and restart the kubelet that has been waiting for it."""
     write(context)
+    if context.dry_run:
+        return
     context.say("[kubelet-start] Starting the kubelet")
-    await systemctl("start", "kubelet")
+    await systemctl("restart", "kubelet")
