@@ -3,16 +3,17 @@ has booted during the test before.
 """
 
 import os
-import statistics
 import subprocess
 import sys
 import tempfile
 from pathlib import Path
 
-from benchmarks import table
+from benchmarks import checkouts
 
-TARGET_S = 2.0
 TEST_S = 10.0
+FIRST = checkouts.Figure("the first cluster of its shape", "s")
+PREPARED = checkouts.Figure("a prepared state to boot", "s", share=0.6)
+AHEAD = checkouts.Figure(f"one that booted ahead, during a test of {TEST_S:.0f} s", "s")
 TESTS = """
 import pathlib, time, pytest
 
@@ -26,13 +27,13 @@ def test_wait(kubette_cluster, number):
 """
 
 
-def waits(folder: Path, count: int, test_s: float, boots_ahead: bool) -> list[float]:
+def waits(programs: Path, folder: Path, count: int, test_s: float, boots_ahead: bool) -> list[float]:
     (folder / "pytest.ini").write_text(f"[pytest]\nkubette_boot_ahead = {boots_ahead}\n")
     (folder / "test_wait.py").write_text(TESTS.format(count=count, test_s=test_s))
     (folder / "waits").write_text("")
     environment = {**os.environ, "KUBETTE_HOME": str(folder / "home"), "KUBETTE_OFFLINE": "true"}
     done = subprocess.run(
-        [sys.executable, "-B", "-m", "pytest", "-q"],
+        [programs / "python", "-B", "-m", "pytest", "-q"],
         cwd=folder,
         env=environment,
         capture_output=True,
@@ -44,27 +45,13 @@ def waits(folder: Path, count: int, test_s: float, boots_ahead: bool) -> list[fl
     return [float(line) for line in (folder / "waits").read_text().split()]
 
 
-def measure(quick: bool) -> bool:
+def measure(quick: bool, other: Path | None) -> bool:
     count = 1 if quick else 5
-    print(
-        f"1 control plane, no worker, {os.cpu_count()} cores; load average {os.getloadavg()[0]:.1f} before the start",
-        flush=True,
-    )
-    with tempfile.TemporaryDirectory(prefix="kubette-bench-") as folder:
-        first, *booted = waits(Path(folder), 1 + count, 0.0, boots_ahead=False)
-        _, *ahead = waits(Path(folder), 1 + count, TEST_S, boots_ahead=True)
-    lines = [
-        ["a test waits for", "tests", "median", "longest", "target", ""],
-        ["the first cluster of its shape", "1", table.shown(first, "s"), "", "", ""],
-    ]
-    for title, values in (
-        ("a prepared state to boot", booted),
-        (f"one that booted ahead, during a test of {TEST_S:.0f} s", ahead),
-    ):
-        median = statistics.median(values)
-        verdict = "met" if median <= TARGET_S else "MISSED"
-        lines.append(
-            [title, str(count), table.shown(median, "s"), table.shown(max(values), "s"), f"{TARGET_S:g} s", verdict]
-        )
-    table.show(lines)
-    return all(line[-1] != "MISSED" for line in lines)
+    print(f"1 control plane, no worker, {os.cpu_count()} cores; medians of {count}\n", flush=True)
+    sides = []
+    for programs in checkouts.programs(other, "--dev"):
+        with tempfile.TemporaryDirectory(prefix="kubette-bench-") as folder:
+            first, *booted = waits(programs, Path(folder), 1 + count, 0.0, boots_ahead=False)
+            _, *ahead = waits(programs, Path(folder), 1 + count, TEST_S, boots_ahead=True)
+        sides.append({FIRST: [first], PREPARED: booted, AHEAD: ahead})
+    return checkouts.show(sides)

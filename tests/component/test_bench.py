@@ -110,4 +110,15 @@ def test_bench_plugin_prints_what_tests_wait() -> None:
         [sys.executable, ROOT / "scripts" / "bench", "plugin", "--quick"], capture_output=True, text=True, timeout=500
     )
     for title in ("the first cluster", "a prepared state", "one that booted ahead"):
-        assert re.search(rf"^\| {title}[^|]*\| 1 +\| \d", done.stdout, re.MULTILINE), done.stdout + done.stderr
+        assert re.search(rf"^\| {title}[^|]*\| \d", done.stdout, re.MULTILINE), done.stdout + done.stderr
+
+
+@pytest.mark.long
+@pytest.mark.root
+def test_bench_startup_prints_this_checkout_beside_another() -> None:
+    command = [sys.executable, ROOT / "scripts" / "bench", "startup", "--quick", "--beside", ROOT]
+    done = subprocess.run(command, capture_output=True, text=True, timeout=500)
+    for title in ("kubette up", "kubette down", "idle 1 . 2, memory"):
+        assert re.search(rf"^\| {title}[^|]*(\| \d[^|]*){{3}}\| ≤", done.stdout, re.MULTILINE), (
+            done.stdout + done.stderr
+        )

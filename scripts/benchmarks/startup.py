@@ -1,0 +1,130 @@
+"""Times `kubette up` and `kubette down` as a user types them, and measures what the idle cluster uses."""
+
+import contextlib
+import json
+import os
+import subprocess
+import tempfile
+import time
+from collections import Counter, defaultdict
+from collections.abc import Iterator
+from dataclasses import dataclass
+from pathlib import Path
+
+import psutil
+
+from benchmarks import checkouts, table
+from benchmarks.checkouts import Figure
+
+ROUNDS = 5
+SETTLE_S = 30  # A cluster is not idle in its first seconds.
+IDLE_WINDOW_S = 20
+PODS_START_S = 3  # `kubette down` is timed with the cluster's own pods running.
+
+UP = {1: Figure("kubette up, 1 + 2 machines", "s", share=0.6), 3: Figure("kubette up, 3 + 2 machines", "s", share=0.5)}
+UP_CPU = {count: Figure(f"CPU time of the start, {count} + 2", "s") for count in UP}
+DOWN = {count: Figure(f"kubette down, {count} + 2", "s", share=0.4) for count in UP}
+MEMORY = Figure("idle 1 + 2, memory (PSS)", "MB", most=350)
+IDLE_CPU = Figure("idle 1 + 2, CPU", "% of a core")
+
+
+@dataclass(frozen=True, slots=True)
+class Kubette:
+    """One checkout's command, with a home directory and a kubeconfig of its own."""
+
+    programs: Path
+    home: Path
+
+    def __call__(self, *words: str) -> str:
+        environment = {**os.environ, "KUBETTE_HOME": str(self.home), "KUBECONFIG": str(self.home / "kubeconfig")}
+        command = [self.programs / "kubette", *words]
+        done = subprocess.run(command, env=environment, capture_output=True, text=True, check=False)
+        if done.returncode:
+            raise SystemExit(f"{self.programs / 'kubette'} {words[0]} failed:\n{done.stderr}")
+        return done.stdout
+
+    def processes(self) -> list[psutil.Process]:
+        supervisor = psutil.Process(json.loads(self("status", "--output=json"))["pid"])
+        return [supervisor, *supervisor.children(recursive=True)]
+
+
+@contextlib.contextmanager
+def _new_home(programs: Path) -> Iterator[Kubette]:
+    with tempfile.TemporaryDirectory(prefix="kubette-bench-") as home:
+        kubette = Kubette(programs, Path(home))
+        try:
+            yield kubette
+        finally:
+            with contextlib.suppress(SystemExit):  # A failed start leaves no cluster.
+                kubette("down", "--purge")
+
+
+def _busy_s() -> float:
+    """Return the CPU time of the whole computer, because many processes of a start are too brief to be asked."""
+    times = psutil.cpu_times()
+    return times.user + times.nice + times.system + times.irq + times.softirq
+
+
+def _start_and_stop(programs: Path, control_planes: int) -> dict[Figure, float]:
+    with _new_home(programs) as kubette:
+        busy_s = _busy_s()
+        began = time.monotonic()
+        kubette("up", f"--control-planes={control_planes}")
+        figures = {UP[control_planes]: time.monotonic() - began, UP_CPU[control_planes]: _busy_s() - busy_s}
+        time.sleep(PODS_START_S)
+        began = time.monotonic()
+        kubette("down")
+        return {**figures, DOWN[control_planes]: time.monotonic() - began}
+
+
+def _role(process: psutil.Process) -> str:
+    words = " ".join(process.cmdline()).split() or [process.name()]
+    if words[0] == "kubette:":
+        return "supervisor" if words[1] == "cluster" else words[1]
+    return Path(words[0].rstrip(":")).name
+
+
+def _idle(programs: Path, quick: bool) -> dict[Figure, float]:
+    """Measure an idle default cluster, and print each program's share."""
+    window_s = 1 if quick else IDLE_WINDOW_S
+    count: Counter[str] = Counter()
+    memory_mb: dict[str, float] = defaultdict(float)
+    cpu_percent: dict[str, float] = defaultdict(float)
+    with _new_home(programs) as kubette:
+        kubette("up")
+        time.sleep(PODS_START_S if quick else SETTLE_S)
+        processes = kubette.processes()
+        for process in processes:
+            with contextlib.suppress(psutil.NoSuchProcess):
+                process.cpu_percent()  # The next call reports the use since this one.
+        time.sleep(window_s)
+        for process in processes:
+            with contextlib.suppress(psutil.NoSuchProcess):
+                role = _role(process)
+                cpu_percent[role] += process.cpu_percent()
+                memory_mb[role] += process.memory_full_info().pss / 2**20
+                count[role] += 1
+    lines = [[f"idle, {programs / 'kubette'}", "processes", "memory (PSS)", "CPU"]]
+    for role in sorted(count, key=memory_mb.__getitem__, reverse=True):
+        use = [table.shown(memory_mb[role], "MB"), table.shown(cpu_percent[role], "%")]
+        lines.append([role, str(count[role]), *use])
+    table.show(lines)
+    print(flush=True)
+    return {MEMORY: sum(memory_mb.values()), IDLE_CPU: sum(cpu_percent.values())}
+
+
+def measure(quick: bool, ha: bool, other: Path | None) -> bool:
+    rounds = 1 if quick else ROUNDS
+    print(f"New clusters on {os.cpu_count()} cores; the times are medians of {rounds}\n", flush=True)
+    measured = checkouts.programs(other)
+    # The idle clusters come first, because a checkout's first start also compiles its source.
+    idle = [_idle(programs, quick) for programs in measured]
+    sides: list[dict[Figure, list[float]]] = [defaultdict(list) for _ in measured]
+    for control_planes in (1, 3) if ha else (1,):
+        for _ in range(rounds):
+            for programs, seen in zip(measured, sides, strict=True):
+                for figure, value in _start_and_stop(programs, control_planes).items():
+                    seen[figure].append(value)
+    for seen, figures in zip(sides, idle, strict=True):
+        seen.update({figure: [value] for figure, value in figures.items()})
+    return checkouts.show(sides)
