@@ -18,7 +18,7 @@ from pathlib import Path
 
 import kubette
 from kubette.component_base import logs, programs
-from kubette.stdx import shared_heap
+from kubette.stdx import dataclass_cache, shared_heap
 
 log = logs.logger(__name__)
 
@@ -67,6 +67,7 @@ AT_WORK = (
 
 # Never imported here: its bytecode is there when the package was compiled as a whole.
 _LATE_MODULE = "runtime/stand_ins/wget.py"
+_DATACLASS_CACHE = Path(importlib.util.cache_from_source(__file__)).with_suffix(".dataclasses")
 
 
 def compile_sources() -> None:
@@ -102,8 +103,9 @@ def load() -> None:
     gc.disable()
     import_http()
     entry_modules = sorted({target.partition(":")[0] for target in programs.PROGRAMS.values()})
-    for module in (*LIBRARIES, *AT_WORK, *entry_modules):
-        _import(module)
+    with dataclass_cache.in_use(_DATACLASS_CACHE):
+        for module in (*LIBRARIES, *AT_WORK, *entry_modules):
+            _import(module)
     shared_heap.seal()
     gc.enable()
 
