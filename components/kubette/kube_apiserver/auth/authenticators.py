@@ -12,6 +12,7 @@ from functools import lru_cache
 from pathlib import Path
 from urllib.parse import unquote
 
+from kubette.apimachinery import timestamps
 from kubette.component_base import config_file
 from kubette.component_base.config_file import ConfigFileError
 from kubette.component_base.metrics import Histogram
@@ -58,16 +59,16 @@ class CertificateAuthority:
         if found is None:
             return None
         user, not_before, not_after = found
-        now = datetime.datetime.fromtimestamp(SYSTEM_CLOCK.wall(), datetime.UTC)
+        now = SYSTEM_CLOCK.wall()
         if not not_before <= now <= not_after:
             side, limit = ("before", not_before) if now < not_before else ("after", not_after)
-            current = f"current time {now:%Y-%m-%dT%H:%M:%SZ} is {side} {limit:%Y-%m-%dT%H:%M:%SZ}"
+            current = f"current time {timestamps.format_time(now)} is {side} {timestamps.format_time(limit)}"
             raise Unauthorized(f"x509: certificate has expired or is not yet valid: {current}")
         if self._lifetimes is not None:
-            self._lifetimes.observe((not_after - now).total_seconds())
+            self._lifetimes.observe(not_after - now)
         return user
 
-    def _identity(self, der: bytes) -> tuple[UserInfo, datetime.datetime, datetime.datetime] | None:
+    def _identity(self, der: bytes) -> tuple[UserInfo, float, float] | None:
         """CN, O, a credential id as upstream gives it, and the time in which they hold."""
         from cryptography import x509
         from cryptography.exceptions import InvalidSignature
@@ -90,7 +91,7 @@ class CertificateAuthority:
         fingerprint = certificate.fingerprint(hashes.SHA256()).hex()
         extra = {"authentication.kubernetes.io/credential-id": (f"X509SHA256={fingerprint}",)}
         user = UserInfo(str(names[0].value), groups=tuple(groups), extra=extra)
-        return user, certificate.not_valid_before_utc, certificate.not_valid_after_utc
+        return user, certificate.not_valid_before_utc.timestamp(), certificate.not_valid_after_utc.timestamp()
 
 
 class ClientCertificate:

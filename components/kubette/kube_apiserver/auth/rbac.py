@@ -48,29 +48,33 @@ class Rbac:
         self._bound: dict[tuple[str, ...], tuple[int, list[tuple[Object, Object]]]] = {}
 
     async def authorize(self, attrs: AuthzAttributes) -> Decision:
-        for binding, subject, rules in await self._grants(attrs.user, attrs.namespace if attrs.is_resource else ""):
-            if any(rbac_rules.allows(rule, attrs) for rule in rules):
-                return Decision(Verdict.allow, "RBAC: allowed by " + rbac_rules.describe_grant(binding, subject))
+        # Most requests are allowed by one of the first bindings, and then the other roles are not looked up.
+        decision = await self._decide(attrs, await self._cluster_bindings(attrs.user), "")
+        if decision.allowed or not (attrs.is_resource and attrs.namespace):
+            return decision
+        return await self._decide(attrs, await self._bindings(attrs.user, attrs.namespace), attrs.namespace)
+
+    async def _decide(self, attrs: AuthzAttributes, bindings: list[tuple[Object, Object]], namespace: str) -> Decision:
+        for binding, subject in bindings:
+            for rule in await self.role_rules(binding["roleRef"], namespace):
+                if rbac_rules.allows(rule, attrs):
+                    return Decision(Verdict.allow, "RBAC: allowed by " + rbac_rules.describe_grant(binding, subject))
         return NO_OPINION
 
     async def rules_of(self, user: UserInfo, namespace: str) -> list[Rule]:
         """All rules that bindings give this user, cluster-wide ones first."""
-        return [rule for _, _, rules in await self._grants(user, namespace) for rule in rules]
-
-    async def _grants(self, user: UserInfo, namespace: str) -> list[tuple[Object, Object, list[Rule]]]:
-        """Each binding of this user, the subject by which it is one, and the rules of its role: cluster-wide ones
-        first.
-        """
-        found = [
-            (binding, subject, await self.role_rules(binding["roleRef"], ""))
-            for binding, subject in await self._cluster_bindings(user)
-        ]
+        rules: list[Rule] = []
+        for binding, _ in await self._cluster_bindings(user):
+            rules += await self.role_rules(binding["roleRef"], "")
         if namespace:
-            for binding in await self._lister.list(_GROUP, "rolebindings", namespace):
-                subject = _subject(binding, user, namespace)
-                if subject is not None:
-                    found.append((binding, subject, await self.role_rules(binding["roleRef"], namespace)))
-        return found
+            for binding, _ in await self._bindings(user, namespace):
+                rules += await self.role_rules(binding["roleRef"], namespace)
+        return rules
+
+    async def _bindings(self, user: UserInfo, namespace: str) -> list[tuple[Object, Object]]:
+        """Return each RoleBinding of the namespace that names the user, with the subject that does."""
+        bindings = await self._lister.list(_GROUP, "rolebindings", namespace)
+        return [(one, subject) for one in bindings if (subject := _subject(one, user, namespace)) is not None]
 
     async def _cluster_bindings(self, user: UserInfo) -> list[tuple[Object, Object]]:
         """Kept until one changes: a cluster has some sixty, and every request would walk them all."""

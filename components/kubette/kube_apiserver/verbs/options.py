@@ -202,10 +202,12 @@ def write_options(query: Mapping[str, str], user_agent: str, kind: str = "Create
     if errors:
         raise status.invalid(f"{kind}.meta.k8s.io", "", errors)
     # The name of a client that does not say one is its program: the user agent up to the slash.
-    default = "".join(c for c in user_agent.partition("/")[0] if c.isprintable())[:MANAGER_LENGTH_MAX]
+    program = user_agent.partition("/")[0]
+    if not program.isprintable():
+        program = "".join(filter(str.isprintable, program))
     return WriteOptions(
         "dryRun" in query and bool(query["dryRun"]),
-        manager or default or "unknown",
+        manager or program[:MANAGER_LENGTH_MAX] or "unknown",
         validation,
         is_true(query.get("force")),
     )
