@@ -26,7 +26,7 @@ from benchmarks.apiserver import CLIENTS, USER, USER_TOKEN, Row, grant_everythin
 from harness import apiserver
 
 SEATS_AND_QUEUES = 600  # So many of the flood's clients may wait inside the server.
-RESPONSE_S = 2.0  # There are enough connections to keep the rate while the other responses take this long.
+RESPONSE_S = 4.0  # There are enough connections to keep the rate while the other responses take this long.
 TICK_S = 0.005
 SCHEDULER = "system:kube-scheduler"
 SERVED = "201"
