@@ -18,6 +18,7 @@ from pathlib import Path
 
 import kubette
 from kubette.component_base import logs, programs
+from kubette.machines import fresh_randomness
 from kubette.stdx import dataclass_cache, shared_heap
 
 log = logs.logger(__name__)
@@ -106,6 +107,7 @@ def load() -> None:
     with dataclass_cache.in_use(_DATACLASS_CACHE):
         for module in (*LIBRARIES, *AT_WORK, *entry_modules):
             _import(module)
+    fresh_randomness.after_every_fork()
     shared_heap.seal()
     gc.enable()
 

@@ -8,6 +8,9 @@ import sys
 
 import pytest
 
+from harness import judges
+from kubette.machines import namespaces
+
 # The child allocates 2,000 small blocks, as a TLS handshake does, and reports on how many pages they lie.
 PARENT = """
 import ctypes, json, os
@@ -28,6 +31,41 @@ if os.fork() == 0:
     os._exit(0)
 os.wait()
 """
+
+# The parent is PID 1, as `kubette up` may be in a container. Each of its two grandchildren is PID 1 too.
+SAME_PID = """
+import os, ssl
+from cryptography.hazmat.primitives.asymmetric import ec
+from kubette.machines import namespaces, warm
+
+def as_pid_1(work):
+    if os.fork() == 0:
+        namespaces.unshare(namespaces.CLONE_NEWPID)
+        os.wait() if os.fork() else work()
+        os._exit(0)
+    os.wait()
+
+def draw():
+    key = ec.generate_private_key(ec.SECP256R1())
+    print(ssl.RAND_bytes(16).hex(), key.private_numbers().private_value, flush=True)
+
+def parent():
+    warm.load()
+    draw()
+    as_pid_1(draw)
+    as_pid_1(draw)
+
+if os.geteuid():
+    namespaces.enter_user_namespace()
+as_pid_1(parent)
+"""
+
+
+def test_children_with_the_same_process_id_generate_different_keys() -> None:
+    if refusal := namespaces.probe():
+        judges.skip_outside_ci(refusal)
+    done = subprocess.run([sys.executable, "-c", SAME_PID], capture_output=True, text=True, check=True)
+    assert len(set(done.stdout.split())) == 6, done.stdout + done.stderr
 
 
 @pytest.mark.skipif(platform.libc_ver()[0] != "glibc", reason="only glibc's heap is prepared")
