@@ -16,7 +16,7 @@ import psutil
 from benchmarks import checkouts, table
 from benchmarks.checkouts import Figure
 
-ROUNDS = 5
+ROUNDS = 3
 SETTLE_S = 30  # A cluster is not idle in its first seconds.
 IDLE_WINDOW_S = 20
 PODS_START_S = 3  # `kubette down` is timed with the cluster's own pods running.
