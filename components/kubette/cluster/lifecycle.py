@@ -18,13 +18,25 @@ from collections.abc import Iterator, Mapping
 from typing import TYPE_CHECKING, Any, NoReturn
 
 from kubette.cluster import config as cluster_config
-from kubette.cluster import fault_journal, host_checks, tree_removal
+from kubette.cluster import fault_journal, host_checks
 from kubette.cluster.config import ANY_PORT, OFFLINE_VARIABLE, ClusterConfig
 from kubette.cluster.errors import CommandError, ConfigError, PhaseError
 from kubette.cluster.machine_config import MachineConfig
 from kubette.cluster.progress import Progress
 from kubette.component_base.flags import parse_bool
-from kubette.machines import cgroups, client, clocks, layout, own_python, power, real_node, replacements, spec, warm
+from kubette.machines import (
+    cgroups,
+    client,
+    clocks,
+    layout,
+    own_python,
+    ownership,
+    power,
+    real_node,
+    replacements,
+    spec,
+    warm,
+)
 from kubette.stdx import descriptors
 
 if TYPE_CHECKING:
@@ -227,7 +239,7 @@ def purge(cluster_dir: layout.Layout) -> None:
 
 def remove_tree(cluster_dir: layout.Layout) -> None:
     """Remove a cluster's directory."""
-    tree_removal.remove(cluster_dir.root)
+    ownership.remove(cluster_dir.root)
 
 
 def resolve(cluster: spec.Cluster, changes: Mapping[str, Any]) -> spec.Cluster:

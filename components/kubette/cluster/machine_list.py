@@ -1,8 +1,7 @@
 """Tells a running cluster that its list of machines has changed."""
 
-from kubette.cluster import tree_removal
 from kubette.cluster.provision import hard_way_files, tree_writer
-from kubette.machines import client, clocks, etc_files, layout, spec
+from kubette.machines import client, clocks, etc_files, layout, ownership, spec
 from kubette.stdx import files
 
 
@@ -46,4 +45,4 @@ def delete_disk(cluster_dir: layout.Layout, name: str) -> None:
     """Delete what a machine that is not in the list has left behind."""
     for directory in (cluster_dir.machine_root(name), clocks.folder(cluster_dir, name), cluster_dir.replacements(name)):
         if directory.exists():
-            tree_removal.remove(directory)
+            ownership.remove(directory)

@@ -6,3 +6,7 @@ class ClusterError(Exception):
 
     This is the base class of all of kubette's errors except `ApiError`.
     """
+
+
+class OwnershipError(ClusterError):
+    """Something that kubette did not make is in the way."""

@@ -31,13 +31,14 @@ OTHERS = {
 def test_a_context_comes_and_goes_beside_others(tmp_path: Path) -> None:
     path = tmp_path / "config"
     path.write_text(yaml.safe_dump(OTHERS))
+    path.chmod(0o640)
     kubeconfig_file.add(path, kubeconfig_file.for_host(ADMIN, "kubette", 6444))
     kubeconfig_file.add(path, kubeconfig_file.for_host(ADMIN, "kubette", 6445))
     config = yaml.safe_load(path.read_text())
     assert [c["name"] for c in config["contexts"]] == ["prod", "kubette"]
     assert config["clusters"][1]["cluster"]["server"] == "https://127.0.0.1:6445"
     assert config["current-context"] == "kubette"
-    assert path.stat().st_mode & 0o777 == 0o600
+    assert path.stat().st_mode & 0o777 == 0o640
     kubeconfig_file.remove(path, "kubette")
     assert yaml.safe_load(path.read_text()) == OTHERS | {"current-context": ""}
     assert not path.with_name("config.lock").exists()

@@ -5,14 +5,17 @@ for one context).
 import base64
 import contextlib
 import copy
+import fcntl
 import os
+import stat
 import time
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from pathlib import Path
 from typing import Any
 
 import yaml
 
+from kubette.cluster.access import kubeconfig_owner
 from kubette.cluster.errors import CommandError
 from kubette.machines import layout, spec
 from kubette.stdx import files, go_yaml
@@ -28,6 +31,12 @@ _CONNECTION_KEYS = (
 )
 LOCK_ATTEMPTS = 20
 LOCK_PAUSE_S = 0.1
+_LOCK_MODE = 0o600  # kubectl creates its lock with mode 0.
+
+
+def all_paths(environ: dict[str, str]) -> list[Path]:
+    """Return every file that kubectl reads."""
+    return [Path(p) for p in environ.get("KUBECONFIG", "").split(os.pathsep) if p] or [default_path(environ)]
 
 
 def default_path(environ: dict[str, str]) -> Path:
@@ -40,9 +49,7 @@ def default_path(environ: dict[str, str]) -> Path:
 
 def current_context(environ: dict[str, str]) -> str:
     """Where kubectl leads now: the first file that names a context decides. Empty when that context does not exist."""
-    configs = [read(Path(p)) for p in environ.get("KUBECONFIG", "").split(os.pathsep) if p] or [
-        read(default_path(environ))
-    ]
+    configs = [read(path) for path in all_paths(environ)]
     found = next((str(config["current-context"]) for config in configs if config.get("current-context")), "")
     return (
         found if any(entry.get("name") == found for config in configs for entry in config.get("contexts") or []) else ""
@@ -89,41 +96,32 @@ def merged(current: dict[str, Any], addition: dict[str, Any]) -> dict[str, Any]:
 def _with_user_settings(current: dict[str, Any], addition: dict[str, Any]) -> dict[str, Any]:
     name = addition["current-context"]
     result = copy.deepcopy(addition)
-    cluster = _entry(result, "cluster", name)
-    old_cluster = _entry(current, "cluster", name)
+    cluster = kubeconfig_owner.entry(result, "cluster", name)
+    old_cluster = kubeconfig_owner.entry(current, "cluster", name)
     for key, value in old_cluster.items():
         if key not in _CONNECTION_KEYS:
             cluster.setdefault(key, value)
-    context = _entry(result, "context", name)
-    old_context = _entry(current, "context", name)
+    context = kubeconfig_owner.entry(result, "context", name)
+    old_context = kubeconfig_owner.entry(current, "context", name)
     for key, value in old_context.items():
         context.setdefault(key, value)
     # Another user's credentials are valid only as long as this is the same cluster, with the same CA.
     has_same_ca = old_cluster.get("certificate-authority-data") == cluster.get("certificate-authority-data")
-    if has_same_ca and _entry(current, "user", old_context.get("user")):
+    if has_same_ca and kubeconfig_owner.entry(current, "user", old_context.get("user")):
         context["user"] = old_context["user"]
     return result
 
 
-def _entry(config: dict[str, Any], kind: str, name: str | None) -> dict[str, Any]:
-    """Return the settings of the cluster, user or context with this name. They are empty if there is none."""
-    for entry in config.get(f"{kind}s") or []:
-        if entry.get("name") == name and isinstance(entry.get(kind), dict):
-            settings: dict[str, Any] = entry[kind]
-            return settings
-    return {}
-
-
-def without(current: dict[str, Any], context: str) -> dict[str, Any]:
+def without(current: dict[str, Any], context: str, sections: Iterable[str] = SECTIONS) -> dict[str, Any]:
     """`current` without our context, its cluster and its user.
 
     Was it the current one, then the only other cluster of ours becomes that; somebody else's never does.
     """
     result = dict(current)
-    for section in SECTIONS:
+    for section in sections:
         result[section] = [e for e in current.get(section) or [] if e.get("name") != context]
-    if current.get("current-context") == context:
-        ours = [e["name"] for e in result["contexts"] if e.get("name", "").partition("-")[0] == "kubette"]
+    if current.get("current-context") == context and not kubeconfig_owner.entry(result, "context", context):
+        ours = [e["name"] for e in result.get("contexts") or [] if e.get("name", "").partition("-")[0] == "kubette"]
         result["current-context"] = ours[0] if len(ours) == 1 else ""
     return result
 
@@ -145,6 +143,10 @@ def read(path: Path) -> dict[str, Any]:
         return {}
     if not isinstance(config, dict):
         raise CommandError(f"cannot read kubeconfig {path}: it is not a mapping")
+    for section in SECTIONS:
+        entries = config.get(section) or []
+        if not isinstance(entries, list) or not all(isinstance(entry, dict) for entry in entries):
+            raise CommandError(f"cannot read kubeconfig {path}: {section} is not a list of mappings")
     return config
 
 
@@ -165,34 +167,113 @@ def locked(path: Path) -> Iterator[None]:
     lock = path.with_name(path.name + ".lock")
     for attempt in range(LOCK_ATTEMPTS):
         try:
-            os.close(os.open(lock, os.O_CREAT | os.O_EXCL, 0o600))
-            break
-        except FileExistsError:
-            if attempt == LOCK_ATTEMPTS - 1:
-                raise CommandError(
-                    f"cannot write kubeconfig {path}: {lock} exists; remove it if no kubectl is running"
-                ) from None
-            time.sleep(LOCK_PAUSE_S)
+            # Earlier releases hold no flock, so they get some time to finish.
+            fd = _maybe_lock(lock, may_take_over=attempt >= LOCK_ATTEMPTS // 4)
         except OSError as error:
             raise CommandError(f"cannot write kubeconfig {path}: {error.strerror}") from error
+        if fd is not None:
+            break
+        time.sleep(LOCK_PAUSE_S)
+    else:
+        raise CommandError(f"cannot write kubeconfig {path}: {lock} exists; remove it if no kubectl is running")
     try:
         yield
     finally:
         lock.unlink(missing_ok=True)
+        os.close(fd)
+
+
+def _maybe_lock(lock: Path, may_take_over: bool) -> int | None:
+    """Return the descriptor that holds the lock. A file with our mode and no flock was left by a killed kubette."""
+    try:
+        fd = os.open(lock, os.O_RDWR | os.O_CREAT | os.O_EXCL, _LOCK_MODE)
+        is_ours = True
+    except FileExistsError:
+        if not may_take_over:
+            return None
+        try:
+            fd = os.open(lock, os.O_RDWR | os.O_NOFOLLOW)
+        except OSError:
+            return None
+        status = os.fstat(fd)
+        is_ours = status.st_mode == stat.S_IFREG | _LOCK_MODE and status.st_size == 0
+    with contextlib.suppress(BlockingIOError, FileNotFoundError):
+        fcntl.flock(fd, fcntl.LOCK_EX | fcntl.LOCK_NB)
+        if is_ours and os.path.samestat(os.fstat(fd), lock.lstat()):
+            return fd
+    os.close(fd)
+    return None
 
 
 def write(path: Path, config: dict[str, Any]) -> None:
-    """Atomically, for the owner alone; a symbolic link stays one."""
-    files.write_atomic(path.resolve(), yaml.safe_dump(config, sort_keys=False), 0o600)
+    """Replace the file atomically. It keeps its mode and owner, and a link stays a link. A new file is private."""
+    target = path.resolve()
+    text = yaml.safe_dump(config, sort_keys=False)
+    if not target.exists():
+        files.write_atomic(target, text, 0o600, durable=True)
+    elif target.is_file():  # KUBECONFIG=/dev/null must not replace the device.
+        before = target.stat()
+        files.write_atomic(target, text, stat.S_IMODE(before.st_mode), durable=True)
+        with contextlib.suppress(OSError):
+            os.chown(target, before.st_uid, before.st_gid)
 
 
-def add(path: Path, addition: dict[str, Any]) -> None:
+def check_free(paths: Path | Iterable[Path], cluster_dir: layout.Layout, context: str) -> None:
+    """Raise CommandError if a context, cluster or user of this name belongs to anybody but this cluster.
+
+    If a path is one of the files of $KUBECONFIG, the others are checked too, because kubectl merges them.
+    """
+    named = [paths] if isinstance(paths, Path) else list(paths)
+    _check_free(named, cluster_dir, context, kubeconfig_owner.own_config(cluster_dir))
+
+
+def _check_free(paths: list[Path], cluster_dir: layout.Layout | None, name: str, own: dict[str, Any]) -> None:
+    of_kubectl = all_paths(dict(os.environ))
+    if set(paths) & set(of_kubectl):
+        paths = paths + of_kubectl
+    for path in dict.fromkeys(paths):
+        verdict = kubeconfig_owner.judge(read(path), name, cluster_dir, own)
+        if not verdict.foreign:
+            continue
+        if verdict.rival:
+            cause = f"it belongs to the cluster in {verdict.rival.root}"
+        else:
+            kinds = " and a ".join(verdict.foreign)
+            cause = f"the file has a {kinds} of that name that kubette did not write"
+        raise CommandError(
+            f'cannot use context "{name}" in {path}: {cause}; choose another name, or set KUBECONFIG to another file'
+        )
+
+
+def add(path: Path, addition: dict[str, Any], cluster_dir: layout.Layout | None = None) -> None:
+    """Add a cluster's entries, or refuse like `check_free`. By default, the cluster is looked up in the home."""
+    name = addition["current-context"]
+    cluster_dir = cluster_dir or kubeconfig_owner.find_cluster(addition, name)
     with locked(path):
-        write(path, merged(read(path), addition))
+        _check_free([path], cluster_dir, name, addition)
+        write(path, kubeconfig_owner.marked(merged(read(path), addition), name, cluster_dir))
+
+
+def remove_cluster(path: Path, cluster_dir: layout.Layout) -> None:
+    """Remove the entries that provably belong to this cluster. If there are none, nothing is locked or written."""
+    current = read(path)
+    if _without_cluster(current, cluster_dir) != current:
+        with locked(path):
+            write(path, _without_cluster(read(path), cluster_dir))
+
+
+def _without_cluster(config: dict[str, Any], cluster_dir: layout.Layout) -> dict[str, Any]:
+    own = kubeconfig_owner.own_config(cluster_dir)
+    # Every name is judged, because the files that would tell the cluster's context may be gone.
+    for entry in (config.get("clusters") or []) + (config.get("users") or []):
+        name = str(entry.get("name"))
+        if kinds := kubeconfig_owner.judge(config, name, cluster_dir, own).own:
+            config = without(config, name, [f"{kind}s" for kind in kinds])
+    return config
 
 
 def remove(path: Path, context: str) -> None:
-    """Nothing is written when there is nothing of ours."""
+    """Remove the entries of this name, whoever wrote them. kubette itself uses `remove_cluster`."""
     if not path.exists():
         return
     with locked(path):
