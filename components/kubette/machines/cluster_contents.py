@@ -42,7 +42,8 @@ _READ_BYTES_MAX = 4 << 20
 _TRACES = {
     "programs/usr/bin/systemctl": b"kubette",
     "python/lib*/python*/site-packages/kubette.pth": b"/",
-    "machines/*/etc/hosts": b"kubette",
+    "machines/*/etc/fstab": b"by kubette",
+    "machines/*/etc/cni/net.d/10-kubette.conflist": b"cniVersion",
 }
 
 
