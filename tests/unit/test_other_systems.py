@@ -80,12 +80,19 @@ def test_a_python_that_cannot_work_is_named(tmp_path: Path) -> None:
     assert "Install Python 3.11 to 3.14" in install(tmp_path, PYTHON="/bin/false").stderr
 
 
+def test_a_directory_of_the_users_is_not_cleared_for_the_environment(tmp_path: Path) -> None:
+    script(tmp_path / "bin/python3.14", "echo proven")
+    script(tmp_path / "checkout/.venv/mine", "true")
+    assert "kubette did not make it" in install(tmp_path, PYTHON="python3.14").stderr
+    assert os.listdir(tmp_path / "checkout/.venv") == ["mine"]
+
+
 def test_after_a_failure_with_a_new_python_another_can_be_used(tmp_path: Path) -> None:
     for name, verdict in {"3.99": "new", "3.14": "proven"}.items():
         body = f"""case "$1 $2" in
             -c*) echo {verdict} ;;
             --version*) echo Python {name} ;;
-            "-m venv") mkdir -p "$4/bin" && cp "$0" "$4/bin/python" ;;
+            "-m venv") mkdir -p "$3/bin" && cp "$0" "$3/bin/python" ;;
             "-m pip") [ {verdict} = proven ] ;;
         esac"""
         script(tmp_path / f"bin/python{name}", body)

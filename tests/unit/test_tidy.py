@@ -11,6 +11,7 @@ from pathlib import Path
 import pytest
 
 from kubette.component_base import programs
+from kubette.machines import cluster_contents
 
 pytestmark = pytest.mark.slow  # it reads everything
 
@@ -211,6 +212,32 @@ def test_the_package_installs_no_program_that_a_host_may_have_itself() -> None:
     """In an activated environment, or beside a user's own programs, it would hide the host's systemctl."""
     scripts = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]["scripts"]
     assert scripts == {"kubette": "kubette.cli.__main__:main"}
+
+
+HOST_LAYERS = ("cli/", "cluster/", "library/", "machines/", "testing/", "tools/")
+MAY_DELETE_TREES = {
+    "machines/ownership.py",
+    # These delete only on a machine's disk, or in a copy of one.
+    "machines/gateway/local_path/folders.py",
+    "machines/tree_copy.py",
+    "tools/addons/registry.py",
+}
+
+
+def host_sources() -> dict[str, str]:
+    return {relative(path): path.read_text() for path in MODULES.values() if relative(path).startswith(HOST_LAYERS)}
+
+
+def test_trees_on_the_host_are_deleted_only_with_proof_of_ownership() -> None:
+    banned = re.compile(r'\brmtree\b(?!`)|\bremovedirs\b|shutil\.move\b|\btree_deletion\b|"rm", "-f?r')
+    found = {name for name, text in host_sources().items() if banned.search(text)}
+    assert found - MAY_DELETE_TREES == set(), "use ownership.remove or ownership.publish"
+
+
+def test_a_purge_knows_every_entry_of_a_clusters_directory() -> None:
+    names = set(re.findall(r'(?:cluster_dir|place|self)\.root / "([\w.-]+)"', "".join(host_sources().values())))
+    known = {*cluster_contents.DIRECTORIES, *cluster_contents.FILES}
+    assert names - known == set(), "list the name in machines/cluster_contents.py"
 
 
 def test_every_script_and_document_that_is_named_exists() -> None:

@@ -16,12 +16,14 @@ from kubette.cli import common_flags
 from kubette.cluster.errors import CommandError
 from kubette.component_base import option
 from kubette.component_base.flags import FlagError, FlagSet, format_duration
+from kubette.machines import ownership
 
 if TYPE_CHECKING:
     from kubette.tools.check.history import History
 
 __path__: list[str] = []  # This was a package, and its modules stay importable: see moved.txt.
 
+_HISTORY_SIGNATURE = rb'\{"type":"begin","format":'
 USAGE = "kubette check [FILE]"
 _OF_A_RECORDING = ("for", "settle", "save")
 
@@ -120,6 +122,7 @@ def _keep(cluster: str, history: "History", file: IO[str]) -> Path:
 
 def _write(path: Path, lines: Iterable[str], mode: str = "w") -> None:
     try:
+        ownership.check_output(path, _HISTORY_SIGNATURE)
         with path.open(mode) as file:
             file.writelines(lines)
     except OSError as error:

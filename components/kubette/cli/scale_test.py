@@ -14,11 +14,16 @@ from kubette.component_base import config_file, option, shipped_files
 from kubette.component_base.config_shape import ShapeError
 from kubette.component_base.flags import FlagSet
 from kubette.library.cluster import Cluster
+from kubette.machines import ownership
 from kubette.tools.scale_test import load, plot, report, steps
 
 __path__: list[str] = []  # This was a package, and its modules stay importable: see moved.txt.
 
 USAGE = "kubette scale-test FILE"
+_SIGNATURES = {
+    "report.json": rb'\{\s*"passed": \w+,\s*"nodes": \d+,\s*"steps":',
+    "plot.svg": rb'(?s)<svg [^>]*viewBox="0 0 900 590".*Pods on \d+ nodes',
+}
 
 
 class Options(common_flags.ClusterOptions):
@@ -40,10 +45,12 @@ def run(options: Options) -> int:
         test = steps.read(
             config_file.read_document(shipped if shipped.exists() and not Path(name).exists() else name, strict=True)
         )
+        _check_outputs(folder)  # A refusal should not have to wait for the test.
         connection = kubeconfig.from_file(options.kubeconfig or _own_kubeconfig(options.name))
         folder.mkdir(parents=True, exist_ok=True)
         result = asyncio.run(load.run(connection, test, Progress(), options.keep))
         print(report.text(result))
+        _check_outputs(folder)
         (folder / "report.json").write_text(json.dumps(result, indent=2))
         (folder / "plot.svg").write_text(plot.svg(result))
     except ShapeError as error:
@@ -52,6 +59,11 @@ def run(options: Options) -> int:
         raise CommandError(str(error)) from None
     print(f"\nFigures: {folder / 'report.json'}  Plot: {folder / 'plot.svg'}")
     return 0 if result["passed"] else 1
+
+
+def _check_outputs(folder: Path) -> None:
+    for name, signature in _SIGNATURES.items():
+        ownership.check_output(folder / name, signature)
 
 
 def _own_kubeconfig(name: str) -> str:

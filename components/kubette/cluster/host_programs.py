@@ -13,10 +13,11 @@ from pathlib import Path
 from kubette.api import releases
 from kubette.cluster.errors import CommandError
 from kubette.component_base import interpreter, programs, version
-from kubette.machines import layout
+from kubette.machines import layout, ownership
 from kubette.stdx import files
 
 _DIRECTORY = ".programs"  # No cluster can have this name.
+_SIGNATURE = rb"""#!/bin/sh\n(export \S+\n)?exec .*( -P -m kubette\.\S+|/kubectl'?) "\$@"\n\Z"""
 
 
 def kind() -> Path:
@@ -55,6 +56,7 @@ def _write(path: Path, commands: str) -> None:
     try:
         layout.home().mkdir(parents=True, exist_ok=True, mode=0o700)
         path.parent.mkdir(parents=True, exist_ok=True)
+        ownership.check_output(path, _SIGNATURE)
         files.write_atomic(path, script, 0o755)
     except OSError as error:
         raise CommandError(

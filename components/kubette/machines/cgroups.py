@@ -6,9 +6,13 @@ Everything works without it too; then processes are found by their namespaces.
 
 import contextlib
 import os
+import stat
 from pathlib import Path
 
 from kubette.machines import cgroup_controllers
+
+# A cgroup cannot hold a file of ours, so the sticky bit marks the ones that we made.
+_MARK = stat.S_ISVTX
 
 
 def hierarchy() -> Path | None:
@@ -98,7 +102,10 @@ def choose_parent(candidates: list[Path]) -> Path:
 def _make_in(parent: Path, cluster: str) -> Path | None:
     group = parent / f"kubette-{cluster}-{os.getpid()}"
     try:
-        group.mkdir()
+        group.mkdir(mode=_MARK | 0o777)
+    except OSError:  # A group that has this name already is somebody else's, and must not be cleaned up.
+        return None
+    try:
         probe = group / "probe"
         probe.mkdir()
         if not os.access(probe / "cgroup.procs", os.W_OK):
@@ -153,8 +160,17 @@ def remove_leftovers(cluster: str) -> None:
     prefix = f"kubette-{cluster}-"
     for group in [found for parent in _ancestry(base) for found in parent.glob(f"{prefix}[0-9]*")]:
         pid = group.name.removeprefix(prefix)
-        if pid.isdigit() and not _is_alive(int(pid)):
+        if pid.isdigit() and not _is_alive(int(pid)) and _is_leftover(group):
             remove(group)
+
+
+def _is_leftover(group: Path) -> bool:
+    """The name is no proof: anybody can choose it, and a supervisor in another PID namespace only seems dead."""
+    try:
+        is_ours = bool(group.stat().st_mode & _MARK) or any(group.glob("*/init.scope"))  # Earlier releases set no mark.
+        return is_ours and "populated 0" in (group / "cgroup.events").read_text()
+    except OSError:
+        return False
 
 
 def _is_alive(pid: int) -> bool:

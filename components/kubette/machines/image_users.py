@@ -36,7 +36,7 @@ def id_of(cluster_dir: layout.Layout, machine: str) -> str:
 
 
 def everywhere(home: Path) -> list[User]:
-    return [user for found in sorted(home.glob("*/cluster.json")) for user in of(layout.Layout(found.parent))]
+    return [user for cluster_dir in layout.clusters(home) for user in of(cluster_dir)]
 
 
 def _read(root: Path, name: str) -> str:

@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path
 
-from kubette.machines import spec
+from kubette.machines import ownership, spec
 from kubette.stdx import files
 
 IMAGE_STORE = ".images"  # no cluster can have this name
@@ -136,10 +136,11 @@ def of(name: str) -> Layout:
     return Layout(home() / name)
 
 
-def clusters() -> list[Layout]:
-    """All clusters of this user, by name."""
+def clusters(directory: Path | None = None) -> list[Layout]:
+    """Return the clusters in a home, by name. Drafts and the user's own directories are left out."""
     with contextlib.suppress(OSError):
-        return [Layout(path.parent) for path in sorted(home().glob("*/cluster.json"))]
+        roots = sorted((directory or home()).glob("[!.]*"))
+        return [Layout(root) for root in roots if os.path.exists(root / "cluster.json") and ownership.is_ours(root)]
     return []
 
 

@@ -19,6 +19,7 @@ from kubette.stdx import files
 MARK = ".made-by-kubette"
 _DRAFT = re.compile(r"\..*\.kubette-draft-.+", re.DOTALL)
 _DRAFT_STEM_LENGTH_MAX = 40  # The target's own name may already be as long as a name can be.
+_SIGNATURE_BYTES_MAX = 4096
 _OF_FILE_SYSTEM = "lost+found"
 
 
@@ -35,7 +36,7 @@ def claim(directory: Path) -> None:
     if _is_empty(directory):
         directory.chmod(0o700)
     elif not is_ours(directory):
-        raise _refusal("use", directory)
+        raise refusal("use", directory)
     _mark(directory)
 
 
@@ -65,7 +66,7 @@ def remove(path: Path) -> None:
     elif _is_empty(path):
         _remove_if_empty(path)
     elif os.path.lexists(path):
-        raise _refusal("remove", path)
+        raise refusal("remove", path)
 
 
 def draft_of(target: Path, token: str) -> Path:
@@ -89,6 +90,19 @@ def publish(source: Path, target: Path) -> None:
     for directory in {target.parent, source.parent}:
         with contextlib.suppress(PermissionError):  # A directory may be writable without being readable.
             files.fsync_directory(directory)
+
+
+def check_output(path: Path, signature: bytes) -> None:
+    """Refuse to overwrite a file, unless its beginning matches `signature`, a pattern for what kubette writes there.
+
+    An empty file, such as one from `mktemp`, has nothing to lose. Neither has a pipe or a terminal.
+    """
+    if not path.is_file():
+        return
+    with path.open("rb") as file:
+        beginning = file.read(_SIGNATURE_BYTES_MAX)
+    if beginning and not re.match(signature, beginning):
+        raise refusal("write", path)
 
 
 def _entries(directory: Path) -> list[Path]:
@@ -141,7 +155,8 @@ def _delete_in(owner: Path, path: Path) -> None:
     tree_deletion.delete(path)
 
 
-def _refusal(verb: str, path: Path) -> OwnershipError:
+def refusal(verb: str, path: Path) -> OwnershipError:
+    """Return the error for a path that is in the way."""
     if path.is_symlink():
         fault = "kubette did not make" if path.exists() else "does not exist"
         cause = f"it is a link to {path.readlink()}, which {fault}"
@@ -150,5 +165,5 @@ def _refusal(verb: str, path: Path) -> OwnershipError:
         cause = f"it holds {entries[0].name}{more}, which kubette did not make"
     else:
         cause = "kubette did not make it"
-    advice = "" if verb == "remove" else "; move it away, or choose another name"
+    advice = {"use": "; move it away, or choose another name", "write": "; move it away first"}.get(verb, "")
     return OwnershipError(f"cannot {verb} {path}: {cause}{advice}")

@@ -17,7 +17,8 @@ from collections.abc import Collection, Iterable
 from pathlib import Path
 
 from kubette.component_base import interpreter, programs
-from kubette.machines import date
+from kubette.machines import date, ownership
+from kubette.machines.errors import OwnershipError
 
 SYSTEM_PATH = "/usr/bin:/bin:/usr/sbin:/sbin"
 NIXOS_PROGRAMS = "/run/current-system/sw/bin"
@@ -68,10 +69,16 @@ def write(folder: Path, names: Iterable[str]) -> None:
         _write_script(folder / name, programs.script(programs.PROGRAMS[name], sys.executable))
 
 
+def install(folder: Path) -> None:
+    """Write the components' scripts into a virtual environment. Refuse to replace a program of the user's."""
+    for name in programs.COMPONENTS:
+        ownership.check_output(folder / name, rb"(?s)#!.*\nfrom kubette\.")
+    write(folder, programs.COMPONENTS)
+
+
 def write_layer(target: Path, hosts_own: Collection[str] = ()) -> None:
     """(Re)make the tree at `target`, without the programs for which the host's own are wanted."""
-    if target.exists():
-        shutil.rmtree(target)
+    ownership.remove(target)
     usr_bin = target / "usr/bin"
     local_bin = target / "usr/local/bin"
     # On Fedora and Arch /usr/sbin is a link to /usr/bin, and NixOS has none.
@@ -134,7 +141,10 @@ def _write_script(path: Path, text: str) -> None:
 
 
 if __name__ == "__main__":
-    write(Path(sys.argv[1]), programs.COMPONENTS)
+    try:
+        install(Path(sys.argv[1]))
+    except OwnershipError as refusal:
+        sys.exit(f"error: {refusal}")
 
 
 DOOR = SSH_CLIENTS  # its former name

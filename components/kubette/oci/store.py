@@ -14,6 +14,7 @@ import ctypes
 import fcntl
 import json
 import os
+import re
 import shutil
 import threading
 from collections.abc import Callable, Iterator, Sequence
@@ -26,6 +27,8 @@ from kubette.oci.errors import ImageError
 from kubette.stdx import id_maps
 
 LAYERS_AT_ONCE = 3  # containerd's max_concurrent_downloads
+# The name of a layer, of its lock or of its download. Anything else in the store is the user's.
+_OWN_NAME = re.compile(r"[0-9a-f]{64,128}-[0-9a-f]{8}(\.lock|\.[0-9a-f]{0,16})?")
 
 
 @dataclass(frozen=True, slots=True)
@@ -146,13 +149,17 @@ class Store:
         freed = 0
         with self._lock("lock"):
             needed = {name for image in index.read(self.root).images.values() for name in image.layers}
-            for layer in list((self.root / "layers").iterdir()):
+            for layer in _own_entries(self.root / "layers"):
                 if layer.name not in needed:
                     freed += layers.describe(str(layer)).bytes if index.is_whole(layer) else 0
                     self._delete(layer)
-            for left in list(self._incoming.iterdir()):
+            for left in _own_entries(self._incoming):
                 (shutil.rmtree if left.is_dir() else os.unlink)(left)
         return freed
+
+
+def _own_entries(directory: Path) -> list[Path]:
+    return [entry for entry in directory.iterdir() if _OWN_NAME.fullmatch(entry.name) and not entry.is_symlink()]
 
 
 def _make(folder: Path, diff_id: str, source: Source, spool: Path, failed: threading.Event) -> None:

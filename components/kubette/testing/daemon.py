@@ -9,7 +9,6 @@ import contextlib
 import json
 import os
 import select
-import shutil
 import signal
 import socket
 import sys
@@ -117,7 +116,7 @@ def _remove(run: runs.Run) -> None:
         raise ExceptionGroup(f"cannot remove the clusters of run {run.folder.name}", failures)
     # Not earlier, because a later test of the run may use an image that an earlier one has loaded.
     images.release(run.folder.name)
-    shutil.rmtree(run.folder)
+    run.remove()
 
 
 def _sweep(home: Path) -> None:

@@ -13,13 +13,13 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import kubette
-from kubette.cluster import lifecycle
-from kubette.cluster.errors import CommandError
-from kubette.machines import layout, spec
+from kubette.cluster.errors import ClusterError
+from kubette.machines import layout, ownership, spec
 from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.testing import runs
 
 AGE_S_MAX = 12 * 3600.0  # a test may join a node with the bootstrap token, which lasts a day
+_DIGEST_LENGTH = 16
 
 
 class States:
@@ -36,19 +36,22 @@ class States:
             yield layout.Layout(folder / self._source)
 
     def _remove_old(self) -> None:
-        for folder in self._folder.glob("*"):
-            with contextlib.suppress(OSError, CommandError), contextlib.ExitStack() as stack:
+        for folder in self._folder.glob("[0-9a-f]" * _DIGEST_LENGTH):
+            with contextlib.suppress(OSError, ClusterError), contextlib.ExitStack() as stack:
                 stack.callback(os.close, runs.lock(folder, wait=False))
                 for state in map(layout.Layout, list(folder.iterdir())):
+                    if not ownership.is_ours(state.root):
+                        continue
                     if not state.exists() or abs(SYSTEM_CLOCK.wall() - state.cluster_file.stat().st_mtime) > AGE_S_MAX:
                         discard(state)
 
 
 def discard(state: layout.Layout) -> None:
     """From the first step on it is no state any more."""
-    state.cluster_file.unlink(missing_ok=True)
+    ownership.remove(state.cluster_file)
+    ownership.remove(state.root)
     if state.root.exists():
-        lifecycle.remove_tree(state)
+        raise ownership.refusal("remove", state.root)
 
 
 def _source_digest() -> str:
@@ -63,4 +66,4 @@ def _source_digest() -> str:
 
 
 def _digest(data: bytes) -> str:
-    return hashlib.sha256(data).hexdigest()[:16]
+    return hashlib.sha256(data).hexdigest()[:_DIGEST_LENGTH]

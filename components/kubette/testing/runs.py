@@ -7,6 +7,7 @@ name.
 import contextlib
 import fcntl
 import os
+import re
 import secrets
 from collections.abc import Iterator
 from dataclasses import dataclass
@@ -34,7 +35,21 @@ class Run:
         return layout.Layout(self.home / f"pytest-{self.folder.name}-{number}")
 
     def cluster_dirs(self) -> list[layout.Layout]:
-        return [layout.Layout(root) for root in sorted(self.home.glob(f"pytest-{self.folder.name}-*"))]
+        prefix = f"pytest-{self.folder.name}-"
+        roots = sorted(self.home.glob(f"{prefix}*"))
+        # A user may have forked a test's cluster under a longer name, in order to keep it.
+        return [layout.Layout(root) for root in roots if root.name.removeprefix(prefix).isdecimal()]
+
+    def is_ours(self) -> bool:
+        """Return whether the directory has a run's name, and holds nothing but the log."""
+        has_name = re.fullmatch("[0-9a-f]{8}", self.folder.name) is not None
+        return has_name and not self.folder.is_symlink() and set(self.folder.iterdir()) <= {self.log}
+
+    def remove(self) -> None:
+        """Remove the run's directory, unless the user has put something there."""
+        if self.is_ours():
+            self.log.unlink(missing_ok=True)
+            self.folder.rmdir()
 
     # The former names.
     place = cluster_dir
@@ -78,5 +93,6 @@ def abandoned(home: Path) -> list[tuple[Run, int]]:
     with locked(home / FOLDER / "runs"):
         for folder in (home / FOLDER / "runs").iterdir():
             with contextlib.suppress(OSError):
-                found.append((Run(folder), lock(folder, wait=False)))
+                if Run(folder).is_ours():
+                    found.append((Run(folder), lock(folder, wait=False)))
     return found

@@ -254,7 +254,7 @@ def test_a_run_is_abandoned_when_nobody_holds_its_lock(tmp_path: Path) -> None:
 def test_a_state_is_kept_for_its_shape_until_it_is_old(tmp_path: Path) -> None:
     states, (one, other) = prepared.States(tmp_path), (spec.plan("a", 1, workers, "v1.37.1") for workers in (0, 1))
     with states.of(one, b"") as state:
-        state.root.mkdir()
+        (state.root / "machines").mkdir(parents=True)
         state.save(one)
     for cluster, hollow_config, is_there in ((other, b"", False), (one, b"pools: []", False), (one, b"", True)):
         with states.of(cluster, hollow_config) as found:

@@ -73,10 +73,9 @@ def own_config(cluster_dir: layout.Layout) -> dict[str, Any]:
 
 
 def find_cluster(config: dict[str, Any], name: str) -> layout.Layout | None:
-    """Return the cluster in this home that the entries of this name were copied from."""
-    cluster = entry(config, "cluster", name)
-    for cluster_dir in layout.clusters():
-        if _is_same_cluster(cluster, entry(own_config(cluster_dir), "cluster", name)):
+    """Return the cluster, in this home or the default one, that the entries of this name were copied from."""
+    for cluster_dir in layout.clusters() + layout.clusters(Path(os.path.expanduser("~/.kubette"))):
+        if _is_same_cluster(config, own_config(cluster_dir), name):
             return cluster_dir
     return None
 
@@ -87,7 +86,7 @@ def judge(config: dict[str, Any], name: str, cluster_dir: layout.Layout | None, 
     cluster = entry(config, "cluster", name)
     own_cluster = entry(own, "cluster", name)
     mark = _valid_mark(cluster, name)
-    is_own = _is_same_cluster(cluster, own_cluster) if cluster else bool(own_cluster)
+    is_own = _is_same_cluster(config, own, name) if cluster else bool(own_cluster)
     if mark.get("directory"):
         holder: layout.Layout | None = layout.Layout(Path(str(mark["directory"])))
     else:
@@ -134,9 +133,14 @@ def _valid_mark(cluster: dict[str, Any], name: str) -> dict[str, Any]:
     return mark if is_unchanged and mark.get("context") == name else {}
 
 
-def _is_same_cluster(found: dict[str, Any], own: dict[str, Any]) -> bool:
-    key = _CA if found.get(_CA) else "server"
-    return bool(own) and found.get(key) == own.get(key)
+def _is_same_cluster(config: dict[str, Any], own: dict[str, Any], name: str) -> bool:
+    cluster = entry(config, "cluster", name)
+    own_cluster = entry(own, "cluster", name)
+    if cluster.get(_CA):
+        return cluster.get(_CA) == own_cluster.get(_CA)
+    # The address alone is no proof, because many clusters are at 127.0.0.1:6443.
+    has_same_user = entry(config, "user", name) == entry(own, "user", name)
+    return bool(own_cluster) and cluster.get("server") == own_cluster.get("server") and has_same_user
 
 
 def _uses_name(cluster_dir: layout.Layout, name: str) -> bool:

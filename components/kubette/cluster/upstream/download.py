@@ -23,7 +23,8 @@ from kubette.api import releases
 from kubette.cluster.errors import CommandError
 from kubette.cluster.progress import Progress
 from kubette.component_base import version
-from kubette.machines import layout
+from kubette.machines import layout, ownership
+from kubette.machines.errors import OwnershipError
 from kubette.oci import errors, hosts
 from kubette.oci.transport import Transport
 
@@ -163,9 +164,10 @@ def _store(program: IO[bytes], path: Path) -> None:
     try:
         with partial.open("wb") as file:
             shutil.copyfileobj(program, file)
-            file.flush()
-            os.fsync(file.fileno())
         partial.chmod(0o755)
-        partial.rename(path)
+        ownership.publish(partial, path)
+    except OwnershipError:
+        if not path.is_file():  # Another command may have downloaded the same program meanwhile.
+            raise
     finally:
         partial.unlink(missing_ok=True)

@@ -20,9 +20,11 @@ from kubette.cluster.access import journal
 from kubette.cluster.errors import ClusterError, CommandError
 from kubette.component_base import interpreter
 from kubette.machines import layout, spec
+from kubette.machines.errors import OwnershipError
 from kubette.oci import layers
 from kubette.tools.doctor import conditions, finding, gather, report
 from kubette.tools.log_export import redaction
+from kubette.tools.log_export.target import Target
 
 COMMAND_TIMEOUT_S = 60.0
 _UNITS = {"journal.log": "", "kubelet.log": "kubelet", "containerd.log": "containerd"}
@@ -84,14 +86,16 @@ class _Writer:
     """Writes redacted files. A source that cannot be read is noted in `missing`, and a failed write is an error."""
 
     def __init__(self, target: Path) -> None:
-        self._target = target
+        self._directory = target
+        with _writing(target):
+            self._target = Target(target)
         self.missing: list[str] = []
 
     @contextlib.contextmanager
     def optional(self, name: str) -> Iterator[None]:
         try:
             yield
-        except _WriteError:
+        except (_WriteError, OwnershipError):
             raise
         except (ClusterError, OSError, subprocess.TimeoutExpired) as error:
             self.missing.append(f"{name}: {error}")
@@ -122,13 +126,16 @@ class _Writer:
             self.missing.append(f"{name}: {error}")
 
     def _write(self, name: str, lines: Iterable[bytes]) -> None:
-        path = self._target / name
-        try:
-            path.parent.mkdir(parents=True, exist_ok=True)
-            with path.open("wb") as file:
-                file.writelines(redaction.redacted(lines))
-        except OSError as error:
-            raise _WriteError(f"cannot write {path}: {error.strerror}") from error
+        with _writing(self._directory / name), self._target.reserve(name).open("wb") as file:
+            file.writelines(redaction.redacted(lines))
+
+
+@contextlib.contextmanager
+def _writing(path: Path) -> Iterator[None]:
+    try:
+        yield
+    except OSError as error:
+        raise _WriteError(f"cannot write {path}: {error.strerror}") from error
 
 
 class _WriteError(CommandError):
