@@ -1,0 +1,60 @@
+"""Finds the cause of a failure on the host, such as a full disk, and puts it into the error that the user sees."""
+
+from pathlib import Path
+
+from kubette.cluster.errors import ClusterError, CommandError, ConfigError, PhaseError, ProgramError
+from kubette.stdx import os_errors
+
+CHAIN_LENGTH_MAX = 20
+
+
+def explain(error: Exception, directory: Path) -> Exception:
+    """Return an error that names the cause and a remedy in one line, or `error` itself if there is nothing to add.
+
+    `directory` is where the failed work wrote, and need not exist. Call this before cleaning up, which frees space.
+    Explaining the result again changes nothing.
+    """
+    if isinstance(error, ProgramError):  # Its message is another program's output.
+        return error
+    if isinstance(error, ClusterError) and os_errors.names_a_cause(str(error)):
+        return error
+    if shortage := _shortage_behind(error):
+        return _reworded(error, os_errors.describe(shortage, directory))
+    if isinstance(error, OSError):
+        return explain(_reworded(error, os_errors.describe(error, directory)), directory)
+    if isinstance(error, ConfigError) or (unusable := os_errors.disk_error(directory)) is None:
+        return error
+    line = os_errors.describe(unusable, directory)
+    # The state of the disk is only circumstantial evidence, so the user also learns what failed.
+    symptom = str(error).partition("\n")[0]
+    return _reworded(error, f"{line} ({symptom})" if symptom else line)
+
+
+def check_disk(directory: Path) -> None:
+    """Raise CommandError if the disk of `directory` is full or read-only."""
+    if unusable := os_errors.disk_error(directory):
+        raise explain(unusable, directory)
+
+
+def _shortage_behind(error: BaseException) -> OSError | None:
+    """Code that catches OSError often takes it for something else, such as a server that is not running."""
+    for _ in range(CHAIN_LENGTH_MAX):
+        if isinstance(error, OSError) and error.errno in os_errors.SHORTAGES:
+            return error
+        earlier = error.exceptions[0] if isinstance(error, BaseExceptionGroup) else error.__cause__ or error.__context__
+        if earlier is None:
+            break
+        error = earlier
+    return None
+
+
+def _reworded(error: Exception, message: str) -> CommandError:
+    """A CommandError keeps its class, because callers of the library catch it by that."""
+    if isinstance(error, PhaseError):
+        reworded: CommandError = PhaseError(error.component, message, [], error.killed)
+    elif isinstance(error, CommandError) and type(error).__init__ is CommandError.__init__:
+        reworded = type(error)(message)
+    else:
+        reworded = CommandError(message)
+    reworded.__cause__ = error
+    return reworded
