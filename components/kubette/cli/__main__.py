@@ -24,6 +24,7 @@ COMMANDS = {
     "config": "Check a configuration file, or print its JSON Schema: config check FILE | schema",
     "ssh": "Open a shell or run a command on a machine: ssh NAME [-- COMMAND...]",
     "status": "Show the machines of a cluster",
+    "abandon": "Give up an operation that was interrupted or cannot succeed",
     "logs": "Show the journal of a machine or a unit, or export all logs: logs MACHINE [UNIT], logs --export DIR",
     "load": "Put images on all machines: load FILE..., load --from docker|podman IMAGE...",
     "images": "List the images in the store that all clusters share; --prune removes unused ones",

@@ -1,4 +1,4 @@
-"""What `kubette up` and `kubette fork` do last: point kubectl at the cluster, and say what to try next."""
+"""What `kubette up` and `kubette fork` do last: say where kubectl points now, and what to try next."""
 
 import os
 import shlex
@@ -11,10 +11,16 @@ from kubette.cluster.upstream import report
 from kubette.component_base import interpreter
 from kubette.machines import layout, spec
 from kubette.oci import network
+from kubette.stdx import moved
 
 
-def announce(cluster_dir: layout.Layout, cluster: spec.Cluster, progress: Progress) -> None:
-    """Add the cluster's context to the user's kubeconfig, and print the next steps."""
+def users_kubeconfig() -> str:
+    """Return the file that gets the context of a cluster."""
+    return str(kubeconfig_file.default_path(dict(os.environ)).absolute())
+
+
+def describe(cluster_dir: layout.Layout, cluster: spec.Cluster, progress: Progress, before: str) -> None:
+    """Print the next steps. `before` was kubectl's context before the boot."""
     config = kubeconfig_file.default_path(dict(os.environ))
     programs = {
         "kubette": interpreter.installed_program("kubette", "kubette"),
@@ -33,8 +39,6 @@ def announce(cluster_dir: layout.Layout, cluster: spec.Cluster, progress: Progre
         )
         print(*next_steps.by_hand(cluster, typed), sep="\n")
         return
-    before = kubeconfig_file.current_context(dict(os.environ))
-    kubeconfig_file.add(config, kubeconfig_file.read(cluster_dir.kubeconfig))
     progress.say(
         f'\nCluster "{cluster.name}" is up: https://127.0.0.1:{cluster.api_port}. kubectl context '
         f'"{cluster.context}" is in {config}.'
@@ -52,3 +56,6 @@ def announce(cluster_dir: layout.Layout, cluster: spec.Cluster, progress: Progre
     print(*next_steps.of_cluster(cluster, typed), sep="\n")
     for complaint in surroundings.complaints(status.read(cluster_dir)):
         progress.say(f"warning: {complaint}")
+
+
+__getattr__ = moved.names(__name__)

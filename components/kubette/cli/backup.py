@@ -19,6 +19,7 @@ def flags() -> FlagSet:
 
 
 def run(options: common_flags.ClusterOptions) -> int:
+    lifecycle.interrupt_on_signals()
     words = common_flags.arguments(options, USAGE, 0, 1)
     print(backup.save(lifecycle.locate(options.name), words[0] if words else None, Progress()))
     return 0

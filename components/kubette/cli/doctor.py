@@ -28,8 +28,9 @@ def flags() -> FlagSet:
 
 
 def run(options: Options) -> int:
+    from kubette.cluster.operations import report as operations
     from kubette.component_base import interpreter
-    from kubette.machines import apparmor, layout, spec
+    from kubette.machines import apparmor, layout, ownership, spec
     from kubette.stdx.tables import table
     from kubette.tools.doctor import conditions, finding, gather, report
 
@@ -42,9 +43,9 @@ def run(options: Options) -> int:
         return 0
     spec.check_name(options.name)
     cluster_dir = layout.of(options.name)
-    if options.host or not (cluster_dir.exists() or "name" in options.changed or layout.clusters()):
+    if options.host or not (ownership.is_ours(cluster_dir.root) or "name" in options.changed or layout.clusters()):
         return _check_host(as_json=options.output == "json")
-    findings = finding.examine(gather.gather(cluster_dir, cluster_dir.load()), conditions.TABLE)
+    findings = finding.examine(gather.gather(cluster_dir, operations.load(cluster_dir)), conditions.TABLE)
     if options.output == "json":
         print(json.dumps(report.document(options.name, findings), indent=2))
     else:

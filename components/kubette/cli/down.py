@@ -3,12 +3,14 @@
 import os
 
 from kubette.cli import common_flags
-from kubette.cluster import config, lifecycle
+from kubette.cluster import lifecycle
 from kubette.cluster.access import kubeconfig_file
 from kubette.cluster.errors import CommandError
+from kubette.cluster.operations import report, session
+from kubette.cluster.progress import Progress
 from kubette.component_base import option
 from kubette.component_base.flags import FlagSet
-from kubette.machines import layout, spec
+from kubette.machines import layout
 from kubette.stdx import moved
 
 
@@ -23,28 +25,24 @@ def flags() -> FlagSet:
 
 def run(options: Options) -> int:
     cluster_dir = lifecycle.locate(options.name)
-    with lifecycle.turn_to_stop(cluster_dir):
-        if not cluster_dir.exists() and not cluster_dir.is_running():
-            raise CommandError(f'no cluster "{options.name}" found')
-        _stop(cluster_dir, options)
+    progress = Progress()
+    try:
+        with session.locked(cluster_dir, progress):
+            _stop(cluster_dir, options, progress)
+    except session.NoClusterError:
+        stranger = f"; kubette did not make {cluster_dir.root}" if os.path.lexists(cluster_dir.root) else ""
+        raise CommandError(f'no cluster "{options.name}" found{stranger}') from None
+    for line in report.lines(cluster_dir):
+        progress.say(f"note: {line}.")
     return 0
 
 
-def _stop(cluster_dir: layout.Layout, options: Options) -> None:
-    was_running = lifecycle.stop(cluster_dir)
+def _stop(cluster_dir: layout.Layout, options: Options, progress: Progress) -> None:
+    was_running = lifecycle.stop(cluster_dir, progress=progress)
     print(f'Cluster "{options.name}" {"stopped" if was_running else "was not running"}.')
     if options.purge:
-        context = _context(cluster_dir)
-        lifecycle.purge(cluster_dir)
-        kubeconfig_file.remove(kubeconfig_file.default_path(dict(os.environ)), context)
+        lifecycle.purge(cluster_dir, progress, kubeconfig_file.all_paths(dict(os.environ)))
         print(f'Cluster "{options.name}" removed.')
-
-
-def _context(cluster_dir: layout.Layout) -> str:
-    try:
-        return cluster_dir.load().context
-    except spec.SpecError:  # cluster.json is damaged.
-        return config.plan(config.ClusterConfig(name=cluster_dir.root.name)).context
 
 
 __getattr__ = moved.names(__name__)

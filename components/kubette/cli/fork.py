@@ -31,8 +31,9 @@ def run(options: Options) -> int:
         common_flags.check_api_port(options.api_port)
     source = lifecycle.locate(options.name)
     target = lifecycle.locate(name)
-    kubeconfig_file.check_writable(kubeconfig_file.default_path(dict(os.environ)))
+    before = kubeconfig_file.current_context(dict(os.environ))
     progress = Progress()
-    cluster = lifecycle.fork(source, target, {"api_port": options.api_port or None}, progress)
-    announcement.announce(target, cluster, progress)
+    changes = {"api_port": options.api_port or None}
+    cluster = lifecycle.fork(source, target, changes, progress, kubeconfig=announcement.users_kubeconfig())
+    announcement.describe(target, cluster, progress, before)
     return 0

@@ -1,8 +1,6 @@
 """`kubette restore [FILE]`: take etcd of a running cluster back to a snapshot, after saying what would be lost."""
 
-import sys
-
-from kubette.cli import common_flags
+from kubette.cli import common_flags, questions
 from kubette.cluster import lifecycle
 from kubette.cluster.progress import Progress
 from kubette.component_base import option
@@ -19,26 +17,19 @@ class Options(common_flags.ClusterOptions):
 
 
 def flags() -> FlagSet:
-    description = (
-        "Restore etcd from the snapshot FILE, or from the newest backup. Run the command again to finish an "
-        "interrupted restore."
-    )
+    description = "Restore etcd from the snapshot FILE, or from the newest backup."
     return common_flags.flag_set("restore", description, positional=True, options=Options)
 
 
 def run(options: Options) -> int:
+    lifecycle.interrupt_on_signals()
     words = common_flags.arguments(options, USAGE, 0, 1)
     request = restore.Request(
         file=words[0] if words else None,
         dry_run=options.dry_run,
-        confirm=lambda: options.yes or _agreed(f'Restore cluster "{options.name}"? [y/N]: '),
+        confirm=lambda: options.yes or questions.agreed(f'Restore cluster "{options.name}"?'),
     )
     return 0 if restore.run(lifecycle.locate(options.name), request, Progress()) else 1
-
-
-def _agreed(question: str) -> bool:
-    print(question, end="", flush=True)
-    return sys.stdin.readline().strip().lower() in ("y", "yes")
 
 
 __getattr__ = moved.names(__name__)

@@ -36,6 +36,8 @@ def run(options: Options) -> int:
         f'Cluster "{cluster.name}" {cluster.kubernetes_version} is {"running" if status["running"] else "stopped"}; '
         f"API https://127.0.0.1:{cluster.api_port}"
     )
+    for operation in status["operations"]:
+        print(f"{operation['message']}; {operation['remedy']}")
     rows = [("MACHINE", "ROLE", "ADDRESS", "STATE", "UPTIME", "REASON")]
     for machine in status["machines"]:
         uptime = age(SYSTEM_CLOCK.wall() - machine["startedAt"]) if machine["startedAt"] else "-"

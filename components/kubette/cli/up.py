@@ -82,15 +82,10 @@ def run(options: Options) -> int:
     interrupt_on_signals()
     common_flags.check_api_port(options.api_port)
     settings = options.settings()
-    config = ClusterConfig.from_dict(settings)
-    cluster_dir = lifecycle.locate(settings["name"])
-    kubeconfig_file.check_writable(kubeconfig_file.default_path(dict(os.environ)))
+    before = kubeconfig_file.current_context(dict(os.environ))
     progress = Progress()
-    if cluster_dir.exists():
-        cluster = lifecycle.start(cluster_dir, settings, progress)
-    else:
-        cluster = lifecycle.create(config, progress, retain=options.retain)
-    announcement.announce(cluster_dir, cluster, progress)
+    cluster = lifecycle.up(settings, progress, retain=options.retain, kubeconfig=announcement.users_kubeconfig())
+    announcement.describe(lifecycle.locate(settings["name"]), cluster, progress, before)
     return 0
 
 

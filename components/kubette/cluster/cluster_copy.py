@@ -6,13 +6,14 @@ To the copy it is as if all its machines had lost power in the same instant.
 import contextlib
 import dataclasses
 import os
-import shutil
-import signal
 import uuid
-from collections.abc import Iterator
 from pathlib import Path
 
+from kubette.cluster import child_process
 from kubette.cluster.errors import CommandError
+from kubette.cluster.operations import report, session
+from kubette.cluster.operations.operation import Operation, Steps
+from kubette.cluster.progress import Progress
 from kubette.machines import client, image_users, layout, namespaces, replacements, spec, standstill
 from kubette.machines.tree_copy import TreeCopy
 from kubette.oci import errors, index, layers, store, store_protocol
@@ -20,42 +21,60 @@ from kubette.stdx import files
 
 # the rest is made at each start, or is the original's own past: its logs, backups and faults
 _COPIED = ("machines", "clock")
-_STAGE = "copying"
+
+
+@dataclasses.dataclass
+class Copy(Operation):
+    """The original's part in a fork. `target` is the copy's directory, and `running` lists the machines to pause."""
+
+    target: str
+    running: list[str]
+
+    def command(self) -> str:
+        return f"fork {Path(self.target).name}"
+
+    def steps(self) -> Steps:
+        return {"copy": lambda: copy(self.cluster_dir, layout.Layout(Path(self.target)))}
+
+    def undo(self) -> None:
+        """The copying process resumes the machines itself, unless it is killed too."""
+        for name in set(self.running) & set(_machines_in(self.cluster_dir, "paused")):
+            with client.Control(self.cluster_dir) as control:
+                control.call("ResumeMachine", name=name)
+
+
+def copy_locked(source: layout.Layout, target: layout.Layout, progress: Progress) -> spec.Cluster:
+    """Like `copy`, but as an operation on the original."""
+    with session.recovered(source, progress) as current:
+        if current.interrupted:
+            raise CommandError(f'cannot copy cluster "{source.root.name}": {report.lines(source)[0]}')
+        with progress.phase("Copying the machines' disks"):
+            current.run(Copy(source, progress, str(target.root), _machines_in(source, "running")))
+        return renamed(source.load(), target)
 
 
 def copy(source: layout.Layout, target: layout.Layout) -> spec.Cluster:
-    """Fills `target`, an existing directory, but for its cluster.json, which is answered.
+    """Fill the directory `target`, and return what its `cluster.json` has to hold.
 
     The process must have one thread. Raises CommandError.
     """
-    cluster = dataclasses.replace(source.load(), name=target.root.name, context_name="")
-    complaints, complain = os.pipe()
     parent = os.getpid()
-    child = os.fork()
-    if child == 0:
-        code = 1
-        try:
-            os.close(complaints)
-            _be_copier(source, target, parent)
-            code = 0
-        except Exception as error:
-            os.write(complain, _cause(error).encode(errors="replace"))
-        finally:
-            os._exit(code)
-    os.close(complain)
     try:
-        with open(complaints, errors="replace") as told:
-            complaint = told.read()
-    except BaseException:
-        os.kill(child, signal.SIGTERM)
-        raise
-    finally:
-        status = os.waitpid(child, 0)[1]
-    if status:
-        raise CommandError(
-            f'cannot copy cluster "{source.root.name}": {complaint or "the process that copied it was killed"}'
-        )
-    return cluster
+        child_process.call(lambda: _be_copier(source, target, parent), _cause)
+    except CommandError as error:
+        raise CommandError(f'cannot copy cluster "{source.root.name}": {error}') from None
+    return renamed(source.load(), target)
+
+
+def renamed(original: spec.Cluster, target: layout.Layout) -> spec.Cluster:
+    return dataclasses.replace(original, name=target.root.name, context_name="")
+
+
+def _machines_in(cluster_dir: layout.Layout, state: str) -> list[str]:
+    if not cluster_dir.is_running():
+        return []
+    with client.Control(cluster_dir) as control:
+        return [machine["name"] for machine in control.status()["machines"] if machine["state"] == state]
 
 
 def _cause(error: Exception) -> str:
@@ -65,28 +84,17 @@ def _cause(error: Exception) -> str:
 
 
 def _be_copier(source: layout.Layout, target: layout.Layout, parent: int) -> None:
-    """In a session of its own: however the command ends, the machines are not left paused."""
-    os.setsid()
-    signal.signal(signal.SIGTERM, _interrupt_once)
     with client.Control(source) if source.is_running() else contextlib.nullcontext() as control:
         _become_owner(control)
-        namespaces.die_with_parent(signal.SIGTERM)
-        if os.getppid() != parent:
-            return
-        with _stage(target) as stage:
-            trees = [TreeCopy(source.root / name, stage / name) for name in _COPIED if (source.root / name).exists()]
-            for tree in trees if control else ():
-                tree.draft()
-            with standstill.of_cluster(control) if control else contextlib.nullcontext(set[int]()) as mapped:
-                for tree in trees:
-                    tree.finish(mapped)
-            replacements.share(source, layout.Layout(stage), source.load())
-            _tell_apart(layout.Layout(stage), target.image_store)
-
-
-def _interrupt_once(*_: object) -> None:
-    signal.signal(signal.SIGTERM, signal.SIG_IGN)
-    raise KeyboardInterrupt
+        child_process.follow(parent)
+        trees = [TreeCopy(source.root / name, target.root / name) for name in _COPIED if (source.root / name).exists()]
+        for tree in trees if control else ():
+            tree.draft()
+        with standstill.of_cluster(control) if control else contextlib.nullcontext(set[int]()) as mapped:
+            for tree in trees:
+                tree.finish(mapped)
+        replacements.share(source, target, source.load())
+        _tell_apart(target, target.image_store)
 
 
 def _become_owner(control: client.Control | None) -> None:
@@ -100,20 +108,6 @@ def _become_owner(control: client.Control | None) -> None:
         return
     with open(f"/proc/{control.status()['pid']}/ns/user") as namespace:
         namespaces.setns(namespace.fileno(), namespaces.CLONE_NEWUSER)
-
-
-@contextlib.contextmanager
-def _stage(target: layout.Layout) -> Iterator[Path]:
-    """Half a copy is never where a later `kubette up` of this name would take it for its machines."""
-    stage = target.root / _STAGE
-    shutil.rmtree(stage, ignore_errors=True)
-    stage.mkdir()
-    try:
-        yield stage
-        for entry in list(stage.iterdir()):
-            entry.rename(target.root / entry.name)
-    finally:
-        shutil.rmtree(stage, ignore_errors=True)
 
 
 def _tell_apart(cluster_dir: layout.Layout, image_store: Path) -> None:

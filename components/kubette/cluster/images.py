@@ -6,12 +6,16 @@ The calling process must have a single thread, and stays in the store's user nam
 """
 
 import json
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from dataclasses import asdict, dataclass, field
 from pathlib import Path
 from typing import IO
 
+from kubette.cluster import child_process
 from kubette.cluster.access import containerd_import, engine_images, store_access
+from kubette.cluster.operations import session
+from kubette.cluster.operations.operation import TRANSIENT, Operation, Steps
+from kubette.cluster.progress import Progress
 from kubette.machines import image_users, layout
 from kubette.oci import archive, errors, index, reference, store
 from kubette.stdx import files
@@ -39,15 +43,48 @@ class _Temporary:
     replaced: dict[str, str] = field(default_factory=dict)
 
 
+@dataclass
+class Load(Operation):
+    """An image enters the store's index in one write, so an interruption leaves at most layers that nothing uses."""
+
+    label: str
+    work: Callable[[], Iterable[Loaded]] = field(default=tuple, metadata=TRANSIENT)
+    loaded: list[Loaded] = field(default_factory=list, metadata=TRANSIENT)
+
+    def command(self) -> str:
+        return f"load {self.label}"
+
+    def steps(self) -> Steps:
+        return {"load": lambda: self.loaded.extend(self.work())}
+
+    def undo(self) -> None:
+        if self.is_resumed:  # Only a process that is killed leaves half a layer.
+            child_process.call(_sweep)
+
+
+def _sweep() -> None:
+    with store_access.entered("remove unused layers") as kept:
+        kept.sweep()
+
+
+def _run(operation: Load) -> Iterator[Loaded]:
+    with session.recovered(operation.cluster_dir, operation.progress) as current:
+        current.run(operation)
+    return iter(operation.loaded)
+
+
 def load(
     cluster_dir: layout.Layout,
     source: Path | IO[bytes],
     tag: reference.Reference | None = None,
     machines: Collection[str] = (),
+    progress: Progress | None = None,
 ) -> Iterator[Loaded]:
-    """Put the images of an archive or an OCI directory on `machines` (default all), and yield each when it is there."""
+    """Put the images of an archive or an OCI directory on `machines` (default all), and return them."""
     label = str(source) if isinstance(source, Path) else "-"
-    return _load(cluster_dir, source, label, tag, machines)
+    return _run(
+        Load(cluster_dir, progress or Progress(), label, lambda: _load(cluster_dir, source, label, tag, machines))
+    )
 
 
 def load_from_engine(
@@ -56,11 +93,16 @@ def load_from_engine(
     names: Sequence[str],
     tag: reference.Reference | None = None,
     machines: Collection[str] = (),
+    progress: Progress | None = None,
 ) -> Iterator[Loaded]:
     """Like `load`, for images that Docker or Podman has."""
-    with engine_images.saved(engine, names, cluster_dir.root) as saved:
-        for image in saved:
-            yield from _load(cluster_dir, image.archive, image.typed, tag, machines, image.name)
+
+    def work() -> Iterator[Loaded]:
+        with engine_images.saved(engine, names, cluster_dir.root) as saved:
+            for image in saved:
+                yield from _load(cluster_dir, image.archive, image.typed, tag, machines, image.name)
+
+    return _run(Load(cluster_dir, progress or Progress(), " ".join(["--from", engine, *names]), work))
 
 
 def _load(

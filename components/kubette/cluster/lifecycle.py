@@ -8,26 +8,24 @@ Provisioning is imported only for a boot, so that `kubette down` stays quick.
 
 import contextlib
 import dataclasses
-import fcntl
 import os
-import select
 import shutil
 import signal
 import socket
-from collections.abc import Iterator, Mapping
-from typing import TYPE_CHECKING, Any, NoReturn
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from pathlib import Path
+from typing import Any, NoReturn
 
 from kubette.cluster import config as cluster_config
-from kubette.cluster import fault_journal, host_checks
+from kubette.cluster import host_checks, shutdown
 from kubette.cluster.config import ANY_PORT, OFFLINE_VARIABLE, ClusterConfig
-from kubette.cluster.errors import CommandError, ConfigError, PhaseError
+from kubette.cluster.errors import CommandError, ConfigError
 from kubette.cluster.machine_config import MachineConfig
+from kubette.cluster.operations import report, session
 from kubette.cluster.progress import Progress
 from kubette.component_base.flags import parse_bool
 from kubette.machines import (
-    cgroups,
     client,
-    clocks,
     layout,
     own_python,
     ownership,
@@ -37,12 +35,7 @@ from kubette.machines import (
     spec,
     warm,
 )
-from kubette.stdx import descriptors
-
-if TYPE_CHECKING:
-    from kubette.cluster.provision import hollow_nodes
-
-END_TIMEOUT_S = 10.0
+from kubette.stdx import moved
 
 
 def locate(name: str) -> layout.Layout:
@@ -51,22 +44,40 @@ def locate(name: str) -> layout.Layout:
     return layout.of(name)
 
 
-def create(config: ClusterConfig, progress: Progress, *, retain: bool = False) -> spec.Cluster:
-    """Create a cluster and wait until its nodes are Ready. If that fails, it is removed unless `retain` is set."""
+def up(settings: Mapping[str, Any], progress: Progress, *, retain: bool = False, kubeconfig: str = "") -> spec.Cluster:
+    """Create the cluster that the settings name, or start it if it exists. The keywords are as for `create`."""
+    config = ClusterConfig.from_dict(settings)
+    cluster_dir = locate(settings["name"])
+    with _claimed(cluster_dir, progress):
+        if cluster_dir.exists():
+            return start(cluster_dir, settings, progress, kubeconfig=kubeconfig)
+        return create(config, progress, retain=retain, kubeconfig=kubeconfig)
+
+
+def create(config: ClusterConfig, progress: Progress, *, retain: bool = False, kubeconfig: str = "") -> spec.Cluster:
+    """Create a cluster and wait until its nodes are Ready. If that fails, it is removed unless `retain` is set.
+
+    `kubeconfig` is the absolute path of a file that gets the cluster's context.
+    """
     warm.import_http()
+    from kubette.cluster import boots
     from kubette.cluster.provision import component_checks, hollow_nodes
 
     cluster = resolve(cluster_config.plan(config), config.to_dict())
     cluster_dir = layout.of(cluster.name)
-    _check_stopped(cluster_dir)
-    _check_unused(cluster_dir)
-    cluster = with_upstream_programs(cluster, config, progress)
-    component_checks.check(cluster)
-    hollow = hollow_nodes.read(cluster_dir, cluster, config.hollow_config)
-    with _prepared(cluster_dir, cluster, config.api_port) as api_socket:
-        _check_unused(cluster_dir)  # Again under the lock, because a failure removes whatever has this name.
-        progress.say(f'Creating cluster "{cluster.name}" ({cluster.kubernetes_version}) ...')
-        return boot(cluster_dir, cluster, hollow, api_socket, progress, purge_on_failure=not retain)
+    with _claimed(cluster_dir, progress) as current:
+        _check_stopped(cluster_dir)
+        _check_unused(current)
+        cluster = with_upstream_programs(cluster, config, progress)
+        component_checks.check(cluster)
+        hollow = hollow_nodes.read(cluster_dir, cluster, config.hollow_config)
+        with _prepared(cluster_dir, cluster, config.api_port, kubeconfig) as api_socket:
+            progress.say(f'Creating cluster "{cluster.name}" ({cluster.kubernetes_version}) ...')
+            launch = boots.Launch(cluster, api_socket, hollow)
+            boot = boots.Create(cluster_dir, progress, launch, kubeconfig, _hollow_config(config), retain=retain)
+            with contextlib.closing(boot):
+                current.run(boot)
+        return cluster_dir.load()
 
 
 def with_upstream_programs(cluster: spec.Cluster, config: ClusterConfig, progress: Progress) -> spec.Cluster:
@@ -80,20 +91,55 @@ def with_upstream_programs(cluster: spec.Cluster, config: ClusterConfig, progres
     return dataclasses.replace(cluster, kubernetes_version=chosen.kubernetes_version, upstream_programs=chosen.programs)
 
 
-def start(cluster_dir: layout.Layout, changes: Mapping[str, Any], progress: Progress) -> spec.Cluster:
+def start(
+    cluster_dir: layout.Layout, changes: Mapping[str, Any], progress: Progress, *, kubeconfig: str = ""
+) -> spec.Cluster:
     """Boot a stopped cluster and wait until its nodes are Ready. `changes` are fields of `ClusterConfig`.
 
     Machines that the changes ask for are added. That is also the only change that a running cluster takes.
     """
     warm.import_http()
-    from kubette.cluster import membership
+    from kubette.cluster import boots, membership
+
+    with session.recovered(cluster_dir, progress) as current:
+        if cluster_dir.is_running() and _has_work_without_boot(current, changes):
+            boots.add_context(cluster_dir, kubeconfig)
+        else:
+            _check_stopped(cluster_dir)
+            _boot_again(current, changes, progress, kubeconfig)
+            current.recover_or_warn()
+        if cluster_config.missing_machines(cluster_dir.load(), changes):
+            with _changing_machines(cluster_dir, progress):
+                membership.grow(cluster_dir, changes, progress)
+        cluster = cluster_dir.load()
+        for machine in () if current.interrupted else cluster.unjoined:
+            removal = report.typed(cluster_dir, f"machine remove {machine.name}")
+            progress.say(f'warning: machine "{machine.name}" has never joined the cluster; {removal} removes it')
+        return cluster
+
+
+def _has_work_without_boot(current: session.Session, changes: Mapping[str, Any]) -> bool:
+    """Whether a start adds machines or has settled an interrupted operation, and asks for nothing else."""
+    cluster = current.cluster_dir.load()
+    has_recovered = current.finished or current.rolled_back
+    if not has_recovered and not cluster_config.missing_machines(cluster, changes):
+        return False
+    is_unchanged = cluster_config.changed(cluster, changes) == cluster
+    keeps_port = changes.get("api_port") in (None, ANY_PORT, cluster.api_port)
+    hollow_config = _hollow_config(ClusterConfig.from_dict(changes))
+    applied = [operation.arguments().get("hollow_config") for operation in current.finished]
+    return is_unchanged and keeps_port and hollow_config in ("", *applied)
+
+
+def _boot_again(current: session.Session, changes: Mapping[str, Any], progress: Progress, kubeconfig: str) -> None:
+    from kubette.cluster import boots, membership
     from kubette.cluster.provision import hollow_nodes
 
+    cluster_dir = current.cluster_dir
     wanted = ClusterConfig.from_dict(changes)
-    if cluster_dir.is_running() and _only_grows(cluster_dir.load(), changes):
-        with _changing_machines(cluster_dir):
-            return membership.grow(cluster_dir, changes, progress)
-    _check_stopped(cluster_dir)
+    if any(entry.kind == "machine-add" for entry in current.interrupted):
+        # The number of machines is known only when the addition has been finished or rolled back.
+        changes = {name: value for name, value in changes.items() if name not in cluster_config.SHAPE}
     cluster = resolve(cluster_dir.load(), changes)
     membership.planned(cluster, cluster_config.missing_machines(cluster, changes))  # It refuses before the boot.
     hollow = hollow_nodes.read(cluster_dir, cluster, wanted.hollow_config)
@@ -102,29 +148,23 @@ def start(cluster_dir: layout.Layout, changes: Mapping[str, Any], progress: Prog
             f"note: {cluster.upstream_programs[component].source} has changed. The cluster keeps the program that "
             "it was created with; kubette swap replaces it."
         )
-    with _prepared(cluster_dir, cluster, wanted.api_port) as api_socket:
+    with _prepared(cluster_dir, cluster, wanted.api_port, kubeconfig) as api_socket:
         progress.say(f'Starting cluster "{cluster.name}" ({cluster.kubernetes_version}) ...')
-        boot(cluster_dir, cluster, hollow, api_socket, progress, purge_on_failure=False)
-        return membership.grow(cluster_dir, changes, progress)
+        launch = boots.Launch(cluster, api_socket, hollow)
+        with contextlib.closing(boots.Start(cluster_dir, progress, launch, kubeconfig, _hollow_config(wanted))) as boot:
+            current.run(boot)
 
 
-def _only_grows(cluster: spec.Cluster, changes: Mapping[str, Any]) -> bool:
-    """Whether the changes ask for machines that are not nodes yet, and for nothing else that needs a restart."""
-    from kubette.cluster import membership
-
-    if not changes.keys() & set(cluster_config.SHAPE):
-        return False
-    is_unchanged = cluster_config.changed(cluster, changes) == cluster
-    keeps_port = changes.get("api_port") in (None, ANY_PORT, cluster.api_port)
-    grows = cluster_config.missing_machines(cluster, changes) or membership.unfinished(cluster)
-    return bool(is_unchanged and keeps_port and grows and not changes.get("hollow_config"))
+def _hollow_config(config: ClusterConfig) -> str:
+    """The command that finishes a boot may run in another directory."""
+    return config.hollow_config and os.path.abspath(config.hollow_config)
 
 
 def add_machine(cluster_dir: layout.Layout, wanted: MachineConfig, progress: Progress) -> spec.Machine:
     """Add a machine to a running cluster, or finish the one whose addition was interrupted."""
     from kubette.cluster import membership
 
-    with _changing_machines(cluster_dir):
+    with _changing_machines(cluster_dir, progress):
         return membership.add(cluster_dir, wanted, progress)
 
 
@@ -132,17 +172,17 @@ def remove_machine(cluster_dir: layout.Layout, name: str, progress: Progress, ti
     """Drain a machine of a running cluster, take it out of etcd, and delete it with its disk."""
     from kubette.cluster import machine_removal
 
-    with _changing_machines(cluster_dir):
+    with _changing_machines(cluster_dir, progress):
         machine_removal.remove(cluster_dir, name, progress, timeout_s, force)
 
 
 @contextlib.contextmanager
-def _changing_machines(cluster_dir: layout.Layout) -> Iterator[None]:
-    name = cluster_dir.load().name
-    if not cluster_dir.is_running():
-        raise CommandError(f'cluster "{name}" is not running; start it with: kubette up --name {name}')
-    own_python.enter(cluster_dir.python)
-    with locked(cluster_dir):
+def _changing_machines(cluster_dir: layout.Layout, progress: Progress) -> Iterator[None]:
+    with session.locked(cluster_dir, progress):
+        name = report.load(cluster_dir).name
+        if not cluster_dir.is_running():
+            raise CommandError(f'cluster "{name}" is not running; start it with: kubette up --name {name}')
+        own_python.enter(cluster_dir.python)
         with client.Control(cluster_dir) as control:
             try:
                 control.call("ReloadMachines")
@@ -160,86 +200,77 @@ def fork(
     changes: Mapping[str, Any],
     progress: Progress,
     source_lock: contextlib.AbstractContextManager[object] | None = None,
+    *,
+    kubeconfig: str = "",
 ) -> spec.Cluster:
     """Copy a running or stopped cluster to `cluster_dir`, and boot the copy with `changes` to its settings.
 
-    `source_lock` is held while the disks are copied. By default it keeps the source from being started meanwhile.
+    `source_lock` is held while the disks are copied. By default that is the source's own lock.
     """
-    from kubette.cluster import cluster_copy
-    from kubette.cluster.provision import hollow_nodes
+    from kubette.cluster import boots, cluster_copy
 
     wanted = ClusterConfig.from_dict(changes)
-    original = source.load()
-    _check_unused(cluster_dir)
-    with _prepared(cluster_dir, original, wanted.api_port, is_copy=True) as api_socket:
-        _check_unused(cluster_dir)
-        progress.say(f'Forking cluster "{original.name}" as "{cluster_dir.root.name}" ...')
-        try:
-            with source_lock or locked(source), progress.phase("Copying the machines' disks"):
-                cluster = cluster_config.changed(cluster_copy.copy(source, cluster_dir), changes)
-            hollow = hollow_nodes.read(cluster_dir, cluster, wanted.hollow_config)
-        except BaseException:
-            purge(cluster_dir)
-            raise
-        return boot(cluster_dir, cluster, hollow, api_socket, progress, purge_on_failure=True)
+    original = report.load(source)
+    with _claimed(cluster_dir, progress) as current:
+        if any(isinstance(done, boots.Fork) and done.source == str(source.root) for done in current.finished):
+            return start(cluster_dir, changes, progress, kubeconfig=kubeconfig)
+        _check_unused(current)
+        cluster = cluster_copy.renamed(original, cluster_dir)
+        with _prepared(cluster_dir, cluster, wanted.api_port, kubeconfig, is_copy=True) as api_socket:
+            progress.say(f'Forking cluster "{original.name}" as "{cluster.name}" ...')
+            boot = boots.Fork(
+                cluster_dir,
+                progress,
+                boots.Launch(cluster, api_socket),
+                kubeconfig,
+                _hollow_config(wanted),
+                source=str(source.root),
+                changes=changes,
+                source_lock=source_lock,
+            )
+            with contextlib.closing(boot):
+                current.run(boot)
+        return cluster_dir.load()
 
 
-def stop(cluster_dir: layout.Layout, timeout_s: float | None = None) -> bool:
+def stop(cluster_dir: layout.Layout, timeout_s: float | None = None, progress: Progress | None = None) -> bool:
     """Power off a cluster and wait until its supervisor has exited. Return whether it was running."""
-    was_running = cluster_dir.is_running()
-    if was_running:
-        try:
-            with client.Control(cluster_dir) as control:
-                pidfd = descriptors.pidfd_open(control.status()["pid"])
-                control.call("Shutdown", timeout=power.DOWN_TIMEOUT_S if timeout_s is None else timeout_s)
-        except ProcessLookupError:
-            return was_running
-        except client.ControlError:
-            if cluster_dir.is_running():
-                raise
-            return stop(cluster_dir)  # The supervisor has exited by itself meanwhile, so only its leftovers remain.
-        ended, _, _ = select.select([pidfd], [], [], END_TIMEOUT_S)
-        os.close(pidfd)
-        if not ended:
-            raise CommandError(f'the supervisor of cluster "{cluster_dir.root.name}" did not end')
-    fault_journal.wait_for_daemon(cluster_dir)  # It undoes faults on the disks, which must not race with a purge.
-    cluster_dir.control_socket.unlink(missing_ok=True)  # A killed supervisor leaves it behind.
-    cgroups.remove_leftovers(cluster_dir.root.name)
-    clocks.calm(cluster_dir)
+    progress = progress or Progress()
+    was_running = False
+    with contextlib.suppress(session.NoClusterError), session.locked(cluster_dir, progress) as current:
+        was_running = cluster_dir.is_running()
+        current.run(shutdown.Stop(cluster_dir, progress, power.DOWN_TIMEOUT_S if timeout_s is None else timeout_s))
+        current.recover_or_warn()
     return was_running
 
 
-def delete(cluster_dir: layout.Layout) -> None:
-    """Cut a cluster's power and remove all of its data. Do nothing if it does not exist."""
-    with turn_to_stop(cluster_dir):
-        if cluster_dir.root.exists():
-            stop(cluster_dir, timeout_s=0.0)
-            purge(cluster_dir)
+def delete(cluster_dir: layout.Layout, progress: Progress | None = None, kubeconfigs: Sequence[Path] = ()) -> None:
+    """Cut a cluster's power, and remove its data and its entries in `kubeconfigs`. Do nothing if it does not exist."""
+    progress = progress or Progress()
+    with contextlib.suppress(session.NoClusterError), session.locked(cluster_dir, progress):
+        stop(cluster_dir, 0.0, progress)
+        purge(cluster_dir, progress, kubeconfigs)
 
 
-@contextlib.contextmanager
-def turn_to_stop(cluster_dir: layout.Layout) -> Iterator[None]:
-    """Wait for others who are stopping or removing the cluster. It may be gone afterwards."""
-    with contextlib.ExitStack() as stack:
-        # The lock is on the directory, because a file in it would be removed while others wait.
-        with contextlib.suppress(OSError):
-            fd = os.open(cluster_dir.root, os.O_RDONLY | os.O_DIRECTORY)
-            stack.callback(os.close, fd)
-            fcntl.flock(fd, fcntl.LOCK_EX)
-        yield
+def purge(cluster_dir: layout.Layout, progress: Progress | None = None, kubeconfigs: Sequence[Path] = ()) -> None:
+    """Like `delete`, for a cluster that is stopped."""
+    progress = progress or Progress()
+    with contextlib.suppress(session.NoClusterError), session.locked(cluster_dir, progress) as current:
+        _check_stopped(cluster_dir)
+        current.run(shutdown.Purge(cluster_dir, progress, [str(path.absolute()) for path in kubeconfigs]))
 
 
-def purge(cluster_dir: layout.Layout) -> None:
-    """Remove all data of a stopped cluster."""
-    remove_tree(cluster_dir)
-    if not layout.clusters():
-        with contextlib.suppress(OSError):  # Images stay, but an empty directory need not.
-            cluster_dir.image_store.rmdir()
+def abandon(cluster_dir: layout.Layout, progress: Progress, confirm: Callable[[str], bool], force: bool) -> bool:
+    """Roll back a cluster's interrupted operations, or forget them with `force`.
 
-
-def remove_tree(cluster_dir: layout.Layout) -> None:
-    """Remove a cluster's directory."""
-    ownership.remove(cluster_dir.root)
+    `confirm` is told what a rollback would lose. Return false if it refuses.
+    """
+    with session.locked(cluster_dir, progress) as current:
+        if not current.interrupted:
+            progress.say(f'Cluster "{cluster_dir.root.name}" has no interrupted operation.')
+        if force:
+            current.forget()
+        return current.abandon(confirm)
 
 
 def resolve(cluster: spec.Cluster, changes: Mapping[str, Any]) -> spec.Cluster:
@@ -266,75 +297,45 @@ def check_host(cluster: spec.Cluster) -> None:
 
 
 @contextlib.contextmanager
+def _claimed(cluster_dir: layout.Layout, progress: Progress) -> Iterator[session.Session]:
+    """Lock a cluster that may not exist yet. If it is refused before its first step, no directory stays behind."""
+    if not ownership.is_ours(cluster_dir.root):
+        host_checks.check_folder(cluster_dir.root.parent)
+    with session.recovered(cluster_dir, progress, claim=True) as current:
+        try:
+            yield current
+        finally:
+            if current.lock.is_valid() and not current.interrupted and not _holds_data(cluster_dir):
+                ownership.remove(cluster_dir.root)
+
+
+def _holds_data(cluster_dir: layout.Layout) -> bool:
+    return cluster_dir.exists() or any((cluster_dir.root / name).exists() for name in ("machines", "backups"))
+
+
 def _prepared(
     cluster_dir: layout.Layout,
     cluster: spec.Cluster,
     api_port: int | None,
+    kubeconfig: str,
     is_copy: bool = False,
-) -> Iterator[socket.socket]:
-    """Take the steps that come before every boot. Yield the API's listening socket while the cluster is locked."""
+) -> socket.socket:
+    """Make the checks that come before every boot, and return the API's listening socket."""
+    from kubette.cluster.access import kubeconfig_file
+
+    if kubeconfig and not cluster.by_hand:
+        kubeconfig_file.check_writable(Path(kubeconfig))
+        kubeconfig_file.check_free(Path(kubeconfig), cluster_dir, cluster.context)
     host_checks.check_folder(cluster_dir.root.parent)
     check_host(cluster)
+    own_python.enter(cluster_dir.python)
     if api_port == ANY_PORT:
-        api_socket = host_checks.reserve_any_port(cluster.api_address)
-    elif api_port is not None:
-        api_socket = host_checks.reserve_api_port(cluster_dir.root.name, api_port, True, cluster.api_address)
-    elif is_copy:
-        api_socket = host_checks.reserve_port_after(cluster.api_port, cluster.api_address)
-    else:
-        api_socket = host_checks.reserve_api_port(cluster_dir.root.name, cluster.api_port, False, cluster.api_address)
-    with api_socket:
-        cluster_dir.root.mkdir(mode=0o700, exist_ok=True)
-        own_python.enter(cluster_dir.python)
-        with locked(cluster_dir):
-            yield api_socket
-
-
-def boot(
-    cluster_dir: layout.Layout,
-    cluster: spec.Cluster,
-    hollow: "hollow_nodes.Wanted",
-    api_socket: socket.socket,
-    progress: Progress,
-    purge_on_failure: bool,
-) -> spec.Cluster:
-    """Boot the machines and provision them until the nodes are Ready. After a failure nothing is left running."""
-    from kubette.cluster import diagnosis
-    from kubette.cluster.clock import start as clock_start
-    from kubette.cluster.provision import hollow_nodes, styles
-
-    cluster = dataclasses.replace(cluster, api_port=api_socket.getsockname()[1])
-    bring_up = styles.STYLES[cluster.style](cluster_dir, cluster, progress)
-    try:
-        cluster_dir.save(cluster)
-        for machine in cluster.machines:
-            replacements.install(cluster_dir, cluster, machine.name)
-        clock_start.renew_certificates(cluster_dir, cluster, progress)
-        bring_up.run(api_socket)
-        hollow_nodes.bring_up(cluster_dir, bring_up.cluster, hollow, progress)
-    except (KeyboardInterrupt, Exception) as error:
-        if isinstance(error, PhaseError):
-            error = diagnosis.explain(cluster_dir, bring_up.cluster, error)
-        _clean_up(cluster_dir, purge_on_failure, progress)
-        raise error from None
-    return bring_up.cluster
-
-
-@contextlib.contextmanager
-def locked(cluster_dir: layout.Layout) -> Iterator[None]:
-    """Keep others from starting or copying a cluster. They are refused, not made to wait."""
-    fd = os.open(cluster_dir.root / "up.lock", os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o600)
-    try:
-        fcntl.flock(fd, fcntl.LOCK_EX | fcntl.LOCK_NB)
-    except BlockingIOError:
-        os.close(fd)
-        raise CommandError(
-            f'cluster "{cluster_dir.root.name}" is being started by another kubette up, or copied or changed'
-        ) from None
-    try:
-        yield
-    finally:
-        os.close(fd)
+        return host_checks.reserve_any_port(cluster.api_address)
+    if api_port is not None:
+        return host_checks.reserve_api_port(cluster_dir.root.name, api_port, True, cluster.api_address)
+    if is_copy:
+        return host_checks.reserve_port_after(cluster.api_port, cluster.api_address)
+    return host_checks.reserve_api_port(cluster_dir.root.name, cluster.api_port, False, cluster.api_address)
 
 
 def interrupt_on_signals() -> None:
@@ -355,23 +356,16 @@ def _check_stopped(cluster_dir: layout.Layout) -> None:
         )
 
 
-def _check_unused(cluster_dir: layout.Layout) -> None:
+def _check_unused(current: session.Session) -> None:
+    cluster_dir = current.cluster_dir
+    name = cluster_dir.root.name
+    removal = f'remove it with "kubette down --name {name} --purge", or choose another name'
+    if cluster_dir.exists() and current.lock.has_waited:
+        raise CommandError(f'cluster "{name}" already exists, and another command is using it; choose another name')
     if cluster_dir.exists():
-        name = cluster_dir.root.name
-        raise CommandError(
-            f'cluster "{name}" already exists; remove it with "kubette down --name {name} --purge", or '
-            "choose another name"
-        )
+        raise CommandError(f'cluster "{name}" already exists; {removal}')
+    if _holds_data(cluster_dir):
+        raise CommandError(f"{cluster_dir.root} holds a cluster's data, but no cluster.json; {removal}")
 
 
-def _clean_up(cluster_dir: layout.Layout, remove: bool, progress: Progress) -> None:
-    """Clean up after a failure or Ctrl-C. A second Ctrl-C does not interrupt this."""
-    previous = signal.signal(signal.SIGINT, signal.SIG_IGN)
-    try:
-        with progress.phase("Cleaning up"):
-            if remove:
-                delete(cluster_dir)
-            else:
-                stop(cluster_dir)
-    finally:
-        signal.signal(signal.SIGINT, previous)
+__getattr__ = moved.names(__name__)

@@ -1,61 +1,122 @@
-"""Removes a machine from a running cluster. The caller holds the cluster's lock.
+"""Removes a machine from a running cluster.
 
 Until the drain has succeeded, nothing is done that `kubectl uncordon` does not undo. Then the machine is noted as
-`leaving` in `cluster.json`, and the remaining steps can be repeated until it is gone.
+`leaving` in `cluster.json`, which commits the removal.
 """
 
 import asyncio
 import dataclasses
-from collections.abc import Iterator, Sequence
-from pathlib import Path
+from collections.abc import Awaitable, Callable, Iterator, Sequence
+from typing import TypeVar
 
 from kubette.apimachinery import status
 from kubette.apimachinery.objects import Object
 from kubette.client import resources, rest
-from kubette.cluster import machine_list, machine_power
+from kubette.cluster import causes, machine_list, machine_power
 from kubette.cluster.access import on_machines
 from kubette.cluster.errors import CommandError
+from kubette.cluster.operations import session
+from kubette.cluster.operations.operation import Needs, Operation, Steps
 from kubette.cluster.progress import Progress
 from kubette.cluster.provision import etcd_membership
 from kubette.kubeadm import cluster_api
-from kubette.machines import client, layout, spec
+from kubette.machines import client, layout, power, spec
 from kubette.stdx.mappings import get_in
 
+T = TypeVar("T")
 _HOSTNAME = "kubernetes.io/hostname"
 _KUBECTL_MARGIN_S = 60.0
 
 
+@dataclasses.dataclass
+class RemoveMachine(Operation):
+    name: str
+    timeout_s: float = power.DRAIN_TIMEOUT_S
+    force: bool = False
+    was_cordoned: bool = False
+
+    def command(self) -> str:
+        return f"machine remove {self.name}"
+
+    def steps(self) -> Steps:
+        return {"drain": self._drain, "delete": lambda: finish(self.cluster_dir, self.name, self.progress)}
+
+    def needs(self) -> Needs:
+        return Needs.API
+
+    def is_committed(self) -> bool:
+        return all(machine.name != self.name for machine in self.cluster_dir.load().staying)
+
+    def undo(self) -> None:
+        if self.is_committed():
+            self._take_back()
+        if not self.was_cordoned and _node(self.cluster_dir, self.name):
+            patch = {"spec": {"unschedulable": None}}
+            _ask(
+                self.cluster_dir,
+                f'uncordon node "{self.name}"',
+                lambda api: api.patch(resources.NODES, "", self.name, patch, rest.PatchType.MERGE),
+            )
+
+    def _drain(self) -> None:
+        if self.is_committed():
+            return
+        cluster = self.cluster_dir.load()
+        if not cluster.by_hand:
+            with self.progress.phase(f"Draining {self.name}"):
+                _drain(self.cluster_dir, cluster, self.name, self.timeout_s, self.force)
+        self.cluster_dir.save(dataclasses.replace(cluster, leaving=(*cluster.leaving, self.name)))
+
+    def _take_back(self) -> None:
+        cluster = self.cluster_dir.load()
+        machine = cluster.machine(self.name)
+        if _is_etcd_member(cluster, machine):
+            members = etcd_membership.Members(cluster, _sponsor_pid(self.cluster_dir, cluster, self.name))
+            if self.name not in members.voters():
+                raise CommandError(f'machine "{self.name}" has already left etcd')
+        if self.name not in _running(self.cluster_dir):
+            machine_power.switch(self.cluster_dir, "start", self.name)
+        leaving = tuple(name for name in cluster.leaving if name != self.name)
+        machine_list.replace(self.cluster_dir, cluster, dataclasses.replace(cluster, leaving=leaving))
+
+
 def remove(cluster_dir: layout.Layout, name: str, progress: Progress, timeout_s: float, force: bool) -> None:
     """`timeout_s` limits the drain. `force` overrules local volumes, unmanaged pods and disruption budgets."""
+    known = {disk.name for disk in cluster_dir.root.glob("machines/*")}
+    with session.recovered(cluster_dir, progress) as current:
+        if any(isinstance(done, RemoveMachine) and done.name == name for done in current.finished):
+            return
+        cluster = cluster_dir.load()
+        # If only the disk was left, or the machine's addition has just been rolled back, there is nothing to refuse.
+        is_unlisted = name in known and all(machine.name != name for machine in cluster.machines)
+        if not is_unlisted and name not in cluster.leaving:
+            if reason := _refusal(cluster_dir, cluster, cluster.machine(name), force):
+                raise CommandError(f'cannot remove machine "{name}": {reason}')
+        was_cordoned = bool(get_in(_node(cluster_dir, name), "spec", "unschedulable"))
+        current.run(RemoveMachine(cluster_dir, progress, name, timeout_s, force, was_cordoned))
+
+
+def discard(cluster_dir: layout.Layout, name: str, progress: Progress) -> None:
+    """Remove a machine whose addition is rolled back, without a drain."""
     cluster = cluster_dir.load()
-    listed = {machine.name for machine in cluster.machines}
-    if name not in listed and name in {disk.name for disk in cluster_dir.root.glob("machines/*")}:
-        # Only these steps of an interrupted removal were left.
-        machine_list.announce(cluster_dir)
-        machine_list.delete_disk(cluster_dir, name)
-        return
-    machine = cluster.machine(name)
-    if name not in cluster.leaving:
-        if reason := _refusal(cluster_dir, cluster, machine, force):
-            raise CommandError(f'cannot remove machine "{name}": {reason}')
-        if not cluster.by_hand:
-            with progress.phase(f"Draining {name}"):
-                _drain(cluster_dir, cluster, name, timeout_s, force)
+    if name in {machine.name for machine in cluster.staying}:
         cluster_dir.save(dataclasses.replace(cluster, leaving=(*cluster.leaving, name)))
     finish(cluster_dir, name, progress)
 
 
 def finish(cluster_dir: layout.Layout, name: str, progress: Progress) -> None:
-    """Take the steps that follow the drain."""
+    """Do all that follows the drain. This can be repeated."""
     cluster = cluster_dir.load()
-    machine = cluster.machine(name)
-    if _is_etcd_member(cluster, machine):
+    machine = next((machine for machine in cluster.machines if machine.name == name), None)
+    if machine and _is_etcd_member(cluster, machine):
         with progress.phase(f"Removing {name} from etcd"):
             _leave_etcd(cluster_dir, cluster, machine)
     with progress.phase(f"Deleting {name}"):
-        _power_off(cluster_dir, name)
-        if not cluster.by_hand:
-            asyncio.run(_delete_node(cluster_dir.kubeconfig, name))
+        if machine:
+            _power_off(cluster_dir, name)
+            # A join also fails because the name is taken, and that Node is not ours to delete.
+            if name in cluster.joined or has_node(cluster_dir, machine):
+                _ask(cluster_dir, f'delete node "{name}"', lambda api: _delete_node(api, name))
         smaller = dataclasses.replace(
             cluster,
             machines=tuple(other for other in cluster.machines if other != machine),
@@ -65,6 +126,19 @@ def finish(cluster_dir: layout.Layout, name: str, progress: Progress) -> None:
         )
         machine_list.replace(cluster_dir, cluster, smaller)
         machine_list.delete_disk(cluster_dir, name)
+
+
+def has_node(cluster_dir: layout.Layout, machine: spec.Machine) -> bool:
+    """Whether the machine's kubelet has registered."""
+    addresses = get_in(_node(cluster_dir, machine.name), "status", "addresses") or ()
+    return any(one["address"] == machine.address for one in addresses)
+
+
+def _node(cluster_dir: layout.Layout, name: str) -> Object:
+    """Return an empty object if there is no such Node, or if the Nodes are the user's business."""
+    if cluster_dir.load().by_hand:
+        return {}
+    return next(iter(_list(cluster_dir, resources.NODES, f"metadata.name={name}")), {})
 
 
 def _is_etcd_member(cluster: spec.Cluster, machine: spec.Machine) -> bool:
@@ -117,7 +191,7 @@ def _selects(term: Object, node: str) -> bool:
 
 
 def _drain(cluster_dir: layout.Layout, cluster: spec.Cluster, name: str, timeout_s: float, force: bool) -> None:
-    if not _list(cluster_dir, resources.NODES, f"metadata.name={name}"):
+    if not _node(cluster_dir, name):
         return
     command = [
         "kubectl",
@@ -135,10 +209,7 @@ def _drain(cluster_dir: layout.Layout, cluster: spec.Cluster, name: str, timeout
     done = on_machines.run(_sponsor_pid(cluster_dir, cluster, name), command, timeout_s + _KUBECTL_MARGIN_S)
     if done.code:
         said = "\n".join(f"  {line}" for line in list(dict.fromkeys(done.output.splitlines()))[-8:])
-        raise CommandError(
-            f'cannot drain machine "{name}"; kubectl said:\n{said}\n'
-            f'--force removes the machine anyway, and "kubectl uncordon {name}" puts it back into service'
-        )
+        raise CommandError(f'cannot drain machine "{name}"; kubectl said:\n{said}\n--force removes the machine anyway')
 
 
 def _leave_etcd(cluster_dir: layout.Layout, cluster: spec.Cluster, machine: spec.Machine) -> None:
@@ -177,26 +248,31 @@ def _power_off(cluster_dir: layout.Layout, name: str) -> None:
 
 
 def _list(cluster_dir: layout.Layout, resource: resources.Resource, field_selector: str = "") -> list[Object]:
-    async def read() -> list[Object]:
-        async with cluster_api.connect(cluster_dir.kubeconfig) as api:
-            return (await cluster_api.retried(lambda: api.list_all(resource, field_selector=field_selector)))[0]
+    purpose = f"list {resource.resource}"
+    return _ask(cluster_dir, purpose, lambda api: api.list_all(resource, field_selector=field_selector))[0]
 
+
+async def _delete_node(api: rest.Client, name: str) -> None:
     try:
-        return asyncio.run(read())
-    except (*rest.FAILURES, TimeoutError) as error:
-        raise CommandError(f"cannot list {resource.resource}: {error or type(error).__name__}") from None
+        await api.delete(resources.NODES, "", name)
+    except status.ApiError as error:
+        if not status.is_not_found(error):
+            raise
 
 
-async def _delete_node(kubeconfig: Path, name: str) -> None:
-    async def delete() -> None:
+def _ask(cluster_dir: layout.Layout, purpose: str, request: Callable[[rest.Client], Awaitable[T]]) -> T:
+    async def attempt(api: rest.Client) -> T:
         try:
-            await api.delete(resources.NODES, "", name)
-        except status.ApiError as error:
-            if not status.is_not_found(error):
-                raise
+            return await request(api)
+        except rest.FAILURES:
+            causes.check_disk(cluster_dir.root)  # Trying again would not help then.
+            raise
+
+    async def connected() -> T:
+        async with cluster_api.connect(cluster_dir.kubeconfig) as api:
+            return await cluster_api.retried(lambda: attempt(api))
 
     try:
-        async with cluster_api.connect(kubeconfig) as api:
-            await cluster_api.retried(delete)
+        return asyncio.run(connected())
     except (*rest.FAILURES, TimeoutError) as error:
-        raise CommandError(f'cannot delete node "{name}": {error or type(error).__name__}') from None
+        raise CommandError(f"cannot {purpose}: {str(error) or type(error).__name__}") from None

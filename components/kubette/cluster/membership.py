@@ -1,7 +1,6 @@
-"""Adds machines to a running cluster. The caller holds the cluster's lock.
+"""Adds machines to a running cluster.
 
-A machine is in `cluster.json` before it boots, and in its list `joined` when it is Ready. A machine in between is
-unfinished, and the next command that asks for such a machine finishes it.
+A machine is in `cluster.json` before it boots, and in its list `joined` when it is Ready.
 """
 
 import asyncio
@@ -15,6 +14,8 @@ from kubette.cluster import host_checks, machine_config, machine_list, machine_r
 from kubette.cluster.access import admin_kubeconfig
 from kubette.cluster.errors import CommandError, ConfigError
 from kubette.cluster.machine_config import MachineConfig
+from kubette.cluster.operations import session
+from kubette.cluster.operations.operation import TRANSIENT, Needs, Operation, Steps
 from kubette.cluster.progress import Progress
 from kubette.cluster.provision import component_checks, shared_endpoint, styles
 from kubette.kubeadm import cluster_api
@@ -25,7 +26,7 @@ API_TIMEOUT_S = 30.0
 
 def unfinished(cluster: spec.Cluster) -> list[spec.Machine]:
     """Return the machines whose addition was interrupted."""
-    return [] if cluster.by_hand else [m for m in cluster.staying if m.name not in cluster.joined]
+    return list(cluster.unjoined)
 
 
 def planned(cluster: spec.Cluster, wanted: Sequence[MachineConfig]) -> spec.Cluster:
@@ -45,35 +46,82 @@ def planned(cluster: spec.Cluster, wanted: Sequence[MachineConfig]) -> spec.Clus
     return dataclasses.replace(grown, keeps_load_balancer=grown.uses_load_balancer)
 
 
+@dataclasses.dataclass
+class AddMachines(Operation):
+    """`grown` is the cluster with the new machines, which are called `names`."""
+
+    names: list[str]
+    grown: spec.Cluster | None = dataclasses.field(default=None, metadata=TRANSIENT)
+    must_finish: bool = False  # Earlier releases promised to finish their interrupted additions.
+
+    def command(self) -> str:
+        return f"machine add {' '.join(self.names)}"
+
+    def steps(self) -> Steps:
+        return {"prepare": self._prepare, "join": self._join}
+
+    def needs(self) -> Needs:
+        return Needs.API
+
+    def is_committed(self) -> bool:
+        return self.must_finish
+
+    def loss(self) -> str:
+        """Pods and volumes come to a machine as soon as it has a Node, whether or not a command waits for that."""
+        cluster = self.cluster_dir.load()
+        machines = [m for m in cluster.staying if m.name in self.names] if self.done else []
+        if not cluster.by_hand and self.cluster_dir.is_running():
+            machines = [m for m in machines if machine_removal.has_node(self.cluster_dir, m)]
+        return f"the pods and files on {', '.join(m.name for m in machines)}" if machines else ""
+
+    def undo(self) -> None:
+        machine_list.announce(self.cluster_dir)
+        for name in self.names:
+            machine_removal.discard(self.cluster_dir, name, self.progress)
+
+    def _prepare(self) -> None:
+        assert self.grown is not None, self.done
+        cluster = self.cluster_dir.load()
+        if self.grown.uses_load_balancer and not cluster.uses_load_balancer and not cluster.by_hand:
+            with self.progress.phase("Moving the nodes to the API's load balancer"):
+                shared_endpoint.adopt(self.cluster_dir, cluster)
+        bring_up = styles.STYLES[cluster.style](self.cluster_dir, self.grown, self.progress)
+        for name in self.names:
+            machine_list.delete_disk(self.cluster_dir, name)  # A forgotten operation may have left one of this name.
+            bring_up.prepare(self.grown.machine(name))
+            replacements.install(self.cluster_dir, self.grown, name)
+        machine_list.replace(self.cluster_dir, cluster, self.grown)
+
+    def _join(self) -> None:
+        machine_list.announce(self.cluster_dir)
+        cluster = self.cluster_dir.load()
+        if machines := [cluster.machine(name) for name in self.names if name not in cluster.joined]:
+            styles.STYLES[cluster.style](self.cluster_dir, cluster, self.progress).extend(machines)
+
+
 def add(cluster_dir: layout.Layout, wanted: MachineConfig, progress: Progress) -> spec.Machine:
-    """Add one machine, unless an interrupted command has begun to add such a machine. Return it when it is Ready."""
-    cluster = cluster_dir.load()
-    for machine in unfinished(cluster):
-        if machine_config.of_machine(machine) == dataclasses.replace(wanted, name=wanted.name or machine.name):
-            progress.say(f'Finishing the addition of machine "{machine.name}" ...')
-            machine_list.announce(cluster_dir)
-            styles.STYLES[cluster.style](cluster_dir, cluster, progress).extend([machine])
-            return machine
-    return _extend(cluster_dir, [wanted], [], progress).machines[-1]
+    """Add one machine, unless this finishes the interrupted addition of such a machine. Return it when it is Ready."""
+    with session.recovered(cluster_dir, progress) as current:
+        for operation in current.finished:
+            if isinstance(operation, AddMachines):
+                machine = cluster_dir.load().machine(operation.names[0])
+                if machine_config.of_machine(machine) == dataclasses.replace(wanted, name=wanted.name or machine.name):
+                    return machine
+        current.run(_addition(cluster_dir, [wanted], progress))
+        return cluster_dir.load().machines[-1]
 
 
 def grow(cluster_dir: layout.Layout, changes: Mapping[str, Any], progress: Progress) -> spec.Cluster:
-    """Finish all interrupted changes, and add the machines that the settings ask for."""
-    for name in cluster_dir.load().leaving:
-        machine_removal.finish(cluster_dir, name, progress)
-    cluster = cluster_dir.load()
-    wanted = cluster_config.missing_machines(cluster, changes)
-    if not wanted and not unfinished(cluster):
-        return cluster
-    return _extend(cluster_dir, wanted, unfinished(cluster), progress)
+    """Add the machines that the settings ask for."""
+    with session.recovered(cluster_dir, progress) as current:
+        if wanted := cluster_config.missing_machines(cluster_dir.load(), changes):
+            current.run(_addition(cluster_dir, wanted, progress))
+        return cluster_dir.load()
 
 
-def _extend(
-    cluster_dir: layout.Layout, wanted: Sequence[MachineConfig], begun: Sequence[spec.Machine], progress: Progress
-) -> spec.Cluster:
+def _addition(cluster_dir: layout.Layout, wanted: Sequence[MachineConfig], progress: Progress) -> AddMachines:
+    """Return the operation, or raise the reason why the cluster or the host cannot have these machines."""
     cluster = cluster_dir.load()
-    if not (cluster.initialized or cluster.by_hand):
-        raise CommandError(f'cluster "{cluster.name}" has no control plane yet; kubette up finishes it')
     grown = planned(cluster, wanted)
     may_be_upgraded = not cluster.by_hand and "kube-apiserver" not in cluster.foreign_programs
     release = _upgraded_release(cluster_dir, cluster) if may_be_upgraded else ""
@@ -81,17 +129,7 @@ def _extend(
     grown = dataclasses.replace(grown, machines=cluster.machines + added)
     host_checks.check_memory(len(grown.machines))
     host_checks.prepare_mounts(grown)
-    if grown.uses_load_balancer and not cluster.uses_load_balancer and not cluster.by_hand:
-        with progress.phase("Moving the nodes to the API's load balancer"):
-            shared_endpoint.adopt(cluster_dir, cluster)
-    bring_up = styles.STYLES[cluster.style](cluster_dir, grown, progress)
-    for machine in added:
-        machine_list.delete_disk(cluster_dir, machine.name)  # An interrupted command may have left one of this name.
-        bring_up.prepare(machine)
-        replacements.install(cluster_dir, grown, machine.name)
-    machine_list.replace(cluster_dir, cluster, grown)
-    bring_up.extend([*begun, *added])
-    return bring_up.cluster
+    return AddMachines(cluster_dir, progress, [machine.name for machine in added], grown)
 
 
 def _upgraded_release(cluster_dir: layout.Layout, cluster: spec.Cluster) -> str:

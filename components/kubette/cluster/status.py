@@ -2,6 +2,7 @@
 
 from typing import Any
 
+from kubette.cluster.operations import report as operations
 from kubette.cluster.upstream import report
 from kubette.machines import client, layout, spec
 
@@ -20,6 +21,7 @@ def read(cluster_dir: layout.Layout) -> dict[str, Any]:
         "runtime": cluster.runtime,
         "upstream": cluster.upstream,
         "programs": report.programs(cluster_dir, cluster),
+        "operations": operations.unfinished(cluster_dir),
     }
 
 

@@ -22,6 +22,7 @@ from kubette.cluster import status
 from kubette.cluster.config import ANY_PORT, ClusterConfig, Settings
 from kubette.cluster.errors import ClusterError
 from kubette.cluster.machine_config import MachineConfig
+from kubette.cluster.operations import report
 from kubette.machines import layout, spec
 from kubette.machines.power import DRAIN_TIMEOUT_S, SWAP_TIMEOUT_S
 from kubette.machines.spec import DEFAULT_NAME
@@ -120,7 +121,7 @@ class Cluster:
         `home` and `output` are as for `create`. If there is no such cluster, this raises `ClusterError`.
         """
         cluster_dir = _locate(name, home)
-        cluster_dir.load()
+        report.load(cluster_dir)
         return Cluster(cluster_dir, output)
 
     @staticmethod
@@ -158,7 +159,7 @@ class Cluster:
         from kubette.library import jobs, worker
 
         self.cluster_dir.load()
-        worker.call(functools.partial(jobs.stop, self.cluster_dir), self._home)
+        worker.call(functools.partial(jobs.stop, self.cluster_dir), self._home, self._output)
 
     def delete(self) -> None:
         """Cut the power of all machines and remove the cluster's data. Deleting it again does nothing.
@@ -169,7 +170,7 @@ class Cluster:
 
         self.close()
         if self.cluster_dir.root.exists():
-            worker.call(functools.partial(jobs.delete, self.cluster_dir), self._home)
+            worker.call(functools.partial(jobs.delete, self.cluster_dir), self._home, self._output)
         self._is_owned = False
 
     def fork(self, name: str | None = None, *, api_port: int | None = None) -> Cluster:
@@ -190,6 +191,16 @@ class Cluster:
         )
         copy._is_owned = True
         return copy
+
+    def abandon(self, *, lose_data: bool = False, force: bool = False) -> None:
+        """Roll back an operation that was interrupted or cannot succeed. `status()["operations"]` lists it.
+
+        If the rollback would lose data, this raises `ClusterError` unless `lose_data` is set. With `force`, the
+        operation is forgotten without a rollback.
+        """
+        from kubette.library import jobs, worker
+
+        worker.call(functools.partial(jobs.abandon, self.cluster_dir, lose_data, force), self._home, self._output)
 
     def close(self) -> None:
         """Stop the programs from `spawn` and close `api_client`. The cluster keeps running."""

@@ -44,10 +44,23 @@ def start(cluster_dir: layout.Layout, changes: Mapping[str, Any], progress: Prog
     lifecycle.start(cluster_dir, changes, progress)
 
 
-def stop(cluster_dir: layout.Layout, _: Progress) -> None:
+def stop(cluster_dir: layout.Layout, progress: Progress) -> None:
     from kubette.cluster import lifecycle
 
-    lifecycle.stop(cluster_dir)
+    lifecycle.stop(cluster_dir, progress=progress)
+
+
+def abandon(cluster_dir: layout.Layout, lose_data: bool, force: bool, progress: Progress) -> None:
+    from kubette.cluster import lifecycle
+
+    losses = []
+
+    def confirm(loss: str) -> bool:
+        losses.append(loss)
+        return lose_data
+
+    if not lifecycle.abandon(cluster_dir, progress, confirm, force):
+        raise ClusterError(f"{losses[-1]}; pass lose_data=True to go on")
 
 
 def fork(
@@ -64,28 +77,12 @@ def fork(
         images.mark_temporary(cluster_dir, cluster_dir.root.name)
 
 
-def delete(cluster_dir: layout.Layout, _: Progress) -> None:
+def delete(cluster_dir: layout.Layout, progress: Progress) -> None:
     from kubette.cluster import images, lifecycle
-
-    try:
-        _remove_context(cluster_dir)
-    finally:
-        lifecycle.delete(cluster_dir)
-    images.release(cluster_dir.root.name)
-
-
-def _remove_context(cluster_dir: layout.Layout) -> None:
-    """Remove the context that `kubette up` added. One that has the same name but leads elsewhere is left alone."""
     from kubette.cluster.access import kubeconfig_file
 
-    path = kubeconfig_file.default_path(dict(os.environ))
-    try:
-        known = kubeconfig_file.read(path).get("clusters") or []
-        ours = kubeconfig_file.read(cluster_dir.kubeconfig).get("clusters") or []
-    except ClusterError:  # The library does not need the user's file, so an unreadable one is not its concern.
-        return
-    if path != cluster_dir.kubeconfig and ours and ours[0] in known:
-        kubeconfig_file.remove(path, ours[0]["name"])
+    lifecycle.delete(cluster_dir, progress, kubeconfig_file.all_paths(dict(os.environ)))
+    images.release(cluster_dir.root.name)
 
 
 def load(cluster_dir: layout.Layout, source: Path, tag: str | None, progress: Progress) -> list[str]:
@@ -97,7 +94,7 @@ def load(cluster_dir: layout.Layout, source: Path, tag: str | None, progress: Pr
     except reference.InvalidReference as error:
         raise ConfigError(f'invalid tag "{tag}": {error}') from None
     names = []
-    for image in images.load(cluster_dir, source, name):
+    for image in images.load(cluster_dir, source, name, progress=progress):
         names += image.names
         for warning in image.warnings:
             progress.say(f"Warning: {warning}")

@@ -209,6 +209,16 @@ class Cluster:
         return tuple(m for m in self.nodes if m.name not in self.leaving)
 
     @property
+    def is_set_up(self) -> bool:
+        """Whether the first boot has got as far as a working control plane, or has none to make."""
+        return self.by_hand or bool(self.joined)
+
+    @property
+    def unjoined(self) -> tuple[Machine, ...]:
+        """The machines that should be nodes and are not yet."""
+        return () if self.by_hand else tuple(m for m in self.staying if m.name not in self.joined)
+
+    @property
     def external_etcd(self) -> Machine | None:
         """The machine of an etcd that is not on the control planes."""
         return next((m for m in self.machines if m.role == "etcd"), None)

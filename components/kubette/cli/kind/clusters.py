@@ -1,5 +1,6 @@
 """`kind create cluster`, `kind delete cluster[s]`, `kind get clusters` and `kind get nodes`."""
 
+import contextlib
 import shlex
 from pathlib import Path
 from typing import Any
@@ -7,9 +8,9 @@ from typing import Any
 from kubette.cli.kind import names, options
 from kubette.cli.kind.options import say
 from kubette.cluster import config_file, kind_config, lifecycle
-from kubette.cluster.access import kubeconfig_file
 from kubette.cluster.config import ANY_PORT, ClusterConfig
 from kubette.cluster.errors import ClusterError, CommandError
+from kubette.cluster.operations import session
 from kubette.cluster.progress import Progress
 from kubette.component_base.flags import FlagError
 
@@ -31,6 +32,7 @@ def _create(given: options.Create) -> str:
     """Create the cluster, and return the name of its context."""
     document = _document(given)
     name = given.chosen_name() or str(document.get("name") or options.DEFAULT_NAME)
+    _settle(name)
     if name in names.clusters():
         raise CommandError(f'node(s) already exist for a cluster with the name "{name}"')
     own_name = names.own_name(name)
@@ -39,10 +41,8 @@ def _create(given: options.Create) -> str:
     if given.image:
         settings["kubernetes_version"] = kind_config.release_of(given.image)
     config = ClusterConfig.from_dict(settings)
-    kubeconfig = given.kubeconfig_path()
-    kubeconfig_file.check_writable(kubeconfig)
-    cluster = lifecycle.create(config, Progress(), retain=given.retain)
-    kubeconfig_file.add(kubeconfig, kubeconfig_file.read(lifecycle.locate(own_name).kubeconfig))
+    kubeconfig = str(given.kubeconfig_path().absolute())
+    cluster = lifecycle.create(config, Progress(), retain=given.retain, kubeconfig=kubeconfig)
     return cluster.context
 
 
@@ -86,17 +86,23 @@ def _delete(name: str, kubeconfigs: list[Path]) -> None:
     try:
         if cluster_dir := names.clusters().get(name):
             nodes = [machine.name for machine in cluster_dir.load().machines]
-            lifecycle.delete(cluster_dir)
+            lifecycle.delete(cluster_dir, kubeconfigs=kubeconfigs)
             say(f"Deleted nodes: {_quoted(nodes)}")
-            _remove_context(name, kubeconfigs)
+        else:
+            _settle(name)
     except ClusterError as error:
         raise CommandError(f'failed to delete cluster "{name}": {error}') from error
 
 
-def _remove_context(name: str, kubeconfigs: list[Path]) -> None:
-    """Called only for a cluster that existed. Otherwise the context may belong to a cluster of the real kind."""
-    for path in kubeconfigs:
-        kubeconfig_file.remove(path, names.context(name))
+def _settle(name: str) -> None:
+    """Deal with an interrupted creation or deletion of the cluster, so that it either exists or does not."""
+    try:
+        cluster_dir = lifecycle.locate(names.own_name(name))
+    except ClusterError:  # No cluster can have this name.
+        return
+    if name in names.clusters() or not cluster_dir.exists():  # Otherwise the cluster is not this command's.
+        with contextlib.suppress(session.NoClusterError), session.locked(cluster_dir, Progress()) as current:
+            current.recover_or_warn()
 
 
 def _quoted(words: list[str]) -> str:

@@ -2,6 +2,7 @@
 `kubette ssh`.
 """
 
+import contextlib
 import dataclasses
 import datetime
 import hashlib
@@ -36,6 +37,7 @@ from kubette.stdx.clock import SYSTEM_CLOCK
 READY_TIMEOUT_S = 240.0
 API_TIMEOUT_S = 120.0
 UPLOAD_CONFIG = "root/kubeadm-upload-certs.yaml"
+_IGNORE_LEFTOVERS = "--ignore-preflight-errors=all"
 ROOT_KUBECONFIG = "kubeconfig of root"
 # what kubeadm tells its user to do
 KUBECTL_FOR_ROOT = "mkdir -p /root/.kube && cp /etc/kubernetes/admin.conf /root/.kube/config"
@@ -117,21 +119,25 @@ class BringUp:
 
     def run(self, api_socket: socket.socket) -> None:
         """Everything up to Ready nodes. Raises PhaseError."""
-        if self.cluster.initialized or self.cluster.by_hand:
-            self._run(api_socket)
-            return
-        joining = len(self.cluster.control_planes) - 1
-        self._spare_keys = spare_keys.SpareKeys(spare_keys.FOR_INIT + joining * spare_keys.FOR_JOINING_CONTROL_PLANE)
-        try:
-            self._run(api_socket)
-        finally:
+        with contextlib.closing(self):
+            self.boot(api_socket)
+            self.start_control_plane()
+            self.start_nodes(joins=True)
+
+    def close(self) -> None:
+        if self._spare_keys:
             self._spare_keys.close()
             self._spare_keys = None
 
-    def _run(self, api_socket: socket.socket) -> None:
+    def boot(self, api_socket: socket.socket) -> None:
+        """Start the supervisor and the machines."""
         names = ", ".join(m.name for m in self.cluster.machines)
         if not (self.cluster.initialized or self.cluster.by_hand):
-            self._write_configuration()
+            joining = len(self.cluster.control_planes) - 1
+            count = spare_keys.FOR_INIT + joining * spare_keys.FOR_JOINING_CONTROL_PLANE
+            self._spare_keys = spare_keys.SpareKeys(count)
+            for machine in self.cluster.machines:
+                self.prepare(machine)
         if self.cluster.external_etcd and not self.cluster.initialized:
             with self._progress.phase(
                 f"Writing certificates and the unit of etcd for {self.cluster.external_etcd.name}"
@@ -140,8 +146,20 @@ class BringUp:
         with self._progress.phase(f"Starting machines: {names}"):
             launch.start(self._cluster_dir, self.cluster, api_socket)
             api_socket.close()
-            self._start_machines(self.cluster.machines)
-            self._wait_runtimes(self.cluster.nodes)
+            self.power_on()
+            self._wait_runtimes([m for m in self.cluster.nodes if m.name in self._pids])
+
+    def power_on(self) -> None:
+        """Start the machines that are off."""
+        newcomers = self.cluster.unjoined if self.cluster.is_set_up else ()
+        self._start_machines([m for m in self.cluster.machines if m not in newcomers])
+        for machine in newcomers:
+            # etcd may already count on its vote. But if it cannot boot, only its addition should fail.
+            with contextlib.suppress(PhaseError):
+                self._start_machines([machine])
+
+    def start_control_plane(self) -> None:
+        """Set up the first control plane, or wait for the API of a cluster that has one."""
         if self.cluster.by_hand:
             return
         if self.cluster.initialized:
@@ -149,8 +167,17 @@ class BringUp:
             self._wait_api()
         else:
             self._initialize()
-        self._join(self._offer_storage)
-        self._wait_ready(self.cluster.staying)
+
+    def start_nodes(self, joins: bool) -> None:
+        """Wait until the nodes are Ready. With `joins`, the machines that are not nodes yet are joined first."""
+        if self.cluster.by_hand:
+            return
+        if joins and self.cluster.unjoined:
+            self._start_machines(self.cluster.unjoined)
+            self._admit(self.cluster.unjoined, self._offer_storage, self._has_joined)
+        else:
+            self._offer_storage()
+        self._wait_ready([m for m in self.cluster.staying if m.name in self.cluster.joined])
 
     def prepare(self, machine: spec.Machine) -> None:
         """Write what a machine of `self.cluster` needs on its disk before its first boot."""
@@ -170,16 +197,14 @@ class BringUp:
             self._wait_runtimes(machines)
         if self.cluster.by_hand:
             return
-        # A machine counts as joined only when it is Ready, so that an interrupted command can tell what it was doing.
+        # A machine counts as joined only when it is Ready, because every later start waits for the joined ones.
         self._admit(machines, lambda: None, lambda _: None)
         self._wait_ready(machines)
         for machine in machines:
             self._has_joined(machine)
 
     def _write_configuration(self) -> None:
-        """Write what kubeadm and the API servers read."""
-        for machine in self.cluster.machines:
-            self.prepare(machine)
+        """Write the file for `kubeadm init`, with this run's token."""
         made = Tree()
         documents = kubeadm_config.configuration(self.cluster, self._token, self._certificate_key)
         made.add(kubeadm_config.CONFIG, yaml.safe_dump_all(documents, sort_keys=False), 0o600)
@@ -267,7 +292,9 @@ class BringUp:
     def _initialize(self) -> None:
         first = self.cluster.control_planes[0]
         with self._progress.phase(f"Starting the control plane: kubeadm init on {first.name}"), Batch() as batch:
-            self._batch_start(batch, first, init_command(self.cluster), spare_keys.FOR_INIT)
+            self._write_configuration()
+            again = [_IGNORE_LEFTOVERS] if self._has_begun(first) else []
+            self._batch_start(batch, first, init_command(self.cluster) + again, spare_keys.FOR_INIT)
             batch.wait_all()
             self._token_is_known = True
             self._prepare_root(batch, first)
@@ -288,13 +315,6 @@ class BringUp:
             [KUBECTL_FOR_ROOT],
             self._cluster_dir.root / "logs" / "up.log",
         )
-
-    def _join(self, meanwhile: Callable[[], None]) -> None:
-        missing = [m for m in self.cluster.staying if m.name not in self.cluster.joined]
-        if missing:
-            self._admit(missing, meanwhile, self._has_joined)
-        else:
-            meanwhile()
 
     def _admit(
         self, machines: Sequence[spec.Machine], meanwhile: Callable[[], None], joined: Callable[[spec.Machine], None]
@@ -337,8 +357,12 @@ class BringUp:
         """Return the flags with which `kubeadm join` goes on after an interrupted one. Its other phases can repeat."""
         directory = self._cluster_dir.machine_root(machine.name) / "etc/kubernetes"
         if (directory / "kubelet.conf").exists():
-            return ["--ignore-preflight-errors=all", "--skip-phases=kubelet-start"]
-        return ["--ignore-preflight-errors=all"] if (directory / "pki/ca.crt").exists() else []
+            return [_IGNORE_LEFTOVERS, "--skip-phases=kubelet-start"]
+        return [_IGNORE_LEFTOVERS] if self._has_begun(machine) else []
+
+    def _has_begun(self, machine: spec.Machine) -> bool:
+        """Whether an earlier kubeadm has got past its preflight checks on the machine."""
+        return (self._cluster_dir.machine_root(machine.name) / "etc/kubernetes/pki/ca.crt").exists()
 
     def _offer_storage(self) -> None:
         """While the machines join: it needs no node."""

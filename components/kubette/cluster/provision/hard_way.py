@@ -47,8 +47,7 @@ def addon(name: str, values: dict[str, str]) -> list[dict[str, Any]]:
 class HardWay(BringUp):
     """One run of `kubette up --style systemd`."""
 
-    def run(self, api_socket: socket.socket) -> None:
-        """Everything up to Ready nodes. Raises PhaseError."""
+    def boot(self, api_socket: socket.socket) -> None:
         if not self.cluster.initialized:
             with self._progress.phase("Writing certificates, kubeconfigs and units"):
                 self._write_machines()
@@ -56,7 +55,9 @@ class HardWay(BringUp):
         with self._progress.phase(f"Starting machines: {', '.join(m.name for m in self.cluster.machines)}"):
             launch.start(self._cluster_dir, self.cluster, api_socket)
             api_socket.close()
-            self._start_machines(self.cluster.machines)
+            self.power_on()
+
+    def start_control_plane(self) -> None:
         self._write_kubeconfig()
         self._wait_api()
         with client.Control(self._cluster_dir) as control:
@@ -64,8 +65,6 @@ class HardWay(BringUp):
         if not self.cluster.joined:
             with self._progress.phase("Applying RBAC for the API server, CoreDNS, labels of the control plane"):
                 self._apply()
-        self._join(self._offer_storage)
-        self._wait_ready(self.cluster.staying)
 
     def prepare(self, machine: spec.Machine) -> None:
         """Write a later machine's files, with the CAs and shared keys that a control plane holds."""

@@ -50,8 +50,11 @@ async def enable(site: Site, request: Request) -> list[str]:
 
 async def disable(site: Site, timeout_s: float) -> None:
     """The CRDs stay, because deleting them would delete the user's routes."""
-    manifest = objects.read("ingress", image=ADDON.image) + objects.read("ingress-gateway")
-    await site.remove(ADDON, manifest, timeout_s)
+    await site.remove(ADDON, all_objects(site), timeout_s)
+
+
+def all_objects(site: Site) -> list[Object]:
+    return objects.read("ingress", image=ADDON.image) + objects.read("ingress-gateway")
 
 
 async def address(site: Site) -> str:

@@ -88,6 +88,12 @@ async def remain(client: Client, objects: Sequence[Object]) -> list[str]:
     return names
 
 
+async def count_intact(client: Client, objects: Sequence[Object]) -> int:
+    """Return how many of our objects exist and are not being deleted."""
+    found = [await _existing(client, obj) for obj in objects]
+    return sum(one is not None and _is_ours(one) and not meta.is_being_deleted(one) for one in found)
+
+
 async def _existing(client: Client, obj: Object) -> Object | None:
     return await find(client, _BY_KIND[obj["kind"]], meta.namespace(obj), meta.name(obj))
 

@@ -45,8 +45,11 @@ async def disable(site: Site, timeout_s: float) -> None:
     host = await address(site)
     if site.cluster.has_containerd and host:
         _run_on_nodes(site, ["rm", "-rf", f"{_CERTS_DIRECTORY}/{host}"])
-    manifest = objects.read("registry", image=ADDON.image, port=DEFAULT_PORT) + _hosting(site, "", DEFAULT_PORT)
-    await site.remove(ADDON, manifest, timeout_s)
+    await site.remove(ADDON, all_objects(site), timeout_s)
+
+
+def all_objects(site: Site) -> list[Object]:
+    return objects.read("registry", image=ADDON.image, port=DEFAULT_PORT) + _hosting(site, "", DEFAULT_PORT)
 
 
 async def address(site: Site) -> str:

@@ -1,49 +1,94 @@
 """Writes the export. It appears whole or not at all, and only its owner can read it."""
 
+import dataclasses
 import os
-import shutil
-import tempfile
 from pathlib import Path
 
 from kubette.cluster.errors import CommandError
+from kubette.cluster.operations import session
+from kubette.cluster.operations.operation import Operation, Steps
 from kubette.cluster.progress import Progress
-from kubette.machines import layout
+from kubette.machines import layout, ownership
 from kubette.stdx import files, go_yaml
 from kubette.tools.export import certificates, configuration, instructions, source
-from kubette.tools.snapshots import backup
+from kubette.tools.snapshots import backup, shell
 
 _NO_CA_KEY = "The key of the cluster's CA is not on the control plane. Add it as files/etc/kubernetes/pki/ca.key."
+
+
+@dataclasses.dataclass
+class Export(Operation):
+    """The files are written into `draft`, and then renamed to their places in `target`."""
+
+    target: str
+    draft: str
+    identity: str
+
+    def command(self) -> str:
+        return f"export {self.target}"
+
+    def steps(self) -> Steps:
+        return {"draft": self._write_draft, "publish": self._publish}
+
+    def is_committed(self) -> bool:
+        """The snapshot is the first file that leaves the draft."""
+        has_left = not (self._content / instructions.SNAPSHOT).exists()
+        return bool(self.done) and has_left and Path(self.target, instructions.SNAPSHOT).exists()
+
+    def undo(self) -> None:
+        shell.remove_work(self.cluster_dir, self.identity)
+        ownership.remove(Path(self.draft))
+
+    @property
+    def _content(self) -> Path:
+        return Path(self.draft, "export")
+
+    def _write_draft(self) -> None:
+        with self.progress.phase("Reading the configuration and the keys"):
+            contents = _contents(self.cluster_dir)
+        ownership.claim(Path(self.draft))
+        self._content.mkdir(mode=0o700, exist_ok=True)
+        backup.take(self.cluster_dir, self.identity, self._content / instructions.SNAPSHOT, self.progress)
+        _write(self._content, contents)
+
+    def _publish(self) -> None:
+        target = Path(self.target)
+        if Path(self.draft).parent == target:
+            # A shell may stand in the empty directory, so it is filled and not replaced.
+            target.chmod(0o700)
+            for entry in sorted(self._content.glob("*"), key=lambda path: path.name != instructions.SNAPSHOT):
+                ownership.publish(entry, target / entry.name)
+        elif self._content.exists():
+            target.parent.mkdir(parents=True, exist_ok=True)
+            ownership.publish(self._content, target)
+        ownership.remove(Path(self.draft))
 
 
 def export(cluster_dir: layout.Layout, target: Path, progress: Progress) -> str:
     """Export into `target`, which must be new or empty. Return the instructions, which the export holds too."""
     target = target.resolve()
-    try:
-        _check_target(cluster_dir, target)
-        with progress.phase("Reading the configuration and the keys"):
-            contents, text = _contents(cluster_dir)
-        target.parent.mkdir(parents=True, exist_ok=True)
-        draft = Path(tempfile.mkdtemp(prefix=f".{target.name}.", dir=target.parent))
-        try:
-            backup.save(cluster_dir, str(draft / instructions.SNAPSHOT), progress)
-            _write(draft, contents)
-            _publish(draft, target)
-        finally:
-            shutil.rmtree(draft, ignore_errors=True)
-    except OSError as error:
-        raise CommandError(f"cannot export to {target}: {error.strerror or error}") from error
-    return text
+    with session.recovered(cluster_dir, progress) as current:
+        if not any(isinstance(done, Export) and done.target == str(target) for done in current.finished):
+            _check_target(cluster_dir, target)
+            identity = shell.new_identity()
+            # The draft is on the target's file system, and no directory is made for an export that may fail.
+            existing = next(path for path in (target, *target.parents) if path.exists())
+            draft = ownership.draft_of(existing / target.name, identity)
+            current.run(Export(cluster_dir, progress, str(target), str(draft), identity))
+    return (target / instructions.README).read_text(encoding="utf-8")
 
 
 def _check_target(cluster_dir: layout.Layout, target: Path) -> None:
     if target.is_relative_to(cluster_dir.root.resolve()):
         raise CommandError(f"cannot export to {target}: it is inside the cluster's own directory")
+    if target.exists() and not target.is_dir():
+        raise CommandError(f"cannot export to {target}: it is not a directory")
     if target.exists() and os.listdir(target):
         raise CommandError(f"cannot export to {target}: the directory is not empty")
 
 
-def _contents(cluster_dir: layout.Layout) -> tuple[dict[str, bytes], str]:
-    """Return every file but the snapshot, by its path in the export, and the instructions."""
+def _contents(cluster_dir: layout.Layout) -> dict[str, bytes]:
+    """Return every file but the snapshot, by its path in the export."""
     facts, read = source.read(cluster_dir)
     keys = certificates.collect(facts, read)
     computed = configuration.compute(facts, read)
@@ -52,7 +97,7 @@ def _contents(cluster_dir: layout.Layout) -> tuple[dict[str, bytes], str]:
     contents = {f"{instructions.FILES}{path}": content for path, content in (computed.files | keys).items()}
     contents[instructions.KUBEADM_CONFIG] = "---\n".join(map(go_yaml.dump, computed.documents)).encode()
     contents[instructions.README] = text.encode()
-    return contents, text
+    return contents
 
 
 def _write(directory: Path, contents: dict[str, bytes]) -> None:
@@ -61,14 +106,3 @@ def _write(directory: Path, contents: dict[str, bytes]) -> None:
         # Only the top directory is private. `cp -r` gives these modes to the directories that it makes in /etc.
         path.parent.mkdir(parents=True, exist_ok=True)
         files.write_atomic(path, content, mode=0o600, durable=True)
-
-
-def _publish(draft: Path, target: Path) -> None:
-    if target.exists():
-        # A shell may stand in the empty directory, so it is filled and not replaced.
-        target.chmod(0o700)
-        for entry in draft.iterdir():
-            shutil.move(entry, target)
-    else:
-        draft.rename(target)
-    files.fsync_directory(target.parent)

@@ -1,10 +1,9 @@
 """Pure: the lines that are carried out on machines to save, to verify and to restore a snapshot of etcd, and what their
 answers mean.
 
-A restore is a row of steps, one after the other, each on all its machines at once. Every script may be carried out
-again: whoever is interrupted goes on with the step that was not finished. No member may start with the new data while
-one still runs with the old, so all are stopped before the directories are changed; and API servers are stopped all that
-time, for they remember what they have seen.
+A restore is a row of steps, each on all its machines at once, and every script can be repeated. No member may start
+with the new data while one still runs with the old, so all are stopped before the directories are changed. The API
+servers are stopped all that time, because they remember what they have seen.
 """
 
 import json
@@ -27,6 +26,7 @@ NOW = "now.json"
 THEN = "then.json"
 # of the machine itself: kubectl's own kubeconfig may go through a balancer
 READY = "curl -sfk -m 5 https://127.0.0.1:6443/readyz"
+UNTIL_READY = f"until {READY} >/dev/null; do sleep 0.3; done"
 KEYS = ("get", "", "--prefix", "--keys-only", "-w", "json")
 
 
@@ -184,10 +184,7 @@ def restore(members: Sequence[Member], servers: Sequence[str], are_units: bool, 
         Step(
             "start-apiserver",
             "Starting the API servers",
-            {
-                name: [*_start("kube-apiserver", are_units), f"until {READY} >/dev/null; do sleep 0.3; done"]
-                for name in servers
-            },
+            {name: [*_start("kube-apiserver", are_units), UNTIL_READY] for name in servers},
         ),
     ]
 
@@ -212,7 +209,7 @@ def _restore_script(member: Member, initial: str, identity: str, work: str) -> l
     ]
     how = [f"--initial-cluster-token=restored-{identity}", f"--bump-revision={BUMP_REVISION}", "--mark-compacted"]
     return [
-        f"rm -rf {new} {new}.part",
+        *discard_script(member, identity),
         Call([ETCDUTL, "snapshot", "restore", f"{work}/snapshot.db", f"--data-dir={new}.part", *whose, *how]),
         f"[ ! -e {data} ] || chown -R --reference={data} {new}.part; mv {new}.part {new}",
     ]
@@ -223,10 +220,33 @@ def _switch_script(member: Member, identity: str) -> list[Line]:
     before = old(member, identity)
     return [
         f"""[ -d {new} ] || exit 0
-[ -e {before} ] || [ ! -e {member.data_dir} ] || mv {member.data_dir} {before}
+[ -e {before} ] || {{ mkdir -p {member.data_dir} && mv {member.data_dir} {before}; }}
+{_set_aside(member, identity)}
 mv {new} {member.data_dir}
 sync"""
     ]
+
+
+def switch_back_script(member: Member, identity: str) -> list[Line]:
+    before = old(member, identity)
+    return [f"[ -e {before} ] || exit 0\n{_set_aside(member, identity)}\nmv {before} {member.data_dir}\nsync"]
+
+
+def _set_aside(member: Member, identity: str) -> str:
+    """A directory that etcd may have written to is never deleted. A reboot can even make one between two moves."""
+    data = member.data_dir
+    return f'[ ! -e {data} ] || mv {data} "$(mktemp -u {data}-abandoned-{identity}.XXXXXX)"'
+
+
+def discard_script(member: Member, identity: str) -> list[Line]:
+    """Delete the restored data that has never been used."""
+    new = _new(member, identity)
+    return [f"rm -rf {new} {new}.part"]
+
+
+def release_script(component: str, is_unit: bool) -> list[Line]:
+    """Let a component start again, without waiting for it. It may have been broken before the restore."""
+    return [f"systemctl start --no-block {component}"] if is_unit else _start(component, is_unit)
 
 
 def _check_script(member: Member, keys: int, work: str) -> list[Line]:
@@ -251,11 +271,11 @@ until [ -z "$(crictl ps -q --name '^{component}$')" ]; do sleep 0.2; done"""
 
 
 def _start(component: str, is_unit: bool) -> list[Line]:
-    return [
-        f"systemctl start {component}"
-        if is_unit
-        else f"[ ! -e {ASIDE}/{component}.yaml ] || mv {ASIDE}/{component}.yaml {MANIFESTS}/"
-    ]
+    if is_unit:
+        return [f"systemctl start {component}"]
+    # A manifest that the user has written since an interruption stays.
+    manifest = f"{component}.yaml"
+    return [f"[ ! -e {ASIDE}/{manifest} ] || [ -e {MANIFESTS}/{manifest} ] || mv {ASIDE}/{manifest} {MANIFESTS}/"]
 
 
 def chosen(members: Sequence[Member], healthy: Mapping[str, bool]) -> Member:

@@ -1,32 +1,25 @@
 """Takes etcd of a running cluster back to a snapshot, on all its members.
 
-It first prints what would be lost. A restore that is under way is recorded in `restore.json` in the cluster's
-directory, so that an interrupted one can be finished from any step. The earlier data stays on the machines.
+It first prints what would be lost. The restore is committed when the data directories have been exchanged. Until then
+the old data is in use, and afterwards the new data is, so neither a rollback nor a completion loses a write. The old
+data stays on the machines.
 """
 
-import json
-import os
-from collections.abc import Callable
-from dataclasses import asdict, dataclass, field
+import functools
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass, field
 from pathlib import Path
 
 from kubette.cluster.errors import CommandError
+from kubette.cluster.operations import journal, session
+from kubette.cluster.operations.operation import TRANSIENT, Needs, Operation, Steps
 from kubette.cluster.progress import Progress
 from kubette.machines import layout
-from kubette.stdx import files
-from kubette.stdx.clock import SYSTEM_CLOCK
+from kubette.stdx import moved
 from kubette.tools.snapshots import backup, loss, plan, shell
 from kubette.tools.snapshots.member import Member
 
-
-@dataclass(slots=True)
-class Journal:
-    """A restore that is under way: the snapshot, how many keys it has, and the steps that are done."""
-
-    identity: str
-    snapshot: str
-    keys: int
-    done: list[str] = field(default_factory=list)
+RETURN_TIMEOUT_S = 60.0  # for the API after a rollback
 
 
 @dataclass(frozen=True, slots=True)
@@ -38,129 +31,180 @@ class Request:
     confirm: Callable[[], bool]
 
 
-def run(cluster_dir: layout.Layout, request: Request, progress: Progress) -> bool:
-    """Begin a restore or finish the one under way. Return false if it was not confirmed."""
-    machines = shell.Machines(cluster_dir)
-    members = machines.members()
-    if reason := plan.refusal(members, machines.states):
-        raise CommandError(reason)
-    journal = _under_way(cluster_dir)
-    if journal is None:
-        journal = _begin(cluster_dir, machines, members, request, progress)
-        if journal is None:
-            return request.dry_run
-    elif request.file is not None and str(Path(request.file).absolute()) != journal.snapshot:
-        raise CommandError(f"a restore of {journal.snapshot} is under way; kubette restore finishes it first")
-    else:
-        progress.say(f"Going on with the restore of {journal.snapshot} ...")
-        if request.dry_run:
-            _say_steps([step for step in _steps(machines, members, journal) if step.name not in journal.done])
+class _NotWanted(Exception):
+    """The user has seen what would be lost, and that was all."""
+
+
+@dataclass
+class Restore(Operation):
+    """`keys` is the number of keys in the snapshot, and `was_serving` says whether etcd responded beforehand."""
+
+    snapshot: str
+    request: Request | None = field(default=None, metadata=TRANSIENT)
+    identity: str = field(default_factory=shell.new_identity)
+    keys: int = 0
+    was_serving: bool = True
+
+    def command(self) -> str:
+        return f"restore {self.snapshot}"
+
+    def steps(self) -> Steps:
+        return {
+            "prepare": self._prepare,
+            "stop": self._stop,
+            "switch": self._switch,
+            "start": self._start,
+        }
+
+    def needs(self) -> Needs:
+        return Needs.MACHINES
+
+    def is_committed(self) -> bool:
+        if "switch" in self.done:
             return True
-    _carry_out(cluster_dir, machines, members, journal, progress)
+        # A rollback to an etcd that is still broken would leave a cluster that cannot start.
+        return self.is_resumed and bool(self.done) and not self.was_serving and not self._serving()
+
+    def loss(self) -> str:
+        return "whatever has been written to the restored cluster" if "switch" in self.done else ""
+
+    def undo(self) -> None:
+        shell.remove_work(self.cluster_dir, self.identity)
+        self._machines.carry_out({m.machine: plan.discard_script(m, self.identity) for m in self._members})
+        if "stop" in self.done:
+            self._stop()
+            self._machines.carry_out({m.machine: plan.switch_back_script(m, self.identity) for m in self._members})
+        if self.done:
+            with self.progress.phase("Starting etcd and the API servers with the previous data"):
+                self._release()
+
+    @functools.cached_property
+    def _machines(self) -> shell.Machines:
+        return shell.Machines(self.cluster_dir)
+
+    @functools.cached_property
+    def _members(self) -> list[Member]:
+        return _running_members(self._machines)
+
+    def _serving(self) -> list[Member]:
+        healthy = self._machines.healthy(self._members)
+        return [member for member in self._members if healthy.get(member.machine)]
+
+    def _plan(self) -> list[plan.Step]:
+        cluster = self._machines.cluster
+        servers = [machine.name for machine in cluster.servers]
+        return plan.restore(self._members, servers, cluster.style == "systemd", self.identity, self.keys)
+
+    def _carry_out(self, name: str) -> None:
+        (step,) = (step for step in self._plan() if step.name == name)
+        try:
+            with self.progress.phase(step.title):
+                self._machines.carry_out(step.scripts)
+        except CommandError as error:
+            raise CommandError(f'the restore has failed at "{step.title}": {error}') from error
+
+    def _prepare(self) -> None:
+        assert self.request is not None, self.done
+        self._read_snapshot()
+        print(self._lost(), flush=True)
+        if self.request.dry_run:
+            steps = [f"  {step.title} ({', '.join(step.scripts)})" for step in self._plan()]
+            print("What would be done:", *steps, sep="\n", flush=True)
+            raise _NotWanted
+        if not self.request.confirm():
+            print("aborted: nothing was changed", flush=True)
+            raise _NotWanted
+        self._carry_out("restore")
+
+    def _read_snapshot(self) -> None:
+        machines = self._machines
+        work = plan.folder(self.identity)
+        first = self._members[0]
+        with self.progress.phase("Reading the snapshot in a temporary member"):
+            for member in self._members:
+                machines.bring(Path(self.snapshot), member.machine, work)
+            machines.carry_out({first.machine: [plan.status_call(work)]})
+            status = machines.status(first.machine, work)
+            machines.carry_out({first.machine: plan.scratch_script(first, work, status.revision, keys_into=plan.THEN)})
+        self.keys = machines.sum(first.machine, work, plan.SCRATCH).keys
+        print(f"{self.snapshot}: revision {status.revision}, {self.keys} keys, hash {status.hash:x}", flush=True)
+
+    def _lost(self) -> str:
+        """Describe what the cluster has and the snapshot has not, and the reverse."""
+        serving = self._serving()
+        self.was_serving = bool(serving)
+        if not serving:
+            return "etcd does not respond, so kubette cannot list what would be lost."
+        work = plan.folder(self.identity)
+        self._machines.carry_out({serving[0].machine: plan.now_script(serving[0], work)})
+        now = loss.revisions(self._machines.read(serving[0].machine, work, plan.NOW))
+        then = loss.revisions(self._machines.read(self._members[0].machine, work, plan.THEN))
+        return loss.text(loss.compare(now, then))
+
+    def _stop(self) -> None:
+        self._carry_out("stop-apiserver")
+        self._carry_out("stop-etcd")
+
+    def _switch(self) -> None:
+        if self.is_resumed:  # A boot since the interruption has started the units again.
+            self._stop()
+        self._carry_out("switch")
+
+    def _start(self) -> None:
+        self._carry_out("start-etcd")
+        if not self.is_resumed:  # By a later time, leases have expired and API servers may have written.
+            self._carry_out("check")
+        self._carry_out("start-apiserver")
+        shell.remove_work(self.cluster_dir, self.identity)
+        kept = ", ".join(f"{member.machine}:{plan.old(member, self.identity)}" for member in self._members)
+        say = self.progress.say if self.is_resumed else print
+        say(f"Restored {self.keys} keys of {self.snapshot}. The previous data is in {kept}.")
+
+    def _release(self) -> None:
+        machines = self._machines
+        servers = [machine.name for machine in machines.cluster.servers]
+        are_units = machines.cluster.style == "systemd"
+        machines.carry_out({m.machine: plan.release_script("etcd", m.is_unit) for m in self._members})
+        machines.carry_out({name: plan.release_script("kube-apiserver", are_units) for name in servers})
+        if self.was_serving and not machines.succeed({name: [plan.UNTIL_READY] for name in servers}, RETURN_TIMEOUT_S):
+            self.progress.say('warning: the API does not respond yet; try "kubette doctor"')
+
+
+def run(cluster_dir: layout.Layout, request: Request, progress: Progress) -> bool:
+    """Restore a snapshot, after dealing with an interrupted restore. Return false if it was not confirmed."""
+    with session.locked(cluster_dir, progress) as current:
+        _running_members(shell.Machines(cluster_dir))
+        snapshot = _snapshot(cluster_dir, request.file, current.interrupted)
+        if request.dry_run and current.interrupted:
+            print(f"A restore would first finish or roll back {current.interrupted[-1]}, which was interrupted.")
+            return True
+        current.recover()
+        try:
+            current.run(Restore(cluster_dir, progress, str(snapshot), request))
+        except _NotWanted:
+            return request.dry_run
     return True
 
 
-def _file(cluster_dir: layout.Layout) -> Path:
-    return cluster_dir.root / "restore.json"
+def _running_members(machines: shell.Machines) -> list[Member]:
+    members = machines.members()
+    if reason := plan.refusal(members, machines.states):
+        raise CommandError(reason)
+    return members
 
 
-def _under_way(cluster_dir: layout.Layout) -> Journal | None:
-    try:
-        return Journal(**json.loads(_file(cluster_dir).read_text()))
-    except FileNotFoundError:
-        return None
-
-
-def _save(cluster_dir: layout.Layout, journal: Journal) -> None:
-    files.write_atomic(_file(cluster_dir), json.dumps(asdict(journal)) + "\n", durable=True)
-
-
-def _snapshot(cluster_dir: layout.Layout, file: str | None) -> Path:
+def _snapshot(cluster_dir: layout.Layout, file: str | None, interrupted: Sequence[journal.Entry]) -> Path:
+    """Without a file, choose the newest backup, or the snapshot of a restore that was interrupted after it."""
     if file is not None:
         chosen = Path(file).absolute()
         if not chosen.is_file():
             raise CommandError(f"cannot restore {chosen}: {'it is no file' if chosen.exists() else 'no such file'}")
         return chosen
-    kept = sorted(backup.folder(cluster_dir).glob("*.db"), key=lambda path: path.stat().st_mtime)
-    if not kept:
+    dated = [(path.stat().st_mtime, path) for path in backup.folder(cluster_dir).glob("*.db")]
+    dated += [(entry.started, Path(entry.arguments["snapshot"])) for entry in interrupted if entry.kind == "restore"]
+    if not dated:
         raise CommandError("there is no backup; kubette backup makes one, or name a file: kubette restore FILE")
-    return kept[-1]
+    return max(dated)[1]
 
 
-def _begin(
-    cluster_dir: layout.Layout, machines: shell.Machines, members: list[Member], request: Request, progress: Progress
-) -> Journal | None:
-    """Look at the snapshot and at what there is now, say so, ask. None when it is not to be done."""
-    snapshot = _snapshot(cluster_dir, request.file)
-    journal = Journal(f"{SYSTEM_CLOCK.wall():.0f}-{os.getpid()}", str(snapshot), 0)
-    work = plan.folder(journal.identity)
-    first = members[0]
-    names = [member.machine for member in members]
-    goes_on = False
-    try:
-        with progress.phase("Reading the snapshot in a temporary member"):
-            for name in names:
-                machines.bring(snapshot, name, work)
-            machines.carry_out({first.machine: [plan.status_call(work)]})
-            status = machines.status(first.machine, work)
-            machines.carry_out({first.machine: plan.scratch_script(first, work, status.revision, keys_into=plan.THEN)})
-        scratch = machines.sum(first.machine, work, plan.SCRATCH)
-        journal.keys = scratch.keys
-        print(f"{snapshot}: revision {status.revision}, {scratch.keys} keys, hash {status.hash:x}")
-        print(_lost(machines, members, work), flush=True)
-        if request.dry_run:
-            _say_steps(_steps(machines, members, journal))
-            return None
-        goes_on = request.confirm()
-        if not goes_on:
-            print("aborted: nothing was changed")
-            return None
-        _save(cluster_dir, journal)
-        return journal
-    except OSError as error:
-        raise CommandError(f"cannot copy {snapshot} to the machines: {error.strerror or error}") from error
-    finally:
-        if not goes_on:
-            machines.clean(names, work)
-
-
-def _lost(machines: shell.Machines, members: list[Member], work: str) -> str:
-    """What the cluster has and the snapshot has not, and the reverse."""
-    answering = [member for member in members if machines.healthy(members).get(member.machine)]
-    if not answering:
-        return "etcd does not respond, so kubette cannot list what would be lost."
-    machines.carry_out({answering[0].machine: plan.now_script(answering[0], work)})
-    now = loss.revisions(machines.read(answering[0].machine, work, plan.NOW))
-    then = loss.revisions(machines.read(members[0].machine, work, plan.THEN))
-    return loss.text(loss.compare(now, then))
-
-
-def _steps(machines: shell.Machines, members: list[Member], journal: Journal) -> list[plan.Step]:
-    cluster = machines.cluster
-    servers = [machine.name for machine in cluster.servers]
-    return plan.restore(members, servers, cluster.style == "systemd", journal.identity, journal.keys)
-
-
-def _say_steps(steps: list[plan.Step]) -> None:
-    print("What would be done:", *(f"  {step.title} ({', '.join(step.scripts)})" for step in steps), sep="\n")
-
-
-def _carry_out(
-    cluster_dir: layout.Layout, machines: shell.Machines, members: list[Member], journal: Journal, progress: Progress
-) -> None:
-    for step in _steps(machines, members, journal):
-        if step.name in journal.done:
-            continue
-        try:
-            with progress.phase(step.title):
-                machines.carry_out(step.scripts)
-        except CommandError as error:
-            raise CommandError(
-                f"cannot finish the restore, {step.title.lower()}: {error}\nkubette restore goes on from here"
-            ) from error
-        journal.done.append(step.name)
-        _save(cluster_dir, journal)
-    _file(cluster_dir).unlink()
-    machines.clean([member.machine for member in members], plan.folder(journal.identity))
-    kept = ", ".join(f"{member.machine}:{plan.old(member, journal.identity)}" for member in members)
-    print(f"Restored {journal.keys} keys of {journal.snapshot}. The previous data is in {kept}.")
+__getattr__ = moved.names(__name__)

@@ -9,8 +9,9 @@ from pathlib import Path
 from kubette.cluster.access import on_machines
 from kubette.cluster.access.calls import Programs
 from kubette.cluster.errors import CommandError
-from kubette.machines import client, layout, spec
+from kubette.machines import client, layout, ownership, spec
 from kubette.stdx import files
+from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.tools.doctor import machine_files
 from kubette.tools.doctor.facts import MANIFESTS
 from kubette.tools.snapshots import plan, reading, script
@@ -52,6 +53,10 @@ class Machines:
         asked = {m.machine: [m.etcdctl(*ANSWERS)] for m in members if self.states.get(m.machine) == "running"}
         return {name: done.code == 0 for name, done in self._all(asked, HEALTH_TIMEOUT_S).items()}
 
+    def succeed(self, scripts: Mapping[str, Sequence[Line]], timeout_s: float) -> bool:
+        """Return whether all the scripts succeed in time."""
+        return all(done.code == 0 for done in self._all(scripts, timeout_s).values())
+
     def carry_out(self, scripts: Mapping[str, Sequence[Line]]) -> None:
         """On all its machines at once. Raises CommandError with the words of the first that fails."""
         timeout_s = FOREIGN_TIMEOUT_S if self.cluster.foreign_programs else SCRIPT_TIMEOUT_S
@@ -66,11 +71,16 @@ class Machines:
 
     def _all(self, scripts: Mapping[str, Sequence[Line]], timeout_s: float) -> dict[str, on_machines.Done]:
         programs = Programs()
-        started = {
-            name: on_machines.start(self._pids[name], functools.partial(script.carry_out, lines, programs))
-            for name, lines in scripts.items()
-        }
-        return {name: on_machines.finish(one, timeout_s) for name, one in started.items()}
+        started = {}
+        try:
+            for name, lines in scripts.items():
+                started[name] = on_machines.start(
+                    self._pids[name], functools.partial(script.carry_out, lines, programs)
+                )
+            return {name: on_machines.finish(started.pop(name), timeout_s) for name in scripts}
+        finally:
+            for one in started.values():  # After Ctrl-C, they must not work against the rollback.
+                on_machines.finish(one, 0.0)
 
     def path(self, machine: str, inside: str) -> Path:
         """A file of a machine as the host sees it."""
@@ -93,22 +103,25 @@ class Machines:
 
     def clean(self, machines: Sequence[str], work: str) -> None:
         for name in machines:
-            shutil.rmtree(self.path(name, work), ignore_errors=True)
+            ownership.remove(self.path(name, work))
+
+
+def new_identity() -> str:
+    """Return a name for the temporary files of one operation. It begins with the time."""
+    return f"{SYSTEM_CLOCK.wall():.0f}-{os.getpid()}"
+
+
+def remove_work(cluster_dir: layout.Layout, identity: str) -> None:
+    """Remove an operation's temporary files from all machines, whether they run or not."""
+    for root in cluster_dir.root.glob("machines/*"):
+        ownership.remove(root / plan.folder(identity).lstrip("/"))
 
 
 def copy_whole(source: Path, target: Path) -> None:
-    """The copy appears whole, readable by its owner alone: a snapshot holds every secret of the cluster.
-
-    Raises OSError.
-    """
-    part = target.with_name(f".{target.name}.part")
-    try:
-        fd = os.open(part, os.O_WRONLY | os.O_CREAT | os.O_TRUNC | os.O_CLOEXEC, 0o600)
-        with os.fdopen(fd, "wb") as to, source.open("rb") as of:
-            shutil.copyfileobj(of, to)
-            to.flush()
-            os.fsync(to.fileno())
-        part.replace(target)
-    finally:
-        part.unlink(missing_ok=True)
+    """Make a new, durable file that only its owner can read, because a snapshot holds every Secret."""
+    fd = os.open(target, os.O_WRONLY | os.O_CREAT | os.O_TRUNC | os.O_CLOEXEC, 0o600)
+    with os.fdopen(fd, "wb") as copy, source.open("rb") as original:
+        shutil.copyfileobj(original, copy)
+        copy.flush()
+        os.fsync(copy.fileno())
     files.fsync_directory(target.parent)

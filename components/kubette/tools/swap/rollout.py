@@ -1,17 +1,20 @@
 """Swaps a component on one machine after another, and goes back on all of them if the new program fails on one.
 
-`cluster.json` changes only at the end. So after a swap that was killed, the next `kubette up` starts the old program.
+`cluster.json` changes only at the end, which commits the swap. Until then it names the program to go back to.
 """
 
 import dataclasses
+import functools
 import os
-import signal
 from dataclasses import dataclass
 from pathlib import Path
+from typing import Any
 
-from kubette.cluster import lifecycle
+from kubette.cluster import causes, child_process
 from kubette.cluster.access import polling
 from kubette.cluster.errors import CommandError, PhaseError
+from kubette.cluster.operations import session
+from kubette.cluster.operations.operation import TRANSIENT, Operation, Steps
 from kubette.cluster.progress import Progress
 from kubette.cluster.upstream import inspection, report
 from kubette.component_base import replacement
@@ -31,6 +34,74 @@ class _Instance:
     machine: str
     runner: runners.Runner
     previous: ForeignProgram | None
+
+
+@dataclass
+class Swap(Operation):
+    """`program` has the fields of a `ForeignProgram`. None stands for the one that the cluster was created with."""
+
+    component: str
+    program: dict[str, Any] | None
+    timeout_s: float
+    machines: list[str]
+    outcome: str = dataclasses.field(default="", metadata=TRANSIENT)  # of the rollback
+
+    def command(self) -> str:
+        return f"swap {self.component} {self.program['source'] if self.program else '--back'}"
+
+    def steps(self) -> Steps:
+        restarts: Steps = {f"restart-{name}": functools.partial(self._restart, name) for name in self.machines}
+        return restarts | {"confirm": self._confirm}
+
+    def is_committed(self) -> bool:
+        return len(self.done) == len(self.machines) and self._is_stored
+
+    def undo(self) -> None:
+        if self.is_resumed and self.cluster_dir.is_running():
+            # The command that goes on afterwards must not find itself in the cluster's user namespace.
+            child_process.call(lambda: self._go_back(self.machines[: len(self.done) + 1]))
+        elif self.cluster_dir.is_running():
+            self._go_back(self.rollout.touched)
+        self._install()
+
+    @functools.cached_property
+    def rollout(self) -> "_Rollout":
+        site = Site(self.cluster_dir)
+        _enter_user_namespace(site)
+        return _Rollout(site, self._wanted(), self.component, self.progress, self.timeout_s)
+
+    @property
+    def _is_stored(self) -> bool:
+        return self.cluster_dir.load() == self._wanted()
+
+    def _wanted(self) -> spec.Cluster:
+        program = ForeignProgram(**self.program) if self.program else None
+        return _with_swap(self.cluster_dir.load(), self.component, program)
+
+    def _restart(self, machine: str) -> None:
+        self.rollout.restart(machine)
+
+    def _confirm(self) -> None:
+        if not self.is_resumed:  # A later command only finishes a swap that is committed.
+            self.rollout.confirm()
+            self.cluster_dir.save(self._wanted())
+        self._install()
+
+    def _install(self) -> None:
+        """Give all machines the programs that `cluster.json` names, and delete the others."""
+        cluster = self.cluster_dir.load()
+        for machine in cluster.machines:
+            replacements.install(self.cluster_dir, cluster, machine.name)
+        replacements.prune(self.cluster_dir, cluster)
+
+    def _go_back(self, machines: list[str]) -> None:
+        if troubles := self.rollout.go_back(machines):
+            self.outcome = (
+                f'the previous program is back, but not healthy on {", ".join(troubles)}; try "kubette doctor"'
+            )
+        else:
+            self.outcome = "the previous program runs again"
+        self.progress.say(f"The swap was given up; {self.outcome}.")
 
 
 def swap(
@@ -53,16 +124,18 @@ def swap(
     if not cluster_dir.is_running():
         raise CommandError(f'cluster "{cluster.name}" is not running; start it with: kubette up --name {cluster.name}')
     program = None if path is None else inspection.custom(path)
-    with lifecycle.locked(cluster_dir):
-        site = Site(cluster_dir)
-        wanted = _with_swap(cluster_dir.load(), component, program)
+    fields = dataclasses.asdict(program) if program else None
+    with session.recovered(cluster_dir, progress) as current:
+        machines = [machine.name for machine in report.machines_of(cluster_dir.load(), component)]
+        operation = Swap(cluster_dir, progress, component, fields, timeout_s, machines)
+        if any(done.arguments() == operation.arguments() for done in current.finished):
+            return
+        operation.rollout.check(machines)
         try:
-            if program is not None:
-                replacements.keep(cluster_dir, program)
-            _enter_user_namespace(site)
-            _Rollout(site, wanted, component, progress, timeout_s).run()
-        finally:
-            replacements.prune(cluster_dir, cluster_dir.load())
+            current.run(operation)
+        except PhaseError as error:
+            message = f"{error}; {operation.outcome}" if operation.outcome else str(error)
+            raise PhaseError(error.component, message, error.tail) from None
 
 
 def _with_swap(cluster: spec.Cluster, component: str, program: ForeignProgram | None) -> spec.Cluster:
@@ -94,26 +167,21 @@ class _Rollout:
         self._program = wanted.foreign_programs.get(component)
         self._progress = progress
         self._timeout_s = timeout_s
+        self._instances: dict[str, _Instance] = {}
+        self._is_elected = False
+        self.touched: list[str] = []
 
-    def run(self) -> None:
-        instances = [self._instance(machine.name) for machine in report.machines_of(self._wanted, self._component)]
-        self._check(instances)
-        is_elected = health.is_elected(self._site, self._component)
-        touched: list[_Instance] = []
-        try:
-            for instance in instances:
-                touched.append(instance)
-                self._start(instance, self._program, self._timeout_s)
-            self._confirm(instances, is_elected)
-        except BaseException as error:
-            outcome = self._go_back(touched)
-            if isinstance(error, PhaseError):
-                raise PhaseError(error.component, f"{error}; {outcome}", error.tail) from None
-            self._progress.say(f"The swap was given up; {outcome}.")
-            raise
-        self._site.cluster_dir.save(self._wanted)
-        for machine in self._wanted.machines:
-            replacements.select(self._site.cluster_dir, machine.name, self._component, self._program)
+    def check(self, machines: list[str]) -> None:
+        """Look at the component before the first restart, and refuse a swap that cannot work."""
+        self._instances = {machine: self._instance(machine) for machine in machines}
+        self._check(list(self._instances.values()))
+        self._is_elected = health.is_elected(self._site, self._component)
+
+    def restart(self, machine: str) -> None:
+        if self._program is not None:
+            replacements.keep(self._site.cluster_dir, self._program)
+        self.touched.append(machine)
+        self._start(self._instances[machine], self._program, self._timeout_s)
 
     def _instance(self, machine: str) -> _Instance:
         cluster_dir = self._site.cluster_dir
@@ -160,10 +228,11 @@ class _Rollout:
             if failure := health.wait(self._site, instance.machine, self._component, instance.runner, timeout_s):
                 raise self._failed(instance, failure)
 
-    def _confirm(self, instances: list[_Instance], is_elected: bool) -> None:
+    def confirm(self) -> None:
         """Check that one instance leads, and that none has exited since its turn."""
+        instances = list(self._instances.values())
         has_leader = True
-        if is_elected:
+        if self._is_elected:
             with self._progress.phase(f"Waiting for a leading {self._component}"):
                 has_leader = health.wait_leader(self._site, self._component, LEASE_S + self._timeout_s)
         for instance in instances:
@@ -176,18 +245,14 @@ class _Rollout:
         where = f"{self._component} on {instance.machine}"
         return PhaseError(where, f"the new {where} {failure}", instance.runner.log() or ["(it wrote nothing)"])
 
-    def _go_back(self, touched: list[_Instance]) -> str:
-        """Start the previous programs again, the failed machine first. Return how that went."""
-        handler = signal.signal(signal.SIGINT, signal.SIG_IGN)  # A second Ctrl-C must not leave the component down.
+    def go_back(self, machines: list[str]) -> list[str]:
+        """Start the previous program again, on the last machine first. Return those where it is not healthy."""
+        previous = self._site.cluster.foreign_programs.get(self._component)
         troubles = []
-        try:
-            for instance in reversed(touched):
-                try:
-                    self._start(instance, instance.previous, max(self._timeout_s, power.SWAP_TIMEOUT_S))
-                except CommandError:
-                    troubles.append(instance.machine)
-        finally:
-            signal.signal(signal.SIGINT, handler)
-        if troubles:
-            return f'the previous program is back, but not healthy on {", ".join(troubles)}; try "kubette doctor"'
-        return "the previous program runs again"
+        for machine in reversed(machines):
+            try:
+                self._start(self._instance(machine), previous, max(self._timeout_s, power.SWAP_TIMEOUT_S))
+            except CommandError:
+                causes.check_disk(self._site.cluster_dir.root)  # Then the rollback has to be repeated later.
+                troubles.append(machine)
+        return troubles

@@ -1,0 +1,160 @@
+"""The operations that boot a cluster: `Start` for one that exists, and `Create` and `Fork` for a new one."""
+
+import contextlib
+import dataclasses
+import functools
+import socket
+from collections.abc import Mapping
+from pathlib import Path
+from typing import Any
+
+from kubette.cluster import cluster_copy, diagnosis, shutdown
+from kubette.cluster import config as cluster_config
+from kubette.cluster.access import kubeconfig_file
+from kubette.cluster.clock import start as clock_start
+from kubette.cluster.errors import PhaseError
+from kubette.cluster.operations import journal, session
+from kubette.cluster.operations.operation import TRANSIENT, Needs, Operation, Steps
+from kubette.cluster.provision import hollow_nodes, styles
+from kubette.cluster.provision.bring_up import BringUp
+from kubette.machines import layout, replacements, spec
+
+
+@dataclasses.dataclass(frozen=True, slots=True)
+class Launch:
+    """What the first step of a boot needs. A later command never takes that step, because it rolls such a boot back."""
+
+    cluster: spec.Cluster
+    api_socket: socket.socket
+    hollow: hollow_nodes.Wanted | None = None
+
+
+@dataclasses.dataclass
+class Start(Operation):
+    """`kubeconfig` is the user's file that gets the cluster's context, if any does."""
+
+    undo_title = "Cleaning up"
+
+    launch: Launch | None = dataclasses.field(default=None, metadata=TRANSIENT)
+    kubeconfig: str = ""
+    hollow_config: str = ""
+    is_first: bool = False  # Only a cluster's first boot joins machines. Later ones belong to an `AddMachines`.
+
+    def command(self) -> str:
+        return "up"
+
+    def steps(self) -> Steps:
+        return {"machines": self._boot, "control-plane": self._start_control_plane, "nodes": self._start_nodes}
+
+    def loss(self) -> str:
+        return "the running containers" if self.done and self.cluster_dir.is_running() else ""
+
+    def undo(self) -> None:
+        shutdown.power_off(self.cluster_dir)
+
+    def close(self) -> None:
+        if "_bring_up" in vars(self):
+            self._bring_up.close()
+
+    def explain(self, error: Exception) -> Exception:
+        if isinstance(error, PhaseError):
+            return diagnosis.explain(self.cluster_dir, self._bring_up.cluster, error)
+        return error
+
+    @functools.cached_property
+    def _bring_up(self) -> BringUp:
+        cluster = self.cluster_dir.load()
+        bring_up = styles.STYLES[cluster.style](self.cluster_dir, cluster, self.progress)
+        if self.is_resumed:
+            bring_up.power_on()
+        return bring_up
+
+    def _boot(self) -> None:
+        assert self.launch is not None, self.done
+        cluster = dataclasses.replace(self.launch.cluster, api_port=self.launch.api_socket.getsockname()[1])
+        self.is_first = not cluster.is_set_up
+        self.cluster_dir.save(cluster)
+        for machine in cluster.machines:
+            replacements.install(self.cluster_dir, cluster, machine.name)
+        clock_start.renew_certificates(self.cluster_dir, cluster, self.progress)
+        self._bring_up.boot(self.launch.api_socket)
+
+    def _start_control_plane(self) -> None:
+        bring_up = self._bring_up
+        with session.locked(self.cluster_dir, self.progress) as current:
+            current.recover_or_warn(Needs.MACHINES)  # An interrupted restore may have left etcd stopped.
+        bring_up.start_control_plane()
+
+    def _start_nodes(self) -> None:
+        self._bring_up.start_nodes(self.is_first)
+        cluster = self._bring_up.cluster
+        hollow = self.launch.hollow if self.launch else None
+        hollow = hollow or hollow_nodes.read(self.cluster_dir, cluster, self.hollow_config)
+        hollow_nodes.bring_up(self.cluster_dir, cluster, hollow, self.progress)
+        add_context(self.cluster_dir, self.kubeconfig)
+
+
+@dataclasses.dataclass
+class Create(Start):
+    """With `retain`, a cluster that fails to start is kept for inspection."""
+
+    retain: bool = False
+
+    def needs(self) -> Needs:
+        return Needs.API if self.loss() else Needs.DISKS
+
+    def undo_needs(self) -> Needs:
+        return Needs.DISKS
+
+    def is_committed(self) -> bool:
+        return self.retain and bool(self.loss())
+
+    def close(self) -> None:
+        super().close()
+        if self.is_committed() and journal.read(self.cluster_dir):  # It has failed, and nothing may stay running.
+            super().undo()
+
+    def loss(self) -> str:
+        is_usable = "control-plane" in self.done and self.cluster_dir.exists()
+        return "the whole cluster" if is_usable else ""
+
+    def undo(self) -> None:
+        if self.retain and not self.is_resumed:
+            super().undo()
+            return
+        shutdown.power_off(self.cluster_dir, timeout_s=0.0)
+        shutdown.Purge(self.cluster_dir, self.progress, [self.kubeconfig] if self.kubeconfig else []).run_steps()
+
+
+@dataclasses.dataclass
+class Fork(Create):
+    """`source` is the original's directory. A `source_lock` takes the place of the original's own lock."""
+
+    source: str = ""
+    changes: Mapping[str, Any] = dataclasses.field(default_factory=dict, metadata=TRANSIENT)
+    source_lock: contextlib.AbstractContextManager[object] | None = dataclasses.field(default=None, metadata=TRANSIENT)
+
+    def command(self) -> str:
+        return f"fork {self.cluster_dir.root.name}"
+
+    def steps(self) -> Steps:
+        return {"copy": self._copy, **super().steps()}
+
+    def explain(self, error: Exception) -> Exception:
+        return super().explain(error) if self.cluster_dir.exists() else error
+
+    def _copy(self) -> None:
+        assert self.launch is not None, self.done
+        source = layout.Layout(Path(self.source))
+        if self.source_lock is None:
+            cluster = cluster_copy.copy_locked(source, self.cluster_dir, self.progress)
+        else:
+            with self.source_lock:
+                cluster = cluster_copy.copy(source, self.cluster_dir)
+        self.launch = dataclasses.replace(self.launch, cluster=cluster_config.changed(cluster, self.changes))
+
+
+def add_context(cluster_dir: layout.Layout, kubeconfig: str) -> None:
+    """Put the cluster's context into a kubeconfig of the user's, if one is named and the cluster has a context."""
+    if kubeconfig and not cluster_dir.load().by_hand:
+        kubeconfig_file.add(Path(kubeconfig), kubeconfig_file.read(cluster_dir.kubeconfig))

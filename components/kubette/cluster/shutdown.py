@@ -1,0 +1,122 @@
+"""The operations that stop a cluster and delete it. Both work on a full disk."""
+
+import contextlib
+import dataclasses
+import os
+import select
+from collections.abc import Sequence
+from pathlib import Path
+
+from kubette.cluster import fault_journal
+from kubette.cluster.access import polling
+from kubette.cluster.errors import ClusterError, CommandError
+from kubette.cluster.operations.operation import Operation, Steps
+from kubette.machines import cgroups, client, clocks, layout, ownership, power
+from kubette.stdx import descriptors
+
+END_TIMEOUT_S = 10.0
+
+
+@dataclasses.dataclass
+class Stop(Operation):
+    works_without_journal = True
+
+    timeout_s: float = power.DOWN_TIMEOUT_S
+
+    def command(self) -> str:
+        return "down"
+
+    def steps(self) -> Steps:
+        return {"power-off": lambda: power_off(self.cluster_dir, self.timeout_s)}
+
+    def is_committed(self) -> bool:
+        """A supervisor that has been told to shut down does so by itself, and refuses other requests."""
+        try:
+            with client.Control(self.cluster_dir) as control:
+                control.call("ReloadGateway")
+        except (client.ControlError, OSError):
+            return True
+        return False
+
+    def undo(self) -> None:
+        """Nothing has changed before the commit, and nothing can halt the supervisor after it."""
+
+
+@dataclasses.dataclass
+class Purge(Operation):
+    """Deletes a stopped cluster, and its entries in the user's `kubeconfigs`."""
+
+    works_without_journal = True
+
+    kubeconfigs: Sequence[str] = ()
+
+    def command(self) -> str:
+        return "down --purge"
+
+    def steps(self) -> Steps:
+        return {"disks": self._delete_disks, "directory": self._delete_directory}
+
+    def is_committed(self) -> bool:
+        return not self.cluster_dir.exists()
+
+    def undo(self) -> None:
+        if self.is_committed():  # Half a cluster is of no use to anybody.
+            self.run_steps()
+
+    def run_steps(self) -> None:
+        for step in self.steps().values():
+            step()
+
+    def _delete_disks(self) -> None:
+        # From here on, no command takes the directory for a cluster.
+        ownership.remove(self.cluster_dir.cluster_file)
+        ownership.remove(self.cluster_dir.root / "machines")
+
+    def _delete_directory(self) -> None:
+        """The contexts come after the disks, which has freed space, and before the proof that they are ours."""
+        for path in self.kubeconfigs:
+            self._remove_context(Path(path))
+        root = self.cluster_dir.root
+        if kept := ownership.strangers(root):
+            names = ", ".join(path.name for path in kept)
+            self.progress.say(f"note: {root} stays, because it holds what kubette did not make: {names}")
+        ownership.remove(root)
+        if not layout.clusters():
+            with contextlib.suppress(OSError):  # Images stay, but an empty directory need not.
+                self.cluster_dir.image_store.rmdir()
+
+    def _remove_context(self, path: Path) -> None:
+        from kubette.cluster.access import kubeconfig_file
+
+        try:
+            kubeconfig_file.remove_cluster(path, self.cluster_dir)
+        except (ClusterError, OSError) as error:
+            self.progress.say(f"warning: cannot remove the cluster's context from {path}: {error}")
+
+
+def power_off(cluster_dir: layout.Layout, timeout_s: float = power.DOWN_TIMEOUT_S) -> None:
+    """Shut the machines down, wait until the supervisor has exited, and remove what a killed one has left."""
+    if cluster_dir.is_running():
+        _end_supervisor(cluster_dir, timeout_s)
+    fault_journal.wait_for_daemon(cluster_dir)  # It undoes faults on the disks, which must not race with a purge.
+    with contextlib.suppress(OSError):  # The disk may be read-only, and the socket is in nobody's way.
+        ownership.remove(cluster_dir.control_socket)
+    cgroups.remove_leftovers(cluster_dir.root.name)
+    clocks.calm(cluster_dir)
+
+
+def _end_supervisor(cluster_dir: layout.Layout, timeout_s: float) -> None:
+    with contextlib.ExitStack() as stack:
+        try:
+            control = stack.enter_context(client.Control(cluster_dir))
+            pidfd = descriptors.pidfd_open(control.status()["pid"])
+            stack.callback(os.close, pidfd)
+            control.call("Shutdown", timeout=timeout_s)
+        except (client.ControlError, ProcessLookupError, ConnectionError):
+            # The supervisor of an interrupted start or stop exits by itself, and has no socket for a moment.
+            if polling.wait_for(lambda: not cluster_dir.is_running(), END_TIMEOUT_S):
+                return
+            raise
+        ended, _, _ = select.select([pidfd], [], [], END_TIMEOUT_S)
+    if not ended:
+        raise CommandError(f'the supervisor of cluster "{cluster_dir.root.name}" did not end')
