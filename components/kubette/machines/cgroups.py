@@ -167,7 +167,8 @@ def remove_leftovers(cluster: str) -> None:
 def _is_leftover(group: Path) -> bool:
     """The name is no proof: anybody can choose it, and a supervisor in another PID namespace only seems dead."""
     try:
-        is_ours = bool(group.stat().st_mode & _MARK) or any(group.glob("*/init.scope"))  # Earlier releases set no mark.
+        # Earlier releases set no mark, so their groups are recognised by the machines in them.
+        is_ours = bool(group.stat().st_mode & _MARK) or any(group.glob("*/system.slice"))
         return is_ours and "populated 0" in (group / "cgroup.events").read_text()
     except OSError:
         return False
