@@ -12,7 +12,7 @@ from kubette.api import releases
 from kubette.api.releases import Release
 from kubette.kubeadm import config, schemas, timeouts, validation
 from kubette.kubeadm.config import API_PORT, Cluster, ConfigError
-from kubette.stdx import go_yaml
+from kubette.stdx import go_yaml, nesting
 from kubette.stdx.mappings import get_in
 
 _COMPONENT_GROUPS = {
@@ -67,6 +67,8 @@ def load(text: str, newest: str = schemas.LATEST, path: str = "") -> Documents:
         parts = go_yaml.load_all(text, strict=True)
     except go_yaml.YamlError as error:
         raise ConfigError(f"{path and f'{path}: '}error converting YAML to JSON: {error}") from error
+    if any(map(nesting.is_too_deep, parts)):
+        raise ConfigError(f"{path or 'the configuration'} is {nesting.TOO_DEEP}")
     found: dict[str, dict[str, Any]] = {}
     warnings: list[str] = []
     unknown: list[str] = []

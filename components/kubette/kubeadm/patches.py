@@ -14,7 +14,7 @@ from typing import Any
 from kubette.apimachinery import patch
 from kubette.apimachinery.schema import Schema, Schemas
 from kubette.kubeadm.config import ConfigError
-from kubette.stdx import go_yaml
+from kubette.stdx import go_yaml, nesting
 
 TARGETS = (
     "etcd",
@@ -141,4 +141,6 @@ def _read(name: str, text: bytes) -> list[Patch]:
         documents = go_yaml.load_all(text)
     except go_yaml.YamlError as error:
         raise ConfigError(f'could not parse patch file "{name}": {error}') from error
+    if any(map(nesting.is_too_deep, documents)):
+        raise ConfigError(f'could not parse patch file "{name}": it is {nesting.TOO_DEEP}')
     return [Patch(target, kind or "strategic", content) for content in documents]

@@ -4,6 +4,7 @@ cmd/phases/reset/unmount_linux.go).
 
 import ctypes
 import os
+import re
 from collections.abc import Sequence
 from pathlib import Path
 
@@ -15,8 +16,12 @@ def below(directory: str, mounts: str) -> list[str]:
 
     They are written with octal escapes there.
     """
-    found = [line.split(" ")[1].encode().decode("unicode_escape") for line in mounts.splitlines()]
+    found = [_unescaped(line.split(" ")[1]) for line in mounts.splitlines()]
     return [path for path in reversed(found) if path.startswith(f"{directory.rstrip('/')}/")]
+
+
+def _unescaped(field: str) -> str:
+    return re.sub(r"\\([0-7]{3})", lambda escape: chr(int(escape[1], 8)), field)
 
 
 def unmount_below(directory: str, flags: Sequence[str]) -> None:
@@ -26,4 +31,6 @@ def unmount_below(directory: str, flags: Sequence[str]) -> None:
     for path in below(directory, Path("/proc/mounts").read_text()):
         if libc.umount2(os.fsencode(path), how) != 0:
             code = ctypes.get_errno()
-            raise OSError(code, os.strerror(code), path)
+            # A mount may have gone together with another one of its peer group.
+            if path in below(directory, Path("/proc/mounts").read_text()):
+                raise OSError(code, os.strerror(code), path)

@@ -66,11 +66,8 @@ def _options(flag_set: FlagSet, words: list[str], phase: Sequence[str] = ()) -> 
     options.skip_phases = getattr(options, "skip_phases", []) or document.get("skipPhases") or []
     dry_run = options.dry_run or bool(document.get("dryRun"))
     cluster = _cluster(Path(options.kubeconfig))
-    directory = (
-        options.cert_dir
-        if "cert-dir" in options.changed
-        else document.get("certificatesDir") or (cluster.certificates_dir if cluster else options.cert_dir)
-    )
+    # Upstream fills in the default before it looks at the cluster's certificatesDir, so it never empties that one.
+    directory = document.get("certificatesDir") or options.cert_dir
     run = Reset(
         say,
         (lambda: None) if options.force or document.get("force") or dry_run else _confirm,

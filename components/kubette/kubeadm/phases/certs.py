@@ -4,7 +4,7 @@ import datetime
 from collections.abc import Callable, Sequence
 from pathlib import Path
 
-from kubette.kubeadm import pki
+from kubette.kubeadm import existing_certs, pki
 from kubette.kubeadm.phases.context import Context
 from kubette.stdx import files
 
@@ -24,7 +24,9 @@ STEMS = {
 }
 
 
-def run(context: Context, now: datetime.datetime, chosen: Sequence[str] = tuple(STEMS)) -> None:
+def run(
+    context: Context, now: datetime.datetime, chosen: Sequence[str] = tuple(STEMS), *, is_joining: bool = False
+) -> None:
     """Make what is missing of the chosen certificates and keys below the certificates directory."""
     directory = context.pki
     say = context.say
@@ -55,6 +57,7 @@ def run(context: Context, now: datetime.datetime, chosen: Sequence[str] = tuple(
             made = pki.new_authority(pki.AUTHORITIES[stem], next(keys), now, ca_validity)
             pki.write_pair(directory, stem, made.certificate, made.key)
         elif stem not in missing:
+            existing_certs.check(directory, leaves[stem], is_joining)
             say(f"[certs] Using existing {stem} certificate and key on disk")
         else:
             leaf = leaves[stem]

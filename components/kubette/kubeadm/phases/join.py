@@ -102,7 +102,7 @@ async def _prepare(context: Context, chosen: Sequence[str]) -> None:
     if "certs" in chosen:
         if missing := shared_certs.missing(context.cluster, context.pki):
             raise ConfigError(missing)
-        certs.run(context, now)
+        certs.run(context, now, is_joining=True)
         context.say(f'[certs] Valid certificates and keys now exist in "{context.pki}"')
     if "kubeconfig" in chosen:
         context.say("[kubeconfig] Generating kubeconfig files")

@@ -2,6 +2,7 @@
 (upstream: cmd/phases/reset).
 """
 
+import os
 import shutil
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
@@ -11,7 +12,7 @@ from kubette.apimachinery.status import ApiError
 from kubette.client.kubeconfig import KubeconfigError
 from kubette.client.transport import TransportError
 from kubette.component_base import logs
-from kubette.kubeadm import cluster_api, config, etcd_members, non_root, static_pods, unmounting
+from kubette.kubeadm import cluster_api, config, etcd_members, non_root, unmounting
 from kubette.kubeadm.config import Cluster, ConfigError
 from kubette.kubeadm.phases import kubelet_start, preflight
 from kubette.kubeadm.phases.context import PhaseError
@@ -56,9 +57,8 @@ async def _preflight(reset: Reset, _: Sequence[str]) -> None:
 async def _remove_etcd_member(reset: Reset, _: Sequence[str]) -> None:
     say = reset.say
     manifest = Path(config.MANIFESTS_DIR) / "etcd.yaml"
-    try:
-        data = static_pods.etcd_data_path() if manifest.exists() else Path(config.ETCD_DATA_DIR)
-    except PhaseError:
+    data = _etcd_data_dir(reset, manifest)
+    if data is None:
         # Whose data would it be? Nothing is deleted on a guess.
         say("[reset] No etcd config found. Assuming external etcd")
         say("[reset] Please, manually reset etcd to prevent further issues")
@@ -68,22 +68,40 @@ async def _remove_etcd_member(reset: Reset, _: Sequence[str]) -> None:
             say("[dryrun] Would remove the etcd member on this node from the etcd cluster")
             say(f"[dryrun] Would delete contents of the etcd data directory: {data}")
         return
-    if reset.cluster is None:
-        log.line("W", "[reset] No kubeadm config, using etcd pod spec to get data directory")
     if manifest.exists():
         try:
             command = go_yaml.load(manifest.read_bytes())["spec"]["containers"][0]["command"]
             peer = next(word.split("=", 1)[1] for word in command if word.startswith("--initial-advertise-peer-urls="))
-            await etcd_members.leave(Path(reset.certificates_dir), peer, await _members(reset))
+            certificates_dir = (reset.cluster or reset).certificates_dir
+            await etcd_members.leave(Path(certificates_dir), peer, await _members(reset))
         except Exception as error:
             # A machine that is cut off must still be resettable; the operator removes the member by hand.
             log.line(
                 "W",
                 f"[reset] Failed to remove etcd member: {error}, please manually remove this etcd member using etcdctl",
             )
-    _empty(data)
     reset.etcd_data = data
-    say(f"[reset] Deleted contents of the etcd data directory: {data}")
+    if _empty(data):
+        say(f"[reset] Deleted contents of the etcd data directory: {data}")
+
+
+def _etcd_data_dir(reset: Reset, manifest: Path) -> Path | None:
+    """Return the directory to empty, or None if it is not known (upstream: getEtcdDataDir).
+
+    The cluster's configuration comes first, so a directory to which the user has pointed the manifest stays.
+    """
+    if reset.cluster and not reset.cluster.etcd_external:
+        return Path(reset.cluster.etcd_data_dir)
+    if not reset.dry_run:
+        log.line("W", "[reset] No kubeadm config, using etcd pod spec to get data directory")
+    if not manifest.exists():
+        return Path(config.ETCD_DATA_DIR)
+    try:
+        volumes = go_yaml.load(manifest.read_bytes())["spec"]["volumes"]
+        paths = [Path(volume["hostPath"]["path"]) for volume in volumes if volume["name"] == "etcd-data"]
+    except (OSError, KeyError, TypeError, ValueError):
+        return None
+    return paths[0] if paths and paths[0].is_absolute() else None
 
 
 async def _members(reset: Reset) -> list[str]:
@@ -99,7 +117,9 @@ async def _members(reset: Reset) -> list[str]:
 
 async def _cleanup_node(reset: Reset, _: Sequence[str]) -> None:
     say = reset.say
-    directories = [config.MANIFESTS_DIR, config.KUBELET_DIR, reset.certificates_dir]
+    # The mount table has real paths. Behind a link, a volume would stay mounted and lose its files.
+    kubelet_dir = os.path.realpath(config.KUBELET_DIR)
+    directories = [config.MANIFESTS_DIR, kubelet_dir, reset.certificates_dir]
     if reset.cleanup_tmp_dir:
         directories.append(f"{config.KUBERNETES_DIR}/tmp")
     paths = [Path(config.KUBERNETES_DIR) / name for name in _CONFIGS]
@@ -120,18 +140,19 @@ async def _cleanup_node(reset: Reset, _: Sequence[str]) -> None:
         log.line("W", f"[reset] The kubelet service could not be stopped by kubeadm: [{error}]")
         log.line("W", "[reset] Please ensure kubelet is stopped manually")
     say(f'[reset] Unmounting mounted directories in "{config.KUBELET_DIR}"')
-    unmounting.unmount_below(config.KUBELET_DIR, reset.unmount_flags)
+    unmounting.unmount_below(kubelet_dir, reset.unmount_flags)
     await _remove_containers(reset)
     if reset.certificates_dir != config.PKI_DIR:
         log.line("W", f'[reset] WARNING: Cleaning a non-default certificates directory: "{reset.certificates_dir}"')
     say(f"[reset] Deleting contents of directories: [{' '.join(directories)}]")
     for directory in directories:
-        _empty(Path(directory))
+        if directory:  # An empty --cert-dir names nothing, but Path would take it for the current directory.
+            _empty(Path(directory))
     if reset.etcd_data:
         _empty(reset.etcd_data)  # the kubelet may have started etcd once more in between.
     say(f"[reset] Deleting files: {shown}")
     for path in paths:
-        path.unlink(missing_ok=True)
+        _remove(path)
     non_root.forget()
 
 
@@ -160,11 +181,24 @@ async def _remove_containers(reset: Reset) -> None:
             log.line("W", f"[reset] Failed to remove containers: {error.details()}")
 
 
-def _empty(directory: Path) -> None:
-    if not directory.is_dir():
-        return
-    for entry in directory.iterdir():
-        if entry.is_dir() and not entry.is_symlink():
-            shutil.rmtree(entry, ignore_errors=True)
+def _empty(directory: Path) -> bool:
+    """Return whether everything in the directory is gone."""
+    entries = directory.iterdir() if directory.is_dir() else ()
+    remaining = [entry for entry in entries if not _remove(entry)]
+    return not remaining
+
+
+def _remove(path: Path) -> bool:
+    """Return whether the path is gone. As upstream, a failure is a warning, and the reset goes on."""
+    try:
+        if path.is_dir() and not path.is_symlink():
+            shutil.rmtree(path, ignore_errors=True)  # One busy file must not save the others.
+            path.rmdir()
         else:
-            entry.unlink(missing_ok=True)
+            path.unlink()
+    except FileNotFoundError:
+        pass
+    except OSError as error:
+        log.line("W", f'[reset] Failed to remove file: "{path}" [{str(error.strerror).lower()}]')
+        return False
+    return True
