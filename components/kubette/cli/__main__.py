@@ -9,7 +9,7 @@ from collections.abc import Sequence
 from typing import NoReturn
 
 import kubette
-from kubette.cluster.errors import CommandError, PhaseError
+from kubette.cluster.errors import PhaseError
 from kubette.component_base import version
 from kubette.component_base.flags import FlagError, HelpRequested, VersionRequested
 from kubette.stdx import linux_only
@@ -94,11 +94,17 @@ def _exit_at_once(code: int) -> NoReturn:
 
 
 def _run(name: str, words: list[str]) -> int:
-    command = importlib.import_module(f"kubette.cli.{name.replace('-', '_')}")
-    flag_set = command.flags()
+    # This module needs Linux. It is imported now, because a failure may leave no descriptor to read it with.
+    from kubette.cli import failure
+
+    cluster_name = ""
     try:
+        command = importlib.import_module(f"kubette.cli.{name.replace('-', '_')}")
+        flag_set = command.flags()
         options = command.parse(words) if hasattr(command, "parse") else flag_set.parse(words)
+        cluster_name = getattr(options, "name", "")
         code: int = command.run(options)
+        print(end="", flush=True)  # The output may go to a full disk.
         return code
     except HelpRequested:
         print(flag_set.usage())
@@ -107,21 +113,17 @@ def _run(name: str, words: list[str]) -> int:
         print(f"error: unknown flag: --version\nSee 'kubette {name} --help' for usage.", file=sys.stderr)
     except FlagError as error:
         print(f"error: {error}\nSee 'kubette {name} --help' for usage.", file=sys.stderr)
-    except PhaseError as error:
-        print(f"error: {error}", file=sys.stderr)
-        if error.tail:
-            print(
-                f"{error.component}, last log lines:", *(f"  {line}" for line in error.tail), sep="\n", file=sys.stderr
-            )
-    except CommandError as error:
-        print(f"error: {error}", file=sys.stderr)
+    except BrokenPipeError:
+        raise
     except Exception as error:
-        from kubette.machines import client, enter, launch, spec
-
-        if not isinstance(error, (client.ControlError, enter.EnterError, launch.LaunchError, spec.SpecError)):
-            raise
-        print(f"error: {error}", file=sys.stderr)
+        _report(failure.explained(error, cluster_name))
     return 1
+
+
+def _report(error: Exception) -> None:
+    print(f"error: {error}", file=sys.stderr)
+    if isinstance(error, PhaseError) and error.tail:
+        print(f"{error.component}, last log lines:", *(f"  {line}" for line in error.tail), sep="\n", file=sys.stderr)
 
 
 def _help() -> str:

@@ -4,7 +4,7 @@ import dataclasses
 import json
 from pathlib import Path
 
-from kubette.cli import common_flags
+from kubette.cli import common_flags, path_flag
 from kubette.cluster import lifecycle
 from kubette.component_base import option
 from kubette.component_base.flags import FlagError, FlagSet
@@ -28,7 +28,9 @@ class Options(common_flags.ClusterOptions):
     timeout: float = option.duration(addon.TIMEOUT_S, "How long to wait until the add-on is ready, or gone.")
     image: str = option.string("", "Run this image instead of the pinned one, for example from a mirror.")
     port: int = option.integer(0, "The registry's port on localhost. The default is the first free one from 5001 on.")
-    gateway_api_file: str = option.string("", "Read the Gateway API's CRDs from this file instead of downloading them.")
+    gateway_api_file: str = path_flag.declare(
+        "", "Read the Gateway API's CRDs from this file instead of downloading them."
+    )
 
 
 def flags() -> FlagSet:

@@ -12,7 +12,7 @@ from collections.abc import Iterable, Iterator
 from pathlib import Path
 from typing import IO, TYPE_CHECKING
 
-from kubette.cli import common_flags
+from kubette.cli import common_flags, path_flag
 from kubette.cluster.errors import CommandError
 from kubette.component_base import option
 from kubette.component_base.flags import FlagError, FlagSet, format_duration
@@ -30,7 +30,7 @@ class Options(common_flags.ClusterOptions):
     settle: float = option.duration(
         30.0, "How long to wait at the end for servers to respond, and for orphans and proxy rules to be fixed."
     )
-    save: str = option.string(
+    save: str = path_flag.declare(
         "",
         (
             "Save the history to this file. A history with a violation is always saved, by default in the "

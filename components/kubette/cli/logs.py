@@ -4,7 +4,7 @@ import subprocess
 import sys
 from pathlib import Path
 
-from kubette.cli import common_flags
+from kubette.cli import common_flags, path_flag
 from kubette.cluster.access import journal
 from kubette.cluster.errors import CommandError
 from kubette.component_base import option
@@ -15,7 +15,9 @@ from kubette.library.cluster import Cluster
 class Options(common_flags.ClusterOptions):
     follow: bool = option.boolean(False, "Show new lines as they come.", shorthand="f")
     tail: int = option.integer(0, "Show only this many of the last lines. 0 shows all.", shorthand="n")
-    export: str = option.string("", "Write all journals, pod logs, events and the doctor's report to this directory.")
+    export: str = path_flag.declare(
+        "", "Write all journals, pod logs, events and the doctor's report to this directory."
+    )
 
 
 def flags() -> FlagSet:

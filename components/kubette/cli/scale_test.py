@@ -6,7 +6,7 @@ import asyncio
 import json
 from pathlib import Path
 
-from kubette.cli import common_flags
+from kubette.cli import common_flags, path_flag
 from kubette.client import kubeconfig, rest
 from kubette.cluster.errors import CommandError
 from kubette.cluster.progress import Progress
@@ -22,7 +22,7 @@ USAGE = "kubette scale-test FILE"
 
 
 class Options(common_flags.ClusterOptions):
-    report_dir: str = option.string("scale-report", "The directory for report.json and plot.svg.")
+    report_dir: str = path_flag.declare("scale-report", "The directory for report.json and plot.svg.")
     kubeconfig: str = option.string("", "Test the cluster of this kubeconfig instead.")
     keep: bool = option.boolean(False, "Keep the test's namespace and its objects afterwards.")
 

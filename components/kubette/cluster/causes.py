@@ -6,6 +6,7 @@ from kubette.cluster.errors import ClusterError, CommandError, ConfigError, Phas
 from kubette.stdx import os_errors
 
 CHAIN_LENGTH_MAX = 20
+DISK_CHECK_PERIOD_S = 1.0  # for waits that a full disk would make futile
 
 
 def explain(error: Exception, directory: Path) -> Exception:
@@ -22,7 +23,11 @@ def explain(error: Exception, directory: Path) -> Exception:
         return _reworded(error, os_errors.describe(shortage, directory))
     if isinstance(error, OSError):
         return explain(_reworded(error, os_errors.describe(error, directory)), directory)
-    if isinstance(error, ConfigError) or (unusable := os_errors.disk_error(directory)) is None:
+    if isinstance(error, ConfigError):
+        return error
+    if unreadable := os_errors.read_error(directory):  # The cluster may have seemed to be missing or stopped.
+        return _reworded(error, os_errors.describe(unreadable, directory))
+    if (unusable := os_errors.disk_error(directory)) is None:
         return error
     line = os_errors.describe(unusable, directory)
     # The state of the disk is only circumstantial evidence, so the user also learns what failed.
@@ -34,6 +39,19 @@ def check_disk(directory: Path) -> None:
     """Raise CommandError if the disk of `directory` is full or read-only."""
     if unusable := os_errors.disk_error(directory):
         raise explain(unusable, directory)
+
+
+def check_readable(directory: Path) -> None:
+    """Raise CommandError if this user may not look into `directory`. A search there would silently find nothing."""
+    if unreadable := os_errors.read_error(directory):
+        raise explain(unreadable, directory)
+
+
+def unreadable_clusters(home: Path) -> list[str]:
+    """Return a line for each directory that may hide a cluster. Raises CommandError if `home` itself is unreadable."""
+    check_readable(home)
+    errors = [os_errors.read_error(path) for path in sorted(home.glob("[!.]*")) if path.name != "lost+found"]
+    return [os_errors.describe(error, home) for error in errors if error]
 
 
 def _shortage_behind(error: BaseException) -> OSError | None:

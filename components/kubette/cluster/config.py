@@ -13,12 +13,11 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, Literal, Self, TypedDict
 
-from kubette.cluster import address_plan, machine_config, setting_types
+from kubette.cluster import address_plan, machine_config, release_setting, setting_types
 from kubette.cluster.errors import ConfigError
 from kubette.cluster.machine_config import MachineConfig, Role
 from kubette.cluster.setting_types import Text, parsed, setting
 from kubette.cluster.upstream import source
-from kubette.component_base import version
 from kubette.machines import attachments, spec
 
 Style = Literal["kubeadm", "systemd"]
@@ -48,7 +47,9 @@ class ClusterConfig:
     )
     workers: int = setting(2, "Number of worker machines. A higher number adds machines to an existing cluster.")
     kubernetes_version: str = setting(
-        version.DEFAULT_VERSION, "The Kubernetes release of a new cluster.", is_fixed=True
+        release_setting.DEFAULT,
+        "The Kubernetes release of a new cluster. 1.36 means the newest patch of that line.",
+        is_fixed=True,
     )
     upstream: str = setting(
         "",
@@ -114,6 +115,7 @@ class ClusterConfig:
 
     def __post_init__(self) -> None:
         given = {name: getattr(self, name) for name in FIELDS}
+        given["kubernetes_version"] = release_setting.as_text(self.kubernetes_version)
         if isinstance(given["hollow_config"], os.PathLike):
             given["hollow_config"] = os.fspath(given["hollow_config"])
         if isinstance(given["upstream"], os.PathLike):
@@ -147,8 +149,13 @@ class ClusterConfig:
         return cls(**settings)
 
     def to_dict(self) -> dict[str, Any]:
-        """Return the fields that differ from their defaults, in a form that `from_dict` and JSON accept."""
+        """Return the fields that differ from their defaults, in a form that `from_dict` and JSON accept.
+
+        A `kubernetes_version` that was given is always included, because it must agree with `upstream`.
+        """
         values = setting_types.non_defaults(self)
+        if release_setting.is_given(self.kubernetes_version):
+            values["kubernetes_version"] = self.kubernetes_version
         if self.machines:
             values["machines"] = tuple(map(setting_types.non_defaults, self.machines))
         return values
@@ -200,6 +207,8 @@ def _normalized(given: dict[str, Any]) -> dict[str, Any]:
         values["host_ports"] = spec.parse_host_ports(",".join(map(str, given["host_ports"])))
     except spec.SpecError as error:
         raise ConfigError(str(error)) from None
+    values["kubernetes_version"] = release_setting.normalized(given["kubernetes_version"])
+    values["hollow_config"] = os.path.expanduser(given["hollow_config"])
     values["upstream"] = source.normalized(given["upstream"])
     values["mounts"] = machine_config.normalized_mounts(given["mounts"])
     values["ports"] = machine_config.normalized_ports(given["ports"])
@@ -237,7 +246,7 @@ def plan(config: ClusterConfig) -> spec.Cluster:
         spec.DEFAULT_NAME if config.name is None else config.name,
         config.control_planes,
         config.workers,
-        config.kubernetes_version,
+        release_setting.resolved(config.kubernetes_version),
         config.style,
         config.api_port or spec.API_PORT,
         config.etcd,
@@ -350,6 +359,8 @@ def changed(cluster: spec.Cluster, changes: Mapping[str, Any]) -> spec.Cluster:
     for name, current in settings.items():
         value = getattr(wanted, name)
         if name not in changes or value is None:
+            continue
+        if name == "kubernetes_version" and release_setting.allows(value, current):
             continue
         if FIELDS[name].metadata["is_fixed"] and value != current:
             raise ConfigError(

@@ -7,7 +7,7 @@ import os
 import re
 from typing import Any
 
-from kubette.cluster import kind_config, machine_config, setting_types
+from kubette.cluster import kind_config, machine_config, release_setting, setting_types
 from kubette.cluster.config import ClusterConfig
 from kubette.cluster.errors import ConfigError
 from kubette.cluster.upstream import source as upstream_source
@@ -22,6 +22,7 @@ _DESCRIPTOR = re.compile(r"/(?:dev|proc/self)/fd/([0-9]{1,6})")
 
 def read(path: str, name: str | None = None) -> dict[str, Any]:
     """Return the settings of a file, for `ClusterConfig.from_dict`. `name` replaces the file's. Raises ConfigError."""
+    path = os.path.expanduser(path)
     document = load(path)
     try:
         settings = _settings(document, name, "" if path == STANDARD_INPUT else os.path.dirname(path))
@@ -35,6 +36,7 @@ def load(path: str) -> dict[Any, Any]:
     """Return the document in a file, without looking at its fields. Raises ConfigError."""
     from kubette.component_base import config_file
 
+    path = os.path.expanduser(path)
     source = _source(path)
     try:
         inherited = _DESCRIPTOR.fullmatch("/dev/fd/0" if path in (STANDARD_INPUT, "/dev/stdin") else path)
@@ -74,6 +76,8 @@ def _settings(document: dict[Any, Any], name: str | None, directory: str) -> dic
     if api_version == kind_config.API_VERSION:
         return kind_config.settings(document, name or str(document.get("name") or spec.DEFAULT_NAME))
     given = _without_nulls({key: value for key, value in document.items() if key not in ("apiVersion", "kind")})
+    if "kubernetesVersion" in given:
+        given["kubernetesVersion"] = release_setting.as_text(given["kubernetesVersion"])
     settings = setting_types.checked_fields(ClusterConfig, given, spell=setting_types.camel_case)
     _anchor_paths(settings, directory)
     return settings if name is None else {**settings, "name": name}
@@ -95,7 +99,8 @@ def _anchor_paths(settings: dict[str, Any], directory: str) -> None:
     if settings.get("upstream"):
         settings["upstream"] = upstream_source.normalized(settings["upstream"], directory)
     if settings.get("hollow_config"):
-        settings["hollow_config"] = os.path.abspath(os.path.join(directory, settings["hollow_config"]))
+        path = os.path.expanduser(settings["hollow_config"])
+        settings["hollow_config"] = os.path.abspath(os.path.join(directory, path))
 
 
 def document(config: ClusterConfig) -> dict[str, Any]:

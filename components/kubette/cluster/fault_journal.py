@@ -47,8 +47,16 @@ def read(cluster_dir: layout.Layout) -> list[Record]:
 
 
 def append(cluster_dir: layout.Layout, record: Record) -> None:
-    with path(cluster_dir).open("a") as file:
-        file.write(json.dumps(record) + "\n")
+    """Raises OSError. A line that a full disk has torn is taken back, because it would spoil the next one too."""
+    line = json.dumps(record).encode() + b"\n"
+    with path(cluster_dir).open("ab", buffering=0) as file:
+        size = file.tell()
+        try:
+            while line:
+                line = line[file.write(line) :]
+        except OSError:
+            file.truncate(size)
+            raise
 
 
 def shorten(cluster_dir: layout.Layout) -> None:

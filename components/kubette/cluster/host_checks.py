@@ -7,6 +7,7 @@ import shutil
 import socket
 from pathlib import Path
 
+from kubette.cluster import causes
 from kubette.cluster.errors import CommandError
 from kubette.machines import layout, namespaces, spec
 
@@ -19,6 +20,7 @@ PORTS_TRIED_MAX = 100
 
 def check_folder(folder: Path) -> None:
     """The state's directory can be written and there is room for a cluster."""
+    causes.check_disk(folder)
     try:
         folder.mkdir(parents=True, exist_ok=True, mode=0o700)
     except OSError as error:

@@ -17,6 +17,7 @@ from kubette.cluster.errors import ConfigError
 from kubette.cluster.machine_config import Role
 from kubette.cluster.setting_types import Text
 from kubette.machines.attachments import LOOPBACK, Mount, PortMapping
+from kubette.stdx import nesting
 
 API_VERSION = "kind.x-k8s.io/v1alpha4"
 
@@ -242,6 +243,8 @@ def _load(text: str, path: str, expected: type) -> Any:
         value = next((document.value for document in go_yaml.documents(text)), expected())
     except go_yaml.YamlError as error:
         raise ConfigError(f"{path}: {error}") from None
+    if nesting.is_too_deep(value):
+        raise ConfigError(f"{path}: the patch is {nesting.TOO_DEEP}")
     if not isinstance(value, expected):
         raise ConfigError(f"{path}: must be a YAML {'mapping' if expected is dict else 'list'}")
     return value
@@ -275,6 +278,8 @@ def _check_containerd(cluster: Mapping[str, Any]) -> None:
             leaves = list(_leaves(tomllib.loads(text)))
         except tomllib.TOMLDecodeError as error:
             raise ConfigError(f"{path}: {error}") from None
+        except RecursionError:
+            raise ConfigError(f"{path}: the patch is {nesting.TOO_DEEP}") from None
         for keys, value in leaves:
             if not _holds_already(keys, value):
                 _refuse(path, ".".join(keys), f"configure registries with a mount at {_REGISTRY_DIRECTORY}")

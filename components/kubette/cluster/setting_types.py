@@ -8,6 +8,7 @@ from collections.abc import Callable, Mapping, Sequence
 from typing import Any, Literal, TypeVar
 
 from kubette.cluster.errors import ConfigError
+from kubette.stdx import nesting
 
 T = TypeVar("T")
 # YAML reads `4` and `true` as a number and a boolean, although a flag or a label wants them as text.
@@ -64,6 +65,8 @@ def checked_fields(owner: Any, given: Mapping[Any, Any], prefix: str = "", spell
     for key, value in given.items():
         if key not in fields:
             raise ConfigError(unknown_key(f"{prefix}{key}", list(fields)))
+        if nesting.is_too_deep(value):
+            raise ConfigError(f"invalid value for {prefix}{key}: it is {nesting.TOO_DEEP}")
         result[fields[key].name] = _checked(f"{prefix}{key}", value, fields[key].type, spell)
     return result
 

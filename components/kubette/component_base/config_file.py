@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import Any
 
 from kubette.component_base import logs
-from kubette.stdx import go_yaml, saved_text
+from kubette.stdx import go_yaml, nesting, saved_text
 
 log = logs.logger(__name__)
 
@@ -64,6 +64,8 @@ def parse_document(content: bytes | str, path: str | Path, strict: bool = False)
         raise ConfigFileError(path, words) from error
     if first is None:
         return None
+    if nesting.is_too_deep(first.value):
+        raise ConfigFileError(path, f"the document is {nesting.TOO_DEEP}")
     if first.repeated:
         problem = "strict decoding error: yaml: unmarshal errors:\n  " + "\n  ".join(first.repeated)
         if strict:

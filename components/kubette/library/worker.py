@@ -14,15 +14,16 @@ import pickle
 import signal
 import subprocess
 import sys
-import tempfile
 import traceback
 from collections.abc import Callable
 from pathlib import Path
 from typing import IO, Any, TextIO, TypeVar, cast
 
+from kubette.cluster import causes
 from kubette.cluster.errors import ClusterError, PhaseError
 from kubette.cluster.progress import Progress
-from kubette.machines import namespaces
+from kubette.machines import layout, namespaces
+from kubette.stdx import descriptors, os_errors
 
 T = TypeVar("T")
 _OUTPUT = "output"
@@ -36,7 +37,22 @@ def call(function: Callable[[Progress], T], home: Path, output: TextIO | None = 
     `home` is the worker's KUBETTE_HOME. The function is given a `Progress`, which writes to `output`.
     """
     __tracebackhide__ = True
-    with tempfile.TemporaryFile() as request, tempfile.TemporaryFile() as log:
+    try:
+        kind, value = _run_worker(function, home, output)
+    except OSError as error:
+        if error.errno not in os_errors.SHORTAGES:  # It may come from the caller's `output` or signal handler.
+            raise
+        raise causes.explain(error, home) from error
+    if kind == _ERROR:
+        raise value
+    result: T = value
+    return result
+
+
+def _run_worker(function: Callable[[Progress], object], home: Path, output: TextIO | None) -> tuple[str, Any]:
+    __tracebackhide__ = True
+    # The files are in memory, so that a cluster can be stopped and deleted while the disk is full.
+    with open(descriptors.memory_file("request"), "w+b") as request, open(descriptors.memory_file("log"), "w+b") as log:
         pickle.dump(function, request)
         request.flush()
         read_fd, write_fd = os.pipe()
@@ -65,10 +81,7 @@ def call(function: Callable[[Progress], T], home: Path, output: TextIO | None = 
             log.seek(0)
             printed = log.read().decode(errors="replace")
             raise ClusterError(f"kubette's worker process ended with status {process.returncode}\n{printed}".rstrip())
-    if kind == _ERROR:
-        raise value
-    result: T = value
-    return result
+    return kind, value
 
 
 def _receive(replies: IO[bytes], output: TextIO | None) -> tuple[str | None, Any]:
@@ -108,13 +121,15 @@ def _interrupt_once(*_: object) -> None:
 
 
 def _explained(error: Exception) -> Exception:
+    if isinstance(error, subprocess.TimeoutExpired):
+        return error
+    error = causes.explain(error, layout.home())
     if isinstance(error, PhaseError) and error.tail:
         error.add_note("\n  ".join([f"{error.component}, last log lines:", *error.tail]))
-    if isinstance(error, ClusterError | subprocess.TimeoutExpired):
+    if isinstance(error, ClusterError):
         return error
     explained = ClusterError(str(error) or type(error).__name__)
-    if not isinstance(error, OSError):
-        explained.add_note("".join(traceback.format_exception(error)))
+    explained.add_note("".join(traceback.format_exception(error)))
     return explained
 
 

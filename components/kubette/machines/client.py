@@ -11,6 +11,7 @@ from typing import Any
 
 from kubette.machines import layout
 from kubette.machines.errors import ClusterError
+from kubette.stdx import os_errors
 
 ANSWER_TIMEOUT_S = 120.0  # a stop waits for the machine's own time limit
 
@@ -28,8 +29,11 @@ class Control:
         try:
             with layout.in_directory_of(cluster_dir.control_socket) as name:
                 self._sock.connect(name)
-        except OSError:
+        except OSError as error:
             self._sock.close()
+            if isinstance(error, PermissionError) or error.errno in os_errors.SHORTAGES:
+                error.filename = cluster_dir.control_socket
+                raise ControlError(os_errors.describe(error, cluster_dir.root)) from None
             what = (
                 "is not running; start it with: kubette up"
                 if cluster_dir.exists()

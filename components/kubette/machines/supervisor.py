@@ -24,6 +24,7 @@ from kubette.component_base import logs
 from kubette.component_base.programs import PROGRAMS
 from kubette.machines import (
     cgroups,
+    daemon_log,
     image_server,
     layout,
     machine,
@@ -40,6 +41,7 @@ from kubette.machines import (
 from kubette.machines.event_loop import EventLoop, Timer
 from kubette.machines.gateway import app as gateway
 from kubette.machines.power import State
+from kubette.stdx import os_errors
 from kubette.stdx.clock import SYSTEM_CLOCK
 
 log = logs.logger(__name__)
@@ -178,7 +180,8 @@ class Supervisor:
             for listener in listeners:
                 listener.close()
             for path in sockets:
-                path.unlink(missing_ok=True)
+                with contextlib.suppress(OSError):  # The disk may have become read-only.
+                    path.unlink(missing_ok=True)
             if self._cgroup is not None:
                 cgroups.remove(self._cgroup)
 
@@ -200,7 +203,11 @@ class Supervisor:
             sock, _ = listener.accept()
         except OSError:
             return
-        supervisor_sockets.serve(sock, answer)
+        try:
+            supervisor_sockets.serve(sock, answer)
+        except OSError as error:
+            sock.close()
+            log.error("Refused a client", error)
 
     def _answer_about_images(self, client: socket.socket) -> None:
         image_server.answer(client, self._layout, self._cluster)
@@ -254,8 +261,10 @@ class Supervisor:
             if self._is_closing and method not in (self._status, self._shutdown):
                 raise ControlError(f'cluster "{self._cluster.name}" is going down')
             method(call, request.get("params") or {})
-        except (ControlError, power.PowerError) as error:
+        except (ControlError, power.PowerError, spec.SpecError) as error:
             call.fail(str(error))
+        except OSError as error:
+            call.fail(os_errors.describe(error, self._layout.root))
         except (ValueError, AttributeError, TypeError) as error:
             call.fail(f"malformed request: {error}")
 
@@ -372,7 +381,12 @@ class Supervisor:
         slot.killed = False
         slot.reboot_asked = False
         slot.reports = b""
-        slot.builder, slot.channel = machine.fork_builder(boot)
+        try:
+            slot.builder, slot.channel = machine.fork_builder(boot)
+        except OSError as error:
+            slot.error = os_errors.describe(error, self._layout.root)
+            self._machine_ended(slot, 1)
+            return
         self._loop.on_readable(slot.channel.fileno(), lambda: self._read_reports(slot))
 
     def _read_reports(self, slot: Slot) -> None:
@@ -443,6 +457,8 @@ class Supervisor:
         slot.pid = 0
         slot.started = 0.0
         slot.reason = slot.error or outcome.reason
+        if slot.error and (unusable := os_errors.disk_error(self._layout.root)):
+            slot.reason = os_errors.describe(unusable, self._layout.root)
         if self._cgroup is not None:
             cgroups.remove(self._cgroup, slot.machine.name)
         log.info("Machine went off", machine=slot.machine.name, reason=slot.reason)
@@ -524,7 +540,7 @@ class Supervisor:
                     keep.add(self._api_socket.fileno())
                 machine.reset_after_fork(keep)
                 namespaces.die_with_parent(signal.SIGKILL)
-                machine.redirect_output(machine.open_log(self._layout.gateway_log))
+                daemon_log.redirect(self._layout.gateway_log)
                 code = gateway.main(self._layout, self._cluster, self._switch_fd, self._api_socket, theirs)
             finally:
                 os._exit(code)

@@ -69,6 +69,15 @@ def disk_error(directory: Path) -> OSError | None:
     return None
 
 
+def read_error(directory: Path) -> OSError | None:
+    """Return an error if this user may not list or enter the directory, or may not enter one above it."""
+    visible = _nearest_visible(directory)
+    needed = os.R_OK | os.X_OK if visible == directory else os.X_OK
+    if os.access(visible, needed) or not os.path.isdir(visible):
+        return None
+    return OSError(errno.EACCES, os.strerror(errno.EACCES), str(directory))
+
+
 def _lacks_blocks(disk: os.statvfs_result) -> bool:
     """A file system without a fixed size reports a total of zero. The same holds for inodes."""
     return disk.f_blocks > 0 and disk.f_bavail * disk.f_frsize < FREE_BYTES_MIN

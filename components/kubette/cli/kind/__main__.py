@@ -8,9 +8,10 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from typing import Any
 
+from kubette.cli import failure
 from kubette.cli.kind import clusters, kubeconfigs, loading, logs, options, version
 from kubette.cluster.access.engine_images import SaveError
-from kubette.cluster.errors import ClusterError, CommandError, PhaseError
+from kubette.cluster.errors import CommandError, PhaseError
 from kubette.component_base import option
 from kubette.component_base.flags import FlagError, FlagSet, HelpRequested, VersionRequested
 
@@ -48,7 +49,6 @@ _UNSUPPORTED = {
     "kind build": "kubette needs no node image; the tag in --image kindest/node:TAG selects the release",
     "kind completion": "this command has no shell completion",
 }
-_FAILURES = (FlagError, ClusterError, OSError)
 _SWITCHES = ("-h", "--help", "-q", "--quiet", "--version")  # the flags of groups that take no value
 
 
@@ -75,10 +75,11 @@ def _run(words: list[str]) -> int:
         if (given := _parse(name, rest)) is not None:
             verbosity = given.verbosity
             _call(name, given)
+        print(end="", flush=True)  # The output may go to a full disk.
     except BrokenPipeError:
         raise
-    except _FAILURES as error:
-        _report(error, verbosity)
+    except Exception as error:
+        _report(error if isinstance(error, FlagError) else failure.explained(error), verbosity)
         return 1
     return 0
 

@@ -7,6 +7,7 @@ A cluster belongs to this command if its context is `kind-NAME`. Other clusters 
 import hashlib
 import re
 
+from kubette.cluster import causes
 from kubette.cluster.errors import CommandError
 from kubette.machines import layout, spec
 
@@ -32,6 +33,7 @@ def own_name(name: str) -> str:
 
 def clusters() -> dict[str, layout.Layout]:
     """Return the clusters by kind's name for them."""
+    causes.check_readable(layout.home())
     found = {}
     for cluster_dir in layout.clusters():
         try:
@@ -47,5 +49,6 @@ def find(name: str, complaint: str) -> layout.Layout:
     """Return a cluster, or raise CommandError with the complaint. Each of kind's commands words it differently."""
     cluster_dir = clusters().get(name)
     if cluster_dir is None:
+        causes.check_readable(layout.home() / name)
         raise CommandError(complaint)
     return cluster_dir

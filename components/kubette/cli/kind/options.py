@@ -4,6 +4,7 @@ import os
 import sys
 from pathlib import Path
 
+from kubette.cli import path_flag
 from kubette.component_base import option
 from kubette.component_base.flags import Options
 
@@ -33,7 +34,7 @@ class Named(Global):
 
 
 class WithKubeconfig(Global):
-    kubeconfig: str = option.string("", "the kubeconfig to change, instead of $KUBECONFIG or ~/.kube/config")
+    kubeconfig: str = path_flag.declare("", "the kubeconfig to change, instead of $KUBECONFIG or ~/.kube/config")
 
     def kubeconfig_paths(self) -> list[Path]:
         """Return the files that may hold a cluster's context."""

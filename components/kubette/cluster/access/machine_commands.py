@@ -7,6 +7,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
+from kubette.cluster import causes
 from kubette.cluster.access.calls import Programs
 from kubette.cluster.errors import PhaseError
 from kubette.machines import enter, machine
@@ -73,7 +74,10 @@ class Batch:
         """The next program that ends well; None when none is left. Raises PhaseError for one that ends badly."""
         if not self._running:
             return None
-        one: Running = self._selector.select()[0][0].data
+        while not (ended := self._selector.select(causes.DISK_CHECK_PERIOD_S)):
+            # kubeadm would wait for minutes for a control plane that cannot write.
+            causes.check_disk(self._running[0].log.parent)
+        one: Running = ended[0][0].data
         code = os.waitstatus_to_exitcode(os.waitpid(one.pid, 0)[1])
         self._selector.unregister(one.pidfd)
         os.close(one.pidfd)

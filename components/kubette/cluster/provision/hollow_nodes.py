@@ -18,7 +18,7 @@ from kubette.cluster.access import journal
 from kubette.cluster.access.machine_commands import Batch
 from kubette.cluster.errors import CommandError, PhaseError
 from kubette.cluster.progress import Progress
-from kubette.cluster.provision import hard_way, hard_way_files, tree_writer
+from kubette.cluster.provision import hard_way, hard_way_files, readiness, tree_writer
 from kubette.component_base import config_file, shipped_files
 from kubette.component_base.config_shape import ShapeError
 from kubette.kubeadm import cluster_api, kubeconfigs, pki
@@ -76,7 +76,7 @@ def bring_up(cluster_dir: layout.Layout, cluster: spec.Cluster, wanted: Wanted, 
                 _systemctl(cluster_dir, machine, ["daemon-reload"], ["enable", NAME], ["restart", NAME])
             else:
                 _systemctl(cluster_dir, machine, ["disable", "--now", NAME])
-            missing = asyncio.run(settle(cluster_dir.kubeconfig, wanted.plan))
+            missing = asyncio.run(readiness.while_writable(root, settle(cluster_dir.kubeconfig, wanted.plan)))
         except (*rest.FAILURES, ConfigError) as error:
             raise PhaseError(NAME, f"cannot set up hollow nodes: {error}", []) from error
         if missing:

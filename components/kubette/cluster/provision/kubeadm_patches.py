@@ -13,6 +13,7 @@ from typing import Any
 from kubette.apimachinery import patch as patching
 from kubette.cluster.errors import ConfigError
 from kubette.kubeadm import patches as patch_files
+from kubette.stdx import nesting
 
 INIT_KINDS = ("InitConfiguration", "ClusterConfiguration", "KubeletConfiguration", "KubeProxyConfiguration")
 JOIN_KIND = "JoinConfiguration"
@@ -65,8 +66,16 @@ def _applied(document: Document, patch: Patch) -> Document:
         return dict(patching.merge_patch(document, with_mapped_flags(content)))
     patching.check_operations(patch["jsonPatch"])
     if str(patch.get("apiVersion")).endswith("/v1beta3"):
-        return patching.json_patch(document, patch["jsonPatch"])
-    return dict(with_mapped_flags(patching.json_patch(with_listed_flags(document), patch["jsonPatch"])))
+        return _json_patched(document, patch["jsonPatch"])
+    return dict(with_mapped_flags(_json_patched(with_listed_flags(document), patch["jsonPatch"])))
+
+
+def _json_patched(document: Document, operations: Any) -> Document:
+    """Shallow operations can build a deep document, if each adds to the one before."""
+    result = patching.json_patch(document, operations)
+    if nesting.is_too_deep(result):
+        raise patching.PatchError(f"the result is {nesting.TOO_DEEP}")
+    return result
 
 
 def with_mapped_flags(value: Any) -> Any:

@@ -2,22 +2,24 @@
 Ready for a while).
 
 The limits stretch while one of the given processes is working: see `stdx.patience`.
-Without processes, a limit is exact.
+Without processes, a limit is exact. A wait ends with CommandError when the cluster's disk is full or read-only.
 """
 
 import asyncio
 import datetime
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable
 from pathlib import Path
-from typing import Any
+from typing import Any, TypeVar
 
 from kubette.client import reflector, resources, rest
 from kubette.client.kubeconfig import from_file
+from kubette.cluster import causes
 from kubette.stdx import patience, tasks
 from kubette.stdx.mappings import get_in
 
 LEASE_NAMESPACE = "kube-node-lease"
 API_PAUSE_S = 0.1
+T = TypeVar("T")
 
 
 class _Mirror:
@@ -51,6 +53,19 @@ def is_ready(
         return False
     renewed = get_in(lease or {}, "spec", "renewTime")
     return bool(renewed) and datetime.datetime.fromisoformat(str(renewed)).timestamp() >= since
+
+
+async def while_writable(directory: Path, waiting: Awaitable[T]) -> T:
+    """Return the result of a wait. Raise CommandError as soon as the disk of `directory` is full or read-only."""
+
+    async def watch_disk() -> None:
+        while True:
+            await asyncio.sleep(causes.DISK_CHECK_PERIOD_S)
+            causes.check_disk(directory)
+
+    async with tasks.Scope() as scope:
+        scope.start(watch_disk())
+        return await waiting
 
 
 async def _wait_nodes(
@@ -90,7 +105,8 @@ def wait_nodes(
     """Wait until every node named in `since` is Ready and has been alive since then; returns those that are not in
     time.
     """
-    return asyncio.run(_wait_nodes(kubeconfig, since, timeout_s, processes, needs_network))
+    waiting = _wait_nodes(kubeconfig, since, timeout_s, processes, needs_network)
+    return asyncio.run(while_writable(kubeconfig.parent, waiting))
 
 
 async def _wait_api(kubeconfig: Path, timeout_s: float, processes: patience.Processes) -> str:
@@ -115,4 +131,4 @@ async def _wait_api(kubeconfig: Path, timeout_s: float, processes: patience.Proc
 
 def wait_api(kubeconfig: Path, timeout_s: float, processes: patience.Processes = tuple) -> str:
     """Wait until the API answers its administrator; returns "" or the last failure."""
-    return asyncio.run(_wait_api(kubeconfig, timeout_s, processes))
+    return asyncio.run(while_writable(kubeconfig.parent, _wait_api(kubeconfig, timeout_s, processes)))

@@ -7,11 +7,12 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from kubette.api import releases
+from kubette.cluster import release_setting
 from kubette.cluster.config import ClusterConfig
 from kubette.cluster.errors import ConfigError
 from kubette.cluster.progress import Progress
 from kubette.cluster.upstream import inspection, source
-from kubette.component_base import foreign_program, version
+from kubette.component_base import foreign_program
 from kubette.component_base.foreign_program import ForeignProgram
 
 OLDEST_ETCD = (3, 4)  # Control planes join etcd as learners, which came with this release.
@@ -83,16 +84,16 @@ def _check_fit(programs: Mapping[str, ForeignProgram]) -> None:
 def _cluster_version(config: ClusterConfig, printed: str) -> str:
     """Return the cluster's release. A build between releases counts as the release that it leads to."""
     release = releases.Release(*releases.parse(printed)[:3])
-    is_given = config.kubernetes_version != version.DEFAULT_VERSION
+    is_given = release_setting.is_given(config.kubernetes_version)
     if release.major == 0 and is_given:  # A build from a source tree without git tags calls itself v0.0.0.
-        return config.kubernetes_version
+        return release_setting.resolved(config.kubernetes_version)
     if not releases.is_known(release):
         hint = "; --kubernetes-version names the release of a build without one" if release.major == 0 else ""
         raise ConfigError(
             f"cannot run upstream's {printed}: kubette knows "
             f"v1.{releases.OLDEST_MINOR} to v1.{releases.NEWEST_MINOR}{hint}"
         )
-    if is_given and config.kubernetes_version != str(release):
+    if is_given and not release_setting.allows(config.kubernetes_version, str(release)):
         raise ConfigError(
             f"--kubernetes-version is {config.kubernetes_version}, but upstream's programs are {printed}; "
             "leave it out, because the release is read from the programs"

@@ -21,13 +21,13 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-from kubette.cluster import fault_journal
+from kubette.cluster import causes, fault_journal
 from kubette.cluster.errors import CommandError
 from kubette.cluster.fault_journal import Record
 from kubette.component_base import process_title
 from kubette.component_base.flags import FlagError
-from kubette.machines import client, layout, machine, namespaces, spec
-from kubette.stdx import descriptors
+from kubette.machines import client, daemon_log, layout, namespaces, spec
+from kubette.stdx import descriptors, os_errors
 from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.tools.chaos import (
     aiming,
@@ -46,6 +46,7 @@ from kubette.tools.chaos.targets import Site
 
 REQUEST_BYTES_MAX = 64 << 10
 LOOK_S = 0.5  # how often a fault is asked whether it has ended by itself
+JOURNAL_RETRY_S = 2.0
 WENT_DOWN = "the cluster went down"
 _TOLD = (CommandError, FlagError, spec.SpecError, client.ControlError, OSError)
 KINDS: dict[str, type[Fault]] = {
@@ -79,9 +80,10 @@ class Daemon:
         self._in_force: dict[int, InForce] = {}
         self._last_id = max((record["id"] for record in fault_journal.read(cluster_dir)), default=0)
         self._before: set[recovery.Post] = set()  # what ran before the faults that are in force
+        self._unwritten: list[Record] = []  # healings for which the disk had no room
         self._methods: dict[str, Callable[..., Any]] = {
             "Inject": self._inject,
-            "Heal": self._heal,
+            "Heal": self._heal_on_request,
             "Leader": lambda component: questions.leader(self._site, component),
         }
 
@@ -91,9 +93,10 @@ class Daemon:
                 asked = json.loads(lines.readline(REQUEST_BYTES_MAX))
                 answer: dict[str, Any] = {"result": self._methods[asked["method"]](**asked["params"])}
             except _TOLD as error:
-                answer = {"error": _cause(error)}
+                answer = {"error": _explained(error, self._site.cluster_dir.root)}
             except Exception as error:
-                traceback.print_exception(error)
+                with contextlib.suppress(OSError):  # The log may be on a full disk.
+                    traceback.print_exception(error)
                 answer = {"error": f"the chaos daemon failed: {error!r}; see {log_of(self._site.cluster_dir)}"}
             try:
                 connection.sendall(json.dumps(answer).encode() + b"\n", socket.MSG_NOSIGNAL)
@@ -122,9 +125,7 @@ class Daemon:
             try:
                 proof = fault.hit()
             except BaseException:
-                fault.over.set()
-                with contextlib.suppress(*_TOLD):
-                    fault.undo()
+                _take_back(fault)
                 raise
         except _TOLD as error:
             raise names.ChaosError(f"{asked.verb} did not hit: {_cause(error)}") from error
@@ -143,10 +144,14 @@ class Daemon:
                 "boot": self._boot,
                 "memo": fault.memo,
             }
-            if not self._in_force:
-                fault_journal.shorten(self._site.cluster_dir)
+            try:
+                if not self._in_force:
+                    fault_journal.shorten(self._site.cluster_dir)
+                fault_journal.append(self._site.cluster_dir, record)
+            except OSError:
+                _take_back(fault)  # Nobody could list or heal a fault that the journal lacks.
+                raise
             self._in_force[self._last_id] = held = InForce(fault, dict(record), threading.Lock())
-            fault_journal.append(self._site.cluster_dir, record)
         if asked.verb == "restart":
             return [record, *self._heal([record["id"]])]
         threading.Thread(target=self._attend, args=(held,), daemon=True).start()
@@ -182,7 +187,15 @@ class Daemon:
                 elif how := fault.ended():
                     self._undo(held, how)
         except _TOLD as error:
-            print(f"fault {held.record['id']}: {_cause(error)}", file=sys.stderr, flush=True)
+            with contextlib.suppress(OSError):
+                print(f"fault {held.record['id']}: {_cause(error)}", file=sys.stderr, flush=True)
+
+    def _heal_on_request(self, ids: Iterable[int]) -> list[Record]:
+        records = self._heal(ids)
+        if error := self.write_healings():
+            cause = os_errors.describe(error, self._site.cluster_dir.root)
+            raise names.ChaosError(f"the faults are healed, but they are still listed: {cause}")
+        return records
 
     def _heal(self, ids: Iterable[int]) -> list[Record]:
         """When no fault is left, the cluster is as it was before the first: what ran then serves again."""
@@ -236,7 +249,19 @@ class Daemon:
         with self._lock:
             if self._in_force.pop(held.record["id"], None):
                 held.record.update(time=SYSTEM_CLOCK.wall(), event=fault_journal.HEALED, proof=proof, memo={})
-                fault_journal.append(self._site.cluster_dir, held.record)
+                self._unwritten.append(held.record)
+        self.write_healings()
+
+    def write_healings(self) -> OSError | None:
+        """Bring the journal up to date, or return why that must wait. A full disk must not keep a fault in force."""
+        with self._lock:
+            while self._unwritten:
+                try:
+                    fault_journal.append(self._site.cluster_dir, self._unwritten[0])
+                except OSError as error:
+                    return error
+                del self._unwritten[0]
+        return None
 
     def heal_leftovers(self) -> None:
         """Of a daemon that was killed."""
@@ -260,8 +285,17 @@ class Daemon:
         for held in reversed(list(self._in_force.values())):
             with contextlib.suppress(*_TOLD):
                 self._undo(held, WENT_DOWN)
-            with contextlib.suppress(OSError):  # the cluster's directory may be gone too
-                self._note_healed(held, WENT_DOWN)
+            self._note_healed(held, WENT_DOWN)
+
+
+def _take_back(fault: Fault) -> None:
+    fault.over.set()
+    with contextlib.suppress(*_TOLD):
+        fault.undo()
+
+
+def _explained(error: Exception, directory: Path) -> str:
+    return str(error if isinstance(error, FlagError) else causes.explain(error, directory))
 
 
 def _cause(error: Exception) -> str:
@@ -298,12 +332,14 @@ def main(cluster_dir: layout.Layout) -> int:
     if os.fork():
         return 0
     os.chdir("/")
-    machine.redirect_output(machine.open_log(log_of(cluster_dir)))
+    daemon_log.redirect(log_of(cluster_dir))
     process_title.set_command_line([f"kubette: chaos {cluster_dir.root.name}"], os.environ, "kubette")
     daemon = Daemon(cluster_dir, supervisor_pid)
     daemon.heal_leftovers()
-    while supervisor not in select.select([supervisor, listener.fileno()], [], [])[0]:
-        threading.Thread(target=daemon.answer, args=(listener.accept()[0],), daemon=True).start()
+    while supervisor not in (ready := select.select([supervisor, listener.fileno()], [], [], JOURNAL_RETRY_S)[0]):
+        daemon.write_healings()
+        if ready:
+            threading.Thread(target=daemon.answer, args=(listener.accept()[0],), daemon=True).start()
     daemon.close()
     os._exit(0)  # without waiting for threads that wait for the cluster
 
@@ -314,4 +350,4 @@ if __name__ == "__main__":
     try:
         sys.exit(main(layout.Layout(Path(sys.argv[1]))))
     except _TOLD as refusal:
-        sys.exit(_cause(refusal))
+        sys.exit(_explained(refusal, Path(sys.argv[1])))

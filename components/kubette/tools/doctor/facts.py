@@ -158,6 +158,8 @@ class Facts:
     objects: Mapping[str, list[Object]] | None = None
     api_error: str = ""
     surroundings: Mapping[str, Any] = field(default_factory=dict)  # what the gateway reports
+    disk_fault: str = ""  # why nothing can be written to the cluster's directory on the host
+    disk_remedy: str = ""
 
     def knows(self, resource: str) -> bool:
         """Whether it means something that an object is not listed."""

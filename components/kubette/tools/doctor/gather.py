@@ -17,6 +17,7 @@ from kubette.client.resources import Resource
 from kubette.cluster.access import admin_kubeconfig
 from kubette.cluster.errors import CommandError
 from kubette.machines import client, clocks, layout, spec
+from kubette.stdx import os_errors
 from kubette.tools.doctor import machine_files, machine_report, manifests, pki
 from kubette.tools.doctor.facts import MANIFESTS, Facts, File, Machine
 
@@ -78,6 +79,7 @@ def gather(cluster_dir: layout.Layout, cluster: spec.Cluster) -> Facts:
     machines = tuple(
         _machine(cluster_dir.machine_root(m.name), m, states.get(m.name), reports.get(m.name)) for m in cluster.nodes
     )
+    unusable = os_errors.disk_error(cluster_dir.root)
     return Facts(
         clocks.now(cluster_dir),
         cluster.style,
@@ -88,6 +90,8 @@ def gather(cluster_dir: layout.Layout, cluster: spec.Cluster) -> Facts:
         objects,
         error,
         surroundings,
+        disk_fault=f"{cluster_dir.root}: {str(unusable.strerror).lower()}" if unusable else "",
+        disk_remedy=os_errors.remedy(unusable, cluster_dir.root) if unusable else "",
     )
 
 

@@ -4,9 +4,9 @@ from collections.abc import Callable, Sequence
 from dataclasses import asdict, dataclass
 from typing import Any
 
-from kubette.machines import programs, real_node
+from kubette.machines import layout, programs, real_node
 from kubette.oci import network
-from kubette.stdx import system_trust
+from kubette.stdx import os_errors, system_trust
 from kubette.tools.doctor import host_trials
 
 
@@ -28,7 +28,14 @@ class Verdict:
     remedy: str = ""
 
 
-MACHINES = Feature("machines", host_trials.machines, "No cluster can start.", needs_machines=False)
+def _try_machines() -> str:
+    """Machines need a directory for their disks as well as namespaces."""
+    home = layout.home()
+    unusable = os_errors.read_error(home) or os_errors.disk_error(home)
+    return os_errors.describe(unusable, home) if unusable else host_trials.machines()
+
+
+MACHINES = Feature("machines", _try_machines, "No cluster can start.", needs_machines=False)
 _LOAD_NF_TABLES = "Load the module with `sudo modprobe nf_tables`, or use a kernel that has"
 FEATURES = (
     MACHINES,

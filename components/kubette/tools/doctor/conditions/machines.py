@@ -16,6 +16,12 @@ _CONFIG_ERROR = re.compile(
 _FLAG_ERROR = re.compile(r"(?:Error: )?((?:unknown flag: |invalid argument ).*|failed to parse kubelet flag.*)")
 
 
+def host_disk(facts: Facts) -> Iterator[Seen]:
+    if facts.disk_fault:
+        why = "the disks of all machines are in this directory, so etcd and the other components cannot write"
+        yield Seen("host", facts.disk_fault, why, facts.disk_remedy)
+
+
 def cluster_stopped(facts: Facts) -> Iterator[Seen]:
     if not facts.is_running:
         yield Seen(
@@ -166,27 +172,37 @@ def not_joined(facts: Facts) -> Iterator[Seen]:
         if facts.style != "kubeadm" or "/etc/kubernetes/kubelet.conf" in machine.files:
             continue
         what = "open /etc/kubernetes/kubelet.conf: no such file or directory"
-        if machine.is_control_plane:
-            yield Seen(
-                machine.name,
-                what,
-                "kubeadm init has not succeeded on this machine, or kubeadm reset was typed there",
-                "kubeadm init",
-            )
+        # A second kubeadm init would found another cluster, with a CA of its own.
+        peer = _set_up_control_plane(facts, other_than=machine)
+        if machine.is_control_plane and peer is None:
+            why = "kubeadm init has not succeeded on this machine, or kubeadm reset was typed there"
+            first = next(facts.control_planes)
+            remedy = f"set up {first.name} first, and then run kubeadm join --control-plane on {machine.name}"
+            yield Seen(machine.name, what, why, "kubeadm init" if machine is first else remedy)
             continue
         why = (
             "kubeadm join has not succeeded on this machine, or kubeadm reset was typed "
             f"there{_what_a_join_needs(facts)}"
         )
-        yield Seen(
-            machine.name,
-            what,
-            why,
-            (
+        if machine.is_control_plane and peer is not None:
+            remedy = (
+                f"run kubeadm join --control-plane on {machine.name}; this prints the whole command on {peer.name}: "
+                "kubeadm token create --print-join-command "
+                "--certificate-key $(kubeadm init phase upload-certs --upload-certs | tail -1)"
+            )
+        else:
+            remedy = (
                 "run kubeadm token create --print-join-command on a control plane, and run the printed command "
                 f"on {machine.name}"
-            ),
-        )
+            )
+        yield Seen(machine.name, what, why, remedy)
+
+
+def _set_up_control_plane(facts: Facts, other_than: Machine) -> Machine | None:
+    """Return a control plane on which the cluster still exists, and prefer one that is running."""
+    others = [machine for machine in facts.control_planes if machine is not other_than]
+    set_up = [machine for machine in others if "/etc/kubernetes/admin.conf" in machine.files]
+    return min(set_up, key=lambda machine: machine.state != "running", default=None)
 
 
 def _what_a_join_needs(facts: Facts) -> str:
@@ -250,6 +266,7 @@ def cluster_dns(facts: Facts) -> Iterator[Seen]:
 
 
 CONDITIONS = (
+    Condition("host-disk-unwritable", ERROR, "the disk of the host is full or read-only", host_disk),
     Condition("cluster-stopped", ERROR, "the cluster is stopped", cluster_stopped),
     Condition("machine-off", ERROR, "a machine is off or paused", machine_off),
     Condition("node-not-joined", ERROR, "a machine never became a node, or was reset", not_joined),
