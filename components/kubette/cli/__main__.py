@@ -82,6 +82,9 @@ def main(argv: Sequence[str] | None = None) -> int:
         # `kubette logs node01 | head`: nobody reads on, and the interpreter must not complain when it flushes.
         os.dup2(os.open(os.devnull, os.O_WRONLY), 1)
         return 1
+    except OSError as error:  # Even the module that explains failures could not be read.
+        print(f"error: cannot start kubette: {error}", file=sys.stderr)
+        return 1
     except KeyboardInterrupt:
         return 130
 
@@ -94,8 +97,9 @@ def _exit_at_once(code: int) -> NoReturn:
 
 
 def _run(name: str, words: list[str]) -> int:
-    # This module needs Linux. It is imported now, because a failure may leave no descriptor to read it with.
+    # These need Linux. They are imported now, because a failure may leave no descriptor to read them with.
     from kubette.cli import failure
+    from kubette.cluster import causes
 
     cluster_name = ""
     try:
@@ -103,6 +107,8 @@ def _run(name: str, words: list[str]) -> int:
         flag_set = command.flags()
         options = command.parse(words) if hasattr(command, "parse") else flag_set.parse(words)
         cluster_name = getattr(options, "name", "")
+        if name not in _BOOTING:  # A boot needs more, and says so.
+            causes.check_open_files()
         code: int = command.run(options)
         print(end="", flush=True)  # The output may go to a full disk.
         return code

@@ -1,11 +1,13 @@
 """Finds the cause of a failure on the host, such as a full disk, and puts it into the error that the user sees."""
 
+import resource
 from pathlib import Path
 
 from kubette.cluster.errors import ClusterError, CommandError, ConfigError, PhaseError, ProgramError
-from kubette.stdx import os_errors
+from kubette.machines import os_errors
 
 CHAIN_LENGTH_MAX = 20
+COMMAND_OPEN_FILES_MIN = 64
 DISK_CHECK_PERIOD_S = 1.0  # for waits that a full disk would make futile
 
 
@@ -20,6 +22,9 @@ def explain(error: Exception, directory: Path) -> Exception:
     if isinstance(error, ClusterError) and os_errors.names_a_cause(str(error)):
         return error
     if shortage := _shortage_behind(error):
+        if isinstance(error, ClusterError) and str(error).endswith(f": {str(shortage.strerror).lower()}"):
+            # The message names the file, which a failed write does not.
+            return _reworded(error, f"{error}; {os_errors.remedy(shortage, directory)}")
         return _reworded(error, os_errors.describe(shortage, directory))
     if isinstance(error, OSError):
         return explain(_reworded(error, os_errors.describe(error, directory)), directory)
@@ -32,13 +37,28 @@ def explain(error: Exception, directory: Path) -> Exception:
     line = os_errors.describe(unusable, directory)
     # The state of the disk is only circumstantial evidence, so the user also learns what failed.
     symptom = str(error).partition("\n")[0]
-    return _reworded(error, f"{line} ({symptom})" if symptom else line)
+    is_news = symptom and not symptom.startswith(f"[Errno {unusable.errno}]")
+    return _reworded(error, f"{line} ({symptom})" if is_news else line)
 
 
 def check_disk(directory: Path) -> None:
     """Raise CommandError if the disk of `directory` is full or read-only."""
     if unusable := os_errors.disk_error(directory):
         raise explain(unusable, directory)
+
+
+def check_open_files(needed: int = COMMAND_OPEN_FILES_MIN) -> None:
+    """Lift a soft limit on open files that is too low, or raise CommandError if the hard limit is too low as well.
+
+    This is checked beforehand, because a child that runs out of descriptors looks like a broken cluster.
+    """
+    soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
+    if hard < needed:
+        raise CommandError(
+            f"too few file descriptors: a process may open {hard} files, and at least {needed} are needed; "
+            "raise the limit with ulimit -n"
+        )
+    resource.setrlimit(resource.RLIMIT_NOFILE, (max(soft, needed), hard))
 
 
 def check_readable(directory: Path) -> None:

@@ -13,6 +13,7 @@ from kubette.machines import layout, namespaces, spec
 
 SPACE_BYTES_MIN = 200 << 20
 MACHINE_BYTES_MIN = 50 << 20  # less than any idle machine takes: what is refused could not have started
+OPEN_FILES_MIN = 256  # The API server of an idle cluster has a connection for each watch.
 HOST_ADDRESS = "127.0.0.1"
 LISTEN_BACKLOG = 1024
 PORTS_TRIED_MAX = 100
@@ -64,6 +65,7 @@ def prepare_mounts(cluster: spec.Cluster) -> None:
 
 def check_rights() -> None:
     """This user may make machines here."""
+    causes.check_open_files(OPEN_FILES_MIN)
     refusal = namespaces.probe()
     if refusal:
         raise CommandError(refusal)

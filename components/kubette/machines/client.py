@@ -9,9 +9,8 @@ import json
 import socket
 from typing import Any
 
-from kubette.machines import layout
+from kubette.machines import layout, os_errors
 from kubette.machines.errors import ClusterError
-from kubette.stdx import os_errors
 
 ANSWER_TIMEOUT_S = 120.0  # a stop waits for the machine's own time limit
 

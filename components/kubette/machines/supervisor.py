@@ -30,6 +30,7 @@ from kubette.machines import (
     machine,
     namespaces,
     network,
+    os_errors,
     power,
     processes,
     programs,
@@ -41,7 +42,6 @@ from kubette.machines import (
 from kubette.machines.event_loop import EventLoop, Timer
 from kubette.machines.gateway import app as gateway
 from kubette.machines.power import State
-from kubette.stdx import os_errors
 from kubette.stdx.clock import SYSTEM_CLOCK
 
 log = logs.logger(__name__)

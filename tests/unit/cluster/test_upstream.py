@@ -2,14 +2,16 @@
 
 import dataclasses
 import io
+import pickle
 from pathlib import Path
 
 import pytest
 
 from harness import upstream
 from kubette.cluster import config, config_file, lifecycle
+from kubette.cluster.errors import ConfigError
 from kubette.cluster.progress import Progress
-from kubette.cluster.upstream import report
+from kubette.cluster.upstream import choice, report
 from kubette.component_base import foreign_program
 from kubette.component_base.foreign_program import ForeignProgram
 from kubette.machines import spec
@@ -73,3 +75,12 @@ def test_a_storm_leaves_the_clock_of_foreign_programs_alone() -> None:
     theirs = dataclasses.replace(ours, swapped={"etcd": ForeignProgram("custom", "", "etcd", "")})
     assert "clock" in str(storm.plan_storm(ours, 1, 2000))
     assert "clock" not in str(storm.plan_storm(theirs, 1, 2000))
+
+
+def test_a_given_release_must_agree_with_the_programs_even_if_it_is_the_default() -> None:
+    given = config.ClusterConfig(upstream="v1.36.2", kubernetes_version="v1.37.1")
+    for wanted in (given, config.ClusterConfig.from_dict(given.to_dict())):
+        with pytest.raises(ConfigError, match="but upstream's programs are"):
+            choice.choose(wanted, True, Progress())
+    for wanted in (pickle.loads(pickle.dumps(config.ClusterConfig())), config.ClusterConfig(kubernetes_version="1.36")):
+        assert choice._cluster_version(wanted, "v1.36.2") == "v1.36.2"

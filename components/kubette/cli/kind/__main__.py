@@ -10,6 +10,7 @@ from typing import Any
 
 from kubette.cli import failure
 from kubette.cli.kind import clusters, kubeconfigs, loading, logs, options, version
+from kubette.cluster import causes
 from kubette.cluster.access.engine_images import SaveError
 from kubette.cluster.errors import CommandError, PhaseError
 from kubette.component_base import option
@@ -127,6 +128,8 @@ def _parse(name: str, words: list[str]) -> options.Global | None:
 
 def _call(name: str, given: options.Global) -> None:
     if run := COMMANDS[name].run:
+        if run is not clusters.create:  # A boot needs more, and says so.
+            causes.check_open_files()
         run(given)
         return
     print(_help(name))

@@ -7,6 +7,7 @@ A cluster belongs to this command if its context is `kind-NAME`. Other clusters 
 import hashlib
 import re
 
+from kubette.cli.kind.options import say
 from kubette.cluster import causes
 from kubette.cluster.errors import CommandError
 from kubette.machines import layout, spec
@@ -33,7 +34,8 @@ def own_name(name: str) -> str:
 
 def clusters() -> dict[str, layout.Layout]:
     """Return the clusters by kind's name for them."""
-    causes.check_readable(layout.home())
+    for line in causes.unreadable_clusters(layout.home()):
+        say(f"WARNING: {line}")
     found = {}
     for cluster_dir in layout.clusters():
         try:

@@ -26,8 +26,8 @@ from kubette.cluster.errors import CommandError
 from kubette.cluster.fault_journal import Record
 from kubette.component_base import process_title
 from kubette.component_base.flags import FlagError
-from kubette.machines import client, daemon_log, layout, namespaces, spec
-from kubette.stdx import descriptors, os_errors
+from kubette.machines import client, daemon_log, layout, namespaces, os_errors, spec
+from kubette.stdx import descriptors
 from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.tools.chaos import (
     aiming,

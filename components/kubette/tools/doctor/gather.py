@@ -16,8 +16,7 @@ from kubette.client import kubeconfig, resources, rest
 from kubette.client.resources import Resource
 from kubette.cluster.access import admin_kubeconfig
 from kubette.cluster.errors import CommandError
-from kubette.machines import client, clocks, layout, spec
-from kubette.stdx import os_errors
+from kubette.machines import client, clocks, layout, os_errors, spec
 from kubette.tools.doctor import machine_files, machine_report, manifests, pki
 from kubette.tools.doctor.facts import MANIFESTS, Facts, File, Machine
 

@@ -4,9 +4,11 @@ from collections.abc import Callable, Sequence
 from dataclasses import asdict, dataclass
 from typing import Any
 
-from kubette.machines import layout, programs, real_node
+from kubette.cluster import causes, host_checks
+from kubette.cluster.errors import CommandError
+from kubette.machines import layout, os_errors, programs, real_node
 from kubette.oci import network
-from kubette.stdx import os_errors, system_trust
+from kubette.stdx import system_trust
 from kubette.tools.doctor import host_trials
 
 
@@ -29,7 +31,11 @@ class Verdict:
 
 
 def _try_machines() -> str:
-    """Machines need a directory for their disks as well as namespaces."""
+    """Machines need file descriptors and a directory for their disks as well as namespaces."""
+    try:
+        causes.check_open_files(host_checks.OPEN_FILES_MIN)
+    except CommandError as error:
+        return str(error)
     home = layout.home()
     unusable = os_errors.read_error(home) or os_errors.disk_error(home)
     return os_errors.describe(unusable, home) if unusable else host_trials.machines()

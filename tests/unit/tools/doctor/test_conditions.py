@@ -203,9 +203,15 @@ def without_api(facts: Facts) -> Facts:
 STAND_IN = on(1, containers=(Container("nginx", "web", "default", "CONTAINER_RUNNING", 0, stand_in="the catalogue"),))
 STORIES: list[tuple[str, Break, str]] = [
     ("cluster-stopped", lambda facts: replace(facts, is_running=False, objects=None), "kubette up"),
+    ("host-disk-unwritable", lambda facts: replace(facts, disk_fault="/x: full", disk_remedy="free some"), "free some"),
     ("machine-off", on(1, state="off", reason="killed"), "kubette machine start node01"),
     ("machine-off", on(1, state="paused"), "kubette machine resume node01"),
     ("node-not-joined", without(0, "/etc/kubernetes/kubelet.conf"), "kubeadm init"),
+    (
+        "node-not-joined",
+        both(on(0, files={}), both(on(1, role="control-plane"), file(1, "/etc/kubernetes/admin.conf"))),
+        "run kubeadm join --control-plane on controlplane",
+    ),
     ("node-not-joined", without(1, "/etc/kubernetes/kubelet.conf"), "kubeadm token create --print-join-command"),
     (
         "node-not-joined",

@@ -186,6 +186,7 @@ def not_joined(facts: Facts) -> Iterator[Seen]:
         )
         if machine.is_control_plane and peer is not None:
             remedy = (
+                f"kubectl delete node {machine.name} --ignore-not-found, and then "
                 f"run kubeadm join --control-plane on {machine.name}; this prints the whole command on {peer.name}: "
                 "kubeadm token create --print-join-command "
                 "--certificate-key $(kubeadm init phase upload-certs --upload-certs | tail -1)"

@@ -5,8 +5,8 @@ import os
 import resource
 from pathlib import Path
 
-# A write that fails gives its blocks back, so a full disk rarely has exactly none left.
-FREE_BYTES_MIN = 1 << 20
+# etcd reserves a log segment of this size at once. When that fails, it exits and the rest of the disk stays free.
+FREE_BYTES_MIN = 64 << 20
 FREE_INODES_MIN = 8
 SHORTAGES = (errno.ENOSPC, errno.EDQUOT, errno.EMFILE, errno.ENFILE)
 
@@ -42,8 +42,11 @@ def describe(error: OSError, directory: Path) -> str:
 
 def remedy(error: OSError, directory: Path) -> str:
     path = _path_of(error) or directory
-    if error.errno == errno.ENOSPC and (disk := _disk_of(path)) and _lacks_inodes(disk):
-        return _NO_INODES
+    if error.errno == errno.ENOSPC and (disk := _disk_of(path)):
+        if _lacks_inodes(disk):
+            return _NO_INODES
+        if _lacks_blocks(disk) and (free_mb := disk.f_bavail * disk.f_frsize >> 20):
+            return f"{_REMEDIES[errno.ENOSPC]}, which has only {free_mb} MB"
     if error.errno == errno.EMFILE:
         return f"{_REMEDIES[errno.EMFILE]} (it is {resource.getrlimit(resource.RLIMIT_NOFILE)[0]})"
     if error.errno == errno.EACCES:
