@@ -9,7 +9,7 @@ from collections.abc import Sequence
 from typing import NoReturn
 
 import kubette
-from kubette.cluster.errors import CommandError, PhaseError
+from kubette.cluster.errors import PhaseError
 from kubette.component_base import version
 from kubette.component_base.flags import FlagError, HelpRequested, VersionRequested
 from kubette.stdx import linux_only
@@ -83,6 +83,9 @@ def main(argv: Sequence[str] | None = None) -> int:
         # `kubette logs node01 | head`: nobody reads on, and the interpreter must not complain when it flushes.
         os.dup2(os.open(os.devnull, os.O_WRONLY), 1)
         return 1
+    except OSError as error:  # Even the module that explains failures could not be read.
+        print(f"error: cannot start kubette: {error}", file=sys.stderr)
+        return 1
     except KeyboardInterrupt:
         return 130
 
@@ -95,11 +98,20 @@ def _exit_at_once(code: int) -> NoReturn:
 
 
 def _run(name: str, words: list[str]) -> int:
-    command = importlib.import_module(f"kubette.cli.{name.replace('-', '_')}")
-    flag_set = command.flags()
+    # These need Linux. They are imported now, because a failure may leave no descriptor to read them with.
+    from kubette.cli import failure
+    from kubette.cluster import causes
+
+    cluster_name = ""
     try:
+        command = importlib.import_module(f"kubette.cli.{name.replace('-', '_')}")
+        flag_set = command.flags()
         options = command.parse(words) if hasattr(command, "parse") else flag_set.parse(words)
+        cluster_name = getattr(options, "name", "")
+        if name not in _BOOTING:  # A boot needs more, and says so.
+            causes.check_open_files()
         code: int = command.run(options)
+        print(end="", flush=True)  # The output may go to a full disk.
         return code
     except HelpRequested:
         print(flag_set.usage())
@@ -108,21 +120,17 @@ def _run(name: str, words: list[str]) -> int:
         print(f"error: unknown flag: --version\nSee 'kubette {name} --help' for usage.", file=sys.stderr)
     except FlagError as error:
         print(f"error: {error}\nSee 'kubette {name} --help' for usage.", file=sys.stderr)
-    except PhaseError as error:
-        print(f"error: {error}", file=sys.stderr)
-        if error.tail:
-            print(
-                f"{error.component}, last log lines:", *(f"  {line}" for line in error.tail), sep="\n", file=sys.stderr
-            )
-    except CommandError as error:
-        print(f"error: {error}", file=sys.stderr)
+    except BrokenPipeError:
+        raise
     except Exception as error:
-        from kubette.machines import client, enter, launch, spec
-
-        if not isinstance(error, (client.ControlError, enter.EnterError, launch.LaunchError, spec.SpecError)):
-            raise
-        print(f"error: {error}", file=sys.stderr)
+        _report(failure.explained(error, cluster_name))
     return 1
+
+
+def _report(error: Exception) -> None:
+    print(f"error: {error}", file=sys.stderr)
+    if isinstance(error, PhaseError) and error.tail:
+        print(f"{error.component}, last log lines:", *(f"  {line}" for line in error.tail), sep="\n", file=sys.stderr)
 
 
 def _help() -> str:

@@ -7,11 +7,13 @@ import shutil
 import socket
 from pathlib import Path
 
+from kubette.cluster import causes
 from kubette.cluster.errors import CommandError
 from kubette.machines import layout, namespaces, spec
 
 SPACE_BYTES_MIN = 200 << 20
 MACHINE_BYTES_MIN = 50 << 20  # less than any idle machine takes: what is refused could not have started
+OPEN_FILES_MIN = 256  # The API server of an idle cluster has a connection for each watch.
 HOST_ADDRESS = "127.0.0.1"
 LISTEN_BACKLOG = 1024
 PORTS_TRIED_MAX = 100
@@ -19,6 +21,7 @@ PORTS_TRIED_MAX = 100
 
 def check_folder(folder: Path) -> None:
     """The state's directory can be written and there is room for a cluster."""
+    causes.check_disk(folder)
     try:
         folder.mkdir(parents=True, exist_ok=True, mode=0o700)
     except OSError as error:
@@ -62,6 +65,7 @@ def prepare_mounts(cluster: spec.Cluster) -> None:
 
 def check_rights() -> None:
     """This user may make machines here."""
+    causes.check_open_files(OPEN_FILES_MIN)
     refusal = namespaces.probe()
     if refusal:
         raise CommandError(refusal)

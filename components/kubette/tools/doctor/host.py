@@ -4,7 +4,9 @@ from collections.abc import Callable, Sequence
 from dataclasses import asdict, dataclass
 from typing import Any
 
-from kubette.machines import programs, real_node
+from kubette.cluster import causes, host_checks
+from kubette.cluster.errors import CommandError
+from kubette.machines import layout, os_errors, programs, real_node
 from kubette.oci import network
 from kubette.stdx import system_trust
 from kubette.tools.doctor import host_trials
@@ -28,7 +30,18 @@ class Verdict:
     remedy: str = ""
 
 
-MACHINES = Feature("machines", host_trials.machines, "No cluster can start.", needs_machines=False)
+def _try_machines() -> str:
+    """Machines need file descriptors and a directory for their disks as well as namespaces."""
+    try:
+        causes.check_open_files(host_checks.OPEN_FILES_MIN)
+    except CommandError as error:
+        return str(error)
+    home = layout.home()
+    unusable = os_errors.read_error(home) or os_errors.disk_error(home)
+    return os_errors.describe(unusable, home) if unusable else host_trials.machines()
+
+
+MACHINES = Feature("machines", _try_machines, "No cluster can start.", needs_machines=False)
 _LOAD_NF_TABLES = "Load the module with `sudo modprobe nf_tables`, or use a kernel that has"
 FEATURES = (
     MACHINES,

@@ -5,8 +5,8 @@ import os
 import resource
 from pathlib import Path
 
-# A write that fails gives its blocks back, so a full disk rarely has exactly none left.
-FREE_BYTES_MIN = 1 << 20
+# etcd reserves a log segment of this size at once. When that fails, it exits and the rest of the disk stays free.
+FREE_BYTES_MIN = 64 << 20
 FREE_INODES_MIN = 8
 SHORTAGES = (errno.ENOSPC, errno.EDQUOT, errno.EMFILE, errno.ENFILE)
 
@@ -42,8 +42,11 @@ def describe(error: OSError, directory: Path) -> str:
 
 def remedy(error: OSError, directory: Path) -> str:
     path = _path_of(error) or directory
-    if error.errno == errno.ENOSPC and (disk := _disk_of(path)) and _lacks_inodes(disk):
-        return _NO_INODES
+    if error.errno == errno.ENOSPC and (disk := _disk_of(path)):
+        if _lacks_inodes(disk):
+            return _NO_INODES
+        if _lacks_blocks(disk) and (free_mb := disk.f_bavail * disk.f_frsize >> 20):
+            return f"{_REMEDIES[errno.ENOSPC]}, which has only {free_mb} MB"
     if error.errno == errno.EMFILE:
         return f"{_REMEDIES[errno.EMFILE]} (it is {resource.getrlimit(resource.RLIMIT_NOFILE)[0]})"
     if error.errno == errno.EACCES:
@@ -67,6 +70,15 @@ def disk_error(directory: Path) -> OSError | None:
     if _lacks_blocks(disk) or _lacks_inodes(disk):
         return OSError(errno.ENOSPC, os.strerror(errno.ENOSPC), str(directory))
     return None
+
+
+def read_error(directory: Path) -> OSError | None:
+    """Return an error if this user may not list or enter the directory, or may not enter one above it."""
+    visible = _nearest_visible(directory)
+    needed = os.R_OK | os.X_OK if visible == directory else os.X_OK
+    if os.access(visible, needed) or not os.path.isdir(visible):
+        return None
+    return OSError(errno.EACCES, os.strerror(errno.EACCES), str(directory))
 
 
 def _lacks_blocks(disk: os.statvfs_result) -> bool:
