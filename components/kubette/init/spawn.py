@@ -24,6 +24,7 @@ from typing import NoReturn
 from kubette.component_base import process_title
 from kubette.init import accounts, sandbox, sandbox_settings
 from kubette.init.sandbox_settings import Sandbox
+from kubette.stdx import interpreter_signals
 
 DEFAULT_PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 _TIOCSCTTY = 0x540E
@@ -249,6 +250,7 @@ def _run_warm(request: Request, report: int) -> int:
     asyncio.set_event_loop(None)
     atexit._clear()
     signal.signal(signal.SIGINT, signal.default_int_handler)
+    interpreter_signals.ignore()
     name = os.path.basename(request.program)
     process_title.set_command_line(request.argv, request.environment, name)
     os.environ.clear()

@@ -34,7 +34,7 @@ from kubette.machines import (
     ssh,
 )
 from kubette.oci import store_protocol
-from kubette.stdx import saved_text
+from kubette.stdx import interpreter_signals, saved_text
 
 CONSOLE_LOG_BYTES_MAX = 1 << 20  # the console starts anew at a boot that finds it larger
 OPEN_FILES = 1048576  # what systemd gives its services
@@ -79,6 +79,7 @@ def reset_after_fork(keep: set[int]) -> None:
             signal.signal(number, signal.SIG_DFL)
         except (OSError, ValueError):
             continue
+    interpreter_signals.ignore()
     signal.pthread_sigmask(signal.SIG_SETMASK, set())
     close_all_but({0, 1, 2, *keep})
 

@@ -24,6 +24,7 @@ from kubette.component_base import process_title
 from kubette.runtime import identity, namespaces, seccomp, syscalls, sysctls
 from kubette.runtime.one_id import interception
 from kubette.runtime.user_namespaces import membership
+from kubette.stdx import interpreter_signals
 
 if TYPE_CHECKING:
     from kubette.runtime.hooks import Launch
@@ -126,6 +127,7 @@ def run(process: dict[str, Any], programs: dict[str, str], ready: Callable[[], N
     os.umask(0o022)
     module = programs.get(path)
     if module is not None:
+        interpreter_signals.ignore()
         identity.drop_as_exec_would()
         if membership.of_process(process):
             syscalls.prctl(syscalls.PR_SET_DUMPABLE, 1)  # An exec would do this too, and `kubectl exec` needs it.

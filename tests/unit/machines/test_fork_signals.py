@@ -1,0 +1,42 @@
+"""A fork that goes on in Python survives a closed connection, and a program that it executes has default signals."""
+
+import subprocess
+import sys
+
+import pytest
+
+PROGRAM = """
+import os, subprocess
+
+def main(argv):
+    reader, writer = os.pipe()
+    os.close(reader)
+    try:
+        os.write(writer, b"anyone?")
+    except BrokenPipeError:
+        print("survived", subprocess.run(["/bin/sh", "-c", "kill -PIPE $$"]).returncode)
+"""
+STARTS = {
+    "supervisor": """
+from kubette.machines import machine
+machine.reset_after_fork(set())
+main([])
+""",
+    "container": """
+from kubette.runtime import launcher
+launcher.reset_signals()
+launcher.run({"argv": ["/bin/true"], "env": {}}, {"/bin/true": "__main__:main"}, lambda: None)
+""",
+    "unit": """
+from kubette.init import spawn
+spawn.spawn(spawn.Request(("ours",), "ours", {}, 0, 1, 2, entry_point="__main__:main", ignore_sigpipe=False))
+os.wait()
+""",
+}
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("start", STARTS)
+def test_a_write_to_a_closed_pipe_is_only_an_error(start: str) -> None:
+    done = subprocess.run([sys.executable, "-c", PROGRAM + STARTS[start]], capture_output=True, text=True, timeout=60)
+    assert done.stdout == "survived -13\n", done.stderr
