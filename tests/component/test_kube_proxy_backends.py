@@ -48,6 +48,28 @@ def ask(question):
         client.sendto(question, ("10.96.0.5", 7))
         return client.recv(100).decode()
 
+class Successor(Echo):
+    def datagram_received(self, data, address):
+        self.transport.sendto(b"new", address)
+
+def ask_all(clients):
+    for client in clients:
+        client.settimeout(5)
+        client.sendto(b"old", ("10.96.0.5", 7))
+    return {client.recv(100) for client in clients}
+
+async def replace_the_endpoint(backend):
+    await asyncio.get_running_loop().create_datagram_endpoint(Successor, ("127.0.0.3", 8007))
+    clients = [socket.socket(type=socket.SOCK_DGRAM) for _ in range(5)]
+    assert await asyncio.to_thread(ask_all, clients) == {b"old"}
+    old = {"addresses": ["127.0.0.2"], "conditions": {"ready": False, "serving": True, "terminating": True}}
+    new = {"addresses": ["127.0.0.3"]}
+    if sys.argv[1] != "userspace":  # A relay leaves a terminating endpoint at once.
+        await backend.apply(service_ports([service], [slice_ | {"endpoints": [old, new]}], "n1"))
+        assert await asyncio.to_thread(ask_all, clients) == {b"old"}
+    await backend.apply(service_ports([service], [slice_ | {"endpoints": [new]}], "n1"))
+    assert await asyncio.to_thread(ask_all, clients) == {b"new"}
+
 def get(url):
     try:
         return urllib.request.urlopen(url, timeout=5).read().decode()
@@ -82,6 +104,7 @@ Nftables("10.244.0.0/16", False)}
         subprocess.run("ip addr add 192.0.2.2/24 dev d0".split(), check=True)
         await backend.apply(service_ports([service], [slice_], "n1"), "", ("192.0.2.2",))
         print(*[await asyncio.to_thread(get, f"http://192.0.2.{last}:30080/") for last in (1, 2)])
+        await replace_the_endpoint(backend)
         await backend.apply(service_ports([service], [], "n1"))
         print(await asyncio.to_thread(get, "http://10.96.0.5/"))
         await backend.apply([])

@@ -47,6 +47,7 @@ class ServicePort:
     local_endpoints: tuple[Endpoint, ...]
     source_ranges: tuple[str, ...] = ()  # who may use the load balancer's addresses; empty is everybody
     health_port: int = 0  # where load balancers ask whether this node has endpoints
+    serving_endpoints: frozenset[Endpoint] = frozenset()  # A UDP flow stays with these, whatever the traffic policy.
 
     @property
     def full_name(self) -> str:
@@ -147,6 +148,7 @@ def _service_port(
         usable(e for e in endpoints if e.local),
         _source_ranges(service),
         (spec.get("healthCheckNodePort") or 0) if external and spec.get("externalTrafficPolicy") == "Local" else 0,
+        frozenset(e for e in endpoints if e.ready or e.serving) if _protocol(port) == "UDP" else frozenset(),
     )
 
 

@@ -88,6 +88,11 @@ class Iptables:
         self, ports: Sequence[ServicePort], pod_network: str = "", node_port_ips: tuple[str, ...] = EVERY
     ) -> None:
         """Raises RuntimeError with the program's words; the caller tries again."""
+        await self._write(ports, node_port_ips)
+        # A terminating endpoint has flows but no rule, so flows can become stale while the rules stay the same.
+        await asyncio.to_thread(self._flows.forget_stale, ports)
+
+    async def _write(self, ports: Sequence[ServicePort], node_port_ips: tuple[str, ...]) -> None:
         text = rules.render(ports, self._cluster_cidr, masquerade_all=self._masquerade_all, node_port_ips=node_port_ips)
         if text == self._written:
             return
@@ -102,7 +107,6 @@ class Iptables:
         self._written = text
         for table in ("filter", "nat"):
             self._rules.set(text.partition(f"*{table}\n")[2].partition("COMMIT")[0].count("\n-A "), "IPv4", table)
-        await asyncio.to_thread(self._flows.forget_stale, ports)
 
     async def _our_chains(self) -> list[str]:
         _, saved, _ = await _run("iptables-save", "-t", "nat")

@@ -51,6 +51,7 @@ class Nftables:
         if (ports, node_port_ips) != self._written:
             await asyncio.to_thread(self._write, ports, node_port_ips)
             self._written = (list(ports), node_port_ips)
+        await asyncio.to_thread(self._flows.forget_stale, ports)
 
     def _write(self, ports: Sequence[ServicePort], node_port_ips: tuple[str, ...]) -> None:
         rules = _Rules(self._cluster_cidr, self._masquerade_all, self._made)
@@ -64,7 +65,6 @@ class Nftables:
                 rules.batch.delete_set(name)
         rules.batch.commit()
         self._made = rules
-        self._flows.forget_stale(ports)
 
     async def cleanup(self) -> None:
         batch = nftables.Batch(TABLE)

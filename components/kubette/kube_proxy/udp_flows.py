@@ -1,13 +1,15 @@
 """UDP flows have no end: the kernel would send them to a dead endpoint as long as their client keeps asking.
 
-So the connections it remembers are deleted when endpoints go.
+So a flow to a Service is deleted unless it reaches an endpoint that still serves (upstream's CleanStaleEntries). That
+includes a flow that began before the Service had rules, and so reaches the bare Service address.
 """
 
-import socket
 from collections.abc import Sequence
 
 from kubette.component_base import logs
 from kubette.kube_proxy.change_tracker import ServicePort
+from kubette.stdx import conntrack
+from kubette.stdx.conntrack import Address
 
 log = logs.logger(__name__)
 
@@ -18,43 +20,35 @@ class UdpFlows:
     """Remembers where flows could go."""
 
     def __init__(self) -> None:
-        self._targets: dict[Where, frozenset[tuple[str, int]]] = {}
+        self._ports: list[ServicePort] = []
 
     def forget_stale(self, ports: Sequence[ServicePort]) -> None:
-        """After the rules for `ports` were written."""
-        now = _targets(ports)
-        changed = [where for where, endpoints in self._targets.items() if endpoints - now.get(where, frozenset())]
-        # A client that asked before there was any endpoint has a flow to the bare service address.
-        changed += [where for where, endpoints in now.items() if endpoints and not self._targets.get(where)]
-        self._targets = now
-        if not changed:
+        """Call this after the rules for `ports` were written. After a failure, the next call tries again."""
+        udp_ports = [port for port in ports if port.protocol == "udp"]
+        if udp_ports == self._ports:
             return
+        # An address that no Service has any more has no endpoints either.
+        targets: dict[Where, frozenset[Address]] = dict.fromkeys(_targets(self._ports), frozenset())
+        targets |= _targets(udp_ports)
+
+        def is_stale(called: Address, reached: Address) -> bool:
+            serving = targets.get(called, targets.get((None, called[1])))
+            return serving is not None and reached not in serving
+
         try:
-            _delete(changed)
-        except Exception as error:
+            conntrack.delete_udp_flows(is_stale)
+        except OSError as error:
             log.warning("Failed to delete stale conntrack entries", err=error)
+            return
+        self._ports = udp_ports
 
 
-def _targets(ports: Sequence[ServicePort]) -> dict[Where, frozenset[tuple[str, int]]]:
-    found: dict[Where, frozenset[tuple[str, int]]] = {}
+def _targets(ports: Sequence[ServicePort]) -> dict[Where, frozenset[Address]]:
+    found: dict[Where, frozenset[Address]] = {}
     for port in ports:
-        if port.protocol == "udp":
-            found[port.cluster_ip, port.port] = frozenset((e.address, e.port) for e in port.endpoints)
-            external = frozenset((e.address, e.port) for e in port.external_endpoints)
-            for address in (*port.external_ips, *port.load_balancer_ips):
-                found[address, port.port] = external
-            if port.node_port:
-                found[None, port.node_port] = external
+        serving = frozenset((endpoint.address, endpoint.port) for endpoint in port.serving_endpoints)
+        for address in (port.cluster_ip, *port.external_ips, *port.load_balancer_ips):
+            found[address, port.port] = serving
+        if port.node_port:
+            found[None, port.node_port] = serving
     return found
-
-
-def _delete(flows: list[Where]) -> None:
-    from pyroute2 import NFCTSocket
-    from pyroute2.netlink.nfnetlink.nfctsocket import NFCTAttrTuple
-
-    with NFCTSocket() as conntrack:
-        for address, port in flows:
-            for entry in conntrack.dump(tuple_orig=NFCTAttrTuple(proto=socket.IPPROTO_UDP, daddr=address, dport=port)):
-                conntrack.entry(
-                    "del", tuple_orig=NFCTAttrTuple.from_netlink(socket.AF_INET, entry.get_attr("CTA_TUPLE_ORIG"))
-                )

@@ -11,8 +11,11 @@ import socket
 from pathlib import Path
 from typing import Any
 
+from kubette.component_base import logs
 from kubette.runtime.errors import CriError
-from kubette.stdx import nftables
+from kubette.stdx import conntrack, nftables
+
+log = logs.logger(__name__)
 
 
 def open_ports(sandbox_id: str, address: str, ports: list[dict[str, Any]], bridge: str) -> None:
@@ -23,6 +26,18 @@ def open_ports(sandbox_id: str, address: str, ports: list[dict[str, Any]], bridg
         _table(sandbox_id, address, ports).commit()
     except OSError as error:
         raise CriError("UNKNOWN", f'plugin type="portmap" failed (add): {error.strerror}') from error
+    _delete_udp_flows(ports)
+
+
+def _delete_udp_flows(ports: list[dict[str, Any]]) -> None:
+    """A client that already sends to one of these ports would otherwise never reach the new pod."""
+    numbers = {port["host_port"] for port in ports if port["protocol"] == "UDP"}
+    if not numbers:
+        return
+    try:
+        conntrack.delete_udp_flows(lambda called, _: called[1] in numbers)
+    except OSError as error:
+        log.warning("Failed to delete stale conntrack entries", err=error)
 
 
 def close_ports(sandbox_id: str) -> None:
