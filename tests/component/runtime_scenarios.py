@@ -28,6 +28,7 @@ import psutil
 
 from kubette.cri import api_pb2 as cri
 from kubette.cri import services
+from kubette.runtime.config import Settings
 
 CONTAINERD = str(Path(sys.executable).with_name("containerd"))
 OWN_PID = cri.NamespaceOption(pid=cri.CONTAINER)
@@ -63,6 +64,9 @@ class Node:
     """One runtime, and the calls of a kubelet."""
 
     def __init__(self) -> None:
+        # Earlier releases could leave these modes, with which no container starts in a user namespace.
+        for directory in (Settings().tasks, Settings().layers):
+            directory.mkdir(mode=0o700, parents=True)
         self.process = self.start()
         channel = grpc.insecure_channel(services.SOCKET)
         self.runtime = services.Stub(channel, services.RUNTIME_SERVICE)
@@ -456,6 +460,8 @@ def a_pod_has_a_user_namespace_that_owns_its_other_namespaces(node: Node) -> Non
     (volume / "theirs").touch()
     os.chown(volume / "theirs", 7, 200)
     sandbox = node.sandbox("users", options, {"kernel.shm_rmid_forced": "1"})
+    # A container that never started has no bundle, like every container after a reboot. Its removal harms no other.
+    node.runtime.RemoveContainer(cri.RemoveContainerRequest(container_id=node.create(sandbox, "busybox", "true")))
     security = {"capabilities": cri.Capability(add_capabilities=["SYS_ADMIN"]), "masked_paths": ["/proc/keys"]}
     container = node.container(sandbox, "nginx", mounts=[_idmapped(str(volume), "/v", options)], security=security)
     assert b"Welcome to nginx!" in eventually(lambda: _get(f"http://{node.address(sandbox[0])}/"))
@@ -501,6 +507,10 @@ def a_user_namespace_allows_an_unmasked_proc_and_gives_no_devices(node: Node) ->
 def what_a_user_namespace_cannot_have_is_refused_with_the_cause(node: Node) -> None:
     too_high = _own_users(2**32 - 65536)
     assert "does not have the uids" in refusal(lambda: node.sandbox("too-high", too_high)).details()
+    for mode in ("CONTAINER", "TARGET", "NODE"):
+        wrong = _own_users(5 * 65536)
+        wrong.userns_options.mode = cri.NamespaceMode.Value(mode)
+        assert f'"{mode}"' in refusal(functools.partial(node.sandbox, "wrong-mode", wrong)).details()
     options = _own_users(5 * 65536)
     sandbox = node.sandbox("refused-users", options)
     user = {"run_as_user": cri.Int64Value(value=70000)}

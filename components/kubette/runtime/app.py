@@ -153,6 +153,7 @@ async def serve(settings: settings_module.Settings) -> None:
         except OSError as error:
             raise StartupError(f"mkdir {directory}: {(error.strerror or str(error)).lower()}") from error
     _bind_socket(settings.address)
+    containers.repair_directory_modes(settings)
     network = pod_network.PodNetwork(
         settings.cni_configuration, settings.cni_state, settings.network_namespaces, settings.has_default_cni
     )

@@ -39,9 +39,17 @@ class Settings:
     def cri_state(self) -> Path:
         return self.state / "io.containerd.grpc.v1.cri"
 
+    @property
+    def tasks(self) -> Path:
+        return self.state / "io.containerd.runtime.v2.task" / "k8s.io"
+
+    @property
+    def layers(self) -> Path:
+        return self.root / "io.containerd.snapshotter.v1.overlayfs" / "snapshots"
+
     def task(self, container_id: str) -> Path:
         """A container's bundle: its specification, pid and mount point."""
-        return self.state / "io.containerd.runtime.v2.task" / "k8s.io" / container_id
+        return self.tasks / container_id
 
     def agent_socket(self, container_id: str) -> Path:
         """Where containerd has the sockets of its shims: the bundle's path is too long for one."""
@@ -49,7 +57,7 @@ class Settings:
 
     def layer(self, container_id: str) -> Path:
         """A container's writable layer."""
-        return self.root / "io.containerd.snapshotter.v1.overlayfs" / "snapshots" / container_id
+        return self.layers / container_id
 
 
 def launcher_command() -> list[str]:

@@ -537,12 +537,23 @@ def _signal_name(number: int) -> str:
     return next((name for name in names if signal_number(name.removeprefix("SIGNAL_")) == number), names[0])
 
 
+def repair_directory_modes(settings: settings_module.Settings) -> None:
+    """Undo the mode 0700 that earlier releases could leave on the directories that all containers share.
+
+    The root user of a pod with a user namespace is an ordinary user here, and has to pass through them.
+    """
+    for directory in (settings.tasks, settings.layers):
+        if directory.is_dir() and stat.S_IMODE(directory.stat().st_mode) == stat.S_IRWXU:
+            directory.chmod(0o711)
+
+
 def _remove_tree(directory: Path) -> None:
     """Remove a tree even where overlayfs left directories without permissions."""
 
     def allow(function: Any, path: str, _: Any) -> None:
         try:
-            os.chmod(os.path.dirname(path), stat.S_IRWXU)
+            if Path(path) != directory:  # The directory above the tree belongs to all containers.
+                os.chmod(os.path.dirname(path), stat.S_IRWXU)
             if os.path.isdir(path) and not os.path.islink(path):
                 os.chmod(path, stat.S_IRWXU)
                 shutil.rmtree(path, ignore_errors=True)

@@ -158,7 +158,13 @@ def user_namespace(options: api_pb2.NamespaceOption) -> api_pb2.UserNamespace | 
 
 
 def check_user_namespace(options: api_pb2.NamespaceOption) -> None:
-    """Refuse malformed mappings."""
+    """Refuse malformed mappings, and modes that would silently give the pod the machine's own users."""
+    given = options.userns_options
+    if given.mode not in (api_pb2.POD, api_pb2.NODE):
+        names = {number: name for name, number in api_pb2.NamespaceMode.items()}
+        raise CriError("INVALID_ARGUMENT", f'unsupported user namespace mode: "{names.get(given.mode, given.mode)}"')
+    if given.mode == api_pb2.NODE and (given.uids or given.gids):
+        raise CriError("INVALID_ARGUMENT", 'invalid user namespace: the mode "NODE" takes no mappings')
     request = user_namespace(options)
     if request is None:
         return
