@@ -149,3 +149,13 @@ async def test_a_follower_keeps_no_rotated_log_on_the_disk(tmp_path: Path) -> No
             assert descriptors(str(log)) == 1
             log.unlink()
             log.write_text(line(str(number + 1)))
+
+
+@pytest.mark.parametrize(("content", "query"), [("", ""), (line("old"), "&tailLines=0")])
+async def test_a_follower_gets_its_response_before_the_first_line(tmp_path: Path, content: str, query: str) -> None:
+    async with kubelet(tmp_path) as (session, _):
+        (tmp_path / "0.log").write_text(content)
+        async with session.get(LOGS + query) as follower:
+            with (tmp_path / "0.log").open("a") as log:
+                log.write(line("new"))
+            assert await follower.content.readline() == b"new\n"

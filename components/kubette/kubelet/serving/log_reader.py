@@ -49,7 +49,10 @@ def tail_position(file: BinaryIO, lines: int, end: int) -> int:
 async def read(
     path: str, options: Options, is_running: Callable[[], Awaitable[bool]], is_notified: bool = True
 ) -> AsyncGenerator[bytes, None]:
-    """The text of the log, piece by piece. A follower that is not notified looks once a second. Raises OSError."""
+    """The text of the log, piece by piece. A follower that is not notified looks once a second. Raises OSError.
+
+    The first piece never waits for the container, so that a response can begin. It is empty if there is no text yet.
+    """
     left = options.limit_bytes
     file = _open(path)
     with contextlib.ExitStack() as stack:
@@ -63,6 +66,7 @@ async def read(
         file.seek(tail_position(file, options.tail, end) if options.tail is not None else 0)
         rest = b""
         stopped = False
+        has_begun = False
         is_bounded = options.tail is not None and not options.follow
         while True:
             block = file.read(min(BLOCK, end - file.tell()) if is_bounded else BLOCK)
@@ -72,12 +76,17 @@ async def read(
                 if left is not None:
                     out, left = out[:left], left - len(out)
                 if out:
+                    has_begun = True
                     yield out
                 if left is not None and left <= 0:
                     return
                 continue
             if not options.follow or stopped:
                 return
+            if not has_begun:
+                has_begun = True
+                yield b""
+                continue
             renewed = _rotated(file, path)
             if renewed is not None:
                 file.close()  # else it takes room on the disk for as long as somebody follows

@@ -242,8 +242,8 @@ class KubeletServer:
             await response.prepare(request)
             if first:
                 await response.write(first)
-                async for piece in pieces:
-                    await response.write(piece)
+            async for piece in pieces:
+                await response.write(piece)
         await response.write_eof()
         return response
 
