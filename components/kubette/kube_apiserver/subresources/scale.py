@@ -111,7 +111,7 @@ async def _write(call: Call, make: Callable[[Object], Object], opts: options.Wri
             raise status.bad_request(
                 f"the name of the object ({given}) does not match the name on the URL ({meta.name(old)})"
             )
-        version = meta.resource_version(wanted)
+        version = write.expected_version(wanted)
         uid = meta.uid(wanted)
         if version and version != meta.resource_version(old):
             raise status.conflict(call.resource.kind.group_resource, meta.name(old))

@@ -222,6 +222,14 @@ async def _prepare_create(call: Call, obj: Object, options: WriteOptions) -> Obj
     return obj
 
 
+def expected_version(obj: Object) -> str:
+    """Return the resource version that an update wants to replace, or an empty string if it names none.
+
+    Upstream reads it as a number, of which 0 means none. What is not a number gets a 500 there, and a conflict here.
+    """
+    return meta.resource_version(obj).lstrip("0")
+
+
 def check_update(call: Call, obj: Object, old: Object) -> None:
     """Preconditions an update carries in itself: name, uid, resourceVersion. Fills in what only the server knows."""
     resource = call.resource
@@ -229,14 +237,14 @@ def check_update(call: Call, obj: Object, old: Object) -> None:
     metadata = meta.metadata(obj)
     old_metadata = meta.metadata(old)
     name = old_metadata["name"]
-    version = metadata.get("resourceVersion")
+    version = expected_version(obj)
     if not version:
         if not resource.strategy.allow_unconditional_update:
             error = field_errors.invalid("metadata.resourceVersion", 0, "must be specified for an update")
             raise status.invalid(group_resource, name, [error])
-        metadata["resourceVersion"] = old_metadata["resourceVersion"]
     elif version != old_metadata["resourceVersion"]:
         raise status.conflict(group_resource, name)
+    metadata["resourceVersion"] = old_metadata["resourceVersion"]
     uid = metadata.get("uid")
     if uid and uid != old_metadata.get("uid"):
         raise precondition_failed(call, name, "UID", uid, old_metadata.get("uid", ""))
