@@ -355,15 +355,22 @@ def test_a_pod_that_does_not_fit_is_rejected(node: Node) -> None:
     node.kubectl("delete", "pod", "big", "--timeout=20s")
 
 
-def test_containers_survive_the_kubelet(node: Node) -> None:
+def test_containers_survive_the_kubelet_unless_their_pod_is_deleted_by_force(node: Node) -> None:
+    for name in ("forced", "forced-unseen"):
+        node.create(pod(name, "trap '' TERM; exec sleep 1000", terminationGracePeriodSeconds=600))
     port = {"ports": [{"containerPort": 80, "hostPort": 8080}]}
     node.create(pod("survivor", "exec sleep 1001", container=port))
     before = eventually(lambda: found if (found := status_of(node, "survivor"))["phase"] == "Running" else None)
+    eventually(lambda: status_of(node, "forced")["phase"] == status_of(node, "forced-unseen")["phase"] == "Running")
     node.stop(signal.SIGKILL)
+    node.delete("forced-unseen", 0)
     node.create(pod("a-rival", "true", container=port))
     node.start()
     assert wait_failed(node, "a-rival")["reason"] == "NodePorts"
     eventually(lambda: node.ask("/pods")[0] == 200 and "survivor" in node.ask("/pods")[1])
+    node.delete("forced", 0)
+    every = api_pb2.ListPodSandboxRequest()
+    eventually(lambda: not any("forced" in one.metadata.name for one in node.cri("ListPodSandbox", every).items))
     after = status_of(node, "survivor")
     assert after["containerStatuses"] == before["containerStatuses"]
 

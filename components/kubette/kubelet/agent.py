@@ -51,6 +51,7 @@ NETWORK_RETRY_S = 5.0  # the network's becoming ready wakes all pods; this is fo
 SANDBOX_RETRY_S = 2.0
 RESIZE_RETRY_S = 2.0
 HOUSEKEEPING_S = 10.0
+ORPHAN_GRACE_S = 1  # As upstream. The pod went while the kubelet was away, and its successor may be running already.
 
 
 class Agent:
@@ -540,7 +541,7 @@ class Agent:
         runtime = await self._cri.pod(uid)
         if runtime.running():
             log.info("Killing unwanted pod", pod=f"{namespace}/{name}", podUID=uid)
-            await self._runner.kill(None, runtime, None)
+            await self._runner.kill(None, runtime, ORPHAN_GRACE_S)
             runtime = await self._cri.pod(uid)
         if self._pods.get(uid) is not None or self.workers.knows(uid):
             return

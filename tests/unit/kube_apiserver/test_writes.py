@@ -248,3 +248,36 @@ async def test_a_name_that_a_deleted_object_still_holds_is_told_so(api: Api) -> 
             "AlreadyExists",
             'object is being deleted: configmaps "held" already exists',
         )
+
+
+async def test_the_resource_version_of_an_update_is_a_number_and_zero_is_none(api: Api) -> None:
+    async def put(path: str, version: str) -> int:
+        obj = (await api("GET", path)).body
+        obj["metadata"]["resourceVersion"] = version.format(obj["metadata"]["resourceVersion"])
+        return (await api("PUT", path, obj)).status
+
+    await api("POST", DEPLOYMENTS, deployment())
+    for subresource in ("", "/status", "/scale"):
+        path = f"{DEPLOYMENTS}/web{subresource}"
+        for version, code in {"0": 200, "0{}": 200, "{}0": 409, "x": 409}.items():
+            assert await put(path, version) == code, (path, version)
+        assert (await api("PATCH", path, {"metadata": {"resourceVersion": "0"}}, content_type=MERGE)).status == 200
+    leases = "/apis/coordination.k8s.io/v1/namespaces/default/leases"
+    await api("POST", leases, {"metadata": {"name": "a"}})
+    assert await put(f"{leases}/a", "0") == 422
+
+
+@pytest.mark.parametrize("is_terminating", [False, True])
+async def test_a_forced_deletion_stores_its_grace_period_before_the_pod_goes(api: Api, is_terminating: bool) -> None:
+    pods = "/api/v1/namespaces/default/pods"
+    spec = {"nodeName": "a", "containers": [{"name": "c", "image": "i"}]}
+    before = await api("POST", pods, {"metadata": {"name": "a"}, "spec": spec})
+    if is_terminating:
+        before = await api("DELETE", f"{pods}/a")
+    version = before.body["metadata"]["resourceVersion"]
+    force = {"gracePeriodSeconds": 0, "preconditions": {"resourceVersion": version}}
+    assert (await api("DELETE", f"{pods}/a", force | {"dryRun": ["All"]})).status == 200
+    last = (await api("DELETE", f"{pods}/a", force)).body["metadata"]
+    assert last["deletionGracePeriodSeconds"] == 0
+    assert int(last["resourceVersion"]) == int(version) + 2  # Watchers see the mark and then the removal.
+    assert (await api("GET", f"{pods}/a")).status == 404

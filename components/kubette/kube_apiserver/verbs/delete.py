@@ -3,6 +3,9 @@
 An object is marked (`deletionTimestamp`) instead of removed while it has finalizers, or, for pods, until its kubelet
 has stopped it and deletes again with a grace period of 0. The propagation policy becomes a finalizer that the garbage
 collector works off (upstream's rest.BeforeDelete and registry.Store.Delete).
+
+A pod is marked even when it is removed at once. The event of a removal carries the object as it was last stored, so
+only the mark can tell the kubelet that the grace period is 0.
 """
 
 from dataclasses import dataclass, field
@@ -191,7 +194,31 @@ async def delete(call: Call, opts: DeleteOptions) -> tuple[Object, bool]:
         return outcome
 
     found = await persist.update(call, change, opts.dry_run)
-    return found.object(), removed
+    obj = found.object()
+    if not removed and call.resource.stored.graceful and _has_no_grace(obj) and not meta.finalizers(obj):
+        return (obj if opts.dry_run else await _remove_marked(call, obj)), True
+    return obj, removed
+
+
+def _has_no_grace(obj: Object) -> bool:
+    return meta.is_being_deleted(obj) and not obj["metadata"].get("deletionGracePeriodSeconds")
+
+
+async def _remove_marked(call: Call, marked: Object) -> Object:
+    """Remove a pod that this request has marked. Someone who saw the mark may have removed or replaced it already."""
+
+    async def change(old: Object) -> Remove:
+        if meta.uid(old) != meta.uid(marked):
+            raise status.not_found(call.resource.kind.group_resource, meta.name(marked))
+        return Remove(old)
+
+    try:
+        found = await persist.update(call, change, dry_run=False)
+    except status.ApiError as error:
+        if not status.is_not_found(error):
+            raise
+        return marked
+    return found.object()
 
 
 def check_preconditions(call: Call, old: Object, opts: DeleteOptions) -> None:
@@ -224,7 +251,8 @@ def plan_delete(call: Call, old: Object, opts: DeleteOptions) -> Object | Remove
     grace = graceful_period(call, old, opts)
     is_namespace = (call.resource.stored.group, call.resource.stored.kind) == ("", "Namespace")
     kept_by_spec = is_namespace and bool(get_in(old, "spec", "finalizers"))
-    if grace == 0 and not finalizers and not kept_by_spec:
+    needs_mark = call.resource.stored.graceful and not _has_no_grace(old)
+    if grace == 0 and not finalizers and not kept_by_spec and not needs_mark:
         return Remove(old)
     if finalizers:
         metadata["finalizers"] = finalizers

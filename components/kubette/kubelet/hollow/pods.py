@@ -115,11 +115,9 @@ class Pods:
             )
             if not meaningful_change(pod, stored):
                 entry.written = meta.resource_version(stored)
-        if (
-            pod_spec.is_deleted(pod)
-            and pod_spec.is_finished(status)
-            and pod["metadata"].get("deletionGracePeriodSeconds")
-        ):
+        # A period of 0 without finalizers is what a deletion leaves when it is interrupted between its two writes.
+        needs_deletion = pod["metadata"].get("deletionGracePeriodSeconds") or not meta.finalizers(pod)
+        if pod_spec.is_deleted(pod) and pod_spec.is_finished(status) and needs_deletion:
             await self._client.delete(resources.PODS, namespace, name, grace_period_s=0, uid=uid)
 
     def _status(self, pod: Pod, entry: _Entry, node: HollowNode) -> Object:
