@@ -5,7 +5,6 @@ Run by root, who makes the user. Where an ordinary user runs the tests, all the 
 """
 
 import dataclasses
-import fcntl
 import json
 import os
 import shutil
@@ -17,7 +16,7 @@ from pathlib import Path
 import psutil
 import pytest
 
-from harness import isolation, judges, upstream
+from harness import isolation, judges, upstream, users
 from harness.cluster import Cluster
 from harness.eventually import eventually
 from harness.ports import free_port
@@ -39,23 +38,8 @@ def test_it(kubette_cluster, chaos):
 
 @pytest.fixture(scope="module")
 def home() -> Iterator[Path]:
-    """The home of a user made for this file.
-
-    Whoever holds the lock has the name: what there is of such a user before is left of a run that was killed.
-    """
-    with open("/run/lock/kubette-e2e-user", "w") as lock:
-        fcntl.flock(lock, fcntl.LOCK_EX)
-        remove_user()
-        subprocess.run(["useradd", "--create-home", "--shell=/bin/bash", USER], check=True)
-        try:
-            yield Path(f"~{USER}").expanduser()
-        finally:
-            remove_user()
-
-
-def remove_user() -> None:
-    for command in (["pkill", "-KILL", "-U", USER], ["userdel", "--remove", "--force", USER]):
-        subprocess.run(command, check=False, capture_output=True)
+    with users.temporary(USER):
+        yield Path(f"~{USER}").expanduser()
 
 
 @pytest.fixture(scope="module")

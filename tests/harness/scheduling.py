@@ -16,6 +16,7 @@ ROOT = Path(__file__).parents[2]
 E2E = "tests/e2e/"
 SHARED_CLUSTER = f"{E2E}shared-cluster"
 DOCUMENTS = f"{E2E}test_documentation.py"
+MATRIX = f"{E2E}test_interruptions.py::test_every_step"
 # A new user types these documents one after the other, in a shell that has seen no others.
 FIRST_STEPS = f"{E2E}first-steps"
 _FIRST_STEPS_IDS = ("[README.md]", "[docs/tour.md]")
@@ -43,10 +44,10 @@ def group(nodeid: str) -> str:
     """Return the name of a test's group. The tests of a group run on one worker, one after the other.
 
     A group is a file, or all tests that use the same shared cluster. Each simulation is a group of its own, because
-    simulations share nothing and take long.
+    simulations share nothing and take long. So is each row of the matrix of interruptions.
     """
     path = nodeid.partition("::")[0]
-    if path.startswith("tests/simulation/"):
+    if path.startswith("tests/simulation/") or nodeid.startswith(MATRIX):
         return nodeid
     if path == DOCUMENTS and nodeid.endswith(_FIRST_STEPS_IDS):
         return FIRST_STEPS

@@ -49,7 +49,7 @@ _MODULES = (
 class _Server:
     """The process that forks, and where it listens."""
 
-    def __init__(self) -> None:
+    def __init__(self, boots: bool) -> None:
         self._directory = tempfile.TemporaryDirectory()
         self.cpu_s = 0.0  # of the commands that have ended
         self.address = f"{self._directory.name}/socket"
@@ -57,7 +57,7 @@ class _Server:
             listener.bind(self.address)
             listener.listen(64)
             tests = str(Path(__file__).resolve().parents[1])
-            command = [sys.executable, "-m", "harness.warm_programs", str(listener.fileno())]
+            command = [sys.executable, "-m", "harness.warm_programs", str(listener.fileno()), str(boots)]
             self._process = subprocess.Popen(
                 command, pass_fds=[listener.fileno()], stdin=subprocess.PIPE, env={**os.environ, "PYTHONPATH": tests}
             )
@@ -69,12 +69,12 @@ class _Server:
         self._directory.cleanup()
 
 
-_servers: list[_Server] = []
+_servers: dict[bool, _Server] = {}
 
 
 def cpu_s() -> float:
     """Return the CPU time of all commands so far. They are not our children, so `os.times` leaves them out."""
-    return sum(server.cpu_s for server in _servers)
+    return sum(server.cpu_s for server in _servers.values())
 
 
 def run(
@@ -85,10 +85,14 @@ def run(
     environment: Mapping[str, str],
     cwd: Path | None = None,
     timeout_s: float | None = None,
+    boots: bool = False,
 ) -> tuple[int, bytes, bytes]:
-    """Exit code, standard output and error of `python -m module words…`. Raises subprocess.TimeoutExpired."""
-    if not _servers:
-        _servers.append(_Server())
+    """Exit code, standard output and error of `python -m module words…`. Raises subprocess.TimeoutExpired.
+
+    With `boots`, the process has also imported what `kubette up` imports.
+    """
+    if boots not in _servers:
+        _servers[boots] = _Server(boots)
     with contextlib.ExitStack() as stack:
         streams = [
             stack.enter_context(os.fdopen(descriptors.memory_file(name), "w+b", buffering=0))
@@ -103,19 +107,19 @@ def run(
             "cwd": str(cwd or Path.cwd()),
         }
         connection = stack.enter_context(socket.socket(socket.AF_UNIX, socket.SOCK_STREAM))
-        connection.connect(_servers[0].address)
+        connection.connect(_servers[boots].address)
         connection.settimeout(timeout_s)
         socket.send_fds(connection, [json.dumps(request).encode() + b"\n"], [stream.fileno() for stream in streams])
         try:
             code, used_s = json.loads(connection.recv(64))
         except TimeoutError:
             raise subprocess.TimeoutExpired([module, *words], timeout_s or 0) from None
-        _servers[0].cpu_s += used_s
+        _servers[boots].cpu_s += used_s
         out, err = (os.pread(stream.fileno(), os.fstat(stream.fileno()).st_size, 0) for stream in streams[1:])
         return code, out, err
 
 
-def _serve(listener: socket.socket) -> None:
+def _serve(listener: socket.socket, boots: bool) -> None:
     for package in map(importlib.import_module, _PACKAGES):
         for found in pkgutil.walk_packages(package.__path__, f"{package.__name__}."):
             if not found.name.endswith(".__main__"):  # which may begin at once
@@ -124,6 +128,8 @@ def _serve(listener: socket.socket) -> None:
         importlib.import_module(name)
     gc.collect()
     gc.freeze()
+    if boots:
+        importlib.import_module("kubette.machines.warm").load()
     running: dict[int, tuple[int, socket.socket]] = {}  # by pidfd
     while True:
         readable, _, _ = select.select(
@@ -190,4 +196,4 @@ def _child(request: dict[str, Any], descriptors: Sequence[int]) -> int:
 
 
 if __name__ == "__main__":
-    _serve(socket.socket(fileno=int(sys.argv[1])))
+    _serve(socket.socket(fileno=int(sys.argv[1])), sys.argv[2] == "True")

@@ -157,4 +157,4 @@ class Fork(Create):
 def add_context(cluster_dir: layout.Layout, kubeconfig: str) -> None:
     """Put the cluster's context into a kubeconfig of the user's, if one is named and the cluster has a context."""
     if kubeconfig and not cluster_dir.load().by_hand:
-        kubeconfig_file.add(Path(kubeconfig), kubeconfig_file.read(cluster_dir.kubeconfig))
+        kubeconfig_file.add(Path(kubeconfig), kubeconfig_file.read(cluster_dir.kubeconfig), cluster_dir)

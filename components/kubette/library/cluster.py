@@ -127,8 +127,7 @@ class Cluster:
     @staticmethod
     def list(*, home: StrPath | None = None) -> builtins.list[Cluster]:
         """Return all clusters, running or stopped, sorted by name."""
-        files = sorted(_home(home).glob("*/cluster.json"))
-        return [Cluster(layout.Layout(file.parent)) for file in files]
+        return [Cluster(cluster_dir) for cluster_dir in layout.clusters(_home(home))]
 
     @overload
     def start(self, **changes: Unpack[Settings]) -> None: ...

@@ -20,7 +20,7 @@ from pathlib import Path
 
 from kubette.machines import etc_files, namespaces
 from kubette.machines.errors import ClusterError
-from kubette.stdx import saved_text
+from kubette.stdx import interpreter_signals, saved_text
 
 NOT_ENTERED = 126  # exit code of a program whose machine can no longer be entered
 
@@ -156,6 +156,7 @@ def _exec(command: Command, extra: Mapping[str, str]) -> None:
 
 
 def _call(work: Callable[[], int], variables: Mapping[str, str]) -> int:
+    interpreter_signals.ignore()
     os.environ.clear()
     os.environ.update(variables)
     for stream in (sys.stdout, sys.stderr):

@@ -10,6 +10,7 @@ import contextlib
 import errno
 import os
 import re
+from collections.abc import Callable
 from pathlib import Path
 
 from kubette.machines import cluster_contents
@@ -74,8 +75,11 @@ def draft_of(target: Path, token: str) -> Path:
     return target.with_name(f".{target.name[:_DRAFT_STEM_LENGTH_MAX]}.kubette-draft-{token}")
 
 
-def publish(source: Path, target: Path) -> None:
-    """Rename a file or directory durably, and never replace anything. The caller syncs the files in a directory."""
+def publish(source: Path, target: Path, may_replace: Callable[[Path], bool] = lambda _: False) -> None:
+    """Rename a file or directory durably. The caller syncs the files in a directory.
+
+    Nothing is replaced, unless `may_replace` recognises it as an earlier output.
+    """
     from kubette.stdx import renaming
 
     fd = os.open(source, os.O_RDONLY)
@@ -86,7 +90,9 @@ def publish(source: Path, target: Path) -> None:
     try:
         renaming.without_replacing(source, target)
     except FileExistsError:
-        raise OwnershipError(f"cannot write {target}: it already exists") from None
+        if not may_replace(target):
+            raise OwnershipError(f"cannot write {target}: it already exists") from None
+        source.replace(target)
     for directory in {target.parent, source.parent}:
         with contextlib.suppress(PermissionError):  # A directory may be writable without being readable.
             files.fsync_directory(directory)

@@ -6,8 +6,10 @@ import contextlib
 import os
 import select
 import signal
+from collections.abc import Callable
 from dataclasses import dataclass
 
+from kubette.cluster import causes
 from kubette.cluster.errors import CommandError
 from kubette.machines import client, enter, layout, spec
 from kubette.stdx import descriptors
@@ -43,20 +45,36 @@ def start(init_pid: int, command: enter.Command) -> Started:
     return Started(pid, descriptors.pidfd_open(pid), out)
 
 
-def finish(one: Started, timeout_s: float) -> Done:
-    """Wait for it; one that is late is ended and returns 124 with what it has printed so far."""
-    deadline = SYSTEM_CLOCK.monotonic() + timeout_s
+def finish(one: Started, timeout_s: float, check: Callable[[], None] = lambda: None) -> Done:
+    """Wait for a command. One that is late is ended, and returns 124 with what it has printed so far.
+
+    `check` is called every second. If it raises, or at Ctrl-C, the command is ended too.
+    """
+    is_over = False
     try:
-        is_over = bool(select.select([one.pidfd], [], [], max(0.0, deadline - SYSTEM_CLOCK.monotonic()))[0])
-        if not is_over:
-            with contextlib.suppress(ProcessLookupError):
-                os.kill(one.pid, signal.SIGTERM)
-        status = os.waitpid(one.pid, 0)[1]
+        try:
+            is_over = _wait_exit(one, timeout_s, check)
+        finally:
+            if not is_over:
+                with contextlib.suppress(ProcessLookupError):
+                    os.kill(one.pid, signal.SIGTERM)
+            status = os.waitpid(one.pid, 0)[1]
         output = os.pread(one.out, OUTPUT_BYTES_MAX, 0).decode(errors="replace")
         return Done(os.waitstatus_to_exitcode(status) if is_over else TIMED_OUT, output)
     finally:
         os.close(one.pidfd)
         os.close(one.out)
+
+
+def _wait_exit(one: Started, timeout_s: float, check: Callable[[], None]) -> bool:
+    deadline = SYSTEM_CLOCK.monotonic() + timeout_s
+    while True:
+        left_s = max(0.0, deadline - SYSTEM_CLOCK.monotonic())
+        if select.select([one.pidfd], [], [], min(left_s, causes.DISK_CHECK_PERIOD_S))[0]:
+            return True
+        if not left_s:
+            return False
+        check()
 
 
 def run(init_pid: int, command: enter.Command, timeout_s: float) -> Done:

@@ -110,5 +110,6 @@ def _former_changes(cluster_dir: layout.Layout) -> list[Entry]:
         arguments = {"names": [machine.name], "must_finish": not has_tried}
         entries.append(Entry("machine-add", f"machine add {machine.name}", arguments, done=("prepare",)))
     for name in cluster.leaving:
-        entries.append(Entry("machine-remove", f"machine remove {name}", {"name": name}, done=("drain",)))
+        command = f"machine remove {name}"
+        entries.append(Entry("machine-remove", command, {"name": name}, done=("drain",)))
     return entries

@@ -73,7 +73,7 @@ class Session:
             slot.is_active = False
 
     def recover(self, available: Needs = Needs.API) -> None:
-        """Finish or roll back the interrupted operations that need no more than `available` and than the cluster has."""
+        """Finish or roll back the interrupted operations for which enough of the cluster is `available`."""
         for slot in self._each_interrupted():
             with self._taken_over(slot, f"{self._typed('abandon')} gives it up") as operation:
                 needs = operation.undo_needs() if slot.entry.is_undoing else operation.needs()

@@ -13,6 +13,7 @@ from kubette.cluster.errors import CommandError
 from kubette.cluster.operations import session
 from kubette.cluster.operations.operation import TRANSIENT, Needs, Operation, Steps
 from kubette.cluster.progress import Progress
+from kubette.cluster.provision import readiness
 from kubette.machines import layout
 from kubette.tools.addons import ingress, objects, registry
 from kubette.tools.addons.addon import Addon, Request
@@ -182,6 +183,6 @@ def _run(cluster_dir: layout.Layout, purpose: str, work: Callable[[Site], Awaita
             return await work(Site(cluster_dir, cluster, client))
 
     try:
-        return asyncio.run(connected())
+        return asyncio.run(readiness.while_writable(cluster_dir.root, connected()))
     except (*rest.FAILURES, kubeconfig.KubeconfigError) as error:
         raise CommandError(f"cannot {purpose}: {error}") from error

@@ -160,6 +160,7 @@ class Facts:
     surroundings: Mapping[str, Any] = field(default_factory=dict)  # what the gateway reports
     disk_fault: str = ""  # why nothing can be written to the cluster's directory on the host
     disk_remedy: str = ""
+    operations: tuple[Mapping[str, Any], ...] = ()  # the unfinished ones, as `kubette status` lists them
 
     def knows(self, resource: str) -> bool:
         """Whether it means something that an object is not listed."""

@@ -16,6 +16,7 @@ from kubette.client import kubeconfig, resources, rest
 from kubette.client.resources import Resource
 from kubette.cluster.access import admin_kubeconfig
 from kubette.cluster.errors import CommandError
+from kubette.cluster.operations import report as operations
 from kubette.machines import client, clocks, layout, os_errors, spec
 from kubette.tools.doctor import machine_files, machine_report, manifests, pki
 from kubette.tools.doctor.facts import MANIFESTS, Facts, File, Machine
@@ -89,6 +90,7 @@ def gather(cluster_dir: layout.Layout, cluster: spec.Cluster) -> Facts:
         objects,
         error,
         surroundings,
+        operations=tuple(operations.unfinished(cluster_dir)),
         disk_fault=f"{cluster_dir.root}: {str(unusable.strerror).lower()}" if unusable else "",
         disk_remedy=os_errors.remedy(unusable, cluster_dir.root) if unusable else "",
     )

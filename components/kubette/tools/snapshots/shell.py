@@ -6,6 +6,7 @@ import shutil
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 
+from kubette.cluster import causes
 from kubette.cluster.access import on_machines
 from kubette.cluster.access.calls import Programs
 from kubette.cluster.errors import CommandError
@@ -71,13 +72,14 @@ class Machines:
 
     def _all(self, scripts: Mapping[str, Sequence[Line]], timeout_s: float) -> dict[str, on_machines.Done]:
         programs = Programs()
+        check_disk = functools.partial(causes.check_disk, self._cluster_dir.root)
         started = {}
         try:
             for name, lines in scripts.items():
                 started[name] = on_machines.start(
                     self._pids[name], functools.partial(script.carry_out, lines, programs)
                 )
-            return {name: on_machines.finish(started.pop(name), timeout_s) for name in scripts}
+            return {name: on_machines.finish(started.pop(name), timeout_s, check_disk) for name in scripts}
         finally:
             for one in started.values():  # After Ctrl-C, they must not work against the rollback.
                 on_machines.finish(one, 0.0)

@@ -2,6 +2,7 @@
 
 import time
 
+from kubette.cluster import causes
 from kubette.cluster.access import admin_kubeconfig
 from kubette.cluster.provision import readiness
 from kubette.stdx.clock import SYSTEM_CLOCK
@@ -28,6 +29,7 @@ def wait(site: Site, machine: str, component: str, runner: Runner, timeout_s: fl
         elif SYSTEM_CLOCK.monotonic() > deadline:
             return f"was not {'healthy' if state is State.RUNNING else 'started'} after {timeout_s:g}s"
         else:
+            causes.check_disk(site.cluster_dir.root)
             healthy_since = None
         time.sleep(_PAUSE_S)
     if component == "kubelet":

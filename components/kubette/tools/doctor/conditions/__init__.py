@@ -11,6 +11,7 @@ from kubette.tools.doctor.conditions import (
     machines,
     network,
     nodes,
+    operations,
     pods,
     stand_ins,
     static_pods,
@@ -20,6 +21,7 @@ from kubette.tools.doctor.conditions import (
 from kubette.tools.doctor.finding import Condition
 
 TABLE: tuple[Condition, ...] = (
+    *operations.CONDITIONS,
     *machines.CONDITIONS,
     *static_pods.CONDITIONS,
     *api_configuration.CONDITIONS,

@@ -1,0 +1,25 @@
+"""Pure: operations that are unfinished. They explain many of the other findings."""
+
+from collections.abc import Iterator
+
+from kubette.tools.doctor.facts import Facts
+from kubette.tools.doctor.finding import ERROR, NOTE, Condition, Seen
+
+
+def interrupted(facts: Facts) -> Iterator[Seen]:
+    for operation in facts.operations:
+        if operation["interrupted"]:
+            why = "the command was killed or has failed, so parts of the cluster may be stopped or half made"
+            yield Seen("cluster", operation["message"], why, operation["remedy"])
+
+
+def under_way(facts: Facts) -> Iterator[Seen]:
+    for operation in facts.operations:
+        if not operation["interrupted"]:
+            yield Seen("cluster", operation["message"], "another command is at work", operation["remedy"])
+
+
+CONDITIONS = (
+    Condition("operation-interrupted", ERROR, "a command of kubette was cut short", interrupted),
+    Condition("operation-under-way", NOTE, "a command of kubette is working on the cluster", under_way),
+)

@@ -1,0 +1,74 @@
+"""Every operation, cut short at every step by every fault, and then each command that a user would type next."""
+
+import contextlib
+import itertools
+import os
+import random
+import tempfile
+from pathlib import Path
+
+import pytest
+
+from harness import users
+from harness.cut_short import Cut
+from harness.interruptions import EXAMPLES, FAULTS, FOLLOW_UPS, Desk, Trial
+from kubette.cluster.operations.operation import KINDS
+
+SEED = int(os.environ.get("KUBETTE_TEST_SEED", "1"))
+# Only root can mount a file system that is small enough to fill.
+MARKED_FAULTS = [pytest.param(fault, marks=[pytest.mark.root] * (fault == "full-disk")) for fault in FAULTS]
+
+
+@contextlib.contextmanager
+def trial_of(kind, user=""):
+    with contextlib.ExitStack() as stack:
+        if user:
+            stack.enter_context(users.temporary(user))
+        directory = stack.enter_context(tempfile.TemporaryDirectory(prefix="kubette-cut-", ignore_cleanup_errors=True))
+        desk = stack.enter_context(contextlib.closing(Desk(Path(directory), user)))
+        desk.furnish()
+        yield Trial(desk, EXAMPLES[kind])
+
+
+def test_every_kind_of_operation_has_an_example():
+    assert EXAMPLES.keys() == KINDS.keys()
+
+
+@pytest.mark.more
+@pytest.mark.parametrize("fault", MARKED_FAULTS)
+def test_a_sample_of_interruptions_leaves_the_state_before_or_after(fault):
+    chance = random.Random(f"{SEED} {fault}")
+    kind = chance.choice(list(KINDS))
+    with trial_of(kind) as trial:
+        for follow_up in chance.sample(FOLLOW_UPS, 2):
+            trial.run(Cut(kind, chance.randrange(1000), chance.choice(("before", "after")), fault), follow_up)
+
+
+@pytest.mark.long
+@pytest.mark.timeout(3600)
+@pytest.mark.parametrize("fault", MARKED_FAULTS)
+@pytest.mark.parametrize("kind", KINDS)
+@pytest.mark.parametrize("who", ["caller", pytest.param("ordinary", marks=pytest.mark.root)])
+def test_every_step_can_be_cut_short_at_both_ends(who, kind, fault, worker_id, record_property):
+    with trial_of(kind, f"kubette-{worker_id}" if who == "ordinary" else "") as trial:
+        for index in itertools.count():
+            for side, follow_up in itertools.product(("before", "after"), FOLLOW_UPS):
+                steps = trial.run(Cut(kind, index, side, fault), follow_up)
+            if index == len(steps) - 1:
+                break
+    record_property("cases", len(steps) * 2 * len(FOLLOW_UPS))
+
+
+@pytest.mark.long
+@pytest.mark.root
+@pytest.mark.timeout(3600)
+@pytest.mark.parametrize("kind", KINDS)
+def test_every_step_can_be_cut_short_in_the_middle(kind):
+    chance = random.Random(f"{SEED} {kind}")
+    with trial_of(kind) as trial:
+        for index in itertools.count():
+            for fault in FAULTS:
+                delay_s = 0.02 * 100 ** chance.random()  # Steps take from milliseconds to seconds.
+                steps = trial.run(Cut(kind, index, "during", fault, delay_s), chance.choice(("up", "down", "same")))
+            if index == len(steps) - 1:
+                break

@@ -1,0 +1,24 @@
+"""Ordinary users that root makes for a test."""
+
+import contextlib
+import fcntl
+import subprocess
+from collections.abc import Iterator
+
+
+@contextlib.contextmanager
+def temporary(name: str) -> Iterator[None]:
+    """Whoever holds the lock has the name, so a user that exists already is left from a run that was killed."""
+    with open(f"/run/lock/{name}-user", "w") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        _remove(name)
+        subprocess.run(["useradd", "--create-home", "--shell=/bin/bash", name], check=True)
+        try:
+            yield
+        finally:
+            _remove(name)
+
+
+def _remove(name: str) -> None:
+    for command in (["pkill", "-KILL", "-U", name], ["userdel", "--remove", "--force", name]):
+        subprocess.run(command, check=False, capture_output=True)
