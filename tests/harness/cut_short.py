@@ -10,6 +10,7 @@ import dataclasses
 import json
 import os
 import pwd
+import shutil
 import signal
 import sys
 from pathlib import Path
@@ -39,12 +40,11 @@ def fill(disk: Path) -> None:
     with open(disk / FILLER, "ab", buffering=0) as filler:
         size = 1 << 28
         while size >= 4096:
-            try:
-                if size > os.statvfs(disk).f_bavail * 4096:
-                    raise OSError
-                os.posix_fallocate(filler.fileno(), os.fstat(filler.fileno()).st_size, size)
-            except OSError:
+            if size > shutil.disk_usage(disk).free:
                 size //= 2
+                continue
+            with contextlib.suppress(OSError):  # The cluster writes too.
+                os.posix_fallocate(filler.fileno(), os.fstat(filler.fileno()).st_size, size)
 
 
 def _with_fault(cut, operation, step):
@@ -55,6 +55,8 @@ def _with_fault(cut, operation, step):
             os.write(2, f"{STRUCK}{' '.join(names)}\n".encode())
             if cut.fault == "full-disk":
                 fill(operation.cluster_dir.root.parents[1])
+            elif cut.fault == "SIGINT":
+                os.killpg(0, signal.SIGINT)  # A terminal sends it to the children too.
             else:
                 signal.raise_signal(signal.Signals[cut.fault])
 
@@ -95,6 +97,7 @@ def _become(name):
 
 
 def main():
+    os.setpgid(0, 0)
     signal.signal(signal.SIGINT, signal.default_int_handler)
     if name := os.environ.pop("CUT_SHORT_USER", ""):
         _become(name)

@@ -17,8 +17,8 @@ from collections.abc import Mapping, MutableMapping
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Self, TextIO, Unpack, overload
 
+from kubette.cluster import causes, status
 from kubette.cluster import config as cluster_config
-from kubette.cluster import status
 from kubette.cluster.config import ANY_PORT, ClusterConfig, Settings
 from kubette.cluster.errors import ClusterError
 from kubette.cluster.machine_config import MachineConfig
@@ -121,12 +121,14 @@ class Cluster:
         `home` and `output` are as for `create`. If there is no such cluster, this raises `ClusterError`.
         """
         cluster_dir = _locate(name, home)
+        causes.check_readable(cluster_dir.root)
         report.load(cluster_dir)
         return Cluster(cluster_dir, output)
 
     @staticmethod
     def list(*, home: StrPath | None = None) -> builtins.list[Cluster]:
         """Return all clusters, running or stopped, sorted by name."""
+        causes.check_readable(_home(home))
         return [Cluster(cluster_dir) for cluster_dir in layout.clusters(_home(home))]
 
     @overload

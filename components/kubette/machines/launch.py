@@ -2,6 +2,7 @@
 user's words.
 """
 
+import contextlib
 import fcntl
 import os
 import signal
@@ -84,10 +85,11 @@ def _daemon(
     except BaseException as error:
         import traceback
 
-        traceback.print_exception(error)
-        try:
+        with contextlib.suppress(OSError):  # The launcher may have its answer already.
             os.write(ready_fd, str(error).encode())
-        except OSError:
-            pass  # the launcher has its answer already
+        if isinstance(error, OSError):  # The host is at fault, or the launcher is gone.
+            os.write(2, f"error: {error}\n".encode())
+        else:
+            traceback.print_exception(error)
     finally:
         os._exit(code)

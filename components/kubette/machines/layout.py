@@ -120,8 +120,8 @@ class Layout:
     def is_running(self) -> bool:
         """Whether a supervisor lives. The lock tells the truth even after a `kill -9`."""
         try:
-            fd = os.open(self.lock_file, os.O_RDWR | os.O_CLOEXEC)
-        except OSError:
+            fd = os.open(self.lock_file, os.O_RDONLY | os.O_CLOEXEC)
+        except (FileNotFoundError, NotADirectoryError):
             return False
         try:
             fcntl.flock(fd, fcntl.LOCK_SH | fcntl.LOCK_NB)

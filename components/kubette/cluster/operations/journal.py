@@ -77,7 +77,8 @@ def write(cluster_dir: layout.Layout, entries: Sequence[Entry]) -> None:
 
 
 def _entry(fields: dict[str, Any]) -> Entry:
-    return Entry(**fields | {"steps": tuple(fields["steps"]), "done": tuple(fields["done"])})
+    entry = Entry(**fields)
+    return dataclasses.replace(entry, steps=tuple(entry.steps), done=tuple(entry.done))
 
 
 def _former_restore(cluster_dir: layout.Layout) -> list[Entry]:
