@@ -1,7 +1,5 @@
 """A cluster from a configuration file, whose machines then come and go. The tests are one story."""
 
-import fcntl
-import os
 import signal
 import subprocess
 import urllib.request
@@ -10,6 +8,7 @@ from collections.abc import Iterator
 import pytest
 
 from harness.cluster import Cluster
+from harness.cut_short import Cut
 from harness.eventually import eventually
 from harness.ports import free_port
 
@@ -88,22 +87,6 @@ def interrupt(cluster: Cluster, after: str, *args: str) -> None:
     assert process.returncode == 130
 
 
-def kill_when_listed(cluster: Cluster, machine: str, *args: str) -> None:
-    """Run `kubette machine`, and kill it when the cluster lists the machine.
-
-    Its standard error is a full pipe, so it cannot get past its first line of progress, however slow the test is.
-    """
-    unread, full = os.pipe()
-    os.write(full, bytes(fcntl.fcntl(full, fcntl.F_GETPIPE_SZ)))
-    with subprocess.Popen(cluster.command("machine", *args), stderr=full, env=cluster.environment) as process:
-        try:
-            eventually((cluster.home / cluster.name / "cluster.json").read_text, lambda text: machine in text)
-        finally:
-            process.kill()
-            os.close(unread)
-            os.close(full)
-
-
 def test_the_settings_of_the_file_are_in_effect(shaped, style, web_port):
     kubectl = shaped.kubectl
     node = kubectl.json("get", "node", "first")
@@ -132,7 +115,7 @@ def test_the_api_is_valid_under_the_name_that_other_clusters_use(shaped):
 def test_an_interrupted_addition_is_finished_by_typing_it_again(shaped):
     shaped.kubectl("create", "configmap", "keepsake")
     add = ("add", "--label=topology.kubernetes.io/zone=b", "--taint=spot:PreferNoSchedule")
-    kill_when_listed(shaped, "node01", *add)
+    assert Cut("machine-add", "join", "after").run(shaped, "machine", *add) == -9
     assert shaped("machine", *add) == 'machine "node01" added\n'
     assert nodes(shaped) == ["first", "node01"]
     node = shaped.kubectl.json("get", "node", "node01")
@@ -153,6 +136,7 @@ def test_a_removal_that_would_lose_something_is_refused(shaped):
 def test_the_only_control_plane_is_replaced_and_the_data_stays(shaped):
     assert "controlplane" in shaped("machine", "add", "--control-plane")
     assert "default/web" in shaped.run("machine", "remove", "first").stderr  # That pod has no controller.
+    assert not shaped.kubectl.jsonpath("{.spec.unschedulable}", "node", "first")
     interrupt(shaped, "from etcd", "remove", "first", "--force")
     assert shaped("machine", "remove", "first") == 'machine "first" removed\n'
     assert nodes(shaped) == ["controlplane", "node01"]

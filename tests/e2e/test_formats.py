@@ -6,6 +6,7 @@ which was deleted afterwards. Only their certificates were signed again, to hold
 names the commit of each version.
 """
 
+import json
 import tarfile
 from collections.abc import Callable
 from pathlib import Path
@@ -17,6 +18,18 @@ from harness.cluster import Cluster
 FORMATS = sorted(Path(__file__).with_name("formats").glob("*.tar.xz"))
 
 
+def interrupt_a_restore(root: Path) -> None:
+    """Leave what a restore of format 1 left when it was killed between the two moves of etcd's directory."""
+    machine = root / "machines/controlplane"
+    (machine / "etc/kubernetes/kubette-restore").mkdir()
+    for name in ("etcd.yaml", "kube-apiserver.yaml"):
+        (machine / "etc/kubernetes/manifests" / name).rename(machine / "etc/kubernetes/kubette-restore" / name)
+    (machine / "var/lib/etcd").rename(machine / "var/lib/etcd-before-7-7")
+    (machine / "var/lib/etcd-new-7-7").mkdir()
+    done = ["restore", "stop-apiserver", "stop-etcd"]
+    (root / "restore.json").write_text(json.dumps({"identity": "7-7", "snapshot": "/gone.db", "keys": 1, "done": done}))
+
+
 @pytest.mark.parametrize("stored", FORMATS, ids=lambda path: path.name.partition(".")[0])
 def test_a_cluster_of_an_earlier_release_opens_whole(
     stored: Path, new_cluster: Callable[..., Cluster], tmp_path: Path
@@ -25,7 +38,9 @@ def test_a_cluster_of_an_earlier_release_opens_whole(
     with tarfile.open(stored) as archive:
         archive.extraction_filter = lambda member, _: member  # links of a machine lead to places of that machine
         archive.extractall(cluster.home)
-    cluster.up()
+    interrupt_a_restore(cluster.home / cluster.name)
+    assert "was interrupted at step 3 of 4" in cluster("status")
+    assert 'Rolling back "kubette restore /gone.db"' in cluster.up()
     shop = cluster.kubectl.in_namespace("shop")
     shop("rollout", "status", "deployment/web", "--timeout=120s", timeout_s=130)
     assert shop.jsonpath("{.data.word}", "secret", "key") == "c2VzYW1l"

@@ -126,10 +126,11 @@ def test_a_failing_phase_shows_its_last_lines(another: Cluster) -> None:
 
     With --retain the logs stay, and nothing that runs.
     """
-    manifests = another.home / another.name / "machines/controlplane/etc/kubernetes/manifests"
+    manifests = another.directory / "manifests"
     manifests.mkdir(parents=True)
     (manifests / "etcd.yaml").write_text("mine")
-    done = another.run("up", f"--api-port={free_port()}", "--workers=0", "--retain")
+    mount = f"--mount={manifests}:/etc/kubernetes/manifests"
+    done = another.run("up", f"--api-port={free_port()}", "--workers=0", "--retain", mount)
     assert done.returncode == 1
     assert " ✗ Starting the control plane: kubeadm init on controlplane" in done.stderr
     assert "kubeadm init on controlplane" in done.stderr

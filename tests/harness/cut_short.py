@@ -12,9 +12,9 @@ import os
 import pwd
 import shutil
 import signal
-import sys
 from pathlib import Path
 
+from harness import warm_programs
 from kubette.cli import __main__ as cli
 from kubette.cluster.operations import journal, session
 
@@ -33,6 +33,14 @@ class Cut:
 
     def environment(self) -> dict[str, str]:
         return {"CUT_SHORT": json.dumps(dataclasses.asdict(self))}
+
+    def run(self, cluster, verb: str, *args: str) -> int:
+        """Type a command for one of the harness's clusters, and return its exit code."""
+        words = cluster.command(verb, *args)[1:]
+        environment = cluster.environment | self.environment()
+        code, _, said = warm_programs.run(__name__, words, stdin=b"", environment=environment, timeout_s=240)
+        assert STRUCK.encode() in said, said
+        return code
 
 
 def fill(disk: Path) -> None:
@@ -104,7 +112,3 @@ def main():
     with contextlib.suppress(KeyError):
         _arm(Cut(**json.loads(os.environ.pop("CUT_SHORT"))))
     return cli.main()
-
-
-if __name__ == "__main__":
-    sys.exit(main())

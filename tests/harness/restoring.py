@@ -9,6 +9,7 @@ from pathlib import Path
 
 from harness import judges
 from harness.cluster import Cluster
+from harness.cut_short import Cut
 from harness.eventually import eventually
 
 
@@ -62,29 +63,10 @@ def story(cluster: Cluster, folder: Path) -> None:
     bad.write_bytes(good[:-1] + bytes([good[-1] ^ 1]))
     assert "expected sha256 [" in cluster.run("restore", str(bad), "--yes").stderr
 
-    # Killed half way, with etcd stopped everywhere, and finished by typing it again.
-    journal = cluster.home / cluster.name / "restore.json"
-    process = subprocess.Popen(
-        cluster.command("restore", str(file), "--yes"),
-        stdout=subprocess.DEVNULL,
-        stderr=subprocess.PIPE,
-        text=True,
-        env=cluster.environment,
-    )
-    eventually(
-        lambda: json.loads(journal.read_text())["done"],
-        lambda done: "stop-etcd" in done or process.poll() is not None,
-        120,
-    )
-    assert process.poll() is None, process.communicate()[1]
-    process.kill()
-    process.communicate()
-    assert "a restore of" in cluster.run("restore", str(bad)).stderr
-    done = cluster.run("restore", timeout_s=180)
-    assert done.returncode == 0, done.stderr
-    assert f"Going on with the restore of {file}" in done.stderr
-    assert "✓ Comparing with the snapshot" in done.stderr
-    assert not journal.exists()
+    # Killed half way, with etcd stopped everywhere, and finished by the next command.
+    assert Cut("restore", "start").run(cluster, "restore", str(file), "--yes") == -9
+    assert f'Finishing "kubette restore {file}"' in cluster.up()
+    assert cluster.status()["operations"] == []
     names = kubectl("get", "configmaps", "-o", "name").split()
     assert "configmap/treasure" in names
     assert "configmap/later" not in names

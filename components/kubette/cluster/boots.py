@@ -22,7 +22,7 @@ from kubette.machines import layout, replacements, spec
 
 @dataclasses.dataclass(frozen=True, slots=True)
 class Launch:
-    """What the first step of a boot needs. A later command never takes that step, because it rolls such a boot back."""
+    """What the first step of a boot needs. A later command finishes only a boot whose supervisor runs."""
 
     cluster: spec.Cluster
     api_socket: socket.socket
@@ -47,7 +47,8 @@ class Start(Operation):
         return {"machines": self._boot, "control-plane": self._start_control_plane, "nodes": self._start_nodes}
 
     def loss(self) -> str:
-        return "the running containers" if self.done and self.cluster_dir.is_running() else ""
+        is_usable = shutdown.is_up(self.cluster_dir) and self.cluster_dir.load().is_set_up
+        return "the running containers" if is_usable else ""
 
     def undo(self) -> None:
         shutdown.power_off(self.cluster_dir)
@@ -70,7 +71,9 @@ class Start(Operation):
         return bring_up
 
     def _boot(self) -> None:
-        assert self.launch is not None, self.done
+        if self.launch is None:
+            self._bring_up.power_on()
+            return
         cluster = dataclasses.replace(self.launch.cluster, api_port=self.launch.api_socket.getsockname()[1])
         self.is_first = not cluster.is_set_up
         self.cluster_dir.save(cluster)

@@ -97,7 +97,7 @@ def reserve_api_port(name: str, wanted: int, is_chosen: bool, address: str = HOS
 
 def reserve_port_after(port: int, address: str = HOST_ADDRESS) -> socket.socket:
     """The next free one that no stopped cluster will ask for either; failing that, any."""
-    remembered = {cluster_dir.load().api_port for cluster_dir in layout.clusters()}
+    remembered = _api_ports(layout.clusters())
     for candidate in range(port + 1, min(port + PORTS_TRIED_MAX, 65536)):
         if candidate not in remembered:
             with contextlib.suppress(OSError):
@@ -126,11 +126,15 @@ def _listen(port: int, address: str) -> socket.socket:
 
 
 def _ports_of_others(name: str) -> set[int]:
-    return {
-        cluster_dir.load().api_port
-        for cluster_dir in layout.clusters()
-        if cluster_dir.root.name != name and cluster_dir.is_running()
-    }
+    return _api_ports([other for other in layout.clusters() if other.root.name != name and other.is_running()])
+
+
+def _api_ports(clusters: list[layout.Layout]) -> set[int]:
+    ports = set()
+    for cluster_dir in clusters:
+        with contextlib.suppress(spec.SpecError):  # Another cluster may be damaged, or being removed.
+            ports.add(cluster_dir.load().api_port)
+    return ports
 
 
 def _user_of(port: int) -> str:

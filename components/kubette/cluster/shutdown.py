@@ -30,13 +30,7 @@ class Stop(Operation):
         return {"power-off": lambda: power_off(self.cluster_dir, self.timeout_s)}
 
     def is_committed(self) -> bool:
-        """A supervisor that has been told to shut down does so by itself, and refuses other requests."""
-        try:
-            with client.Control(self.cluster_dir) as control:
-                control.call("ReloadGateway")
-        except (client.ControlError, OSError):
-            return True
-        return False
+        return not is_up(self.cluster_dir)
 
     def undo(self) -> None:
         """Nothing has changed before the commit, and nothing can halt the supervisor after it."""
@@ -92,6 +86,16 @@ class Purge(Operation):
             kubeconfig_file.remove_cluster(path, self.cluster_dir)
         except (ClusterError, OSError) as error:
             self.progress.say(f"warning: cannot remove the cluster's context from {path}: {error}")
+
+
+def is_up(cluster_dir: layout.Layout) -> bool:
+    """Whether the supervisor takes requests. One that has been told to shut down refuses them, and goes on alone."""
+    try:
+        with client.Control(cluster_dir) as control:
+            control.call("ReloadGateway")
+    except (client.ControlError, ConnectionError):
+        return False
+    return True
 
 
 def power_off(cluster_dir: layout.Layout, timeout_s: float = power.DOWN_TIMEOUT_S) -> None:

@@ -6,8 +6,9 @@ import pytest
 
 from kubette.cli import __main__ as cli
 from kubette.cli import at
-from kubette.cluster import cluster_copy
+from kubette.cluster import cluster_copy, lifecycle
 from kubette.cluster.errors import CommandError
+from kubette.cluster.progress import Progress
 from kubette.cluster.provision import leader_leases
 from kubette.machines import image_users, layout, spec
 from kubette.oci import index, store
@@ -104,7 +105,6 @@ def test_a_copy_that_fails_says_why_and_leaves_no_half(original: layout.Layout) 
     original.image_store.mkdir()
     (original.image_store / index.FILE).write_text("{")
     copy = layout.of("copy")
-    copy.root.mkdir()
     with pytest.raises(CommandError, match=r'cannot copy cluster "kubette": cannot read .*index'):
-        cluster_copy.copy(original, copy)
-    assert list(copy.root.iterdir()) == []
+        lifecycle.fork(original, copy, {}, Progress())
+    assert not copy.root.exists()

@@ -220,6 +220,11 @@ def test_the_folders_are_switched_once_wherever_it_was_interrupted(tmp_path: Pat
         assert [path.name for path in data.iterdir()] == ["new"]
         assert [path.name for path in before.iterdir()] == ["old"]
         assert not new.exists()
+    (switch_back,) = plan.switch_back_script(one, "7")
+    for _ in range(2):
+        subprocess.run(["bash", "-c", switch_back], check=True)
+        assert [path.name for path in data.iterdir()] == ["old"]
+        assert [path.name for path in tmp_path.glob("etcd-abandoned-7.*/*")] == ["new"]
 
 
 def carried_out(lines: Sequence[Line]) -> tuple[int, str]:

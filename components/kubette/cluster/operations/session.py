@@ -169,6 +169,9 @@ class Session:
     def _after_failure(self, slot: _Slot, operation: Operation) -> None:
         if slot not in self._slots:  # It is complete.
             return
+        if not slot.entry.pid:  # It was never recorded, so it has not begun.
+            self._slots.remove(slot)
+            return
         handler = signal.signal(signal.SIGINT, signal.SIG_IGN)  # Users press Ctrl-C more than once.
         try:
             if not operation.is_committed():

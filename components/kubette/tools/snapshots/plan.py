@@ -227,6 +227,10 @@ sync"""
     ]
 
 
+def is_switched_script(member: Member, identity: str) -> list[Line]:
+    return [f"[ -e {old(member, identity)} ] && [ ! -e {_new(member, identity)} ]"]
+
+
 def switch_back_script(member: Member, identity: str) -> list[Line]:
     before = old(member, identity)
     return [f"[ -e {before} ] || exit 0\n{_set_aside(member, identity)}\nmv {before} {member.data_dir}\nsync"]

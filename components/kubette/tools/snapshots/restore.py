@@ -60,20 +60,20 @@ class Restore(Operation):
         return Needs.MACHINES
 
     def is_committed(self) -> bool:
-        if "switch" in self.done:
+        if self._has_switched():
             return True
         # A rollback to an etcd that is still broken would leave a cluster that cannot start.
         return self.is_resumed and bool(self.done) and not self.was_serving and not self._serving()
 
     def loss(self) -> str:
-        return "whatever has been written to the restored cluster" if "switch" in self.done else ""
+        return "whatever has been written to the restored cluster" if self._has_switched() else ""
 
     def undo(self) -> None:
         shell.remove_work(self.cluster_dir, self.identity)
-        self._machines.carry_out({m.machine: plan.discard_script(m, self.identity) for m in self._members})
         if "stop" in self.done:
             self._stop()
             self._machines.carry_out({m.machine: plan.switch_back_script(m, self.identity) for m in self._members})
+        self._machines.carry_out({m.machine: plan.discard_script(m, self.identity) for m in self._members})
         if self.done:
             with self.progress.phase("Starting etcd and the API servers with the previous data"):
                 self._release()
@@ -85,6 +85,17 @@ class Restore(Operation):
     @functools.cached_property
     def _members(self) -> list[Member]:
         return _running_members(self._machines)
+
+    def _has_switched(self) -> bool:
+        if "switch" in self.done:
+            return True
+        if "stop" not in self.done or not self.is_resumed:
+            return False
+        if not self.cluster_dir.is_running():  # Only the machines can tell, so the user is asked to be safe.
+            return True
+        # The step may have ended without being recorded, and a reboot may have put the new data into use.
+        scripts = {m.machine: plan.is_switched_script(m, self.identity) for m in self._members}
+        return self._machines.succeed(scripts, shell.SCRIPT_TIMEOUT_S)
 
     def _serving(self) -> list[Member]:
         healthy = self._machines.healthy(self._members)

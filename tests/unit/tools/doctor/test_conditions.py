@@ -201,7 +201,16 @@ def without_api(facts: Facts) -> Facts:
 
 # Condition, what was done to the cluster, and words that its finding must have.
 STAND_IN = on(1, containers=(Container("nginx", "web", "default", "CONTAINER_RUNNING", 0, stand_in="the catalogue"),))
+
+
+def operation(is_interrupted: bool, remedy: str) -> Break:
+    listed = {"interrupted": is_interrupted, "message": '"kubette restore"', "remedy": remedy}
+    return lambda facts: replace(facts, operations=(listed,))
+
+
 STORIES: list[tuple[str, Break, str]] = [
+    ("operation-interrupted", operation(True, "kubette abandon"), "kubette abandon"),
+    ("operation-under-way", operation(False, "wait for it"), "wait for it"),
     ("cluster-stopped", lambda facts: replace(facts, is_running=False, objects=None), "kubette up"),
     ("host-disk-unwritable", lambda facts: replace(facts, disk_fault="/x: full", disk_remedy="free some"), "free some"),
     ("machine-off", on(1, state="off", reason="killed"), "kubette machine start node01"),

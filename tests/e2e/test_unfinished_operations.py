@@ -1,0 +1,93 @@
+"""Commands that meet each other, fail, or find what an interrupted one has left. The tests are one story."""
+
+import contextlib
+import tempfile
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+import pytest
+
+import kubette
+from harness.cut_short import Cut
+from harness.interruptions import Desk
+
+
+@pytest.fixture(scope="module")
+def desk():
+    with (
+        tempfile.TemporaryDirectory(prefix="kubette-desk-", ignore_cleanup_errors=True) as directory,
+        contextlib.closing(Desk(Path(directory))) as made,
+    ):
+        yield made
+
+
+def twice_at_once(desk, line):
+    with ThreadPoolExecutor() as pool:
+        return sorted(pool.map(desk.run, [line, line]))
+
+
+def content(desk, what):
+    return list(desk.state("kubette")["cluster"][what])
+
+
+def test_of_two_creations_after_a_killed_one_the_loser_names_the_winner(desk):
+    up = "up --workers=0 --api-port={port}"
+    desk.run(up, Cut("create", "control-plane"))
+    (won, _), (lost, said) = twice_at_once(desk, up)
+    assert (won, lost) == (0, 1)
+    assert 'Waiting for "kubette up" (pid ' in said
+    assert "is already running" in said
+    assert "--purge" not in said
+
+
+def test_a_backup_replaces_only_a_backup(desk):
+    thesis = desk.disk / "thesis.txt"
+    thesis.write_text("about kubette")
+    assert f"{thesis}: the file exists" in desk.run("backup thesis.txt")[1]
+    assert thesis.read_text() == "about kubette"
+    assert [code for code, _ in twice_at_once(desk, "backup snapshot.db")] == [0, 0]
+
+
+def test_an_old_restore_is_not_resumed_without_asking(desk):
+    desk.run("restore --yes snapshot.db", Cut("restore", "stop"))
+    desk("kubectl create configmap days-later")
+    assert "[operation-interrupted]" in desk.run("doctor")[1]
+    code, said = desk.run("restore")
+    assert code == 1
+    assert "configmaps default/days-later" in said
+    assert content(desk, "configmaps") == ["days-later"]
+
+
+def test_a_committed_restore_can_be_abandoned_but_only_knowingly(desk):
+    desk.run("restore --yes snapshot.db", Cut("restore", "start", "after"))
+    assert desk.run("abandon", stdin="n\n")[0] == 1
+    with pytest.raises(kubette.ClusterError, match="loses whatever has been written"):
+        kubette.Cluster.open(home=desk.cluster.home).abandon()
+    assert desk.run("abandon", stdin="y\n")[0] == 0
+    assert content(desk, "configmaps") == ["days-later"]
+
+
+def test_a_machine_that_cannot_boot_is_taken_back(desk):
+    code, said = desk.run("machine add --mount=thesis.txt:/etc")
+    assert code == 1
+    assert "Deleting node01" in said
+    assert content(desk, "disks") == ["machines/controlplane"]
+
+
+def test_a_machine_that_may_be_in_use_stays_and_its_removal_can_be_abandoned(desk):
+    desk.run("machine add", Cut("machine-add", "join", "after"))
+    said = desk.run("machine remove node01", Cut("machine-remove", "delete"))[1]
+    assert 'Finishing "kubette machine add node01"' in said
+    desk("down")
+    desk("abandon")
+    assert desk.state("kubette")["cluster"]["nodes"] == {"controlplane": False, "node01": False}
+
+
+def test_a_purge_leaves_what_the_user_has_saved_in_the_clusters_directory(desk):
+    root = desk.cluster_dir().root
+    (root / "notes.txt").write_text("mine")
+    assert "notes.txt" in desk("down --purge")
+    assert f"cannot use {root}: it holds notes.txt" in desk.run("up")[1]
+    assert desk.run("down --purge")[0] == 1
+    assert [path.name for path in root.iterdir()] == ["notes.txt"]
+    root.rename(desk.disk / "notes")
