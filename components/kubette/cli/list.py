@@ -4,6 +4,7 @@ import sys
 
 from kubette.cli import common_flags
 from kubette.cluster import causes
+from kubette.cluster.operations import report
 from kubette.component_base.flags import FlagSet
 from kubette.component_base.flags import Options as BaseOptions
 from kubette.library.cluster import Cluster
@@ -28,6 +29,6 @@ def run(options: BaseOptions) -> int:
         print(table(rows))
     elif not unreadable:
         print("No clusters found; start one with: kubette up")
-    for line in unreadable:
+    for line in unreadable + report.incomplete_clusters(layout.home()):
         print(f"warning: {line}", file=sys.stderr)
     return 0

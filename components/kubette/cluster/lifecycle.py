@@ -150,6 +150,9 @@ def _boot_again(current: session.Session, changes: Mapping[str, Any], progress: 
         )
     with _prepared(cluster_dir, cluster, wanted.api_port, kubeconfig) as api_socket:
         progress.say(f'Starting cluster "{cluster.name}" ({cluster.kubernetes_version}) ...')
+        if not cluster.is_set_up:
+            removal = report.typed(cluster_dir, "down --purge")
+            progress.say(f"note: this cluster was never set up completely. If it fails again, {removal} removes it.")
         launch = boots.Launch(cluster, api_socket, hollow)
         with contextlib.closing(boots.Start(cluster_dir, progress, launch, kubeconfig, _hollow_config(wanted))) as boot:
             current.run(boot)

@@ -1,10 +1,11 @@
 """Tells the user which operations are unfinished, and what to type about them."""
 
 import datetime
+from pathlib import Path
 from typing import TypedDict
 
 from kubette.cluster.operations import journal, lock
-from kubette.machines import layout, spec
+from kubette.machines import layout, ownership, spec
 
 
 class Unfinished(TypedDict):
@@ -35,9 +36,22 @@ def lines(cluster_dir: layout.Layout) -> list[str]:
 
 def load(cluster_dir: layout.Layout) -> spec.Cluster:
     """Like `cluster_dir.load`, but the error says so if the cluster is half made or half deleted."""
-    if not cluster_dir.exists() and (found := lines(cluster_dir)):
-        raise spec.SpecError(f'cluster "{cluster_dir.root.name}" is incomplete: {found[-1]}')
+    if line := _incomplete(cluster_dir):
+        raise spec.SpecError(line)
     return cluster_dir.load()
+
+
+def incomplete_clusters(home: Path) -> list[str]:
+    """Return a line for each cluster that is half made or half deleted. They take space, but no list has them."""
+    found = [_incomplete(layout.Layout(root)) for root in sorted(home.glob("[!.]*"))]
+    return [line for line in found if line]
+
+
+def _incomplete(cluster_dir: layout.Layout) -> str:
+    if not ownership.is_ours(cluster_dir.root) or cluster_dir.exists():
+        return ""
+    found = lines(cluster_dir)
+    return f'cluster "{cluster_dir.root.name}" is incomplete: {found[-1]}' if found else ""
 
 
 def remedy(cluster_dir: layout.Layout) -> str:
