@@ -11,6 +11,15 @@ import kubette
 from harness.cut_short import Cut
 from harness.interruptions import Desk
 
+_ADMISSION = {"apiVersion": "admissionregistration.k8s.io/v1", "metadata": {"name": "closed"}}
+_NEW_NODES = {"apiGroups": [""], "apiVersions": ["*"], "operations": ["CREATE"], "resources": ["nodes"]}
+_POLICY = {"matchConstraints": {"resourceRules": [_NEW_NODES]}, "validations": [{"expression": "false"}]}
+_BINDING = {"policyName": "closed", "validationActions": ["Deny"]}
+NO_NEW_NODES = (
+    {**_ADMISSION, "kind": "ValidatingAdmissionPolicy", "spec": _POLICY},
+    {**_ADMISSION, "kind": "ValidatingAdmissionPolicyBinding", "spec": _BINDING},
+)
+
 
 @pytest.fixture(scope="module")
 def desk():
@@ -78,6 +87,7 @@ def test_a_machine_that_may_be_in_use_stays_and_its_removal_can_be_abandoned(des
     desk.run("machine add", Cut("machine-add", "join", "after"))
     said = desk.run("machine remove node01", Cut("machine-remove", "delete"))[1]
     assert 'Finishing "kubette machine add node01"' in said
+    desk.cluster.kubectl.apply(*NO_NEW_NODES)  # What makes an addition fail must not stop the nodes that exist.
     desk("down")
     desk("abandon")
     assert desk.state("kubette")["cluster"]["nodes"] == {"controlplane": False, "node01": False}

@@ -5,7 +5,6 @@ import os
 from kubette.cli import common_flags
 from kubette.cluster import lifecycle
 from kubette.cluster.access import kubeconfig_file
-from kubette.cluster.errors import CommandError
 from kubette.cluster.operations import report, session
 from kubette.cluster.progress import Progress
 from kubette.component_base import option
@@ -31,7 +30,7 @@ def run(options: Options) -> int:
             _stop(cluster_dir, options, progress)
     except session.NoClusterError:
         stranger = f"; kubette did not make {cluster_dir.root}" if os.path.lexists(cluster_dir.root) else ""
-        raise CommandError(f'no cluster "{options.name}" found{stranger}') from None
+        raise session.NoClusterError(f'no cluster "{options.name}" found{stranger}') from None
     for line in report.lines(cluster_dir):
         progress.say(f"note: {line}.")
     return 0

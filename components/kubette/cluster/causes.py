@@ -5,6 +5,8 @@ from pathlib import Path
 
 from kubette.cluster.errors import ClusterError, CommandError, ConfigError, PhaseError, ProgramError
 from kubette.machines import os_errors
+from kubette.machines.errors import OwnershipError
+from kubette.machines.spec import SpecError
 
 CHAIN_LENGTH_MAX = 20
 COMMAND_OPEN_FILES_MIN = 64
@@ -32,6 +34,8 @@ def explain(error: Exception, directory: Path) -> Exception:
         return error
     if unreadable := os_errors.read_error(directory):  # The cluster may have seemed to be missing or stopped.
         return _reworded(error, os_errors.describe(unreadable, directory))
+    if isinstance(error, SpecError | OwnershipError):  # Such a refusal would be the same on an empty disk.
+        return error
     if (unusable := os_errors.disk_error(directory)) is None:
         return error
     line = os_errors.describe(unusable, directory)

@@ -7,11 +7,11 @@ import select
 from collections.abc import Sequence
 from pathlib import Path
 
-from kubette.cluster import fault_journal
+from kubette.cluster import causes, fault_journal
 from kubette.cluster.access import polling
 from kubette.cluster.errors import ClusterError, CommandError
 from kubette.cluster.operations.operation import Operation, Steps
-from kubette.machines import cgroups, client, clocks, layout, ownership, power
+from kubette.machines import cgroups, client, clocks, cluster_contents, layout, ownership, power
 from kubette.stdx import descriptors
 
 END_TIMEOUT_S = 10.0
@@ -67,11 +67,15 @@ class Purge(Operation):
         ownership.remove(self.cluster_dir.root / "machines")
 
     def _delete_directory(self) -> None:
-        """The contexts come after the disks, which has freed space, and before the proof that they are ours."""
+        root = self.cluster_dir.root
+        kept = ownership.strangers(root)
+        for name in cluster_contents.DIRECTORIES:
+            if root / name not in kept:
+                ownership.remove(root / name)
+        # By now there is space to rewrite a kubeconfig, and the cluster's own one still proves which entries are ours.
         for path in self.kubeconfigs:
             self._remove_context(Path(path))
-        root = self.cluster_dir.root
-        if kept := ownership.strangers(root):
+        if kept:
             names = ", ".join(path.name for path in kept)
             self.progress.say(f"note: {root} stays, because it holds what kubette did not make: {names}")
         ownership.remove(root)
@@ -85,7 +89,9 @@ class Purge(Operation):
         try:
             kubeconfig_file.remove_cluster(path, self.cluster_dir)
         except (ClusterError, OSError) as error:
-            self.progress.say(f"warning: cannot remove the cluster's context from {path}: {error}")
+            self.progress.say(
+                f"warning: cannot remove the cluster's context from {path}: {causes.explain(error, path.parent)}"
+            )
 
 
 def is_up(cluster_dir: layout.Layout) -> bool:

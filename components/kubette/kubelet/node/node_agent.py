@@ -63,7 +63,7 @@ class NodeAgent:
         self._extended: dict[str, str] = {}
         self._images: tuple[Object, ...] = ()
         self._reporter = NodeReporter(config, client, recorder, clock) if client else None
-        self._registered = asyncio.Event()
+        self._has_node = asyncio.Event()
         self._check_runtime = asyncio.Event()
 
     # The runtime's readiness
@@ -159,8 +159,8 @@ class NodeAgent:
         if self._reporter is None:
             return
         if self._config.register_node:
-            await self._reporter.register(self.facts)
-        self._registered.set()
+            await self._reporter.register(self.facts, self._registration_refused)
+        self._has_node.set()
         self._recorder.node(NORMAL, "Starting", "Starting kubelet.")
         while True:
             self._state.changed.clear()
@@ -174,6 +174,11 @@ class NodeAgent:
                     await self._state.changed.wait()
             except TimeoutError:
                 continue
+
+    def _registration_refused(self) -> None:
+        """Admission can refuse the creation of a Node that exists. Upstream's kubelet renews its lease regardless."""
+        if self._state.registered() is not None:
+            self._has_node.set()
 
     async def _list_images(self) -> None:
         try:
@@ -190,7 +195,7 @@ class NodeAgent:
         """Renew the node's lease until cancelled."""
         if self._reporter is None:
             return
-        await self._registered.wait()
+        await self._has_node.wait()
         period_s = self._reporter.lease_period_s
         failures = 0
         while True:

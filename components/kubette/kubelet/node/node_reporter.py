@@ -40,8 +40,10 @@ class NodeReporter:
         self._has_told_reboot = False
         self._lease: Object | None = None
 
-    async def register(self, facts: Callable[[], node_status.Facts]) -> None:
-        """Until it succeeds."""
+    async def register(
+        self, facts: Callable[[], node_status.Facts], refused: Callable[[], None] = lambda: None
+    ) -> None:
+        """Try until it succeeds. `refused` is called each time that the API server says no."""
         delay_s = 0.1
         while True:
             node = node_status.initial_node(
@@ -59,6 +61,7 @@ class NodeReporter:
                         return
                 else:
                     log.error("Unable to register node with API server", err=error, node=self._config.node_name)
+                    refused()
             except TransportError as error:
                 log.error("Unable to register node with API server", err=error, node=self._config.node_name)
             await asyncio.sleep(delay_s)
