@@ -6,6 +6,7 @@ import contextlib
 import functools
 import importlib
 import os
+import subprocess
 import sys
 from collections.abc import Mapping, Sequence
 
@@ -31,12 +32,17 @@ class Programs:
 
     def call(self, words: Sequence[str], into: str = "", silent: bool = False) -> int:
         """The exit code. What it prints goes `into` a file; `silent` drops its errors."""
-        module, _, function = self._entry_points[os.path.basename(words[0])].partition(":")
-        main = getattr(importlib.import_module(module), function)
-        sys.argv = list(words)  # a program knows by its name which release it is of
         with contextlib.ExitStack() as stack:
             if into:
                 stack.enter_context(contextlib.redirect_stdout(stack.enter_context(open(into, "w"))))
             if silent:
                 stack.enter_context(contextlib.redirect_stderr(stack.enter_context(open(os.devnull, "w"))))
-            return int(main(words[1:]))
+            return self._run(words)
+
+    def _run(self, words: Sequence[str]) -> int:
+        if not os.path.exists(__file__):  # Another installation has started the machine, which sees only that one.
+            return subprocess.run(words, stdout=sys.stdout, stderr=sys.stderr, check=False).returncode
+        module, _, function = self._entry_points[os.path.basename(words[0])].partition(":")
+        main = getattr(importlib.import_module(module), function)
+        sys.argv = list(words)  # a program knows by its name which release it is of
+        return int(main(words[1:]))
