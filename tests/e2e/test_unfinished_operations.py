@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 import kubette
-from harness.cut_short import Cut
+from harness.cut_short import Cut, fill
 from harness.interruptions import Desk
 
 _ADMISSION = {"apiVersion": "admissionregistration.k8s.io/v1", "metadata": {"name": "closed"}}
@@ -74,6 +74,19 @@ def test_a_committed_restore_can_be_abandoned_but_only_knowingly(desk):
         kubette.Cluster.open(home=desk.cluster.home).abandon()
     assert desk.run("abandon", stdin="y\n")[0] == 0
     assert content(desk, "configmaps") == ["days-later"]
+
+
+@pytest.mark.root
+def test_the_runtime_survives_a_container_that_exits_on_a_full_disk(desk):
+    runtime = "ssh controlplane -- systemctl show --property=MainPID containerd"
+    before = desk(runtime)
+    container = desk("ssh controlplane -- crictl --timeout=60s ps --quiet --name=kube-scheduler")
+    fill(desk.disk)
+    try:
+        desk(f"ssh controlplane -- crictl --timeout=60s stop {container}")
+    finally:
+        desk.free_space()
+    assert desk(runtime) == before
 
 
 def test_a_machine_that_cannot_boot_is_taken_back(desk):

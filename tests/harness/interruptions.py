@@ -14,7 +14,7 @@ import psutil
 import yaml
 
 from harness import addon_images, cut_short, upstream, warm_programs
-from harness.cluster import Cluster
+from harness.cluster import CONTROL_PLANE, Cluster
 from harness.cut_short import Cut
 from harness.eventually import eventually
 from harness.oci_images import Layout, file, layer
@@ -185,6 +185,12 @@ def _content(cluster_dir):
     def on_disks(pattern):
         return sorted(str(path.relative_to(cluster_dir.root)) for path in cluster_dir.root.glob(f"machines/{pattern}"))
 
+    def stopped():
+        pids = {process.pid for process in psutil.Process(shown["pid"]).children(recursive=True)}
+        running = {Path(f"/proc/{pid}/comm").read_text().strip() for pid in pids}
+        return [name for name in (*CONTROL_PLANE, "kubelet", "containerd") if name[:15] not in running]
+
+    eventually(stopped, lambda names: not names, TIMEOUT_S)
     assert [on_disks(f"*/{pattern}") for pattern in LEFTOVERS] == [[]] * len(LEFTOVERS)
     return {
         "machines": {machine["name"]: machine["state"] for machine in shown["machines"]},

@@ -16,7 +16,7 @@ from collections.abc import Awaitable, Callable, Iterable, Sequence
 from typing import Any
 
 from kubette.component_base import flags, logs, version
-from kubette.stdx import cluster_time
+from kubette.stdx import cluster_time, files
 
 log = logs.logger(__name__)
 
@@ -87,7 +87,8 @@ def run(
         import traceback
 
         log.error("command failed", err=error)
-        traceback.print_exception(error, file=sys.stderr)
+        if not files.is_unwritable_disk(error):
+            traceback.print_exception(error, file=sys.stderr)
     return 1
 
 

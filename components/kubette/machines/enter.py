@@ -20,7 +20,7 @@ from pathlib import Path
 
 from kubette.machines import etc_files, namespaces
 from kubette.machines.errors import ClusterError
-from kubette.stdx import interpreter_signals, saved_text
+from kubette.stdx import files, interpreter_signals, saved_text
 
 NOT_ENTERED = 126  # exit code of a program whose machine can no longer be entered
 
@@ -166,10 +166,10 @@ def _call(work: Callable[[], int], variables: Mapping[str, str]) -> int:
         return work()
     except SystemExit as ended:
         return ended.code if isinstance(ended.code, int) else 1
-    except Exception:
+    except Exception as error:
         import traceback
 
-        traceback.print_exc()
+        sys.stderr.write(f"error: {error}\n" if files.is_unwritable_disk(error) else traceback.format_exc())
         return 1
     finally:
         sys.stdout.flush()

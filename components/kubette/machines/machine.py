@@ -34,7 +34,7 @@ from kubette.machines import (
     ssh,
 )
 from kubette.oci import store_protocol
-from kubette.stdx import interpreter_signals, saved_text
+from kubette.stdx import files, interpreter_signals, saved_text
 
 CONSOLE_LOG_BYTES_MAX = 1 << 20  # the console starts anew at a boot that finds it larger
 OPEN_FILES = 1048576  # what systemd gives its services
@@ -132,7 +132,8 @@ def _build(boot: Boot, channel: socket.socket) -> None:
         except OSError:
             import traceback
 
-            traceback.print_exception(error)
+            if not files.is_unwritable_disk(error):
+                traceback.print_exception(error)
     finally:
         os._exit(code)
 

@@ -5,12 +5,13 @@ import os
 import resource
 from pathlib import Path
 
+from kubette.stdx import files
+
 # etcd reserves a log segment of this size at once. When that fails, it exits and the rest of the disk stays free.
 FREE_BYTES_MIN = 64 << 20
 FREE_INODES_MIN = 8
 SHORTAGES = (errno.ENOSPC, errno.EDQUOT, errno.EMFILE, errno.ENFILE)
 
-_WRITE_FAILURES = (errno.ENOSPC, errno.EDQUOT, errno.EROFS)
 _NO_INODES = "the disk has no inodes left, so delete some files on it"
 _REMEDIES = {
     errno.ENOSPC: "free some space on that disk",
@@ -29,7 +30,7 @@ def describe(error: OSError, directory: Path) -> str:
     """Return the line for an error. A failed write names no file, so the disk of `directory` is examined for it."""
     path = _path_of(error)
     cause = _cause(error)
-    if error.errno in _WRITE_FAILURES:
+    if files.is_unwritable_disk(error):
         if path is None and error.errno == errno.ENOSPC and disk_error(directory) is None:
             return f"cannot write to {directory} or to the command's output: {cause}; {remedy(error, directory)}"
         return f"cannot write to {path or directory}: {cause}; {remedy(error, directory)}"

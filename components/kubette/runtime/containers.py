@@ -166,8 +166,12 @@ class Containers:
             program, process["seccomp_logs"] = compiler.load(config.linux.security_context.seccomp.localhost_ref)
             process["seccomp"] = program.hex()
         self.store.add(container)
-        self._tell_images_in_use()
-        files.write_atomic(self.store.path(container.id) / "spec", json.dumps(spec))
+        try:
+            self._tell_images_in_use()
+            files.write_atomic(self.store.path(container.id) / "spec", json.dumps(spec))
+        except OSError:
+            self.store.remove(container.id)  # It could never start, and would keep its name reserved.
+            raise
         return container.id
 
     def _tell_images_in_use(self) -> None:
@@ -422,7 +426,7 @@ class Containers:
         if status.state == api_pb2.CONTAINER_CREATED and unit.get("ActiveState") == "active":
             # The runtime that started it was killed before it had written that down.
             status.started_at, status.pid = self._now_ns(), int(unit["MainPID"])
-            self.store.save(container)
+            self.store.save_observed(container)
         if status.state != api_pb2.CONTAINER_RUNNING or unit.get("ActiveState") not in ("inactive", "failed"):
             return False
         code = int(unit.get("ExecMainStatus") or 0)
@@ -452,7 +456,7 @@ class Containers:
         status.message = message
         status.finished_at = max(at_ns or self._now_ns(), status.started_at)
         status.pid = 0
-        self.store.save(container)
+        self.store.save_observed(container)
         if launch_spec.cdi_names(container.config):
             from kubette.runtime import cdi
 

@@ -11,9 +11,12 @@ from dataclasses import asdict, dataclass, field
 from pathlib import Path
 from typing import Any, Generic, Protocol, TypeVar
 
+from kubette.component_base import logs
 from kubette.cri import api_pb2
 from kubette.runtime.errors import CriError
 from kubette.stdx import files
+
+log = logs.logger(__name__)
 
 
 @dataclass(slots=True)
@@ -151,14 +154,25 @@ class Store(Generic[R]):
     def add(self, record: R) -> None:
         directory = self.path(record.id)
         directory.mkdir(parents=True, mode=0o755)
-        files.write_atomic(directory / "config", record.config.SerializeToString())
         self._records[record.id] = record
-        self.save(record)
+        try:
+            files.write_atomic(directory / "config", record.config.SerializeToString())
+            self.save(record)
+        except OSError:
+            self.remove(record.id)
+            raise
 
     def save(self, record: R) -> None:
         """Write the changing half. A record that was removed meanwhile stays removed."""
         if record.id in self._records:
             files.write_atomic(self.path(record.id) / "status", json.dumps(asdict(record.status)))
+
+    def save_observed(self, record: R) -> None:
+        """Like `save`, for what init has reported and can report again. A full disk must not end the runtime."""
+        try:
+            self.save(record)
+        except OSError as error:
+            log.error("Failed to save the status", err=error, kind=self._what, id=record.id[:12])
 
     def remove(self, record_id: str) -> None:
         self._records.pop(record_id, None)

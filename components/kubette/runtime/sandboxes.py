@@ -241,7 +241,7 @@ class Sandboxes:
         if sandbox.status.ready:
             sandbox.status.ready = False
             sandbox.status.pid = 0
-            self.store.save(sandbox)
+            self.store.save_observed(sandbox)
             log.info("Sandbox exited", sandbox=sandbox.id[:12])
 
     # -- description

@@ -1,7 +1,13 @@
 """Files that are whole or absent: atomic replacement and directory fsync."""
 
+import errno
 import os
 from pathlib import Path
+
+
+def is_unwritable_disk(error: BaseException) -> bool:
+    """Whether an error says that a disk is full or read-only. That is no bug, and needs no traceback."""
+    return isinstance(error, OSError) and error.errno in (errno.ENOSPC, errno.EDQUOT, errno.EROFS)
 
 
 def fsync_directory(path: Path) -> None:
