@@ -6,6 +6,7 @@ from collections.abc import Callable
 
 from kubette.cluster.errors import CommandError
 from kubette.machines import namespaces
+from kubette.stdx import forking
 
 
 def call(work: Callable[[], object], describe: Callable[[Exception], str] = str) -> None:
@@ -15,11 +16,15 @@ def call(work: Callable[[], object], describe: Callable[[Exception], str] = str)
     """
     complaints, complain = os.pipe()
     parent = os.getpid()
-    child = os.fork()
+    wait, go = os.pipe()  # The child begins only when a Ctrl-C would make the caller end it.
+    child = forking.fork()
     if child == 0:
         code = 1
         try:
             os.close(complaints)
+            os.close(go)
+            if not os.read(wait, 1):
+                return
             os.setsid()
             signal.signal(signal.SIGTERM, _interrupt_once)
             follow(parent)
@@ -31,12 +36,15 @@ def call(work: Callable[[], object], describe: Callable[[Exception], str] = str)
             os._exit(code)
     os.close(complain)
     try:
+        os.write(go, b"!")
         with open(complaints, errors="replace") as told:
             complaint = told.read()
     except BaseException:
         os.kill(child, signal.SIGTERM)
         raise
     finally:
+        os.close(wait)
+        os.close(go)
         status = os.waitpid(child, 0)[1]
     if status:
         raise CommandError(complaint or "the process that did the work was killed")

@@ -20,7 +20,7 @@ from pathlib import Path
 
 from kubette.machines import etc_files, namespaces
 from kubette.machines.errors import ClusterError
-from kubette.stdx import files, interpreter_signals, saved_text
+from kubette.stdx import files, forking, interpreter_signals, saved_text
 
 NOT_ENTERED = 126  # exit code of a program whose machine can no longer be entered
 
@@ -206,12 +206,7 @@ def run(pid: int, command: Command, extra_environment: Mapping[str, str] | None 
 
 def spawn(pid: int, command: Command, stdin: int, stdout: int, stderr: int) -> int:
     """Start `command` in the machine and return the pid of a child of ours whose exit status will be the command's."""
-    # A Ctrl-C while Python runs its fork hooks would be reported and forgotten: it waits until the fork is over.
-    mask = signal.pthread_sigmask(signal.SIG_BLOCK, (signal.SIGINT, signal.SIGTERM, signal.SIGHUP))
-    try:
-        child = os.fork()
-    finally:
-        signal.pthread_sigmask(signal.SIG_SETMASK, mask)
+    child = forking.fork()
     if child:
         return child
     code = NOT_ENTERED

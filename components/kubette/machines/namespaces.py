@@ -20,6 +20,7 @@ from pathlib import Path
 
 from kubette.component_base import interpreter
 from kubette.machines import apparmor
+from kubette.stdx import forking
 
 CLONE_NEWTIME = 0x80
 CLONE_NEWNS = 0x20000
@@ -199,7 +200,7 @@ def _start_id_mapper(pid: int, uid: int, gid: int, uids: tuple[int, int], gids: 
     work.
     """
     go_read, go_write = os.pipe()
-    child = os.fork()
+    child = forking.fork()
     if child == 0:
         code = 1
         try:
@@ -227,7 +228,7 @@ def _start_id_mapper(pid: int, uid: int, gid: int, uids: tuple[int, int], gids: 
 def try_inside(work: Callable[[], str]) -> str:
     """Call `work` in a child that has namespaces like a machine's. Return its result, or the error that it met."""
     read, write = os.pipe()
-    child = os.fork()
+    child = forking.fork()
     if child == 0:
         try:
             if os.geteuid() != 0:

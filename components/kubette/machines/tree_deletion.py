@@ -12,6 +12,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from kubette.machines.errors import ClusterError, OwnershipError
+from kubette.stdx import forking
 
 _DIRECTORY = os.O_PATH | os.O_DIRECTORY | os.O_NOFOLLOW
 
@@ -109,7 +110,7 @@ def _delete_in_user_namespace(path: Path, denial: PermissionError) -> None:
     from kubette.machines import namespaces
 
     reading, writing = os.pipe()
-    child = os.fork()
+    child = forking.fork()
     if child == 0:
         try:
             outcome: Exception | None = None

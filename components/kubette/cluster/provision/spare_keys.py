@@ -9,6 +9,7 @@ import signal
 
 from kubette.kubeadm import pki
 from kubette.machines import machine, namespaces
+from kubette.stdx import forking
 
 FOR_INIT = 16
 FOR_JOINING_CONTROL_PLANE = 10
@@ -45,14 +46,9 @@ class SpareKeys:
 
 
 def _start(count: int, pipe: int) -> int:
-    # Python would report and forget a Ctrl-C that arrives during its fork hooks.
-    mask = signal.pthread_sigmask(signal.SIG_BLOCK, (signal.SIGINT, signal.SIGTERM, signal.SIGHUP))
-    try:
-        pid = os.fork()
-        if pid == 0:
-            _generate(count, pipe)
-    finally:
-        signal.pthread_sigmask(signal.SIG_SETMASK, mask)
+    pid = forking.fork()
+    if pid == 0:
+        _generate(count, pipe)
     return pid
 
 
