@@ -107,7 +107,7 @@ def test_the_export_is_private_and_names_what_does_not_move(old, tmp_path):
     assert "kube-system/" not in printed
 
     assert "the directory is not empty" in old.run("export", str(export)).stderr
-    assert "Not a directory" in old.run("export", str(export / "README.txt")).stderr
+    assert "it is not a directory" in old.run("export", str(export / "README.txt")).stderr
     assert "inside the cluster's own directory" in old.run("export", str(old.home / old.name / "out")).stderr
     assert [path.name for path in export.parent.iterdir()] == ["out"]
 

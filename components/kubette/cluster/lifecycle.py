@@ -302,14 +302,19 @@ def check_host(cluster: spec.Cluster) -> None:
 @contextlib.contextmanager
 def _claimed(cluster_dir: layout.Layout, progress: Progress) -> Iterator[session.Session]:
     """Lock a cluster that may not exist yet. If it is refused before its first step, no directory stays behind."""
+    home = cluster_dir.root.parent
+    had_home = os.path.exists(home)
     if not ownership.is_ours(cluster_dir.root):
-        host_checks.check_folder(cluster_dir.root.parent)
+        host_checks.check_folder(home)
     with session.recovered(cluster_dir, progress, claim=True) as current:
         try:
             yield current
         finally:
             if current.lock.is_valid() and not current.interrupted and not _holds_data(cluster_dir):
                 ownership.remove(cluster_dir.root)
+            if not had_home:
+                with contextlib.suppress(OSError):  # It goes only if it is still empty.
+                    home.rmdir()
 
 
 def _holds_data(cluster_dir: layout.Layout) -> bool:
