@@ -385,5 +385,6 @@ def test_load_reads_a_pipe_and_says_what_is_wrong(home: Home, app: str) -> None:
         "error: cannot load nosuch: no such file or directory",
         "error: cannot load -: not a whole tar archive: unexpected end of data",
         "Loaded image: docker.io/library/app:1",
-        f"error: cannot load a.tar: failed to extract layer {digest(BIG)}: write big: no space left on device",
+        f"error: cannot load a.tar: failed to extract layer {digest(BIG)}: write big: no space left on device; "
+        "free some space on that disk",
     ]
