@@ -274,15 +274,23 @@ def _check_containerd(cluster: Mapping[str, Any]) -> None:
         _refuse("containerdConfigPatchesJSON6902", "this field", "the machines' runtime has no config.toml")
     for index, text in enumerate(cluster.get("containerd_config_patches", ())):
         path = f"containerdConfigPatches[{index}]"
-        try:
-            leaves = list(_leaves(tomllib.loads(text)))
-        except tomllib.TOMLDecodeError as error:
-            raise ConfigError(f"{path}: {error}") from None
-        except RecursionError:
-            raise ConfigError(f"{path}: the patch is {nesting.TOO_DEEP}") from None
-        for keys, value in leaves:
+        for keys, value in _leaves(_parse_toml(path, text)):
             if not _holds_already(keys, value):
                 _refuse(path, ".".join(keys), f"configure registries with a mount at {_REGISTRY_DIRECTORY}")
+
+
+def _parse_toml(path: str, text: str) -> dict[str, Any]:
+    too_deep = ConfigError(f"{path}: the patch is {nesting.TOO_DEEP}")
+    try:
+        table = tomllib.loads(text)
+    except tomllib.TOMLDecodeError as error:
+        raise ConfigError(f"{path}: {error}") from None
+    except RecursionError:
+        raise too_deep from None
+    # The caller may have raised Python's recursion limit, and then the parser accepts a much deeper patch.
+    if nesting.is_too_deep(table):
+        raise too_deep
+    return table
 
 
 def _leaves(table: Mapping[str, Any], keys: tuple[str, ...] = ()) -> Iterator[tuple[tuple[str, ...], Any]]:

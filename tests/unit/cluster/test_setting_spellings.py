@@ -1,6 +1,7 @@
 """Releases, home directories and deep documents in the settings of a cluster."""
 
 import json
+import sys
 from pathlib import Path
 
 import pytest
@@ -47,6 +48,16 @@ def test_a_tilde_is_expanded_in_every_path(tmp_path: Path, monkeypatch: pytest.M
     assert logs.flags().parse(["--export=~/logs"]).export == f"{tmp_path}/logs"
 
 
+@pytest.fixture(params=[1000, 5000])
+def recursion_limit(request):
+    """CEL raises the limit for the whole process, and so may the caller of the library."""
+    before = sys.getrecursionlimit()
+    sys.setrecursionlimit(request.param)
+    yield
+    sys.setrecursionlimit(before)
+
+
+@pytest.mark.usefixtures("recursion_limit")
 @pytest.mark.parametrize("depth", [400, 900, 5000])
 def test_a_deep_patch_is_refused(depth: int, tmp_path: Path) -> None:
     patch = '{"a":' * depth + "1" + "}" * depth
@@ -54,7 +65,7 @@ def test_a_deep_patch_is_refused(depth: int, tmp_path: Path) -> None:
     for text in (
         f"kubeadmPatches: [{patch}]",
         f"{kinds}kubeadmConfigPatches: [{json.dumps(patch)}]",
-        f"{kinds}containerdConfigPatches: ['a = {'[' * 2 * depth}']",
+        f"{kinds}containerdConfigPatches: ['a = {'[' * depth}{']' * depth}']",
     ):
         with pytest.raises(ConfigError, match=r"levels deep|exceeded max"):
             read(tmp_path, text)
