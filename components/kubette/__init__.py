@@ -17,6 +17,7 @@ _EXPORTS = {
     "ClusterConfig": "kubette.cluster.config",
     "Machine": "kubette.library.machine",
     "MachineConfig": "kubette.cluster.machine_config",
+    "Checkpoint": "kubette.library.checkpoint",
     "Chaos": "kubette.tools.chaos.api",
     "Fault": "kubette.tools.chaos.api",
     "Clock": "kubette.cluster.clock.api",
@@ -31,6 +32,7 @@ __all__ = [
     "ApiError",
     "Chaos",
     "ChaosError",
+    "Checkpoint",
     "Clock",
     "Cluster",
     "ClusterConfig",
@@ -50,6 +52,7 @@ if TYPE_CHECKING:
     from kubette.cluster.config import ClusterConfig
     from kubette.cluster.errors import ClusterError, ConfigError, PhaseError, ProgramError
     from kubette.cluster.machine_config import MachineConfig
+    from kubette.library.checkpoint import Checkpoint
     from kubette.library.cluster import Cluster
     from kubette.library.machine import Machine
     from kubette.tools.chaos.api import Chaos, Fault

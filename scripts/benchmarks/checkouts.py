@@ -9,7 +9,7 @@ from pathlib import Path
 
 from benchmarks import table
 
-BASELINE = "872b254"
+BASELINE = "76325929"
 
 
 @dataclass(frozen=True, slots=True)

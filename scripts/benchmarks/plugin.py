@@ -1,5 +1,5 @@
-"""How long a test waits for `kubette_cluster()`: the first ever, one that boots a prepared state, and one whose cluster
-has booted during the test before.
+"""How long a test waits for `kubette_cluster()`: after a test that used the cluster, for the first ever, for one that
+boots a prepared state, and for one that has booted during the test before.
 """
 
 import os
@@ -11,8 +11,9 @@ from pathlib import Path
 from benchmarks import checkouts
 
 TEST_S = 10.0
+CLEAN = checkouts.Figure("a clean cluster after a test with a CRD, 20 objects and 3 pods", "s", share=0.15)
 FIRST = checkouts.Figure("the first cluster of its shape", "s")
-PREPARED = checkouts.Figure("a prepared state to boot", "s", share=0.6)
+PREPARED = checkouts.Figure("a prepared state to boot", "s")
 AHEAD = checkouts.Figure(f"one that booted ahead, during a test of {TEST_S:.0f} s", "s")
 TESTS = """
 import pathlib, time, pytest
@@ -25,11 +26,57 @@ def test_wait(kubette_cluster, number):
         print(time.monotonic() - began, file=waits)
     time.sleep({test_s})
 """
+# The time runs from the last line of one test until the next one has its cluster, so it includes the teardown.
+WORKING_TESTS = """
+import time, pytest
+
+ended = []
+
+@pytest.mark.parametrize("number", range({count}))
+def test_work(kubette_cluster, number):
+    cluster = kubette_cluster()
+    if ended:
+        with open("waits", "a") as waits:
+            print(time.monotonic() - ended[-1], file=waits)
+    cluster.apply("objects.yaml")
+    with cluster.watch("deployments", "web") as events:
+        events.until(lambda event: event.status.get("readyReplicas") == 3)
+    ended.append(time.monotonic())
+"""
+DEFINITION = """
+apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata: {name: widgets.shop.example}
+spec:
+  group: shop.example
+  scope: Namespaced
+  names: {plural: widgets, kind: Widget}
+  versions: [{name: v1, served: true, storage: true, schema: {openAPIV3Schema: {type: object}}}]
+"""
+# The containers ignore SIGTERM, as many do.
+DEPLOYMENT = """
+apiVersion: apps/v1
+kind: Deployment
+metadata: {name: web}
+spec:
+  replicas: 3
+  selector: {matchLabels: {app: web}}
+  template:
+    metadata: {labels: {app: web}}
+    spec: {containers: [{name: web, image: busybox, command: [sleep, "3600"]}]}
+"""
+OBJECTS = [
+    f"{{apiVersion: {version}, kind: {kind}, metadata: {{name: object-{number}}}}}"
+    for version, kind in (("shop.example/v1", "Widget"), ("v1", "ConfigMap"))
+    for number in range(10)
+]
 
 
-def waits(programs: Path, folder: Path, count: int, test_s: float, boots_ahead: bool) -> list[float]:
-    (folder / "pytest.ini").write_text(f"[pytest]\nkubette_boot_ahead = {boots_ahead}\n")
-    (folder / "test_wait.py").write_text(TESTS.format(count=count, test_s=test_s))
+def waits(programs: Path, folder: Path, tests: str, **settings: bool) -> list[float]:
+    lines = [f"kubette_{name} = {value}" for name, value in settings.items()]
+    (folder / "pytest.ini").write_text("\n".join(["[pytest]", *lines]))
+    (folder / "objects.yaml").write_text("\n---\n".join([DEFINITION, DEPLOYMENT, *OBJECTS]))
+    (folder / "test_wait.py").write_text(tests)
     (folder / "waits").write_text("")
     environment = {**os.environ, "KUBETTE_HOME": str(folder / "home"), "KUBETTE_OFFLINE": "true"}
     done = subprocess.run(
@@ -47,11 +94,17 @@ def waits(programs: Path, folder: Path, count: int, test_s: float, boots_ahead: 
 
 def measure(quick: bool, other: Path | None) -> bool:
     count = 1 if quick else 5
-    print(f"1 control plane, no worker, {os.cpu_count()} cores; medians of {count}\n", flush=True)
+    in_a_row = 2 if quick else 50
+    print(f"1 control plane, no worker, {os.cpu_count()} cores", flush=True)
+    print(f"The first row is the median of {in_a_row}, and the last two are medians of {count}.\n", flush=True)
     sides = []
     for programs in checkouts.programs(other, "--dev"):
-        with tempfile.TemporaryDirectory(prefix="kubette-bench-") as folder:
-            first, *booted = waits(programs, Path(folder), 1 + count, 0.0, boots_ahead=False)
-            _, *ahead = waits(programs, Path(folder), 1 + count, TEST_S, boots_ahead=True)
-        sides.append({FIRST: [first], PREPARED: booted, AHEAD: ahead})
+        with tempfile.TemporaryDirectory(prefix="kubette-bench-") as name:
+            folder = Path(name)
+            empty = TESTS.format(count=1 + count, test_s=0.0)
+            first, *booted = waits(programs, folder, empty, boot_ahead=False, rollback=False)
+            slow = TESTS.format(count=1 + count, test_s=TEST_S)
+            _, *ahead = waits(programs, folder, slow, boot_ahead=True, rollback=False)
+            clean = waits(programs, folder, WORKING_TESTS.format(count=1 + in_a_row), boot_ahead=False)
+        sides.append({CLEAN: clean, FIRST: [first], PREPARED: booted, AHEAD: ahead})
     return checkouts.show(sides)

@@ -60,6 +60,26 @@ def test_tools(kubette_cluster, helm):
     cluster.kubette("load", "image", "--tag=app:2")
     assert "app:2" in cluster.machines["controlplane"].run("crictl images --output=json").stdout
 """
+REUSED = """
+import pytest
+
+names = []
+
+@pytest.mark.parametrize("number", range(3))
+def test_it(kubette_cluster, kubectl, number):
+    cluster = kubette_cluster()
+    names.append(cluster.name)
+    kubectl("create", "configmap", "mine")
+    program = cluster.spawn("echo", number)
+    program.process.wait()
+    assert program.log.read_text() == f"{number}\\n"
+    assert cluster.machines["controlplane"].run("test -e /root/mine", check=False).returncode == 1
+    if number == 1:
+        cluster.machines["controlplane"].run("touch /root/mine")
+
+def test_only_the_file_cost_a_boot():
+    assert names[0] == names[1] != names[2]
+"""
 
 
 @pytest.fixture(scope="module")
@@ -149,6 +169,13 @@ def test_helm_and_subprocesses_reach_the_cluster_and_loaded_images_are_removed(
     printed = run_pytest(tmp_path, home, "test_tools.py")
     assert "1 passed" in printed, printed
     assert list(home.glob(".images/layers/*")) == []
+
+
+def test_the_next_test_gets_the_same_cluster_unless_a_machine_was_changed(tmp_path: Path, home: Path) -> None:
+    (tmp_path / "test_reused.py").write_text(REUSED)
+    printed = run_pytest(tmp_path, home, "-rP")
+    assert "4 passed" in printed, printed
+    assert "because file /root/mine is new on controlplane" in printed
 
 
 def test_nothing_is_left_of_a_pytest_that_is_killed(tmp_path: Path, home: Path) -> None:

@@ -60,6 +60,8 @@ EXAMPLES = {
     "load": Example("load --tag=app:1 {image}"),
     "backup": Example("backup files/snapshot.db"),
     "restore": Example("restore --yes", ("backup", "kubectl create configmap later")),
+    "checkpoint": Example("checkpoint"),
+    "rollback": Example("rollback --reboot", ("checkpoint", "kubectl create configmap later")),
     "export": Example("export files/export"),
     "swap": Example("swap kube-scheduler {program}"),
     "addon-enable": Example(_REGISTRY[1], _REGISTRY[:1]),
@@ -169,6 +171,7 @@ class Desk:
         assert (name.replace("copy", "kubette-copy") in contexts) == cluster_dir.exists() == cluster_dir.root.exists()
         assert journal.read(cluster_dir) == []
         return {
+            "scratch": (cluster_dir.checkpoints / ".scratch").exists(),
             "files": sorted(str(path.relative_to(self.disk)) for path in self.disk.glob("files/**/*")),
             "images": sorted(index.read(cluster_dir.image_store).names),
             "cluster": _content(cluster_dir) if cluster_dir.exists() else None,

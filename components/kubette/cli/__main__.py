@@ -42,6 +42,8 @@ COMMANDS = {
     "check": "Check a cluster or a saved history for lost writes, watch gaps and duplicate processes",
     "clock": "Show, step or speed up the cluster's time: clock [+5m]",
     "fork": "Copy a running cluster: fork NAME",
+    "checkpoint": "Save the state of a running cluster for rollbacks: checkpoint [NAME], --list, --delete NAME",
+    "rollback": "Discard everything since a checkpoint, without a restart if possible: rollback [NAME]",
     "at": "Show the API as it was: at REVISION get ...",
     "audit": "Check a cluster against the CIS benchmark: audit cis",
     "kubeconfig": "Print the administrator's kubeconfig, or its path",
@@ -50,7 +52,7 @@ COMMANDS = {
     "list": "List the clusters",
     "versions": "List the Kubernetes releases that a cluster can run: versions [LINE]",
 }
-_BOOTING = ("up", "fork")
+_BOOTING = ("up", "fork", "rollback")
 
 
 def main(argv: Sequence[str] | None = None) -> int:

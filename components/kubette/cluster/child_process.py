@@ -9,36 +9,38 @@ from kubette.machines import namespaces
 from kubette.stdx import forking
 
 
-def call(work: Callable[[], object], describe: Callable[[Exception], str] = str) -> None:
+def call(work: Callable[[], object], describe: Callable[[Exception], str] = str) -> str:
     """The caller must have a single thread. A failure of `work` becomes a CommandError with the text of `describe`.
 
     The child has a session of its own. However the caller ends, `work` gets one KeyboardInterrupt and can clean up.
+    If `work` returns a text, this returns it too.
     """
-    complaints, complain = os.pipe()
+    reading, writing = os.pipe()
     parent = os.getpid()
     wait, go = os.pipe()  # The child begins only when a Ctrl-C would make the caller end it.
     child = forking.fork()
     if child == 0:
         code = 1
         try:
-            os.close(complaints)
+            os.close(reading)
             os.close(go)
             if not os.read(wait, 1):
-                return
+                return ""
             os.setsid()
             signal.signal(signal.SIGTERM, _interrupt_once)
             follow(parent)
-            work()
+            if isinstance(result := work(), str):
+                os.write(writing, result.encode(errors="replace"))
             code = 0
         except Exception as error:
-            os.write(complain, describe(error).encode(errors="replace"))
+            os.write(writing, describe(error).encode(errors="replace"))
         finally:
             os._exit(code)
-    os.close(complain)
+    os.close(writing)
     try:
         os.write(go, b"!")
-        with open(complaints, errors="replace") as told:
-            complaint = told.read()
+        with open(reading, errors="replace") as told:
+            text = told.read()
     except BaseException:
         os.kill(child, signal.SIGTERM)
         raise
@@ -47,7 +49,8 @@ def call(work: Callable[[], object], describe: Callable[[Exception], str] = str)
         os.close(go)
         status = os.waitpid(child, 0)[1]
     if status:
-        raise CommandError(complaint or "the process that did the work was killed")
+        raise CommandError(text or "the process that did the work was killed")
+    return text
 
 
 def follow(parent: int) -> None:

@@ -20,7 +20,7 @@ from kubette.oci import errors, index, layers, store, store_protocol
 from kubette.stdx import files
 
 # the rest is made at each start, or is the original's own past: its logs, backups and faults
-_COPIED = ("machines", "clock")
+COPIED = ("machines", "clock")
 
 
 @dataclasses.dataclass
@@ -37,10 +37,14 @@ class Copy(Operation):
         return {"copy": lambda: copy(self.cluster_dir, layout.Layout(Path(self.target)))}
 
     def undo(self) -> None:
-        """The copying process resumes the machines itself, unless it is killed too."""
-        for name in set(self.running) & set(_machines_in(self.cluster_dir, "paused")):
-            with client.Control(self.cluster_dir) as control:
-                control.call("ResumeMachine", name=name)
+        resume(self.cluster_dir, self.running)
+
+
+def resume(cluster_dir: layout.Layout, machines: list[str]) -> None:
+    """The copying process resumes the machines itself, unless it is killed too."""
+    for name in set(machines) & set(machines_in(cluster_dir, "paused")):
+        with client.Control(cluster_dir) as control:
+            control.call("ResumeMachine", name=name)
 
 
 def copy_locked(source: layout.Layout, target: layout.Layout, progress: Progress) -> spec.Cluster:
@@ -49,18 +53,19 @@ def copy_locked(source: layout.Layout, target: layout.Layout, progress: Progress
         if current.interrupted:
             raise CommandError(f'cannot copy cluster "{source.root.name}": {report.lines(source)[0]}')
         with progress.phase("Copying the machines' disks"):
-            current.run(Copy(source, progress, str(target.root), _machines_in(source, "running")))
+            current.run(Copy(source, progress, str(target.root), machines_in(source, "running")))
         return renamed(source.load(), target)
 
 
-def copy(source: layout.Layout, target: layout.Layout) -> spec.Cluster:
+def copy(source: layout.Layout, target: layout.Layout, keeps_identity: bool = False) -> spec.Cluster:
     """Fill the directory `target`, and return what its `cluster.json` has to hold.
 
+    With `keeps_identity` the machines keep their IDs, so the copy may only ever take the original's place.
     The process must have one thread. Raises CommandError.
     """
     parent = os.getpid()
     try:
-        child_process.call(lambda: _be_copier(source, target, parent), _cause)
+        child_process.call(lambda: _be_copier(source, target, parent, keeps_identity), _cause)
     except CommandError as error:
         raise CommandError(f'cannot copy cluster "{source.root.name}": {error}') from None
     return renamed(source.load(), target)
@@ -70,7 +75,7 @@ def renamed(original: spec.Cluster, target: layout.Layout) -> spec.Cluster:
     return dataclasses.replace(original, name=target.root.name, context_name="")
 
 
-def _machines_in(cluster_dir: layout.Layout, state: str) -> list[str]:
+def machines_in(cluster_dir: layout.Layout, state: str) -> list[str]:
     if not cluster_dir.is_running():
         return []
     with client.Control(cluster_dir) as control:
@@ -83,18 +88,19 @@ def _cause(error: Exception) -> str:
     return f"{error.filename}: {errors.cause(error)}" if isinstance(error, OSError) and error.filename else str(error)
 
 
-def _be_copier(source: layout.Layout, target: layout.Layout, parent: int) -> None:
+def _be_copier(source: layout.Layout, target: layout.Layout, parent: int, keeps_identity: bool) -> None:
     with client.Control(source) if source.is_running() else contextlib.nullcontext() as control:
         _become_owner(control)
         child_process.follow(parent)
-        trees = [TreeCopy(source.root / name, target.root / name) for name in _COPIED if (source.root / name).exists()]
+        trees = [TreeCopy(source.root / name, target.root / name) for name in COPIED if (source.root / name).exists()]
         for tree in trees if control else ():
             tree.draft()
         with standstill.of_cluster(control) if control else contextlib.nullcontext(set[int]()) as mapped:
             for tree in trees:
                 tree.finish(mapped)
         replacements.share(source, target, source.load())
-        _tell_apart(target, target.image_store)
+        if not keeps_identity:
+            _tell_apart(target, target.image_store)
 
 
 def _become_owner(control: client.Control | None) -> None:

@@ -9,6 +9,7 @@ import builtins
 import contextlib
 import functools
 import importlib
+import itertools
 import json
 import os
 import secrets
@@ -23,6 +24,7 @@ from kubette.cluster.config import ANY_PORT, ClusterConfig, Settings
 from kubette.cluster.errors import ClusterError
 from kubette.cluster.machine_config import MachineConfig
 from kubette.cluster.operations import report
+from kubette.library.checkpoint import Checkpoint, checkpoint_of
 from kubette.machines import layout, spec
 from kubette.machines.power import DRAIN_TIMEOUT_S, SWAP_TIMEOUT_S
 from kubette.machines.spec import DEFAULT_NAME
@@ -54,6 +56,7 @@ class Cluster:
     def __init__(self, place: layout.Layout, output: TextIO | None = None) -> None:
         self.cluster_dir = place
         self.started: builtins.list[Started] = []
+        self._spawned_before: dict[Checkpoint, builtins.list[Started]] = {}
         self._output = output
         self._is_owned = False
         self._closing = contextlib.ExitStack()
@@ -151,9 +154,13 @@ class Cluster:
         if command or env is not None:
             raise TypeError("start() takes either a command or settings of the cluster")
         worker.call(functools.partial(jobs.start, self.cluster_dir, changes), self._home, self._output)
-        for client in ("_connection", "api_client"):  # The port and the certificates may be new.
-            vars(self).pop(client, None)
+        self._forget_clients()
         return None
+
+    def _forget_clients(self) -> None:
+        """After a boot, the port and the certificates may be new."""
+        for client in ("_connection", "api_client"):
+            vars(self).pop(client, None)
 
     def stop(self) -> None:
         """Shut all machines down. The data stays, and `start` brings the cluster back."""
@@ -192,6 +199,71 @@ class Cluster:
         )
         copy._is_owned = True
         return copy
+
+    def checkpoint(self, name: str | None = None) -> Checkpoint:
+        """Save the state of the running cluster, so that `rollback` can return to it any number of times.
+
+        This first waits up to ten seconds for pods that are starting or stopping.
+        Without a `name`, the checkpoint gets the next number.
+        """
+        __tracebackhide__ = True
+        from kubette.library import jobs, worker
+
+        running = [started for started in self.started if started.process.poll() is None]
+        job = functools.partial(jobs.checkpoint, self.cluster_dir, name, _pids(running))
+        made = self._checkpoint(worker.call(job, self._home, self._output))
+        self._spawned_before[made] = running
+        return made
+
+    def checkpoints(self) -> builtins.list[Checkpoint]:
+        """Return the cluster's checkpoints, oldest first."""
+        from kubette.tools.checkpoints import storage
+
+        return [checkpoint_of(self.cluster_dir, stored) for stored in storage.listed(self.cluster_dir)]
+
+    def rollback(self, checkpoint: Checkpoint | str | None = None, *, reboot: bool = False) -> str:
+        """Discard everything that has happened since a checkpoint, by default the newest one.
+
+        The cluster's processes keep running, and the result is an empty string. If something has changed that cannot
+        be undone that way, or with `reboot`, the checkpoint's disks are booted. The result then says why.
+
+        Programs that `spawn` has started since the checkpoint are stopped. Those that ran at the checkpoint run
+        afterwards, and are restarted if the cluster is.
+        """
+        __tracebackhide__ = True
+        from kubette.library import jobs, worker
+
+        target = self._checkpoint(checkpoint)
+        kept = self._spawned_before.get(target, [])
+        for started in self.started:
+            if started not in kept:
+                started.stop()
+        self.started[:] = kept
+        if reason := self._roll_back(target.name, _pids(kept), reboot):
+            self._forget_clients()
+        ended = [started for started in kept if reason or started.process.poll() is not None]
+        for started in ended:
+            started.restart()
+        if ended:  # What they write when they start must not count as a change next time.
+            job = functools.partial(jobs.renew_baseline, self.cluster_dir, target.name, _pids(kept))
+            worker.call(job, self._home, self._output)
+        return reason
+
+    def _roll_back(self, name: str, programs: builtins.list[int], reboot: bool) -> str:
+        __tracebackhide__ = True
+        from kubette.library import jobs, worker
+
+        job = functools.partial(jobs.roll_back, self.cluster_dir, name, programs, reboot)
+        return worker.call(job, self._home, self._output)
+
+    def _checkpoint(self, wanted: Checkpoint | str | None) -> Checkpoint:
+        from kubette.tools.checkpoints import storage
+
+        name = wanted.name if isinstance(wanted, Checkpoint) else wanted
+        found = checkpoint_of(self.cluster_dir, storage.find(self.cluster_dir, name))
+        if isinstance(wanted, Checkpoint) and wanted != found:
+            raise ClusterError(f'checkpoint "{name}" is of another cluster, or has been deleted')
+        return found
 
     def abandon(self, *, lose_data: bool = False, force: bool = False) -> None:
         """Roll back an operation that was interrupted or cannot succeed. `status()["operations"]` lists it.
@@ -412,7 +484,8 @@ class Cluster:
         """
         from kubette.library.programs import Started
 
-        log = self.cluster_dir.root / "logs" / f"program-{len(self.started) + 1}.log"
+        logs = (self.cluster_dir.root / "logs" / f"program-{number}.log" for number in itertools.count(1))
+        log = next(log for log in logs if not log.exists())
         started = Started(command, {**self._variables, **(env or {})}, log)
         self.started.append(self._closing.enter_context(started))
         return started
@@ -470,6 +543,10 @@ class Cluster:
     def place(self) -> layout.Layout:
         """The former name of `cluster_dir`."""
         return self.cluster_dir
+
+
+def _pids(programs: list[Started]) -> list[int]:
+    return [started.process.pid for started in programs if started.process.poll() is None]
 
 
 def _home(home: StrPath | None) -> Path:

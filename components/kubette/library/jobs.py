@@ -77,6 +77,30 @@ def fork(
         images.mark_temporary(cluster_dir, cluster_dir.root.name)
 
 
+def checkpoint(cluster_dir: layout.Layout, name: str | None, programs: Sequence[int], progress: Progress) -> str:
+    from kubette.tools.checkpoints import taking
+
+    return taking.take(cluster_dir, name, programs, progress)
+
+
+def delete_checkpoint(cluster_dir: layout.Layout, name: str, progress: Progress) -> None:
+    from kubette.tools.checkpoints import taking
+
+    taking.delete(cluster_dir, name, progress)
+
+
+def roll_back(cluster_dir: layout.Layout, name: str, programs: Sequence[int], reboot: bool, progress: Progress) -> str:
+    from kubette.library import rollbacks
+
+    return rollbacks.roll_back(cluster_dir, name, programs, reboot, progress)
+
+
+def renew_baseline(cluster_dir: layout.Layout, name: str, programs: Sequence[int], progress: Progress) -> None:
+    from kubette.library import rollbacks
+
+    rollbacks.renew_baseline(cluster_dir, name, programs, progress)
+
+
 def delete(cluster_dir: layout.Layout, progress: Progress) -> None:
     from kubette.cluster import images, lifecycle
     from kubette.cluster.access import kubeconfig_file

@@ -114,15 +114,19 @@ class Started:
     def __init__(self, command: Sequence[Word], variables: Mapping[str, str], log: Path) -> None:
         self.command = [str(word) for word in command]
         self.log = log
+        self._variables = variables
+        self._start()
+
+    def _start(self) -> None:
         self._group = Group()
         try:
-            with open(log, "ab") as out:
+            with open(self.log, "ab") as out:
                 self.process = subprocess.Popen(
                     self.command,
                     stdin=subprocess.DEVNULL,
                     stdout=out,
                     stderr=out,
-                    env={**host_environment(), **variables},
+                    env={**host_environment(), **self._variables},
                     process_group=self._group.id,
                 )
         except OSError as error:
@@ -134,6 +138,11 @@ class Started:
 
     def __exit__(self, *_: object) -> None:
         self.stop()
+
+    def restart(self) -> None:
+        """Stop the program if it runs, and start it again. `process` is then a new one."""
+        self.stop()
+        self._start()
 
     def stop(self) -> None:
         """Send SIGTERM, and SIGKILL after five seconds at most. Its children are killed too."""

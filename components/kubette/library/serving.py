@@ -12,6 +12,7 @@ from kubette.cluster.errors import ClusterError
 from kubette.cluster.provision import leader_leases
 from kubette.library.api import Api
 from kubette.library.events import Events
+from kubette.machines import client, clocks, layout
 from kubette.stdx.mappings import get_in
 
 NAMESPACE = "kube-system"
@@ -22,13 +23,7 @@ def wait(api: Api, since: float) -> None:
     """Until controllers and scheduler have leaders, and the names and addresses of Services work, all by processes that
     were started after `since`.
     """
-    _wait(
-        api,
-        resources.LEASES,
-        "",
-        "the leaders of controllers and scheduler",
-        lambda leases: have_leaders(leases, since),
-    )
+    wait_leaders(api, since)
     pods = _wait(
         api,
         resources.PODS,
@@ -45,6 +40,30 @@ def wait(api: Api, since: float) -> None:
             "the endpoints of DNS",
             lambda found: _ready(found) == addresses,
         )
+
+
+def wait_leaders(api: Api, since: float) -> None:
+    what = "the leaders of controllers and scheduler"
+    _wait(api, resources.LEASES, "", what, lambda leases: have_leaders(leases, since))
+
+
+def wait_restarted(api: Api, uids: Collection[str], since: float) -> None:
+    """Wait until each of these pods is ready again, or has ended for good."""
+
+    def is_back(pod: Object) -> bool:
+        return runs(pod, since) or get_in(pod, "status", "phase") in ("Succeeded", "Failed")
+
+    def are_back(pods: Collection[Object]) -> bool:
+        return all(is_back(pod) for pod in pods if meta.uid(pod) in uids)
+
+    _wait(api, resources.PODS, "", "the pods that were ready before", are_back, namespace="")
+
+
+def booted_at(cluster_dir: layout.Layout) -> float:
+    """Return the time at which the first of a cluster's machines booted, by that machine's clock."""
+    with client.Control(cluster_dir) as control:
+        machines = control.status()["machines"]
+    return min(clocks.read(cluster_dir, machine["name"]).wall_at(machine["startedAt"]) for machine in machines)
 
 
 def wait_rolled_out(api: Api) -> None:
@@ -107,9 +126,14 @@ def _time(text: str | None) -> float:
 
 
 def _wait(
-    api: Api, resource: Resource, selector: str, what: str, holds: Callable[[Collection[Object]], bool]
+    api: Api,
+    resource: Resource,
+    selector: str,
+    what: str,
+    holds: Callable[[Collection[Object]], bool],
+    namespace: str = NAMESPACE,
 ) -> list[Object]:
-    with Events(api, resource.path(NAMESPACE), {"labelSelector": selector}) as events:
+    with Events(api, resource.path(namespace), {"labelSelector": selector}) as events:
         try:
             if not holds(events.objects.values()):
                 events.until(lambda _: holds(events.objects.values()), TIMEOUT_S)

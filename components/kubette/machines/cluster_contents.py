@@ -9,6 +9,7 @@ from pathlib import Path
 DIRECTORIES = (
     "backups",
     "chaos",
+    "checkpoints",
     "clock",
     "copying",
     "foreign-programs",

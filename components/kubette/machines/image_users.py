@@ -9,6 +9,7 @@ from kubette.machines import layout
 from kubette.oci import layers, store_protocol
 
 FILE_BYTES_MAX = 1 << 20
+OF_CHECKPOINT = "images"  # This file in a checkpoint lists the IDs of the images that a rollback needs.
 
 
 @dataclass(frozen=True, slots=True)
@@ -36,7 +37,12 @@ def id_of(cluster_dir: layout.Layout, machine: str) -> str:
 
 
 def everywhere(home: Path) -> list[User]:
-    return [user for cluster_dir in layout.clusters(home) for user in of(cluster_dir)]
+    return [user for cluster_dir in layout.clusters(home) for user in (*of(cluster_dir), _checkpoints_of(cluster_dir))]
+
+
+def _checkpoints_of(cluster_dir: layout.Layout) -> User:
+    lists = [_read(checkpoint, f"/{OF_CHECKPOINT}") for checkpoint in cluster_dir.checkpoints.glob("[!.]*")]
+    return User(cluster_dir.root.name, "", frozenset(" ".join(lists).split()), "")
 
 
 def _read(root: Path, name: str) -> str:

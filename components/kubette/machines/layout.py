@@ -77,6 +77,10 @@ class Layout:
         return self.programs / "usr/lib/systemd/system"
 
     @property
+    def checkpoints(self) -> Path:
+        return self.root / "checkpoints"
+
+    @property
     def foreign_programs(self) -> Path:
         """The cluster's copies of programs that replace ours, named by their checksums."""
         return self.root / "foreign-programs"

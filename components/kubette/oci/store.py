@@ -10,7 +10,6 @@ programs in it.
 """
 
 import contextlib
-import ctypes
 import fcntl
 import json
 import os
@@ -24,7 +23,7 @@ from pathlib import Path
 
 from kubette.oci import errors, index, layers, manifests, streams, unpack
 from kubette.oci.errors import ImageError
-from kubette.stdx import id_maps
+from kubette.stdx import files, id_maps
 
 LAYERS_AT_ONCE = 3  # containerd's max_concurrent_downloads
 # The name of a layer, of its lock or of its download. Anything else in the store is the user's.
@@ -138,9 +137,12 @@ class Store:
         """Wait until new layers are on the disk. Containers need not wait for this: see `index.is_whole`."""
         if not any(self.root.glob(f"layers/*/{index.UNSYNCED}")):
             return
-        with self.adding(), (self.root / "lock").open() as file:
+        with self.adding():
             marks = [mark for mark in self.root.glob(f"layers/*/{index.UNSYNCED}") if index.is_whole(mark.parent)]
-            if marks and ctypes.CDLL(None).syncfs(file.fileno()) == 0:
+            if not marks:
+                return
+            with contextlib.suppress(OSError):  # The marks stay, and a later call tries again.
+                files.sync_file_system(self.root)
                 for mark in marks:
                     mark.unlink(missing_ok=True)
 

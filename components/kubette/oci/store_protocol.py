@@ -25,3 +25,4 @@ MACHINE_ID = "/etc/machine-id"
 RUNTIME_ROOT = "/var/lib/containerd"
 IN_USE = "images-in-use"  # the ids of the images that containers are made of, one a line
 NO_OVERLAY = "no-overlay"  # why a container's tree had to be copied
+CATALOGUE_IMAGES = "io.containerd.grpc.v1.cri/images.json"  # the names that were pulled from the catalogue

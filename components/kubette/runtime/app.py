@@ -13,6 +13,7 @@ from typing import Any
 from kubette.component_base import init_client, logs, notify, programs
 from kubette.component_base.run import StartupError
 from kubette.cri import services
+from kubette.oci import store_protocol
 from kubette.runtime import config as settings_module
 from kubette.runtime import (
     containers,
@@ -158,7 +159,7 @@ async def serve(settings: settings_module.Settings) -> None:
         settings.cni_configuration, settings.cni_state, settings.network_namespaces, settings.has_default_cni
     )
     catalogue = image_catalogue.entries(image_catalogue.Host(has=lambda program: shutil.which(program) is not None))
-    store = images.Images(settings.cri_root / "images.json", catalogue, host_store.HostStore(now))
+    store = images.Images(settings.root / store_protocol.CATALOGUE_IMAGES, catalogue, host_store.HostStore(now))
     broadcast = events.Broadcast()
     init = init_units.Units(
         settings.init_socket, lambda unit: service.unit_changed(unit), lambda units: service.units_listed(units)

@@ -110,13 +110,26 @@ class Images:
         self._real_of: object = None
         self._sources: dict[str, str] = {}  # of real images, by id: where the last pull found it
         self._missed: deque[str] = deque(maxlen=IMAGES_MAX)  # names whose pull timed out
-        if path.exists():
-            for name in json.loads(path.read_text()):
-                repository, _, tag = name.rpartition(":")
-                if repository in catalogue:
-                    self._played[name] = _of_catalogue(catalogue[repository], repository, tag)
+        self._saved = ""
+        self._load()
+
+    def _load(self) -> None:
+        """The host replaces the file when it rolls the cluster back, as it does with the store's index."""
+        try:
+            saved = self._path.read_text()
+        except FileNotFoundError:
+            return
+        if saved == self._saved:
+            return
+        self._saved = saved
+        self._played = {}
+        for name in json.loads(saved):
+            repository, _, tag = name.rpartition(":")
+            if repository in self._catalogue:
+                self._played[name] = _of_catalogue(self._catalogue[repository], repository, tag)
 
     def __iter__(self) -> Iterator[Pulled]:
+        self._load()
         if (held := self.host.images()) is not self._real_of:
             self._real_of, self._real = held, [self._of_store(image, names) for image, names in held]
             # A stand-in gives way to the real image, pulled or loaded.
@@ -206,6 +219,7 @@ class Images:
                 "RESOURCE_EXHAUSTED", f"failed to pull image: {IMAGES_MAX} images are on this machine already"
             )
         pulled = _of_catalogue(entry, wanted.repository, wanted.tag or "latest", why and f", because {why}")
+        self._load()
         self._played[pulled.tags[0]] = pulled
         self._save()
         return pulled.id
@@ -230,4 +244,6 @@ class Images:
 
     def _save(self) -> None:
         self._path.parent.mkdir(parents=True, exist_ok=True)
-        files.write_atomic(self._path, json.dumps(sorted(self._played)))
+        saved = json.dumps(sorted(self._played))
+        files.write_atomic(self._path, saved)
+        self._saved = saved

@@ -5,8 +5,10 @@ then the kernel is asked directly.
 """
 
 import os
+import signal
 
 _SYS_PIDFD_OPEN = 434  # the same on every architecture
+_SYS_PIDFD_SEND_SIGNAL = 424
 _MFD_CLOEXEC = 1
 
 
@@ -17,6 +19,14 @@ def pidfd_open(pid: int) -> int:
     return _call("syscall", _SYS_PIDFD_OPEN, pid, 0)
 
 
+def send_signal(process_fd: int, number: int) -> None:
+    """Signal the process of a pidfd, or of an open directory in /proc."""
+    if hasattr(signal, "pidfd_send_signal"):
+        signal.pidfd_send_signal(process_fd, number)
+    else:
+        _call("syscall", _SYS_PIDFD_SEND_SIGNAL, process_fd, number, None, 0)
+
+
 def memory_file(name: str) -> int:
     """A new file without a place, closed when a program is executed. `/proc/self/fd/N` is its path."""
     if hasattr(os, "memfd_create"):
@@ -24,7 +34,7 @@ def memory_file(name: str) -> int:
     return _call("memfd_create", name.encode(), _MFD_CLOEXEC)
 
 
-def _call(function: str, *arguments: int | bytes) -> int:
+def _call(function: str, *arguments: int | bytes | None) -> int:
     import ctypes
 
     answer: int = getattr(ctypes.CDLL(None, use_errno=True), function)(*arguments)

@@ -19,6 +19,18 @@ def fsync_directory(path: Path) -> None:
         os.close(fd)
 
 
+def sync_file_system(path: Path) -> None:
+    """Wait until everything on the file system of `path` is on the disk. For a tree, that is quicker than fsync."""
+    import ctypes
+
+    fd = os.open(path, os.O_RDONLY | os.O_CLOEXEC)
+    try:
+        if ctypes.CDLL(None, use_errno=True).syncfs(fd):
+            raise OSError(ctypes.get_errno(), os.strerror(ctypes.get_errno()), str(path))
+    finally:
+        os.close(fd)
+
+
 def write_atomic(path: Path, content: bytes | str, mode: int = 0o644, durable: bool = False) -> None:
     """Replace `path` by `content`: a reader sees the old file or the new one, never a part.
 

@@ -9,6 +9,7 @@ user too.
 """
 
 import errno
+import hashlib
 import os
 import socket
 import struct
@@ -31,6 +32,7 @@ _NEWSET = 9
 _DELSET = 11
 _NEWSETELEM = 12
 _DELSETELEM = 14
+_GETCHAIN = 4
 _GETRULE = 7
 _GETSETELEM = 13
 _REQUEST = 1
@@ -62,6 +64,7 @@ _PROTOCOL = 16
 _ELEMENTS_MAX = 1000  # a message: an attribute ends at 64 KB
 _SEND_BYTES = 8 << 20  # asked for; the kernel grants an ordinary user some 400 KB
 _TIMEOUT_S = 10.0
+_RENEWED = ("counter", "lookup")
 
 BRIDGE = 7  # NFPROTO_BRIDGE: a table of this family sees frames as they pass a bridge
 ACCEPT = 1
@@ -522,6 +525,21 @@ def read_jumps(table: str, name: str) -> dict[bytes, str]:
     return {dict(_parts(element[1]))[1]: chain for element in elements for chain in _jumps(element.get(2, b""))}
 
 
+def read_digests() -> dict[tuple[str, str], str]:
+    """Return a text for every chain of every table, which changes when its policy or its rules do. Raises OSError.
+
+    The order of rules does not count. Neither do handles, counters and the names of sets, which a rewrite renews.
+    """
+    contents: dict[tuple[str, str], list[bytes]] = {}
+    for chain in map(dict, _dump(_GETCHAIN, b"", socket.AF_UNSPEC)):
+        contents.setdefault((_name(chain[1]), _name(chain[3])), []).append(chain.get(5, b""))
+    for rule in map(dict, _dump(_GETRULE, b"", socket.AF_UNSPEC)):
+        expressions = (dict(_parts(each)) for _, each in _parts(rule.get(4, b"")))
+        stable = [each[1] + (b"" if _name(each[1]) in _RENEWED else each.get(2, b"")) for each in expressions]
+        contents.setdefault((_name(rule[1]), _name(rule[2])), []).append(b"".join(stable))
+    return {chain: hashlib.sha256(b"".join(sorted(parts))).hexdigest() for chain, parts in contents.items()}
+
+
 def _jumps(data: bytes) -> list[str]:
     return [_name(value) for kind, value in _parts(dict(_parts(data)).get(2, b"")) if kind == 2]
 
@@ -540,10 +558,10 @@ def _parts(data: bytes) -> list[tuple[int, bytes]]:
     return parts
 
 
-def _dump(kind: int, body: bytes) -> Iterator[list[tuple[int, bytes]]]:
+def _dump(kind: int, body: bytes, family: int = socket.AF_INET) -> Iterator[list[tuple[int, bytes]]]:
     with socket.socket(socket.AF_NETLINK, socket.SOCK_RAW | socket.SOCK_CLOEXEC, _NETLINK_NETFILTER) as netlink:
         netlink.settimeout(_TIMEOUT_S)
-        netlink.send(_message(_NFNL_SUBSYS_NFTABLES << 8 | kind, _REQUEST | _DUMP, 1, body, family=socket.AF_INET))
+        netlink.send(_message(_NFNL_SUBSYS_NFTABLES << 8 | kind, _REQUEST | _DUMP, 1, body, family=family))
         while True:
             answer = netlink.recv(1 << 16)
             while len(answer) >= 20:

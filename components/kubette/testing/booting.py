@@ -1,22 +1,29 @@
-"""What children of the daemon do: prepare a state, boot a copy of it, and remove a cluster."""
+"""What children of the daemon do: prepare a state, boot a copy of it, roll it back, and remove a cluster."""
 
+import contextlib
 import dataclasses
 import io
 import math
 import os
 import signal
+from collections.abc import Sequence
 from pathlib import Path
 
 from kubette.cluster import config as cluster_config
 from kubette.cluster import lifecycle
 from kubette.cluster.config import ANY_PORT, ClusterConfig
 from kubette.cluster.errors import ClusterError
+from kubette.cluster.operations import session
 from kubette.cluster.progress import Progress
 from kubette.cluster.provision import hollow_nodes, leader_leases
-from kubette.library import serving
+from kubette.library import rollbacks, serving
 from kubette.library.api import Api
-from kubette.machines import client, clocks, layout, processes
+from kubette.machines import client, layout, ownership, processes
 from kubette.testing import prepared
+from kubette.tools.checkpoints import in_place, recording
+from kubette.tools.snapshots import backup
+
+_FRESH = ".fresh.json"  # No checkpoint can have this name.
 
 
 def start(cluster_dir: layout.Layout, config: ClusterConfig, states: prepared.States) -> None:
@@ -39,7 +46,7 @@ def start(cluster_dir: layout.Layout, config: ClusterConfig, states: prepared.St
                 is_last_try = True
         try:
             lifecycle.fork(state, cluster_dir, changes, _silent(), source_lock=states.of(shape, hollow.file))
-            serving.wait(Api(cluster_dir.kubeconfig), _started(cluster_dir))
+            serving.wait(Api(cluster_dir.kubeconfig), serving.booted_at(cluster_dir))
             return
         except ClusterError:
             # The state of an earlier run may be damaged by a power cut, or by a CI cache that restored part of it.
@@ -51,7 +58,31 @@ def start(cluster_dir: layout.Layout, config: ClusterConfig, states: prepared.St
 def start_copy(source: layout.Layout, cluster_dir: layout.Layout) -> None:
     """Boot a copy of a test's cluster."""
     lifecycle.fork(source, cluster_dir, {"api_port": ANY_PORT}, _silent())
-    serving.wait(Api(cluster_dir.kubeconfig), _started(cluster_dir))
+    serving.wait(Api(cluster_dir.kubeconfig), serving.booted_at(cluster_dir))
+
+
+def remember(cluster_dir: layout.Layout) -> None:
+    """Record the state of a fresh cluster. Its disks need no copy, because the prepared state has them."""
+    cluster_dir.checkpoints.mkdir(mode=0o700, exist_ok=True)
+    # Without a baseline the cluster merely cannot be used a second time.
+    with contextlib.suppress(ClusterError):
+        recording.record(cluster_dir, cluster_dir.checkpoints / _FRESH, ())
+
+
+def refresh(cluster_dir: layout.Layout) -> str:
+    """Make a used cluster as it was at `remember`. Return why that was impossible, or nothing."""
+    with session.locked(cluster_dir, _silent()) as current:
+        if current.interrupted:
+            return f"{current.interrupted[-1]} was interrupted"
+        if reason := in_place.attempt(cluster_dir, cluster_dir.checkpoints / _FRESH, looks_first=False):
+            return reason
+        for leftover in (*cluster_dir.checkpoints.glob("[!.]*"), backup.folder(cluster_dir)):
+            ownership.remove(leftover)
+    return ""
+
+
+def roll_back(cluster_dir: layout.Layout, name: str, programs: Sequence[int], reboot: bool) -> str:
+    return rollbacks.roll_back(cluster_dir, name, programs, reboot, _silent())
 
 
 def stop(cluster_dir: layout.Layout) -> None:
@@ -76,21 +107,13 @@ def _prepare(cluster_dir: layout.Layout, config: ClusterConfig, state: layout.La
         )
         api = Api(cluster_dir.kubeconfig)
         serving.wait_rolled_out(api)
-        serving.wait(api, _started(cluster_dir))
+        serving.wait(api, serving.booted_at(cluster_dir))
         _stop_leaders(cluster_dir)
         leader_leases.release(cluster_dir.kubeconfig, {machine.name: math.inf for machine in cluster.machines})
         stop(cluster_dir)
         cluster_dir.root.rename(state.root)
     finally:
         remove(cluster_dir)
-
-
-def _started(cluster_dir: layout.Layout) -> float:
-    with client.Control(cluster_dir) as control:
-        return min(
-            clocks.read(cluster_dir, machine["name"]).wall_at(machine["startedAt"])
-            for machine in control.status()["machines"]
-        )
 
 
 def _stop_leaders(cluster_dir: layout.Layout) -> None:

@@ -2,20 +2,34 @@
 
 import os
 import sys
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from pathlib import Path
+from typing import Protocol
 
 from kubette.cluster.errors import ClusterError
 from kubette.library import cluster as library
 from kubette.library.programs import Program, Word
 from kubette.machines import layout
+from kubette.stdx.clock import SYSTEM_CLOCK
+
+
+class Owner(Protocol):
+    """What the plugin does for its clusters."""
+
+    def roll_back(self, cluster: "Cluster", checkpoint: str, programs: Sequence[int], reboot: bool) -> str: ...
+
+    def roll_back_between_tests(self, cluster: "Cluster") -> None: ...
 
 
 class Cluster(library.Cluster):
     """A `kubette.Cluster` that the pytest plugin boots and removes."""
 
-    def __init__(self, place: layout.Layout, project: Path, fork: Callable[["Cluster"], "Cluster"]) -> None:
+    def __init__(
+        self, place: layout.Layout, project: Path, fork: Callable[["Cluster"], "Cluster"], owner: Owner | None = None
+    ) -> None:
         super().__init__(place)
+        self.handed_out_at = SYSTEM_CLOCK.host_wall()  # Older lines of its logs may come from an earlier test.
+        self._owner = owner
         self._project = project
         self._fork = fork
 
@@ -32,6 +46,18 @@ class Cluster(library.Cluster):
         if name is not None or api_port is not None:
             raise ClusterError("fork() takes no name or port in a test: each cluster gets its own")
         return self._fork(self)
+
+    def rollback_between_tests(self) -> None:
+        """Make a checkpoint, and let every test that uses the calling fixture begin at it."""
+        __tracebackhide__ = True
+        assert self._owner is not None, self
+        self._owner.roll_back_between_tests(self)
+
+    def _roll_back(self, name: str, programs: list[int], reboot: bool) -> str:
+        """The plugin's daemon has imported everything already, and a new worker process has not."""
+        if self._owner is None:
+            return super()._roll_back(name, programs, reboot)
+        return self._owner.roll_back(self, name, programs, reboot)
 
     def _path(self, path: library.StrPath) -> str:
         """A path that does not exist from the working directory is taken from pytest's root directory."""

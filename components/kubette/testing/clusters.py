@@ -6,7 +6,7 @@ From its first use on it is a plugin itself.
 import contextlib
 import functools
 import itertools
-from collections.abc import Callable, Generator, Iterator
+from collections.abc import Callable, Generator, Iterator, Sequence
 from pathlib import Path
 from typing import Any, Protocol, TypeVar, cast
 
@@ -14,6 +14,8 @@ import pytest
 
 from kubette.cluster.config import ClusterConfig
 from kubette.cluster.errors import ClusterError
+from kubette.library.checkpoint import Checkpoint
+from kubette.machines import layout
 from kubette.testing import report, shape
 from kubette.testing.cluster import Cluster
 from kubette.testing.orders import Order, Orders
@@ -59,7 +61,10 @@ class _Following:
 
 
 class Clusters:
-    def __init__(self, position: Position, project: Path, boots_ahead: bool, upstream: str = "") -> None:
+    def __init__(
+        self, position: Position, project: Path, boots_ahead: bool, upstream: str = "", rolls_back: bool = True
+    ) -> None:
+        self._rolls_back = rolls_back
         self._upstream = upstream
         self._position = position
         self._project = project
@@ -73,6 +78,10 @@ class Clusters:
         self._shared: dict[tuple[str, ClusterConfig], Cluster] = {}
         self._last_config: ClusterConfig | None = None
         self._ahead: Order | None = None  # by the last config
+        self._idle: list[layout.Layout] = []  # They have been rolled back, and are of the last config too.
+        self._configs: dict[Cluster, ClusterConfig] = {}  # A fork has none, and is never used again.
+        self._expects_boot = not rolls_back
+        self._starts: list[tuple[Cluster, Checkpoint]] = []  # from `rollback_between_tests`
 
     def __repr__(self) -> str:
         return "<kubette_cluster>"
@@ -89,7 +98,7 @@ class Clusters:
             if scope is not None:
                 return self._hand_out(self._share(scope, wanted))
             return self._own(
-                self._order(wanted, self._setting_up[-1].node if self._setting_up else self._position.item)
+                self._obtain(wanted, self._setting_up[-1].node if self._setting_up else self._position.item)
             )
 
     def current(self) -> Cluster:
@@ -115,6 +124,16 @@ class Clusters:
             if cluster in self._alive and cluster not in self._owned:
                 cluster.chaos.heal({fault["id"] for fault in cluster.chaos.in_force()} - kept)
 
+    def roll_back(self, cluster: Cluster, checkpoint: str, programs: Sequence[int], reboot: bool) -> str:
+        return self._daemon().roll_back(cluster.cluster_dir, checkpoint, programs, reboot).reason()
+
+    def roll_back_between_tests(self, cluster: Cluster) -> None:
+        if not self._setting_up:
+            raise ClusterError("call rollback_between_tests() in a fixture with a scope wider than one test")
+        start = (cluster, cluster.checkpoint())
+        self._starts.append(start)
+        self._setting_up[-1].addfinalizer(functools.partial(self._starts.remove, start))
+
     def close(self) -> None:
         for cluster in self._alive:
             cluster.close()
@@ -129,20 +148,34 @@ class Clusters:
         self._orders = self._orders or Orders()
         return self._orders
 
-    def _order(self, config: ClusterConfig, owner: Node) -> Order:
-        """The next cluster is taken to be like this one, unless this one was unlike the last."""
-        ahead = self._ahead
-        self._ahead = None
+    def _obtain(self, config: ClusterConfig, owner: Node) -> Cluster:
+        """Return a clean cluster. The next one is taken to be like it, unless it is unlike the last."""
         is_again = self._last_config in (None, config)
         self._last_config = config
-        if ahead is not None and not is_again:
+        if not is_again:
+            self._remove_spares()
+        is_wanted_after = self._is_wanted_after(owner)
+        if self._idle:
+            cluster_dir = self._idle.pop()
+        else:
+            order = self._ahead or self._daemon().start(config, self._rolls_back and is_wanted_after)
+            self._ahead = None
+            cluster_dir = order.wait()
+        is_boot_due = is_again and self._expects_boot and not self._idle and is_wanted_after
+        if self._boots_ahead and is_boot_due and self._ahead is None:
+            self._ahead = self._daemon().start(config, self._rolls_back)
+        cluster = self._made(cluster_dir)
+        self._configs[cluster] = config
+        return cluster
+
+    def _remove_spares(self) -> None:
+        """They may hold ports of the host that the next cluster needs."""
+        while self._idle:
+            self._daemon().remove(self._idle.pop()).wait()
+        if self._ahead is not None:
             with contextlib.suppress(ClusterError):
-                self._daemon().remove(ahead.wait()).wait()
-        order = ahead if ahead is not None and is_again else self._daemon().start(config)
-        order.wait()
-        if self._boots_ahead and is_again and self._is_wanted_after(owner):
-            self._ahead = self._daemon().start(config)
-        return order
+                self._daemon().remove(self._ahead.wait()).wait()
+        self._ahead = None
 
     def _is_wanted_after(self, owner: Node) -> bool:
         """Whether a test outside of the owner is to come that may ask for a cluster."""
@@ -158,26 +191,26 @@ class Clusters:
         item = self._position.item
         node = item.getparent(_NODES[scope]) or (item.session if scope == "package" else item)  # as it is with fixtures
         if self._shared.get((node.nodeid, config)) not in self._alive:
-            cluster = self._shared[node.nodeid, config] = self._made(self._order(config, node))
+            cluster = self._shared[node.nodeid, config] = self._obtain(config, node)
             if node is item:
                 self._owned.append(cluster)
             else:
-                node.addfinalizer(functools.partial(self._remove, cluster))
+                node.addfinalizer(functools.partial(self._release, cluster))
         return self._shared[node.nodeid, config]
 
-    def _own(self, order: Order) -> Cluster:
-        cluster = self._made(order)
+    def _own(self, cluster: Cluster) -> Cluster:
         if self._setting_up:
-            self._setting_up[-1].addfinalizer(functools.partial(self._remove, cluster))
+            self._setting_up[-1].addfinalizer(functools.partial(self._release, cluster))
         else:
             self._owned.append(cluster)
         return self._hand_out(cluster)
 
-    def _made(self, order: Order) -> Cluster:
-        self._alive.append(
-            Cluster(order.wait(), self._project, lambda source: self._own(self._daemon().fork(source.cluster_dir)))
-        )
+    def _made(self, cluster_dir: layout.Layout) -> Cluster:
+        self._alive.append(Cluster(cluster_dir, self._project, self._fork, self))
         return self._alive[-1]
+
+    def _fork(self, source: Cluster) -> Cluster:
+        return self._own(self._made(self._daemon().fork(source.cluster_dir).wait()))
 
     def _hand_out(self, cluster: Cluster) -> Cluster:
         if self._setting_up:
@@ -190,11 +223,38 @@ class Clusters:
         found = [*(cluster for name, cluster in self._of_fixtures if name in fixtures), *self._asked]
         return [cluster for cluster in found if cluster in self._alive]
 
-    def _remove(self, cluster: Cluster) -> None:
-        if cluster in self._alive:
-            self._alive.remove(cluster)
-            cluster.close()
+    def _release(self, cluster: Cluster) -> None:
+        """Keep a cluster for the next test if it can be rolled back in place, and remove it otherwise."""
+        if cluster not in self._alive:
+            return
+        self._alive.remove(cluster)
+        cluster.close()
+        is_wanted = self._configs.pop(cluster, None) == self._last_config and self._is_wanted_after(self._position.item)
+        if self._rolls_back and is_wanted and self._maybe_refresh(cluster):
+            self._idle.append(cluster.cluster_dir)
+        else:
             self._daemon().remove(cluster.cluster_dir).wait()
+
+    def _maybe_refresh(self, cluster: Cluster) -> bool:
+        try:
+            reason = self._daemon().refresh(cluster.cluster_dir).reason()
+        except ClusterError as error:  # The test may have deleted its cluster.
+            reason = str(error)
+        self._expects_boot = bool(reason)  # The next test probably does what this one did.
+        self._report_boot(cluster, reason)
+        return not reason
+
+    def _report_boot(self, cluster: Cluster, reason: str) -> None:
+        if reason:
+            text = f"Cluster {cluster.name} was not rolled back in place, because {reason}.\n"
+            self._position.item.add_report_section("teardown", "kubette", text)
+
+    def _return_to_checkpoints(self, used: list[Cluster]) -> None:
+        # Of several fixtures that have made a checkpoint of one cluster, the innermost came last.
+        for cluster, checkpoint in dict(self._starts).items():
+            if cluster in used and cluster in self._alive:
+                with _in_one_line():
+                    self._report_boot(cluster, cluster.rollback(checkpoint, reboot=not self._rolls_back))
 
     @pytest.hookimpl(wrapper=True)
     def pytest_fixture_setup(self, request: pytest.FixtureRequest) -> Generator[None, object, object]:
@@ -207,14 +267,16 @@ class Clusters:
             self._setting_up.pop()
 
     @pytest.hookimpl(wrapper=True)
-    def pytest_runtest_teardown(self) -> Generator[None, None, None]:
+    def pytest_runtest_teardown(self, item: pytest.Item) -> Generator[None, None, None]:
         """After the test's fixtures, which may use its cluster to their end."""
         try:
             return (yield)
         finally:
+            used = self._of_test(getattr(item, "fixturenames", ()))
             self._asked.clear()
             while self._owned:
-                self._remove(self._owned.pop())
+                self._release(self._owned.pop())
+            self._return_to_checkpoints(used)
 
     @pytest.hookimpl(wrapper=True)
     def pytest_runtest_makereport(self, item: pytest.Item) -> Generator[None, pytest.TestReport, pytest.TestReport]:

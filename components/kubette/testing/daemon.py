@@ -2,7 +2,8 @@
 however that was.
 
 It has imported every program once, and has one thread: a child of it boots a cluster as `kubette up` does, without the
-second of imports. An order is a JSON object with a descriptor, on which one line answers: null, or why it failed.
+second of imports. An order is a JSON object with a descriptor, on which one line answers. That is null, why it failed,
+or an object with the `reason` for which a rollback could not be done in place.
 """
 
 import contextlib
@@ -67,11 +68,18 @@ class Daemon:
         self._fork(work)
         os.close(answer_fd)
 
-    def _outcome(self, order: dict[str, Any]) -> str | None:
+    def _outcome(self, order: dict[str, Any]) -> str | dict[str, str] | None:
         cluster_dir = layout.of(order["name"])
         try:
+            if order["do"] == "refresh":
+                return {"reason": booting.refresh(cluster_dir)}
+            if order["do"] == "rollback":
+                reason = booting.roll_back(cluster_dir, order["checkpoint"], order["programs"], order["reboot"])
+                return {"reason": reason}
             if order["do"] == "start":
                 booting.start(cluster_dir, ClusterConfig.from_dict(order["settings"]), self._states)
+                if order["is_reused"]:
+                    booting.remember(cluster_dir)
             elif order["do"] == "fork":
                 booting.start_copy(layout.of(order["source"]), cluster_dir)
             else:

@@ -6,6 +6,7 @@ import os
 import socket
 import subprocess
 import sys
+from collections.abc import Sequence
 from typing import Any
 
 from kubette.cluster import host_checks
@@ -33,9 +34,14 @@ class Order:
                 self._line = self._answers.readline()
         if not self._line:
             raise ClusterError("\n  ".join(["the daemon of this run's clusters has ended", *tail(self._run.log)]))
-        if failure := json.loads(self._line):
+        if isinstance(failure := json.loads(self._line), str):
             raise ClusterError(failure)
         return self.cluster_dir
+
+    def reason(self) -> str:
+        """Wait for a rollback. Return why it could not be done in place, or nothing. Raises ClusterError."""
+        self.wait()
+        return str(json.loads(self._line)["reason"])
 
     @property
     def place(self) -> layout.Layout:
@@ -70,8 +76,16 @@ class Orders:
             )
         os.close(myself)
 
-    def start(self, config: ClusterConfig) -> Order:
-        return self._give(self._run.cluster_dir(next(self._numbers)), do="start", settings=config.to_dict())
+    def start(self, config: ClusterConfig, is_reused: bool = False) -> Order:
+        """Only a cluster that `is_reused` can be refreshed."""
+        cluster_dir = self._run.cluster_dir(next(self._numbers))
+        return self._give(cluster_dir, do="start", settings=config.to_dict(), is_reused=is_reused)
+
+    def refresh(self, cluster_dir: layout.Layout) -> Order:
+        return self._give(cluster_dir, do="refresh")
+
+    def roll_back(self, cluster_dir: layout.Layout, checkpoint: str, programs: Sequence[int], reboot: bool) -> Order:
+        return self._give(cluster_dir, do="rollback", checkpoint=checkpoint, programs=programs, reboot=reboot)
 
     def fork(self, source: layout.Layout) -> Order:
         return self._give(self._run.cluster_dir(next(self._numbers)), do="fork", source=source.root.name)

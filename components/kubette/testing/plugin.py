@@ -30,9 +30,20 @@ def pytest_addoption(parser: pytest.Parser) -> None:
         "bool",
         default=True,
     )
+    parser.addini(
+        "kubette_rollback",
+        "Roll a test's cluster back and give it to the next test, instead of booting another (default: true).",
+        "bool",
+        default=True,
+    )
     upstream = "Run upstream's programs in every cluster: a directory that has them, or a release to download."
     parser.addini("kubette_upstream", upstream)
     parser.getgroup("kubette").addoption("--kubette-upstream", metavar="FOLDER|VERSION", help=upstream)
+    parser.getgroup("kubette").addoption(
+        "--kubette-no-rollback",
+        action="store_true",
+        help="Boot a cluster for each test, and never use one again.",
+    )
 
 
 def pytest_configure(config: pytest.Config) -> None:
@@ -65,7 +76,8 @@ def kubette_cluster(pytestconfig: pytest.Config) -> Iterator[Clusters]:
 
     boots_ahead = pytestconfig.getini("kubette_boot_ahead") and not hasattr(pytestconfig, "workerinput")
     position = cast(_Position, pytestconfig.pluginmanager.get_plugin("kubette-position"))
-    clusters = Clusters(position, pytestconfig.rootpath, boots_ahead, _upstream(pytestconfig))
+    rolls_back = pytestconfig.getini("kubette_rollback") and not pytestconfig.getoption("kubette_no_rollback")
+    clusters = Clusters(position, pytestconfig.rootpath, boots_ahead, _upstream(pytestconfig), rolls_back)
     pytestconfig.pluginmanager.register(clusters)
     yield clusters
     pytestconfig.pluginmanager.unregister(clusters)

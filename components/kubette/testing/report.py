@@ -53,6 +53,7 @@ def _faults(cluster: Cluster) -> list[str]:
             f"{one['command']}: {one['proof']}"
         )
         for one in faults.read(cluster.cluster_dir)[-ROWS_MAX:]
+        if one["time"] >= cluster.handed_out_at
     ]
 
 

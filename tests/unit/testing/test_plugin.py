@@ -28,24 +28,33 @@ from kubette.machines import layout
 from kubette.testing import clusters
 
 done = []
+spoilt = set()
 
 class Order:
     def __init__(self, place): self.cluster_dir = place
     def wait(self): return self.cluster_dir
+    def reason(self): return "it was spoilt" if self.cluster_dir in spoilt else ""
 
 class Orders:
     count = 0
-    def start(self, flags):
+    def start(self, flags, is_reused):
         self.count += 1
         done.append(f"+{self.count}")
         return Order(self.count)
     def remove(self, place):
         done.append(f"-{place}")
         return Order(place)
+    def refresh(self, place):
+        done.append(f"<{place}")
+        return Order(place)
     def close(self): pass
 
 class Cluster:
-    def __init__(self, place, *_): self.cluster_dir = place
+    def __init__(self, place, project, fork, owner): self.cluster_dir, self.name, self.owner = place, place, owner
+    def spoil(self): spoilt.add(self.cluster_dir)
+    def checkpoint(self): return "installed"
+    def rollback(self, checkpoint, reboot): done.append(f"{'reboot' if reboot else 'back'}:{checkpoint}")
+    def rollback_between_tests(self): self.owner.roll_back_between_tests(self)
     def kubectl(self): done.append(f"kubectl:{self.cluster_dir}")
     def close(self): pass
 
@@ -90,6 +99,24 @@ def installed(kubette_cluster): return kubette_cluster(workers=1)
 def test_installed(installed, kubectl): kubectl()
 def test_last(installed, kubectl): kubectl()
 """
+REUSED = """
+def test_first(kubette_cluster): kubette_cluster()
+def test_spoiling(kubette_cluster): kubette_cluster().spoil()
+def test_two(kubette_cluster): kubette_cluster(); kubette_cluster()
+def test_third(kubectl): kubectl()
+def test_other(kubette_cluster): kubette_cluster(workers=1)
+"""
+BETWEEN = """
+import pytest
+
+@pytest.fixture(scope="module")
+def installed(kubette_cluster): kubette_cluster(scope="session").rollback_between_tests()
+
+def test_first(installed): pass
+def test_plain(): pass
+def test_second(installed): pass
+def test_last(installed): pass
+"""
 
 
 def run_pytest(folder: Path, files: Mapping[str, str], *before: str) -> str:
@@ -121,7 +148,7 @@ def test_it(kubectl):
 
 @pytest.mark.slow
 def test_a_cluster_lives_as_long_as_who_asked(tmp_path: Path) -> None:
-    settings = "[pytest]\nkubette_boot_ahead = false"
+    settings = "[pytest]\nkubette_boot_ahead = false\nkubette_rollback = false"
     printed = run_pytest(
         tmp_path, {"pytest.ini": settings, "conftest.py": STAGE, "test_a.py": OWNERS, "test_b.py": AGAIN}
     )
@@ -134,10 +161,30 @@ def test_a_cluster_lives_as_long_as_who_asked(tmp_path: Path) -> None:
 
 @pytest.mark.slow
 def test_the_next_cluster_boots_ahead_until_a_guess_is_wrong(tmp_path: Path) -> None:
-    printed = run_pytest(tmp_path, {"conftest.py": STAGE, "test_a.py": AHEAD, "test_b.py": LAST})
+    settings = "[pytest]\naddopts = --kubette-no-rollback"
+    printed = run_pytest(
+        tmp_path, {"pytest.ini": settings, "conftest.py": STAGE, "test_a.py": AHEAD, "test_b.py": LAST}
+    )
     assert "7 passed" in printed
     of_tests = "first +1 +2 -1 plain second +3 kubectl:2 -2 other -3 +4 -4"
     assert f"done: {of_tests} module +5 +6 -5 installed kubectl:6 last kubectl:6 -6\n" in printed
+
+
+@pytest.mark.slow
+def test_a_cluster_is_rolled_back_for_the_next_test_and_one_boots_ahead_after_that_has_failed(tmp_path: Path) -> None:
+    printed = run_pytest(tmp_path, {"pytest.ini": "[pytest]\naddopts = -rP", "conftest.py": STAGE, "test_a.py": REUSED})
+    assert "5 passed" in printed
+    assert "done: first +1 <1 spoiling <1 -1 two +2 +3 +4 <3 <2 third kubectl:2 <2 other -2 -3 -4 +5\n" in printed
+    assert "Cluster 1 was not rolled back in place, because it was spoilt." in printed
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("setting", "way"), [("true", "back"), ("false", "reboot")])
+def test_a_fixture_gives_each_of_its_tests_the_same_state(tmp_path: Path, setting: str, way: str) -> None:
+    settings = f"[pytest]\nkubette_rollback = {setting}"
+    files = {"pytest.ini": settings, "conftest.py": STAGE, "test_a.py": BETWEEN, "test_b.py": AGAIN}
+    printed = run_pytest(tmp_path, files)
+    assert f"done: first +1 {way}:installed plain second {way}:installed last again kubectl:1 -1\n" in printed
 
 
 @pytest.mark.slow

@@ -25,6 +25,8 @@ KINDS = {
     "load": "kubette.cluster.images:Load",
     "backup": "kubette.tools.snapshots.backup:Backup",
     "restore": "kubette.tools.snapshots.restore:Restore",
+    "checkpoint": "kubette.tools.checkpoints.taking:Take",
+    "rollback": "kubette.tools.checkpoints.rollback:Rollback",
     "export": "kubette.tools.export.export:Export",
     "swap": "kubette.tools.swap.rollout:Swap",
     "addon-enable": "kubette.tools.addons.commands:Enable",

@@ -90,6 +90,12 @@ def _stat(pid: int) -> list[str]:
     return _text(f"/proc/{pid}/stat").rpartition(")")[2].split()
 
 
+def pod_uid(mountinfo: str) -> str:
+    """Return the UID of the pod whose container has these mounts, or nothing for any other process."""
+    mounted = _TERMINATION_LOG.search(mountinfo)
+    return mounted[1] if mounted else ""
+
+
 def started_at(pid: int) -> int:
     return int(fields[19]) if (fields := _stat(pid)) else 0
 

@@ -161,7 +161,7 @@ def _child(gateway: int, work: Work, line: socket.socket) -> int:
     try:
         os.setsid()  # a Ctrl-C is for the parent to act on
         signal.signal(signal.SIGTERM, signal.SIG_DFL)
-        _join(gateway)
+        join_switch(gateway)
         asyncio.run(main())
     except (CommandError, StartupError, client.ControlError, OSError) as error:
         _say(line, str(error))
@@ -177,8 +177,8 @@ def _say(line: socket.socket, text: str) -> None:
         line.sendall(text.encode())
 
 
-def _join(gateway: int) -> None:
-    """Its network only: files and processes stay the host's."""
+def join_switch(gateway: int) -> None:
+    """Enter the network of the gateway with this pid. Files and processes stay the host's."""
     try:
         for kind, flag in (("user", namespaces.CLONE_NEWUSER), ("net", namespaces.CLONE_NEWNET)):
             with open(f"/proc/{gateway}/ns/{kind}") as namespace:

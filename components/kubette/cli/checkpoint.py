@@ -1,0 +1,50 @@
+"""`kubette checkpoint [NAME]`: save the state of a running cluster, or list or delete such states."""
+
+from kubette.apimachinery import timestamps
+from kubette.cli import common_flags
+from kubette.cluster import lifecycle
+from kubette.cluster.operations import report
+from kubette.cluster.progress import Progress
+from kubette.component_base import option
+from kubette.component_base.flags import FlagError, FlagSet
+from kubette.library.cluster import Cluster
+from kubette.stdx.tables import table
+
+USAGE = "kubette checkpoint [NAME]"
+
+
+class Options(common_flags.ClusterOptions):
+    list: bool = option.boolean(False, "List the checkpoints, oldest first.")
+    delete: bool = option.boolean(False, "Delete the checkpoint NAME.")
+
+
+def flags() -> FlagSet:
+    description = f"Save the state of a running cluster, so that kubette rollback can return to it: {USAGE}"
+    return common_flags.flag_set("checkpoint", description, positional=True, options=Options)
+
+
+def run(options: Options) -> int:
+    if options.list and options.delete:
+        raise FlagError("--list and --delete cannot be used together")
+    if options.list:
+        common_flags.arguments(options, "kubette checkpoint --list", 0, 0)
+        _print_list(Cluster.open(options.name))
+        return 0
+    from kubette.tools.checkpoints import taking
+
+    lifecycle.interrupt_on_signals()
+    cluster_dir = lifecycle.locate(options.name)
+    if options.delete:
+        (name,) = common_flags.arguments(options, "kubette checkpoint --delete NAME", 1, 1)
+        taking.delete(cluster_dir, name, Progress())
+        print(f'Deleted checkpoint "{name}".')
+        return 0
+    words = common_flags.arguments(options, USAGE, 0, 1)
+    name = taking.take(cluster_dir, words[0] if words else None, (), Progress())
+    print(f'Saved checkpoint "{name}". {report.typed(cluster_dir, f"rollback {name}")} returns to it.')
+    return 0
+
+
+def _print_list(cluster: Cluster) -> None:
+    rows = [(checkpoint.name, timestamps.format_time(checkpoint.created)) for checkpoint in cluster.checkpoints()]
+    print(table([("NAME", "CREATED"), *rows]) if rows else f'Cluster "{cluster.name}" has no checkpoint.')

@@ -1,0 +1,55 @@
+"""A whole rollback: the operation, and the boot that may have to follow it. The process must have a single thread."""
+
+from collections.abc import Sequence
+
+from kubette.cluster import lifecycle
+from kubette.cluster.errors import CommandError
+from kubette.cluster.operations import report, session
+from kubette.cluster.progress import Progress
+from kubette.library import serving
+from kubette.library.api import Api
+from kubette.machines import layout
+from kubette.tools.checkpoints import recording, storage
+from kubette.tools.checkpoints.rollback import Rollback
+
+
+def roll_back(
+    cluster_dir: layout.Layout,
+    name: str,
+    programs: Sequence[int],
+    reboot: bool,
+    progress: Progress,
+    kubeconfig: str = "",
+) -> str:
+    """Return why the checkpoint's disks were booted, or nothing if the processes have kept running.
+
+    `programs` are the pids of programs on the host that belong to the checkpoint. After a boot, the user's
+    `kubeconfig` gets the checkpoint's credentials.
+    """
+    with session.recovered(cluster_dir, progress) as current:
+        if current.interrupted:
+            raise CommandError(f'cannot roll back cluster "{cluster_dir.root.name}": {report.lines(cluster_dir)[0]}')
+        stored = storage.find(cluster_dir, name)
+        description = stored.description()
+        rollback = Rollback(cluster_dir, progress, name, "a reboot was asked for" if reboot else "", programs)
+        current.run(rollback)
+        if rollback.reason:
+            lifecycle.start(cluster_dir, {}, progress, kubeconfig=kubeconfig)
+            with progress.phase("Waiting for the checkpoint's pods"):
+                _wait_serving(cluster_dir, description)
+                recording.record(cluster_dir, stored.baseline, ())
+        return rollback.reason
+
+
+def _wait_serving(cluster_dir: layout.Layout, description: storage.Description) -> None:
+    since = serving.booted_at(cluster_dir)
+    if description.has_leaders:
+        serving.wait_leaders(Api(cluster_dir.kubeconfig), since)
+    if description.ready_pods:
+        serving.wait_restarted(Api(cluster_dir.kubeconfig), set(description.ready_pods), since)
+
+
+def renew_baseline(cluster_dir: layout.Layout, name: str, programs: Sequence[int], progress: Progress) -> None:
+    """Let later rollbacks in place return to the present state. Call it only directly after a rollback."""
+    with session.locked(cluster_dir, progress):
+        recording.record(cluster_dir, storage.find(cluster_dir, name).baseline, programs)

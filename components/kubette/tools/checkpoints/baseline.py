@@ -1,0 +1,77 @@
+"""The state that a rollback in place has to reach, and the file that holds it."""
+
+import base64
+import dataclasses
+import json
+from pathlib import Path
+
+from kubette.cluster import fault_journal
+from kubette.machines import client, clocks, layout
+from kubette.stdx import files
+from kubette.tools.check.etcd_server import Access
+from kubette.tools.checkpoints import machine_images
+from kubette.tools.checkpoints.keys import Entry
+
+
+@dataclasses.dataclass(frozen=True, slots=True)
+class Baseline:
+    """It holds only as long as the machines keep running. After a boot, the checkpoint gets a new one.
+
+    `outline` has facts that no rollback in place can change, and `facts` has those of each machine. Those under the
+    empty name are about etcd and the gateway. `last_fault` is the number of the newest fault so far.
+    """
+
+    outline: dict[str, str]
+    facts: dict[str, dict[str, str]]
+    entries: dict[bytes, Entry]
+    etcd: Access
+    etcd_prefix: str
+    stored_images: machine_images.Held
+    catalogue_images: dict[str, str]
+    kubeconfig: str
+    last_fault: int
+
+
+def outline(cluster_dir: layout.Layout) -> dict[str, str]:
+    """Return facts about a running cluster, each under the sentence that reports its change."""
+    with client.Control(cluster_dir) as control:
+        status = control.status()
+    lab = cluster_dir.root / "lab.json"
+    found = {
+        "the cluster was restarted": fault_journal.boot_of(status["pid"]),
+        "the cluster's machines, programs or settings have changed": json.dumps(cluster_dir.load().to_json()),
+        "the clock was moved": repr(clocks.read(cluster_dir)),
+        "an exercise was started or ended": lab.read_text() if lab.exists() else "",
+    }
+    for machine in status["machines"]:
+        name = machine["name"]
+        found[f"machine {name} was stopped or rebooted"] = f"{machine['pid']} {machine['startedAt']}"
+        found[f"the clock of {name} was moved"] = repr(clocks.read(cluster_dir, name))
+    return found
+
+
+def write(path: Path, baseline: Baseline) -> None:
+    document = {field.name: getattr(baseline, field.name) for field in dataclasses.fields(baseline)}
+    document["entries"] = [
+        (_encoded(key), _encoded(entry.value), entry.created, entry.lease) for key, entry in baseline.entries.items()
+    ]
+    files.write_atomic(path, json.dumps(document), 0o600)
+
+
+def read(path: Path) -> Baseline | None:
+    """Return None if there is none that this release can use. The rollback then boots, which needs none."""
+    try:
+        document = json.loads(path.read_bytes())
+        document["entries"] = {
+            base64.b64decode(key): Entry(base64.b64decode(value), created, lease)
+            for key, value, created, lease in document["entries"]
+        }
+        urls, *certificates = document["etcd"]
+        document["etcd"] = Access(tuple(urls), *certificates)
+        return Baseline(**document)
+    except (FileNotFoundError, ValueError, KeyError, TypeError):
+        return None
+
+
+def _encoded(data: bytes) -> str:
+    return base64.b64encode(data).decode()

@@ -1,0 +1,65 @@
+"""Pure: compares what was true of a machine at a checkpoint with what is true now.
+
+A fact is a thing, such as `file /etc/hosts` or `mount /mnt`, and a text that changes whenever the thing does.
+"""
+
+import re
+from collections.abc import Iterator, Mapping
+from typing import NamedTuple
+
+Facts = Mapping[str, str]
+
+FILE = "file "
+PROCESS = "process "
+PODS = "/var/lib/kubelet/pods"
+VOLUMES = "/var/local-path-provisioner"
+# The kubelet and the runtime make files here for each pod, and remove them with it.
+_OF_PODS = re.compile(
+    rf"{FILE}({PODS}|{VOLUMES}|/var/lib/containerd|/var/lib/cni|/run/containerd|/run/netns|/var/log/pods)(/|$)"
+)
+# They make these for the first pod that needs them, and keep them.
+_KEPT = re.compile(rf"{FILE}(/var/lib/cni(/networks(/[^/]+)?)?|/run/netns)$")
+_CONTAINER_DIRECTORY = re.compile(r".*?/[0-9a-f]{64}")
+_TERMINATION_LOG = re.compile(rf"{FILE}{PODS}/[^/]+/containers/")
+
+
+class Difference(NamedTuple):
+    """A difference that `may_pass` could be the trace of a pod or a Service that is being removed."""
+
+    text: str
+    may_pass: bool
+
+
+def differences(before: Facts, after: Facts) -> Iterator[Difference]:
+    for thing, state in before.items():
+        may_pass = not thing.startswith((FILE, PROCESS))
+        if thing in after:
+            if after[thing] != state:
+                yield Difference(f"{thing} has changed", may_pass)
+        elif not _was_collected(thing, after):
+            yield Difference(f"{thing} is gone", may_pass)
+    for thing in after:
+        if thing not in before and not _KEPT.match(thing):
+            yield Difference(f"{thing} is new", _may_be_removed(thing, before))
+
+
+def _was_collected(thing: str, after: Facts) -> bool:
+    """The kubelet removes ended containers when it likes. The end of a running one shows in its process."""
+    container = _CONTAINER_DIRECTORY.match(thing) if _OF_PODS.match(thing) else None
+    return bool(_TERMINATION_LOG.match(thing)) or (container is not None and container[0] not in after)
+
+
+def _may_be_removed(thing: str, before: Facts) -> bool:
+    """Nobody will remove a new file, unless it belongs to a pod, container or volume that is new as a whole."""
+    if not thing.startswith(FILE):
+        return True
+    if not _OF_PODS.match(thing):
+        return False
+    owner = _CONTAINER_DIRECTORY.match(thing) or re.match(rf"{FILE}({PODS}|{VOLUMES})/[^/]+", thing)
+    return owner is None or owner[0] not in before
+
+
+def names_in(directory: str, facts: Facts) -> set[str]:
+    """Return the entries that a directory had."""
+    prefix = f"{FILE}{directory}/"
+    return {thing.removeprefix(prefix).partition("/")[0] for thing in facts if thing.startswith(prefix)}

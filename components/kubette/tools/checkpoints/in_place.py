@@ -1,0 +1,198 @@
+"""Rolls a cluster back to a baseline while its processes keep running.
+
+Controllers and kubelets react to every write, and some answer with writes of their own. So the rollback is a loop. It
+undoes whatever differs in etcd, and ends only when the cluster is quiet and nothing differs there or on a machine.
+"""
+
+import asyncio
+import collections
+import math
+import os
+from collections.abc import Collection
+from pathlib import Path
+
+from kubette.cluster import fault_journal
+from kubette.cluster.errors import ClusterError
+from kubette.etcd_client import EtcdError
+from kubette.machines import layout, ownership
+from kubette.machines.gateway.local_path import folders
+from kubette.stdx import files
+from kubette.stdx.clock import SYSTEM_CLOCK
+from kubette.tools.chaos.api import Chaos
+from kubette.tools.checkpoints import baseline, facts, faults, live_cluster, machine_images, mirror, recording
+from kubette.tools.checkpoints.keys import KeySpace
+
+TIMEOUT_S = 60.0
+# A difference will not go away if it has lasted this long and nobody is working. Components retry after a second.
+STUCK_S = 3.0
+# Somebody insists on a key that has been undone this often.
+ROUNDS_MAX = 20
+
+
+class _ObstacleError(Exception):
+    """The rollback cannot succeed in place."""
+
+
+def attempt(cluster_dir: layout.Layout, path: Path, programs: Collection[int] = (), *, looks_first: bool = True) -> str:
+    """Roll back to the baseline in the file `path`. Return why that was impossible, or nothing if it has succeeded.
+
+    `programs` are as for `LiveCluster`. The caller holds the cluster's lock, and has a single thread.
+    With `looks_first`, a change that only a boot can undo is found before anything is written. That takes time.
+    """
+    if not cluster_dir.is_running():
+        return "the cluster is stopped"
+    wanted = baseline.read(path)
+    if wanted is None:
+        return recording.refusal(cluster_dir.load()) or "the checkpoint holds only the disks"
+    try:
+        if obstacle := _outline_obstacle(cluster_dir, wanted):
+            return obstacle
+        if fault_journal.in_force(cluster_dir):
+            Chaos(cluster_dir).heal()
+        live = live_cluster.LiveCluster(cluster_dir, programs)
+        if obstacle := live_cluster.at_switch(live, lambda: _roll_back(live, wanted, looks_first)):
+            return obstacle
+    except ClusterError as error:  # Whatever is broken, a boot repairs it.
+        return str(error)
+    _restore_client_files(cluster_dir, wanted)
+    return ""
+
+
+def _faults_since(cluster_dir: layout.Layout, wanted: baseline.Baseline) -> list[fault_journal.Record]:
+    return [record for record in fault_journal.read(cluster_dir) if record["id"] > wanted.last_fault]
+
+
+def _outline_obstacle(cluster_dir: layout.Layout, wanted: baseline.Baseline) -> str:
+    present = baseline.outline(cluster_dir)
+    changes = [change for change, state in wanted.outline.items() if present.get(change) != state]
+    return changes[0] if changes else faults.obstacle(_faults_since(cluster_dir, wanted), SYSTEM_CLOCK.host_wall())
+
+
+def _restore_client_files(cluster_dir: layout.Layout, wanted: baseline.Baseline) -> None:
+    """`kubectl config` may have changed the namespace, and kubectl remembers kinds that are gone."""
+    if not cluster_dir.kubeconfig.exists() or cluster_dir.kubeconfig.read_text() != wanted.kubeconfig:
+        files.write_atomic(cluster_dir.kubeconfig, wanted.kubeconfig, 0o600)
+    forget_discovery(cluster_dir)
+
+
+def forget_discovery(cluster_dir: layout.Layout) -> None:
+    ownership.remove(cluster_dir.root / "kubectl-cache" / "discovery")
+
+
+async def _roll_back(live: live_cluster.LiveCluster, wanted: baseline.Baseline, looks_first: bool) -> str:
+    try:
+        async with asyncio.timeout(TIMEOUT_S), mirror.following(wanted.etcd, KeySpace(wanted.etcd_prefix)) as etcd:
+            await _Rollback(live, wanted, etcd).run(looks_first)
+    except _ObstacleError as obstacle:
+        return str(obstacle)
+    except EtcdError as error:
+        return f"etcd does not work: {error}"
+    except TimeoutError:
+        return f"the cluster did not come to rest within {TIMEOUT_S:g} s"
+    return ""
+
+
+class _Rollback:
+    def __init__(self, live: live_cluster.LiveCluster, wanted: baseline.Baseline, etcd: mirror.Mirror) -> None:
+        self._live = live
+        self._wanted = wanted
+        self._etcd = etcd
+        self._space = KeySpace(wanted.etcd_prefix)
+        self._entries = dict(wanted.entries)
+        self._kept_pods = {name: facts.names_in(facts.PODS, wanted.facts[name]) for name in live.init_pids}
+        self._rounds = collections.Counter[bytes]()
+        self._planned_at = -1  # the mirror's count of changes when the keys were last compared
+        self._stillness = live_cluster.Stillness(live, etcd)
+
+    async def run(self, looks_first: bool) -> None:
+        if looks_first:
+            await self._leftovers()
+        await self._maybe_undo_writes()
+        self._maybe_kill_containers()
+        now = SYSTEM_CLOCK.host_wall()
+        await asyncio.sleep(faults.recovered_at(_faults_since(self._live.cluster_dir, self._wanted), now) - now)
+        leftovers: list[str] = []
+        stuck_at = math.inf
+        while True:
+            await self._wait_quiet()
+            is_stuck = self._stillness.is_idle() and SYSTEM_CLOCK.monotonic() >= stuck_at
+            self._restore_images()
+            self._remove_volumes()
+            earlier = leftovers
+            leftovers = await self._leftovers()
+            await self._etcd.catch_up()
+            if await self._maybe_undo_writes():
+                continue
+            if not leftovers:
+                return
+            if leftovers != earlier:
+                stuck_at = SYSTEM_CLOCK.monotonic() + STUCK_S
+            elif is_stuck:
+                raise _ObstacleError(leftovers[0])
+
+    async def _wait_quiet(self) -> None:
+        self._stillness.start_over()
+        while not self._stillness.is_quiet():
+            await self._stillness.tick()
+            has_written = await self._maybe_undo_writes()
+            if self._maybe_kill_containers() or has_written:
+                self._stillness.start_over()
+
+    async def _maybe_undo_writes(self) -> bool:
+        if self._planned_at == self._etcd.changes:
+            return False
+        self._planned_at = self._etcd.changes
+        plan = self._space.plan(self._entries, self._etcd.entries, SYSTEM_CLOCK.host_wall())
+        if plan.obstacle:
+            raise _ObstacleError(plan.obstacle)
+        keys = {write.key for write in (*plan.first, *plan.second)}
+        if not keys:
+            return False
+        self._rounds.update(keys)
+        key, rounds = self._rounds.most_common(1)[0]
+        if rounds > ROUNDS_MAX:
+            raise _ObstacleError(f"{self._space.shown(key)} keeps changing")
+        for expired in await self._etcd.carry_out(plan):
+            del self._entries[expired]  # Events expire after an hour, with or without a rollback.
+        await self._etcd.catch_up()
+        return True
+
+    def _maybe_kill_containers(self) -> bool:
+        has_killed = False
+        for name, processes in self._live.processes.items():
+            if not self._kept_pods[name].issuperset(self._entries_of(name, facts.PODS)):
+                has_killed |= processes.maybe_kill_pods(self._kept_pods[name], self._wanted.facts[name])
+        return has_killed
+
+    def _entries_of(self, machine: str, directory: str) -> list[str]:
+        try:
+            return os.listdir(f"{self._live.cluster_dir.machine_root(machine)}{directory}")
+        except (FileNotFoundError, NotADirectoryError):
+            return []
+
+    def _restore_images(self) -> None:
+        machine_images.restore_stored(self._live.cluster_dir, self._wanted.stored_images)
+        for name, wanted in self._wanted.catalogue_images.items():
+            machine_images.restore_catalogue(self._live.cluster_dir, name, wanted)
+
+    def _remove_volumes(self) -> None:
+        """The provisioner deletes a directory when its volume is released, which a rollback does not wait for."""
+        base, _, last = facts.VOLUMES.rpartition("/")
+        for name in self._live.init_pids:
+            before = self._wanted.facts[name]
+            disk = self._live.cluster_dir.machine_root(name)
+            if facts.FILE + facts.VOLUMES not in before:
+                folders.remove(disk, base, [last])
+            for volume in set(self._entries_of(name, facts.VOLUMES)) - facts.names_in(facts.VOLUMES, before):
+                folders.remove(disk, facts.VOLUMES, [volume])
+
+    async def _leftovers(self) -> list[str]:
+        """Return the differences that may still pass."""
+        leftovers = []
+        for machine, present in (await self._live.facts(self._etcd)).items():
+            for difference in facts.differences(self._wanted.facts[machine], present):
+                text = f"{difference.text} on {machine}" if machine else difference.text
+                if not difference.may_pass:
+                    raise _ObstacleError(text)
+                leftovers.append(text)
+        return leftovers

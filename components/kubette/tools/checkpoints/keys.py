@@ -1,0 +1,164 @@
+"""Pure: decides which writes take etcd's keys back to those of a checkpoint."""
+
+import json
+from collections.abc import Iterable, Mapping
+from dataclasses import dataclass, field
+from typing import NamedTuple
+
+from kubette.apimachinery import codec, meta, protobuf, timestamps
+from kubette.apimachinery.objects import Object
+from kubette.stdx.mappings import get_in
+
+_COMPACTION_KEY = b"compact_rev_key"  # API servers take turns to compact etcd through this key.
+_MIRROR = "kubernetes.io/config.mirror"
+_HOLDING = ("holderIdentity", "acquireTime", "renewTime", "leaseTransitions")
+_KUBELETS_CONDITIONS = ("PodReadyToStartContainers", "Initialized", "ContainersReady", "Ready")
+# Their contents go first, so that a power cut in between leaves no object that the API cannot show.
+_CONTAINERS = (b"namespaces/", b"apiextensions.k8s.io/customresourcedefinitions/")
+
+
+class Entry(NamedTuple):
+    """`created` is the revision that made the key, and `lease` is the etcd lease that ends it, or 0."""
+
+    value: bytes
+    created: int
+    lease: int
+
+
+class Write(NamedTuple):
+    """A `value` of None deletes the key."""
+
+    key: bytes
+    value: bytes | None = None
+    lease: int = 0
+
+
+@dataclass(slots=True)
+class Plan:
+    """The `second` writes follow when all `first` ones are done. An `obstacle` says why writes would not be enough."""
+
+    first: list[Write] = field(default_factory=list)
+    second: list[Write] = field(default_factory=list)
+    obstacle: str = ""
+
+
+class KeySpace:
+    """Knows what the keys below an API server's `--etcd-prefix` mean."""
+
+    def __init__(self, prefix: str) -> None:
+        self._prefix = prefix.rstrip("/").encode() + b"/"
+
+    def is_under(self, key: bytes, *directories: bytes) -> bool:
+        return key.startswith(tuple(self._prefix + directory for directory in directories))
+
+    def shown(self, key: bytes) -> str:
+        return key.removeprefix(self._prefix).decode(errors="backslashreplace")
+
+    def differs(self, key: bytes, old: Entry | None, new: Entry | None) -> bool:
+        """Return whether a key has changed in more than the signs of life that running processes keep writing."""
+        if key == _COMPACTION_KEY or self.is_under(key, b"masterleases/"):
+            return False
+        if old is None or new is None:
+            return old is not new
+        if old.value == new.value:
+            return False
+        if not self.is_under(key, b"leases/", b"minions/", b"pods/"):
+            return True
+        before = _decoded(old.value)
+        after = _decoded(new.value)
+        return not before or not after or _essence(before, before) != _essence(after, before)
+
+    def plan(self, wanted: Mapping[bytes, Entry], present: Mapping[bytes, Entry], now: float) -> Plan:
+        """Owners are older than their dependents. They are written first, so that no controller replaces a pod."""
+        plan = Plan()
+        last: list[Write] = []
+        for key in _oldest_first(present, present.keys() - wanted.keys()):
+            if self.is_under(key, *_CONTAINERS):
+                last.append(Write(key))
+            elif self.is_under(key, b"pods/") and (marked := _force_deleted(present[key].value, now)):
+                plan.first.append(Write(key, marked))
+                plan.second.append(Write(key))
+            elif self.differs(key, None, present[key]):
+                plan.first.append(Write(key))
+        for key in _oldest_first(wanted, (key for key in wanted if self.differs(key, wanted[key], present.get(key)))):
+            before = _decoded(wanted[key].value)
+            after = _decoded(present[key].value) if key in present else {}
+            if self.is_under(key, b"pods/") and (obstacle := _pod_obstacle(before, after)):
+                return Plan(obstacle=obstacle)
+            if after and before and _is_past_return(before, after):
+                plan.first.append(Write(key))
+            plan.second.append(Write(key, wanted[key].value, wanted[key].lease))
+        plan.second += last
+        return plan
+
+    def plan_events(self, wanted: Mapping[bytes, Entry], present: Mapping[bytes, Entry]) -> Plan:
+        """Delete the new events, and nothing else."""
+        return Plan([Write(key) for key in present.keys() - wanted.keys() if self.is_under(key, b"events/")])
+
+    def unsettled_pods(self, present: Mapping[bytes, Entry]) -> list[str]:
+        """Return the pods that a kubelet is starting or stopping."""
+        pods = (_decoded(entry.value) for key, entry in present.items() if self.is_under(key, b"pods/"))
+        return [meta.key(pod) for pod in pods if get_in(pod, "spec", "nodeName") and not _is_settled(pod)]
+
+
+def _oldest_first(entries: Mapping[bytes, Entry], keys: Iterable[bytes]) -> list[bytes]:
+    return sorted(keys, key=lambda key: entries[key].created)
+
+
+def _decoded(value: bytes) -> Object:
+    """Return an empty object for a value that is encrypted, or that no API server wrote."""
+    try:
+        found = protobuf.Decoder.load().decode(value) if value.startswith(protobuf.MAGIC) else codec.decode_json(value)
+    except (protobuf.ProtobufError, codec.CodecError):
+        return {}
+    return found if isinstance(found, dict) and isinstance(found.get("metadata"), dict) else {}
+
+
+def _essence(obj: Object, before: Object) -> Object:
+    """Return a Lease, Node or Pod without what its process reports. An old report would be a false one."""
+    essence = {**obj, "metadata": _without(obj["metadata"], "managedFields")}
+    status = obj.get("status") or {}
+    conditions = status.get("conditions") or []
+    if obj.get("kind") == "Lease" and get_in(before, "spec", "holderIdentity"):
+        essence["spec"] = _without(obj.get("spec") or {}, *_HOLDING)
+    elif obj.get("kind") == "Node":
+        essence["status"] = {**status, "conditions": [_without(each, "lastHeartbeatTime") for each in conditions]}
+    elif obj.get("kind") == "Pod" and get_in(before, "spec", "nodeName"):
+        others = [each for each in conditions if each.get("type") not in (*_KUBELETS_CONDITIONS, "PodScheduled")]
+        essence["status"] = others
+    return essence
+
+
+def _without(mapping: Object, *names: str) -> Object:
+    return {name: value for name, value in mapping.items() if name not in names}
+
+
+def _force_deleted(value: bytes, now: float) -> bytes:
+    """Return a pod as a forced deletion shows it, so that its kubelet does not wait for a preStop hook."""
+    pod = _decoded(value) if value.startswith(b"{") else {}
+    if not get_in(pod, "spec", "nodeName"):
+        return b""
+    pod["metadata"] |= {"deletionTimestamp": timestamps.format_time(now), "deletionGracePeriodSeconds": 0}
+    return json.dumps(pod, separators=(",", ":")).encode()
+
+
+def _pod_obstacle(before: Object, after: Object) -> str:
+    """A kubelet never takes back the end of a pod, or a change of its containers."""
+    if not get_in(before, "spec", "nodeName") or _MIRROR in meta.annotations(before):
+        return ""
+    if not after or _is_past_return(before, after):
+        return f"pod {meta.key(before)} was deleted"
+    return f"the spec of pod {meta.key(before)} has changed" if before["spec"] != after.get("spec") else ""
+
+
+def _is_past_return(before: Object, after: Object) -> bool:
+    """Watchers never see an update that changes a UID, revives an object or unbinds a pod. They see a deletion."""
+    return any(
+        get_in(before, *path) != get_in(after, *path)
+        for path in (("metadata", "uid"), ("metadata", "deletionTimestamp"))
+    ) or (before.get("kind") == "Pod" and get_in(before, "spec", "nodeName") != get_in(after, "spec", "nodeName"))
+
+
+def _is_settled(pod: Object) -> bool:
+    is_over = get_in(pod, "status", "phase") in ("Succeeded", "Failed")
+    return not meta.is_being_deleted(pod) and (is_over or meta.is_condition_true(pod, "Ready"))

@@ -1,0 +1,107 @@
+"""A running cluster, as the child process sees it that records a baseline or rolls back in place."""
+
+import asyncio
+import contextlib
+import os
+from collections.abc import Callable, Collection, Coroutine, Iterator
+
+import psutil
+
+from kubette.cluster import child_process
+from kubette.machines import client, layout
+from kubette.stdx.clock import SYSTEM_CLOCK
+from kubette.tools.check import site
+from kubette.tools.checkpoints import processes, survey
+from kubette.tools.checkpoints.mirror import Mirror
+
+# The kernel does not report that a process has run out of work, so we look this often.
+TICK_S = 0.01
+# The hops from one process to the next show as work. This covers the few milliseconds of a first retry.
+QUIET_S = 0.05
+# A pod that computes all the time must not keep a cluster from counting as quiet.
+SILENCE_S_MAX = 2.0
+
+
+class LiveCluster:
+    """`programs` are the pids of processes on the host that react to the API, such as an operator."""
+
+    def __init__(self, cluster_dir: layout.Layout, programs: Collection[int]) -> None:
+        self.cluster_dir = cluster_dir
+        self._cluster = cluster_dir.load()
+        with client.Control(cluster_dir) as control:
+            status = control.status()
+        self.init_pids: dict[str, int] = {machine["name"]: machine["pid"] for machine in status["machines"]}
+        self.processes = {name: processes.Processes(pid) for name, pid in self.init_pids.items()}
+        self.gateway_pid: int = status["gateway"]["pid"]
+        self._on_host = [f"/proc/{pid}" for pid in (self.gateway_pid, *with_descendants(programs))]
+
+    def is_working(self) -> bool:
+        return processes.is_any_working(self._on_host) or any(
+            processes.is_any_working(machine.directories()) for machine in self.processes.values()
+        )
+
+    async def facts(self, mirror: Mirror) -> dict[str, dict[str, str]]:
+        """Return the facts of each machine, and under the empty name those of etcd and the gateway."""
+        found = {"": await mirror.health() | self._host_ports()}
+        for machine in self._cluster.machines:
+            host_mounts = [mount.machine_path for mount in (*self._cluster.mounts, *machine.mounts)]
+            disk = self.cluster_dir.machine_root(machine.name)
+            found[machine.name] = survey.take(disk, self.init_pids[machine.name], host_mounts)
+        return found
+
+    def _host_ports(self) -> dict[str, str]:
+        with client.Control(self.cluster_dir) as control:
+            gateway = control.status()["gateway"]
+        ports = [*gateway.get("nodePorts", ()), *gateway.get("ports", ())]
+        return {f"the host's port {port['port']}/{port['protocol']}": "" for port in ports}
+
+
+def with_descendants(pids: Collection[int]) -> Iterator[int]:
+    for pid in pids:
+        with contextlib.suppress(psutil.NoSuchProcess):
+            yield from [pid, *(child.pid for child in psutil.Process(pid).children(recursive=True))]
+
+
+class Stillness:
+    """Measures for how long nothing has been written to etcd, and no process has had work."""
+
+    def __init__(self, live: LiveCluster, mirror: Mirror) -> None:
+        self._live = live
+        self._mirror = mirror
+        self._changes = mirror.changes
+        self._written_at = self._worked_at = self._begun_at = SYSTEM_CLOCK.monotonic()
+
+    async def tick(self) -> None:
+        await asyncio.sleep(TICK_S)
+        now = SYSTEM_CLOCK.monotonic()
+        if self._mirror.changes != self._changes:
+            self._changes = self._mirror.changes
+            self._written_at = self._worked_at = now
+        elif self._live.is_working():
+            self._worked_at = now
+
+    def start_over(self) -> None:
+        """The caller has given the cluster work, or has not been watching."""
+        self._worked_at = self._begun_at = SYSTEM_CLOCK.monotonic()
+
+    def silent_s(self) -> float:
+        return SYSTEM_CLOCK.monotonic() - self._written_at
+
+    def is_idle(self) -> bool:
+        return SYSTEM_CLOCK.monotonic() - self._worked_at >= QUIET_S
+
+    def is_quiet(self) -> bool:
+        has_watched = SYSTEM_CLOCK.monotonic() - self._begun_at >= QUIET_S
+        return self.is_idle() or (has_watched and self.silent_s() >= SILENCE_S_MAX)
+
+
+def at_switch(live: LiveCluster, work: Callable[[], Coroutine[None, None, str]]) -> str:
+    """Return the result of `work`, which runs in a child that can reach etcd and read every machine's files."""
+    parent = os.getpid()
+
+    def in_child() -> str:
+        site.join_switch(live.gateway_pid)
+        child_process.follow(parent)
+        return asyncio.run(work())
+
+    return child_process.call(in_child)

@@ -1,0 +1,45 @@
+"""Which images the machines have, and how they get back those of a checkpoint.
+
+A runtime reads the two files that say so again whenever they have changed.
+"""
+
+from pathlib import Path
+
+from kubette.machines import image_users, layout
+from kubette.oci import index, layers, store, store_protocol
+from kubette.stdx import files
+
+Held = dict[str, dict[str, list[str]]]  # by machine ID, the names of each image
+
+
+def stored(cluster_dir: layout.Layout) -> Held:
+    """Return the machines' images in the host's store."""
+    machines = index.read(cluster_dir.image_store).machines
+    return {user.id: machines.get(user.id, {}) for user in image_users.of(cluster_dir)}
+
+
+def restore_stored(cluster_dir: layout.Layout, wanted: Held) -> None:
+    """The store itself keeps the images, because other clusters may use them."""
+    if stored(cluster_dir) == wanted:
+        return
+    with store.Store(cluster_dir.image_store).editing() as contents:
+        for machine, held in wanted.items():
+            contents.machines[machine] = {image: names for image, names in held.items() if image in contents.images}
+
+
+def of_catalogue(cluster_dir: layout.Layout, machine: str) -> str:
+    """Return the runtime's list of the cluster's own images and the stand-ins that a machine has."""
+    try:
+        return _catalogue_file(cluster_dir, machine).read_text()
+    except FileNotFoundError:
+        return "[]"
+
+
+def restore_catalogue(cluster_dir: layout.Layout, machine: str, wanted: str) -> None:
+    if of_catalogue(cluster_dir, machine) != wanted:
+        files.write_atomic(_catalogue_file(cluster_dir, machine), wanted)
+
+
+def _catalogue_file(cluster_dir: layout.Layout, machine: str) -> Path:
+    path = f"{store_protocol.RUNTIME_ROOT}/{store_protocol.CATALOGUE_IMAGES}"
+    return Path(layers.inside(str(cluster_dir.machine_root(machine)), path))

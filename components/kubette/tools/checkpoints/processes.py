@@ -1,0 +1,97 @@
+"""The processes of a machine, read through the machine's own /proc. That is much shorter than the host's."""
+
+import contextlib
+import os
+import signal
+from collections.abc import Collection, Iterable, Mapping
+from typing import NamedTuple
+
+from kubette.stdx import descriptors
+from kubette.tools.chaos import targets
+from kubette.tools.checkpoints import facts
+
+_CHUNK_BYTES = 16 << 10
+_WORKING = (b"R", b"D")  # running, waiting for a core, or waiting for the disk
+
+
+class _Status(NamedTuple):
+    name: str
+    state: str
+    parent: int
+    session: int
+    started: int
+
+
+class Processes:
+    def __init__(self, init_pid: int) -> None:
+        self._proc = f"/proc/{init_pid}/root/proc"
+
+    def directories(self) -> list[str]:
+        return [f"{self._proc}/{pid}" for pid in self._pids()]
+
+    def facts(self) -> dict[str, str]:
+        """The children that a container or a service forks come and go, and are its own business."""
+        found = {pid: status for pid in self._pids() if (status := self._status(pid))}
+        return {
+            _thing(pid, status): f"{status.started} {status.state in 'Tt'}"
+            for pid, status in found.items()
+            # A daemon that `kubectl exec` has left behind is a child of the container, in a session without a leader.
+            if status.state != "Z" and (status.parent in (0, 1) or status.session not in found)
+        }
+
+    def maybe_kill_pods(self, kept_uids: Collection[str], before: Mapping[str, str]) -> bool:
+        """Kill the containers of all other pods. Their kubelet would give each two seconds at least.
+
+        `before` are the facts of the checkpoint, whose processes need no closer look.
+        """
+        has_killed = False
+        for pid in self._pids():
+            status = self._status(pid)
+            if status is None or status.state == "Z" or _thing(pid, status) in before:
+                continue
+            # The descriptor ties the signal to the process that was examined, whoever has its number by then.
+            with contextlib.suppress(FileNotFoundError, ProcessLookupError), contextlib.ExitStack() as stack:
+                directory = os.open(f"{self._proc}/{pid}", os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
+                stack.callback(os.close, directory)
+                uid = targets.pod_uid(read_proc(f"/proc/self/fd/{directory}/mountinfo").decode(errors="replace"))
+                if uid and uid not in kept_uids:
+                    descriptors.send_signal(directory, signal.SIGKILL)
+                    has_killed = True
+        return has_killed
+
+    def _pids(self) -> list[int]:
+        return [int(name) for name in os.listdir(self._proc) if name.isdecimal()]
+
+    def _status(self, pid: int) -> _Status | None:
+        head, _, tail = read_proc(f"{self._proc}/{pid}/stat").decode(errors="replace").rpartition(") ")
+        fields = tail.split()
+        if not fields:
+            return None
+        return _Status(head.partition("(")[2], fields[0], int(fields[1]), int(fields[3]), int(fields[19]))
+
+
+def _thing(pid: int, status: _Status) -> str:
+    return f"{facts.PROCESS}{status.name} (pid {pid})"
+
+
+def is_any_working(directories: Iterable[str]) -> bool:
+    """Return whether one of these processes has work in hand. Unlike a time limit, that holds on a busy host too."""
+    for directory in directories:
+        with contextlib.suppress(FileNotFoundError, ProcessLookupError):
+            for thread in os.listdir(f"{directory}/task"):
+                if read_proc(f"{directory}/task/{thread}/stat").rpartition(b") ")[2][:1] in _WORKING:
+                    return True
+    return False
+
+
+def read_proc(path: str) -> bytes:
+    """Return a file of the kernel's, or nothing if it is gone. A rollback reads thousands, so no buffer is made."""
+    chunks = []
+    with contextlib.suppress(OSError):
+        fd = os.open(path, os.O_RDONLY | os.O_CLOEXEC)
+        try:
+            while chunk := os.read(fd, _CHUNK_BYTES):
+                chunks.append(chunk)
+        finally:
+            os.close(fd)
+    return b"".join(chunks)

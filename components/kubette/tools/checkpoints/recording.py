@@ -1,0 +1,81 @@
+"""Records the baseline of a running cluster, once that has come to rest."""
+
+from collections.abc import Collection
+from pathlib import Path
+
+from kubette.cluster import fault_journal
+from kubette.cluster.errors import CommandError
+from kubette.etcd_client import EtcdError
+from kubette.machines import layout, spec
+from kubette.stdx.clock import SYSTEM_CLOCK
+from kubette.tools.check import site
+from kubette.tools.checkpoints import baseline, live_cluster, machine_images, mirror
+from kubette.tools.checkpoints.keys import KeySpace
+
+# A pod may never become ready. Its state is then part of the checkpoint.
+SETTLING_S_MAX = 10.0
+# kube-proxy sleeps for a second between two rewrites of its rules, and a sleeping process looks idle.
+SILENCE_S = 1.1
+
+
+def refusal(cluster: spec.Cluster) -> str:
+    """Return why this cluster has no baseline, so that each of its rollbacks boots."""
+    if cluster.has_containerd:
+        return "the cluster runs the real containerd"
+    return ""
+
+
+def record(cluster_dir: layout.Layout, path: Path, programs: Collection[int]) -> None:
+    """Write the baseline to `path`. `programs` are as for `LiveCluster`. Raises CommandError.
+
+    If that replaces the baseline of an earlier boot, the events of this boot are deleted first.
+    """
+    cluster = cluster_dir.load()
+    if refusal(cluster):
+        return
+    try:
+        reached = site.of(cluster_dir)
+    except CommandError:
+        if cluster.by_hand:  # Nobody has typed `kubeadm init` yet.
+            return
+        raise
+    live = live_cluster.LiveCluster(cluster_dir, programs)
+
+    async def write() -> str:
+        try:
+            baseline.write(path, await _observe(live, reached, baseline.read(path)))
+        except EtcdError as error:
+            raise CommandError(f"cannot read etcd: {error}") from None
+        return ""
+
+    live_cluster.at_switch(live, write)
+
+
+async def _observe(
+    live: live_cluster.LiveCluster, reached: site.Site, earlier: baseline.Baseline | None
+) -> baseline.Baseline:
+    cluster_dir = live.cluster_dir
+    space = KeySpace(reached.etcd_prefix)
+    async with mirror.following(reached.etcd, space) as etcd:
+        stillness = live_cluster.Stillness(live, etcd)
+        deadline = SYSTEM_CLOCK.monotonic() + SETTLING_S_MAX
+        while SYSTEM_CLOCK.monotonic() < deadline:
+            await stillness.tick()
+            if stillness.is_quiet() and stillness.silent_s() >= SILENCE_S:
+                if not space.unsettled_pods(etcd.entries):
+                    break
+                stillness.start_over()
+        if earlier is not None:
+            await etcd.carry_out(space.plan_events(earlier.entries, etcd.entries))
+        await etcd.catch_up()
+        return baseline.Baseline(
+            outline=baseline.outline(cluster_dir),
+            entries=dict(etcd.entries),
+            facts=await live.facts(etcd),
+            etcd=reached.etcd,
+            etcd_prefix=reached.etcd_prefix,
+            stored_images=machine_images.stored(cluster_dir),
+            catalogue_images={name: machine_images.of_catalogue(cluster_dir, name) for name in live.init_pids},
+            kubeconfig=cluster_dir.kubeconfig.read_text(),
+            last_fault=max((record["id"] for record in fault_journal.read(cluster_dir)), default=0),
+        )

@@ -1,0 +1,101 @@
+"""The operation that takes a cluster back to a checkpoint: in place if it can, and otherwise on the disks."""
+
+import contextlib
+import dataclasses
+import os
+import signal
+from collections.abc import Collection
+
+from kubette.cluster import cluster_copy, shutdown
+from kubette.cluster.operations.operation import TRANSIENT, Operation, Steps
+from kubette.machines import layout, ownership, replacements
+from kubette.stdx import files
+from kubette.tools.checkpoints import in_place, live_cluster, machine_images, storage
+
+# They connect the cluster with its host, and each `kubette up` may change them. A rollback leaves them as they are.
+_OF_HOST = ("api_port", "api_address", "listen_address", "offline", "way_out", "host_ports", "ports", "mounts")
+
+
+@dataclasses.dataclass
+class Rollback(Operation):
+    """`reason` says why the disks have to be replaced. The cluster is then left stopped, for the caller to boot.
+
+    `programs` are the pids of programs on the host that belong to the checkpoint. They are killed with the machines.
+    """
+
+    name: str
+    reason: str = ""
+    programs: Collection[int] = dataclasses.field(default=(), metadata=TRANSIENT)
+
+    def command(self) -> str:
+        return f"rollback {self.name}"
+
+    def steps(self) -> Steps:
+        return {
+            "in-place": self._try_in_place,
+            "copy": self._copy,
+            "power-off": self._power_off,
+            "replace": self._replace,
+        }
+
+    def is_committed(self) -> bool:
+        """Until then the user may go on working with the cluster, and a later command must not throw that work away."""
+        return bool(self.reason) and "power-off" in self.done
+
+    def undo(self) -> None:
+        if self.is_committed():  # Some of the disks may be gone already.
+            self._replace()
+        elif self.reason and self.cluster_dir.is_running() and not shutdown.is_up(self.cluster_dir):
+            shutdown.power_off(self.cluster_dir)  # The supervisor is on its way out, and would be in a start's way.
+        ownership.remove(self._draft.root)
+
+    @property
+    def _stored(self) -> storage.Stored:
+        return storage.named(self.cluster_dir, self.name)
+
+    @property
+    def _draft(self) -> layout.Layout:
+        return layout.Layout(storage.scratch(self.cluster_dir))
+
+    def _try_in_place(self) -> None:
+        self.reason = self.reason or in_place.attempt(self.cluster_dir, self._stored.baseline, self.programs)
+
+    def _copy(self) -> None:
+        if not self.reason:
+            return
+        self.progress.say(f"The checkpoint's disks have to be booted, because {self.reason}.")
+        with self.progress.phase("Copying the checkpoint's disks"):
+            storage.new_scratch(self.cluster_dir)
+            cluster_copy.copy(self._stored.disks, self._draft, keeps_identity=True)
+            files.sync_file_system(self._draft.root)
+
+    def _power_off(self) -> None:
+        if not self.reason:
+            return
+        for pid in list(live_cluster.with_descendants(self.programs)):
+            with contextlib.suppress(ProcessLookupError):
+                os.kill(pid, signal.SIGKILL)  # Its caches would hold objects from the future.
+        shutdown.power_off(self.cluster_dir, timeout_s=0.0)
+
+    def _replace(self) -> None:
+        if not self.reason:
+            return
+        for name in cluster_copy.COPIED:
+            if (self._draft.root / name).exists():
+                ownership.remove(self.cluster_dir.root / name)
+                ownership.publish(self._draft.root / name, self.cluster_dir.root / name)
+        self._restore_host_files()
+        ownership.remove(self._draft.root)
+
+    def _restore_host_files(self) -> None:
+        disks = self._stored.disks
+        present = self.cluster_dir.load()
+        cluster = dataclasses.replace(disks.load(), **{name: getattr(present, name) for name in _OF_HOST})
+        replacements.share(disks, self.cluster_dir, cluster)
+        self.cluster_dir.save(cluster)
+        replacements.prune(self.cluster_dir, cluster)
+        machine_images.restore_stored(self.cluster_dir, self._stored.description().stored_images)
+        storage.copy_exercise(disks, self.cluster_dir)
+        in_place.forget_discovery(self.cluster_dir)
+        if cluster.by_hand:  # It is made again from the control plane's, if the checkpoint has one.
+            ownership.remove(self.cluster_dir.kubeconfig)

@@ -1,0 +1,99 @@
+"""The operation that makes a checkpoint of a running cluster."""
+
+import asyncio
+import dataclasses
+from collections.abc import Collection
+
+from kubette.apimachinery import meta
+from kubette.client import kubeconfig, resources, rest
+from kubette.cluster import cluster_copy, fault_journal
+from kubette.cluster.errors import CommandError
+from kubette.cluster.operations import report, session
+from kubette.cluster.operations.operation import TRANSIENT, Operation, Steps
+from kubette.cluster.progress import Progress
+from kubette.cluster.provision import leader_leases
+from kubette.machines import layout, ownership
+from kubette.stdx import files
+from kubette.stdx.clock import SYSTEM_CLOCK
+from kubette.stdx.mappings import get_in
+from kubette.tools.checkpoints import machine_images, recording, storage
+
+
+@dataclasses.dataclass
+class Take(Operation):
+    name: str
+    programs: Collection[int] = dataclasses.field(default=(), metadata=TRANSIENT)
+
+    def command(self) -> str:
+        return f"checkpoint {self.name}"
+
+    def steps(self) -> Steps:
+        return {"copy": self._copy, "publish": self._publish}
+
+    def undo(self) -> None:
+        """A checkpoint that has been published is whole, so it stays."""
+        cluster_copy.resume(self.cluster_dir, [machine.name for machine in self.cluster_dir.load().machines])
+        ownership.remove(storage.scratch(self.cluster_dir))
+
+    def _copy(self) -> None:
+        draft = storage.Stored(storage.new_scratch(self.cluster_dir))
+        with self.progress.phase("Waiting for the cluster to come to rest"):
+            recording.record(self.cluster_dir, draft.baseline, self.programs)
+            ready_pods, has_leaders = asyncio.run(_what_serves(self.cluster_dir))
+        with self.progress.phase("Copying the machines' disks"):
+            draft.disks.root.mkdir()
+            cluster_copy.copy(self.cluster_dir, draft.disks, keeps_identity=True)
+            draft.disks.save(self.cluster_dir.load())
+            storage.copy_exercise(self.cluster_dir, draft.disks)
+            images = machine_images.stored(self.cluster_dir)
+            draft.describe(storage.Description(SYSTEM_CLOCK.host_wall(), ready_pods, has_leaders, images))
+            files.sync_file_system(draft.directory)
+
+    def _publish(self) -> None:
+        ownership.publish(storage.scratch(self.cluster_dir), storage.named(self.cluster_dir, self.name).directory)
+
+
+async def _what_serves(cluster_dir: layout.Layout) -> tuple[list[str], bool]:
+    """Return the UIDs of the machines' ready pods, and whether the controllers and the scheduler have leaders."""
+    cluster = cluster_dir.load()
+    if cluster.by_hand:
+        return [], False
+    try:
+        async with rest.Client(kubeconfig.from_file(str(cluster_dir.kubeconfig))) as api:
+            pods, _ = await api.list_all(resources.PODS)
+            leases, _ = await api.list_all(resources.LEASES, "kube-system")
+    except rest.FAILURES as error:
+        raise CommandError(f"the API does not respond: {error or type(error).__name__}") from None
+    machines = {machine.name for machine in cluster.machines}
+    ready = [pod for pod in pods if pod["spec"].get("nodeName") in machines and meta.is_condition_true(pod, "Ready")]
+    held = {meta.name(lease) for lease in leases if get_in(lease, "spec", "holderIdentity")}
+    return [meta.uid(pod) for pod in ready], held.issuperset(leader_leases.NAMES)
+
+
+def take(cluster_dir: layout.Layout, name: str | None, programs: Collection[int], progress: Progress) -> str:
+    """Make a checkpoint, and return its name. Without a `name`, it gets the next number."""
+    with session.recovered(cluster_dir, progress) as current:
+        stored = storage.named(cluster_dir, storage.unused_name(cluster_dir) if name is None else name)
+        if reason := _refusal(cluster_dir, stored):
+            raise CommandError(f'cannot make a checkpoint of cluster "{cluster_dir.root.name}": {reason}')
+        current.run(Take(cluster_dir, progress, stored.name, programs))
+    return stored.name
+
+
+def _refusal(cluster_dir: layout.Layout, stored: storage.Stored) -> str:
+    """A boot starts all machines and ends all faults, so a checkpoint cannot have it otherwise."""
+    cluster = report.load(cluster_dir)
+    if stored.directory.exists():
+        return f'"{stored.name}" exists; {report.typed(cluster_dir, f"checkpoint --delete {stored.name}")} removes it'
+    if not cluster_dir.is_running():
+        return f"it is stopped; {report.typed(cluster_dir, 'up')} starts it"
+    if fault_journal.in_force(cluster_dir):
+        return f"a fault is in force; {report.typed(cluster_dir, 'chaos heal')} ends it"
+    running = cluster_copy.machines_in(cluster_dir, "running")
+    stopped = [machine.name for machine in cluster.machines if machine.name not in running]
+    return f'machine "{stopped[0]}" is not running' if stopped else ""
+
+
+def delete(cluster_dir: layout.Layout, name: str, progress: Progress) -> None:
+    with session.recovered(cluster_dir, progress):
+        storage.delete(cluster_dir, storage.find(cluster_dir, name))

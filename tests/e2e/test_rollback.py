@@ -1,0 +1,193 @@
+"""Checkpoints and rollbacks. Whatever has happened, the cluster is afterwards like one that has just booted."""
+
+import os
+import random
+import subprocess
+import sys
+import tempfile
+from pathlib import Path
+
+import pytest
+
+import kubette
+from harness import mischief
+from harness.eventually import eventually
+
+pytestmark = pytest.mark.needs("nft", "iptables-restore")
+SEED = int(os.environ.get("KUBETTE_TEST_SEED", "1"))
+INSTALLED = """
+{apiVersion: v1, kind: ConfigMap, metadata: {name: settings}, data: {mode: safe}}
+---
+apiVersion: apps/v1
+kind: Deployment
+metadata: {name: idle}
+spec:
+  replicas: 0
+  selector: {matchLabels: {app: idle}}
+  template: {metadata: {labels: {app: idle}}, spec: {containers: [{name: main, image: nginx}]}}
+---
+apiVersion: v1
+kind: PersistentVolumeClaim
+metadata: {name: ledger}
+spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Mi}}}
+---
+apiVersion: v1
+kind: Pod
+metadata: {name: database}
+spec:
+  volumes: [{name: ledger, persistentVolumeClaim: {claimName: ledger}}]
+  containers:
+  - name: main
+    image: busybox
+    command: [sh, -c, "while sleep 1; do :; done"]
+    volumeMounts: [{name: ledger, mountPath: /ledger}]
+"""
+LEDGER = ("exec", "database", "--", "sh", "-c")
+SCHEDULER = "/etc/kubernetes/manifests/kube-scheduler.yaml"
+
+
+@pytest.fixture(scope="module")
+def own():
+    with (
+        tempfile.TemporaryDirectory(prefix="kubette-back-") as home,
+        kubette.Cluster.create(workers=1, home=home) as made,
+    ):
+        made.apply(INSTALLED)
+        mischief.wait_ready(made, "database")
+        made.kubectl(*LEDGER, "echo 100 > /ledger/balance")
+        made.spawn("sleep", "3600")
+        made.checkpoint("installed")
+        yield made
+
+
+def typed(cluster, verb, *words):
+    command = [Path(sys.executable).with_name("kubette"), verb, f"--name={cluster.name}", *words]
+    environment = {**cluster.env, "KUBECONFIG": str(cluster.cluster_dir.root.parent / ".kubeconfig")}
+    done = subprocess.run(command, env=environment, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, check=False)
+    return done.returncode, done.stdout.decode()
+
+
+def test_random_changes_are_undone_in_place_and_the_cluster_is_like_a_freshly_booted_one(own, tmp_path):
+    chance = random.Random(SEED)
+    own.rollback()
+    before = mischief.objects(own)
+    machines = mischief.machines(own)
+    kubeconfig = own.kubeconfig.read_text()
+    deeds = chance.sample(mischief.DEEDS, len(mischief.DEEDS))
+    for number, last in enumerate(chance.sample(mischief.LAST_DEEDS, len(mischief.LAST_DEEDS))):
+        # Each deed is done once, and some are repeated on a cluster that has already been rolled back.
+        chosen = dict.fromkeys([*deeds[number::3], chance.choice(deeds), last])
+        program = own.spawn("sleep", "3600")
+        directory = Path(tempfile.mkdtemp(dir=tmp_path))
+        for deed in chosen:
+            print(deed.__name__)
+            deed(own, directory)
+        assert own.rollback() == ""
+        assert mischief.objects(own) == before
+        assert mischief.machines(own) == machines
+        assert own.status()["gateway"]["nodePorts"] == own.chaos.in_force() == []
+        assert own.kubeconfig.read_text() == kubeconfig
+        assert program.process.poll() is not None
+        assert own.started[0].process.poll() is None
+    specs = mischief.specs(own)
+    first_run = own.started[0].process
+    assert own.rollback(reboot=True) == "a reboot was asked for"
+    assert mischief.specs(own) == specs
+    assert mischief.machines(own) == machines
+    assert first_run.poll() is not None
+    assert own.started[0].process.poll() is None
+
+
+def test_a_kind_that_comes_back_after_a_rollback_is_garbage_collected(own):
+    for _ in range(2):
+        own.apply(mischief.WIDGETS.replace(", finalizers: [shop.example/never]", ""))
+        owner = {"apiVersion": "shop.example/v1", "kind": "Widget", "name": "held"}
+        owner["uid"] = own.get("widget", "held")["metadata"]["uid"]
+        own.apply({"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "part", "ownerReferences": [owner]}})
+        own.kubectl("delete", "widget", "held")
+        own.kubectl("wait", "--for=delete", "secret/part", "--timeout=60s")
+        assert own.rollback("installed") == ""
+        assert "doesn't have a resource type" in own.kubectl.run("get", "widgets").stderr
+
+
+def test_the_data_of_a_volume_comes_back_from_the_disks_with_the_flags_and_the_files(own):
+    own.kubectl(*LEDGER, "echo 0 > /ledger/balance")
+    assert "/balance has changed on" in own.rollback()
+    assert own.kubectl(*LEDGER, "cat /ledger/balance") == "100\n"
+
+    control_plane = own.machines["controlplane"]
+    control_plane.run("sed", "-i", "s/--leader-elect=true/--leader-elect=false/", SCHEDULER)
+    own.machines["node01"].run("touch", "/root/notes")
+    own.clock.step(3600)
+    code, said = typed(own, "rollback")
+    assert code == 0, said
+    assert "because the clock was moved" in said
+    assert "--leader-elect=true" in control_plane.run("cat", SCHEDULER).stdout
+    assert own.machines["node01"].run("test", "-e", "/root/notes", check=False).returncode == 1
+    assert not (own.cluster_dir.root / "clock/setting").exists()
+
+    own.kubectl("delete", "configmap", "settings")
+    assert typed(own, "rollback", "installed") == (0, f'Cluster "{own.name}" is back at checkpoint "installed".\n')
+    assert own.get("configmap", "settings")["data"] == {"mode": "safe"}
+
+
+@pytest.mark.root
+@pytest.mark.parametrize(
+    ("change", "undoing", "difference"),
+    [
+        ("touch /tmp/a", "rm /tmp/a", "file /tmp/a is new"),
+        ("chmod 700 /opt", "chmod 755 /opt", "file /opt has changed"),
+        ("mount -t tmpfs none /mnt", "umount /mnt", "mount /mnt is new"),
+        ("setsid --fork tail -f /dev/null &>/dev/null", "pkill tail", "process tail"),
+        ("pkill -STOP kubelet", "pkill -CONT kubelet", "process kubelet"),
+        ("ip route add 10.9.0.0/16 dev eth0", "ip route del 10.9.0.0/16", "route 10.9.0.0/16"),
+        ("ip link set eth0 mtu 1400", "ip link set eth0 mtu 1500", "interface eth0 has changed"),
+        ("sysctl net.ipv4.ip_default_ttl=9", "sysctl net.ipv4.ip_default_ttl=64", "sysctl net.ipv4.ip_default_ttl"),
+        ("iptables -A INPUT -s 10.9.9.9 -j DROP", "iptables -D INPUT -s 10.9.9.9 -j DROP", "firewall"),
+        ("hostname other", "hostname node01", "the host name has changed"),
+    ],
+)
+def test_a_change_on_a_machine_is_noticed(own, change, undoing, difference):
+    from kubette.tools.checkpoints import facts, survey
+
+    (pid,) = (machine["pid"] for machine in own.status()["machines"] if machine["name"] == "node01")
+    disk = own.cluster_dir.machine_root("node01")
+    before = survey.take(disk, pid, ())
+    own.machines["node01"].run(change)
+    try:
+        eventually(
+            lambda: [each.text for each in facts.differences(before, survey.take(disk, pid, ()))],
+            lambda found: any(text.startswith(difference) for text in found),
+        )
+    finally:
+        own.machines["node01"].run(undoing)
+
+
+def test_checkpoints_are_named_listed_deleted_and_outlast_a_stop(own):
+    own.kubectl("create", "configmap", "later")
+    assert typed(own, "checkpoint")[1].endswith(f'"kubette rollback 1 --name {own.name}" returns to it.\n')
+    assert [line.split()[0] for line in typed(own, "checkpoint", "--list")[1].splitlines()] == [
+        "NAME",
+        "installed",
+        "1",
+    ]
+    for words, refusal in {
+        ("checkpoint", "1"): '"1" exists',
+        ("checkpoint", "../up"): "invalid name",
+        ("rollback", "2"): 'no checkpoint "2"; it has installed, 1',
+    }.items():
+        code, said = typed(own, *words)
+        assert code == 1
+        assert refusal in said
+    with own.chaos.pause("kube-scheduler"), pytest.raises(kubette.ClusterError, match="a fault is in force"):
+        own.checkpoint()
+
+    own.kubectl("delete", "configmap", "later")
+    own.stop()
+    installed, newest = own.checkpoints()
+    assert own.rollback() == "the cluster is stopped"
+    assert own.get("configmap", "later")
+    newest.delete()
+    assert own.checkpoints() == [installed]
+    with pytest.raises(kubette.ClusterError, match='no checkpoint "1"'):
+        own.rollback(newest)
