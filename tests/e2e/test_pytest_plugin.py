@@ -144,7 +144,7 @@ def test_the_manuals_tests_pass_and_one_that_fails_tells_of_its_cluster(tmp_path
         (tmp_path / f"test_manual_{number}.py").write_text(text)
     (tmp_path / "test_report.py").write_text(FAILS)
     printed = run_pytest(tmp_path, home, "--numprocesses=2", "--dist=loadfile")
-    assert "1 failed, 3 passed" in printed, printed
+    assert "1 failed, 4 passed" in printed, printed
     for told in (
         "kubectl get nonsense: exit code 1",
         "pod/talker",  # among the events
