@@ -4,6 +4,7 @@ The built-in network does the work of its own file without a process. Plugins th
 service mesh appends its own, are called after it. Any other file is left to its plugins.
 """
 
+import asyncio
 import dataclasses
 import json
 from dataclasses import dataclass
@@ -68,7 +69,9 @@ class Networks:
                 await self._attachment(sandbox).delete(current)
             except CniError as error:
                 raise CriError("UNKNOWN", f'failed to destroy network for sandbox "{sandbox.id}": {error}') from error
-        self._built_in.detach(sandbox.id, _ports(sandbox.config))
+        # The kernel takes tens of milliseconds to delete an interface, but it can delete many in that time.
+        await asyncio.to_thread(self._built_in.unplug, sandbox.id, _ports(sandbox.config))
+        self._built_in.release(sandbox.id)
 
     def _choose(self) -> _Choice:
         """Raises CriError if no file can be used."""

@@ -213,10 +213,17 @@ class PodNetwork:
 
     def detach(self, sandbox_id: str, ports: list[dict[str, Any]]) -> None:
         """Take interface, ports and address back; each may be gone already."""
+        self.unplug(sandbox_id, ports)
+        self.release(sandbox_id)
+
+    def unplug(self, sandbox_id: str, ports: list[dict[str, Any]]) -> None:
+        """The first half of `detach`. It changes only the kernel's state, so any thread may call it."""
         if ports:
             host_ports.close_ports(sandbox_id)
         with netlink.Netlink() as link:
             link.delete(self._host_end(sandbox_id))
+
+    def release(self, sandbox_id: str) -> None:
         if self.pod_cidr():
             self._addresses().release(sandbox_id)
 

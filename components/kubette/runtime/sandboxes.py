@@ -212,9 +212,9 @@ class Sandboxes:
     async def _take_back(self, sandbox: records.Sandbox) -> None:
         await self._init.end(sandbox.unit)
         sandbox.status.pid = 0
-        if sandbox.status.network_namespace:
+        if namespace := sandbox.status.network_namespace:  # A second stop may clear the field meanwhile.
             await self.networks.detach(sandbox)
-            self._network.remove_namespace(sandbox.status.network_namespace)
+            self._network.remove_namespace(namespace)
             sandbox.status.network_namespace = ""
         state = self.state_directory(sandbox.id)
         if (state / "shm").is_dir():

@@ -121,7 +121,8 @@ class _Rollback:
             earlier = leftovers
             leftovers = await self._leftovers()
             await self._etcd.catch_up()
-            if await self._maybe_undo_writes():
+            self._stillness.look()
+            if await self._maybe_undo_writes() or not self._stillness.is_quiet():
                 continue
             if not leftovers:
                 return

@@ -17,7 +17,7 @@ from kubette.tools.checkpoints.mirror import Mirror
 # The kernel does not report that a process has run out of work, so we look this often.
 TICK_S = 0.01
 # The hops from one process to the next show as work. This covers the few milliseconds of a first retry.
-QUIET_S = 0.05
+QUIET_S = 0.03
 # A pod that computes all the time must not keep a cluster from counting as quiet.
 SILENCE_S_MAX = 2.0
 
@@ -73,6 +73,9 @@ class Stillness:
 
     async def tick(self) -> None:
         await asyncio.sleep(TICK_S)
+        self.look()
+
+    def look(self) -> None:
         now = SYSTEM_CLOCK.monotonic()
         if self._mirror.changes != self._changes:
             self._changes = self._mirror.changes
