@@ -5,7 +5,7 @@ import json
 import pytest
 
 from kubette.tools.checkpoints import facts, faults
-from kubette.tools.checkpoints.keys import Entry, KeySpace, Plan, Write
+from kubette.tools.checkpoints.keys import Entry, KeySpace, Plan, Write, differs_only_in_status
 
 SPACE = KeySpace("/registry")
 CONTAINER = "file /var/lib/containerd/snapshots/" + "a" * 64
@@ -88,6 +88,12 @@ def test_other_changes_of_the_same_objects_are_undone(key, before, after):
     assert shown(plan({key: before}, {key: after}).second) == [f"put {key}"]
 
 
+def test_a_status_is_told_from_the_rest_of_an_object():
+    before = entry("Widget", spec=1, status=1)
+    assert differs_only_in_status(before, entry("Widget", metadata={"managedFields": []}, spec=1, status=2))
+    assert not differs_only_in_status(before, entry("Widget", spec=2, status=2))
+
+
 def test_a_pod_that_was_pending_is_made_anew():
     planned = plan({"pods/a/b": pod(node="")}, {"pods/a/b": pod()})
     assert shown([*planned.first, *planned.second]) == ["delete pods/a/b", "put pods/a/b"]
@@ -120,6 +126,11 @@ def test_no_write_brings_a_running_pod_back(present, obstacle):
 def test_only_what_belongs_to_a_new_pod_or_volume_may_go_by_itself(thing, may_pass):
     before = dict.fromkeys([POD, CONTAINER, "file /var/local-path-provisioner/old"], "")
     assert list(facts.differences(before, {**before, thing: ""})) == [(f"{thing} is new", may_pass)]
+
+
+def test_the_runtime_may_keep_what_it_has_made_for_a_machines_first_pod():
+    after = dict.fromkeys(["file /var/lib/containerd/snapshots", "file /run/netns", CONTAINER], "")
+    assert list(facts.differences({}, after)) == [(f"{CONTAINER} is new", True)]
 
 
 def test_a_container_may_be_collected_but_not_lose_a_file():

@@ -17,8 +17,11 @@ VOLUMES = "/var/local-path-provisioner"
 _OF_PODS = re.compile(
     rf"{FILE}({PODS}|{VOLUMES}|/var/lib/containerd|/var/lib/cni|/run/containerd|/run/netns|/var/log/pods)(/|$)"
 )
-# They make these for the first pod that needs them, and keep them.
-_KEPT = re.compile(rf"{FILE}(/var/lib/cni(/networks(/[^/]+)?)?|/run/netns)$")
+# They make these for a machine's first pod, and keep them. What belongs to one container has its ID in the path.
+_KEPT = re.compile(
+    rf"{FILE}(/var/lib/cni(/networks(/[^/]+)?)?|/run/netns|/var/log/pods|{PODS})$"
+    rf"|{FILE}(/var/lib|/run)/containerd/(?!.*[0-9a-f]{{64}})"
+)
 _CONTAINER_DIRECTORY = re.compile(r".*?/[0-9a-f]{64}")
 _TERMINATION_LOG = re.compile(rf"{FILE}{PODS}/[^/]+/containers/")
 

@@ -20,13 +20,15 @@ from kubette.stdx import files
 from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.tools.chaos.api import Chaos
 from kubette.tools.checkpoints import baseline, facts, faults, live_cluster, machine_images, mirror, recording
-from kubette.tools.checkpoints.keys import KeySpace
+from kubette.tools.checkpoints.keys import KeySpace, differs_only_in_status
 
 TIMEOUT_S = 60.0
 # A difference will not go away if it has lasted this long and nobody is working. Components retry after a second.
 STUCK_S = 3.0
 # Somebody insists on a key that has been undone this often.
 ROUNDS_MAX = 20
+# A controller that sets a status again after this many rounds knows better. The checkpoint had caught it at work.
+STATUS_ROUNDS_MAX = 3
 
 
 class _ObstacleError(Exception):
@@ -143,6 +145,7 @@ class _Rollback:
         if self._planned_at == self._etcd.changes:
             return False
         self._planned_at = self._etcd.changes
+        self._accept_statuses()
         plan = self._space.plan(self._entries, self._etcd.entries, SYSTEM_CLOCK.host_wall())
         if plan.obstacle:
             raise _ObstacleError(plan.obstacle)
@@ -157,6 +160,12 @@ class _Rollback:
             del self._entries[expired]  # Events expire after an hour, with or without a rollback.
         await self._etcd.catch_up()
         return True
+
+    def _accept_statuses(self) -> None:
+        present = self._etcd.entries
+        for key in self._rounds.keys() & self._entries.keys() & present.keys():
+            if self._rounds[key] >= STATUS_ROUNDS_MAX and differs_only_in_status(self._entries[key], present[key]):
+                self._entries[key] = present[key]
 
     def _maybe_kill_containers(self) -> bool:
         has_killed = False

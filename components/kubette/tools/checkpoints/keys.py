@@ -101,6 +101,15 @@ class KeySpace:
         return [meta.key(pod) for pod in pods if get_in(pod, "spec", "nodeName") and not _is_settled(pod)]
 
 
+def differs_only_in_status(old: Entry, new: Entry) -> bool:
+    before, after = (_decoded(entry.value) for entry in (old, new))
+    return bool(before and after) and _without_status(before) == _without_status(after)
+
+
+def _without_status(obj: Object) -> Object:
+    return {**_without(obj, "status"), "metadata": _without(obj["metadata"], "managedFields")}
+
+
 def _oldest_first(entries: Mapping[bytes, Entry], keys: Iterable[bytes]) -> list[bytes]:
     return sorted(keys, key=lambda key: entries[key].created)
 
