@@ -3,6 +3,7 @@
 The table is read only when a command line has such a flag, or asks for help.
 """
 
+import functools
 from collections.abc import Iterator
 from dataclasses import dataclass
 
@@ -56,9 +57,10 @@ def rows() -> Iterator[Row]:
         )
 
 
-def of_release(program: str, minor: int = 0) -> list[Row]:
+@functools.cache  # etcd asks several times while it starts, and each answer reads the whole table.
+def of_release(program: str, minor: int = 0) -> tuple[Row, ...]:
     """Return the flags that upstream's program has in this minor release. etcd's rows name no release."""
-    return [row for row in rows() if program in row.programs and row.since <= minor <= row.until]
+    return tuple(row for row in rows() if program in row.programs and row.since <= minor <= row.until)
 
 
 def stand_ins(program: str, minor: int = 0) -> list[Flag]:
