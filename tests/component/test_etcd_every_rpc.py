@@ -192,8 +192,8 @@ def _own(request: Message, side: Side) -> Message:
 @pytest.fixture
 def pair(tmp_path: Path) -> Iterator[Pair]:
     with (
-        etcd.serving(OURS, tmp_path / "ours", free_ports(2)) as ours,
-        etcd.serving(REAL, tmp_path / "real", free_ports(2)) as real,
+        etcd.serving(OURS, tmp_path / "ours", free_ports(2), "--bcrypt-cost=4") as ours,
+        etcd.serving(REAL, tmp_path / "real", free_ports(2), "--bcrypt-cost=4") as real,
         grpc.insecure_channel(ours.url.removeprefix("http://")) as one,
         grpc.insecure_channel(real.url.removeprefix("http://")) as other,
     ):

@@ -21,7 +21,7 @@ from typing import Any
 import grpc
 import pytest
 
-from harness import apiserver, fake_cri
+from harness import apiserver, fake_cri, warm_programs
 from harness.ports import free_port
 from kubette.api import csi
 from kubette.cri import api_pb2, services
@@ -62,7 +62,7 @@ class Node:
         }
         (directory / "config.yaml").write_text(json.dumps(config))
         self.runtime = subprocess.Popen([sys.executable, fake_cri.__file__, self.socket])
-        self.kubelet: subprocess.Popen[bytes] | None = None
+        self.kubelet: warm_programs.AnyProcess | None = None
 
     def start(self, *flags: str, program: tuple[str, str] = ("-m", "kubette.kubelet")) -> None:
         argv = [
@@ -70,17 +70,8 @@ class Node:
             f"--kubeconfig={self.server.kubeconfig}",
             f"--root-dir={self.directory}/root",
         ]
-        with (self.directory / "kubelet.log").open("ab") as log:
-            command = [
-                sys.executable,
-                *program,
-                *argv,
-                "--hostname-override=n1",
-                f"--node-ip={NODE_IP}",
-                "-v=3",
-                *flags,
-            ]
-            self.kubelet = subprocess.Popen(command, stdout=log, stderr=log)
+        command = [sys.executable, *program, *argv, "--hostname-override=n1", f"--node-ip={NODE_IP}", "-v=3", *flags]
+        self.kubelet = warm_programs.start(command, self.directory / "kubelet.log")
 
     def stop(self, how: signal.Signals = signal.SIGTERM) -> None:
         assert self.kubelet is not None

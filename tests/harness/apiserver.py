@@ -9,6 +9,7 @@ interrupted and prints the kubeconfig. The etcd is the `etcd` on PATH (`--etcd P
 """
 
 import contextlib
+import functools
 import json
 import os
 import ssl
@@ -19,9 +20,8 @@ import urllib.request
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from pathlib import Path
-from typing import IO
 
-from harness import judges
+from harness import judges, warm_programs
 from harness.ports import free_port
 
 TOKEN = "admintoken"
@@ -39,7 +39,7 @@ class Server:
     kubeconfig: Path
     etcd: str
     directory: Path
-    process: subprocess.Popen[bytes]
+    process: warm_programs.AnyProcess
 
     def log(self) -> str:
         return (self.directory / "kube-apiserver.log").read_text()
@@ -61,13 +61,17 @@ def ours_of_its_release(name: str = "kube-apiserver") -> list[str]:
     ]
 
 
-def _start(directory: Path, name: str, argv: Sequence[str]) -> subprocess.Popen[bytes]:
-    file: IO[bytes] = open(directory / f"{name}.log", "ab")  # noqa: SIM115  the process owns it
-    with file:
-        return subprocess.Popen(argv, stdout=file, stderr=file, stdin=subprocess.DEVNULL)
+def _start(directory: Path, name: str, argv: Sequence[str]) -> warm_programs.AnyProcess:
+    return warm_programs.start(argv, directory / f"{name}.log")
 
 
-def _stop(process: subprocess.Popen[bytes]) -> None:
+@functools.cache
+def _service_account_key() -> bytes:
+    """Servers share one key, because an RSA key takes long to make."""
+    return subprocess.run(["openssl", "genrsa", "2048"], check=True, capture_output=True).stdout
+
+
+def _stop(process: warm_programs.AnyProcess) -> None:
     if process.poll() is None:
         process.terminate()
         try:
@@ -119,7 +123,7 @@ def start(directory: Path, etcd: str, flags: Sequence[str] = (), program: Sequen
     tokens, key, port = directory / "tokens.csv", directory / "sa.key", free_port()
     tokens.write_text(f'{TOKEN},admin,admin,"system:masters"\nusertoken,user,user,\n')
     if not key.exists():
-        subprocess.run(["openssl", "genrsa", "-out", str(key), "2048"], check=True, capture_output=True)
+        key.write_bytes(_service_account_key())
     own = {
         "etcd-servers": etcd,
         "secure-port": str(port),

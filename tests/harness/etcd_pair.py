@@ -13,7 +13,7 @@ from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
 
-from harness import judges
+from harness import judges, warm_programs
 from harness.ports import free_ports
 
 _MASKS = (
@@ -102,11 +102,10 @@ def member(directory: Path, command: list[str], *more: str, tls: bool = False) -
         "listen-peer-urls": peer,
         "initial-advertise-peer-urls": peer,
         "initial-cluster": f"solo={peer}",
+        "bcrypt-cost": 4,  # At the default cost, most of a command's time goes into checking its password.
     }
-    with directory.with_suffix(".log").open("ab") as log:
-        process = subprocess.Popen(
-            [*command, *(f"--{name}={value}" for name, value in flags.items()), *more], stdout=log, stderr=log
-        )
+    words = [*command, *(f"--{name}={value}" for name, value in flags.items()), *more]
+    process = warm_programs.start(words, directory.with_suffix(".log"))
     try:
         running = Member(client)
         for _ in range(1200):

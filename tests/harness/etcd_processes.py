@@ -101,13 +101,11 @@ class Member:
             "initial-cluster": f"{name}={self.peer_url}",
         }
         self._log = data_dir.with_name(data_dir.name + f".{kind}.log")
-        with self._log.open("ab") as log:
-            self._process = subprocess.Popen(
-                [*(command or program(kind, "etcd")), *(f"--{flag}={value}" for flag, value in flags.items()), *more],
-                stdout=log,
-                stderr=log,
-                env={key: value for key, value in environment(variables).items() if not key.startswith("ETCDCTL")},
-            )
+        self._process = warm_programs.start(
+            [*(command or program(kind, "etcd")), *(f"--{flag}={value}" for flag, value in flags.items()), *more],
+            self._log,
+            {key: value for key, value in environment(variables).items() if not key.startswith("ETCDCTL")},
+        )
 
     @property
     def pid(self) -> int:

@@ -142,7 +142,8 @@ def _clock(path: str) -> None:
     SystemClock.wall = wall  # type: ignore[method-assign]
 
 
-def main(words: list[str]) -> int:
+def main() -> int:
+    words = sys.argv[1:]
     split = words.index("--")
     for fault in words[:split]:
         kind, _, rest = fault.partition(":")
@@ -169,4 +170,4 @@ def main(words: list[str]) -> int:
 
 if __name__ == "__main__":
     assert asyncio  # imported before anything is wrapped
-    sys.exit(main(sys.argv[1:]))
+    sys.exit(main())
