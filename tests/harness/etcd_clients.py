@@ -5,7 +5,7 @@ for the watch checks; of money moved.
 import asyncio
 import contextlib
 import random
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from typing import Any
 
 from harness.etcd_calls import CallError, Calls, insist
@@ -15,11 +15,37 @@ from kubette.tools.check.linearizability import Operation
 
 OPERATION_TIMEOUT_S = 2.0
 PAUSE_S = 0.005
+SLOW_PAUSE_S = 0.1
+BRISK_PAUSES = 100  # after the test has stopped waiting
 FAILURE_PAUSE_S = 0.03
 WAIT_S = 30.0
 KEYS = 4  # that all clients share at one time
 OPERATIONS_PER_KEY = 60  # then the next keys: what is unknown about one does not burden the checker for ever
 NEVER_SENT = ("failed to connect to all addresses", "etcdserver: too many requests")
+
+
+class _Pace:
+    """Clients work briskly while the test waits for their work, and for a while longer, which is when it injects its
+    next fault. Then they slow down, so that waiting for an election or a restart does not take a whole core.
+    """
+
+    def __init__(self) -> None:
+        self._waiters = 0
+        self._brisk_pauses_left = BRISK_PAUSES
+
+    @contextlib.contextmanager
+    def awaited(self) -> Iterator[None]:
+        self._waiters += 1
+        try:
+            yield
+        finally:
+            self._waiters -= 1
+            self._brisk_pauses_left = BRISK_PAUSES
+
+    async def pause(self) -> None:
+        self._brisk_pauses_left -= 1
+        is_brisk = self._waiters > 0 or self._brisk_pauses_left > 0
+        await asyncio.sleep(PAUSE_S if is_brisk else SLOW_PAUSE_S)
 
 
 class Clients:
@@ -37,6 +63,7 @@ class Clients:
         self._patience_s = patience_s
         self._tasks: list[asyncio.Task[None]] = []
         self._changed = asyncio.Condition()
+        self._pace = _Pace()
         self._operations = 0
 
     async def __aenter__(self) -> "Clients":
@@ -55,13 +82,15 @@ class Clients:
         """Until so many more writes are acknowledged (by these members)."""
         asked = urls or tuple(self._urls)
         before = self._sum(asked)
-        async with asyncio.timeout(WAIT_S), self._changed:
-            await self._changed.wait_for(lambda: self._sum(asked) >= before + count)
+        with self._pace.awaited():
+            async with asyncio.timeout(WAIT_S), self._changed:
+                await self._changed.wait_for(lambda: self._sum(asked) >= before + count)
 
     async def wait_failed(self, count: int, *urls: str) -> None:
         before = sum(self.failed[url] for url in urls)
-        async with asyncio.timeout(WAIT_S), self._changed:
-            await self._changed.wait_for(lambda: sum(self.failed[url] for url in urls) >= before + count)
+        with self._pace.awaited():
+            async with asyncio.timeout(WAIT_S), self._changed:
+                await self._changed.wait_for(lambda: sum(self.failed[url] for url in urls) >= before + count)
 
     def _sum(self, urls: Sequence[str]) -> int:
         return sum(self.acked[url] for url in urls)
@@ -87,7 +116,7 @@ class Clients:
                 if kind == "cas":
                     argument = (seen.get(key), argument)
                 await self._operate(calls, url, client, key, kind, argument, seen)
-                await asyncio.sleep(PAUSE_S)
+                await self._pace.pause()
 
     async def _operate(
         self, calls: Calls, url: str, client: int, key: bytes, kind: str, argument: Any, seen: dict[bytes, bytes | None]
@@ -157,6 +186,7 @@ class Bank:
         self._seed = seed
         self._tasks: list[asyncio.Task[None]] = []
         self._changed = asyncio.Condition()
+        self._pace = _Pace()
         self._reads: list[tuple[float, float, int, dict[bytes, bytes]]] = []  # called, answered, revision, all accounts
         # the same of acknowledged transfers: what they put
         self._writes: list[tuple[float, float, int, dict[bytes, bytes]]] = []
@@ -178,8 +208,9 @@ class Bank:
 
     async def wait_moved(self, count: int) -> None:
         before = self.moved
-        async with asyncio.timeout(WAIT_S), self._changed:
-            await self._changed.wait_for(lambda: self.moved >= before + count)
+        with self._pace.awaited():
+            async with asyncio.timeout(WAIT_S), self._changed:
+                await self._changed.wait_for(lambda: self.moved >= before + count)
 
     async def _work(self, client: int) -> None:
         rng = random.Random(self._seed * 1000 + client)
@@ -220,7 +251,7 @@ class Bank:
                     self.moved += 1
                 async with self._changed:
                     self._changed.notify_all()
-                await asyncio.sleep(PAUSE_S)
+                await self._pace.pause()
 
     def check(self, history: "watch_checks.History") -> None:
         """Against what happened at each revision: no money came or went, every answer is the state at its revision, and
