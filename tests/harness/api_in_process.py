@@ -7,20 +7,25 @@ async with api_in_process.serving(tmp_path) as api:
 
 import asyncio
 import contextlib
+import functools
 import json
 from collections.abc import AsyncIterator, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
+from unittest.mock import patch
 
 from aiohttp import web
 from multidict import CIMultiDict, CIMultiDictProxy
 from yarl import URL
 
 from harness.memory_etcd import MemoryEtcd
+from kubette.apimachinery.schema import Schemas
 from kubette.kube_apiserver import app, config
 
 TOKEN = "admintoken"
+# A server never changes its schemas, and compiling them is most of its start.
+_shared_schemas = functools.cache(Schemas.load)
 
 
 @dataclass(frozen=True, slots=True)
@@ -108,11 +113,8 @@ async def serving(directory: Path, flags: Sequence[str] = ()) -> AsyncIterator[A
         [*own, "--service-cluster-ip-range=10.96.0.0/16", "--allow-privileged=true", *flags]
     )
     etcd = MemoryEtcd()
-    before, app.Client = app.Client, lambda *_, **__: etcd  # type: ignore[assignment, misc]
-    try:
+    with patch.object(app, "Client", lambda *_, **__: etcd), patch.object(Schemas, "load", _shared_schemas):
         built = app.App(config.load(options))
-    finally:
-        app.Client = before  # type: ignore[misc]
     await built.feed.start()
     following = [
         asyncio.create_task(part.run())
