@@ -48,6 +48,9 @@ class Keys:
         return pb.RangeResponse(header=header, kvs=[kv_pb2.KeyValue(key=key) for key in found])
 
     def stream(self, method: str, requests: Any, response: Any, **more: Any) -> Iterator[Any]:
+        if method == "Lease/LeaseKeepAlive":
+            # This ends the thread that renews the lease. It would otherwise live on, and move a later test's clock.
+            yield pb.LeaseKeepAliveResponse(ID=LEASE, TTL=0)
         if method == "Watch/Watch":
             self._meanwhile(self)
             del self.kept[OTHER]
