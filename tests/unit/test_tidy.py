@@ -5,6 +5,7 @@ import graphlib
 import re
 import tomllib
 from collections.abc import Iterator
+from dataclasses import dataclass
 from functools import cache
 from pathlib import Path
 
@@ -75,34 +76,55 @@ PRINTERS = re.compile(
     r"cli|runtime/(crictl|launcher|stand_ins/.*)|init/(power_commands|hostnamectl|systemctl|unit_file_commands|"
     r"journalctl|service|__main__|spawn)|component_base/run|machines/(packages/apt|ssh|scp))(/|\.py$|$)"
 )
+DOCSTRING = re.compile(r'(#.*\n|\n)*r?"""\s*(?!""")\S')
 # Somebody's home, or the directory this checkout happens to be in.
 MACHINE_SPECIFIC = re.compile(
     rf"(?<!\w)(/home/[a-z]\w*/|/root/\.(cache|local|pyenv)|/Users/|{re.escape(str(ROOT.resolve()))}/)"
 )
 
 
-@cache
+@dataclass(frozen=True)
+class Outline:
+    """What the tests need of a module's syntax. Whole trees would slow every later garbage collection of the run."""
+
+    docstring: str
+    imports: tuple[str, ...]
+
+
 def tree(module: str) -> ast.Module:
     return ast.parse(MODULES[module].read_text())
 
 
+@cache
+def outline(module: str) -> Outline:
+    parsed = tree(module)
+    return Outline(ast.get_docstring(parsed) or "", tuple(imports(module, parsed)))
+
+
 def is_pure(module: str) -> bool:
-    return (ast.get_docstring(tree(module)) or "").startswith("Pure:")
+    return outline(module).docstring.startswith("Pure:")
 
 
-def imports(module: str) -> Iterator[str]:
+def statements(node: ast.AST) -> Iterator[ast.AST]:
+    """Every statement below a node, except those that only a type checker sees."""
+    for child in ast.iter_child_nodes(node):
+        if isinstance(child, ast.expr):
+            continue
+        if isinstance(child, ast.If) and is_type_checking(child.test):
+            continue
+        yield child
+        yield from statements(child)
+
+
+def is_type_checking(condition: ast.expr) -> bool:
+    return isinstance(condition, ast.Name | ast.Attribute) and ast.unparse(condition).endswith("TYPE_CHECKING")
+
+
+def imports(module: str, parsed: ast.Module) -> Iterator[str]:
     """Absolute names of what is imported at run time: of our own modules exactly, of others as written."""
     path = MODULES[module]
     package = module.split(".") if path.name == "__init__.py" else module.split(".")[:-1]
-    typing_only = {
-        id(inner)
-        for node in ast.walk(tree(module))
-        if isinstance(node, ast.If) and ast.unparse(node.test).endswith("TYPE_CHECKING")
-        for inner in ast.walk(node)
-    }
-    for node in ast.walk(tree(module)):
-        if id(node) in typing_only:
-            continue
+    for node in statements(parsed):
         if isinstance(node, ast.Import):
             yield from (alias.name for alias in node.names)
         elif isinstance(node, ast.ImportFrom):
@@ -124,24 +146,20 @@ def relative(path: Path) -> str:
 
 
 def test_every_module_says_what_it_is() -> None:
-    silent = [relative(path) for module, path in MODULES.items() if not ast.get_docstring(tree(module))]
-    silent += [
-        relative(path)
-        for path in TESTS
-        if path.name != "__init__.py" and not ast.get_docstring(ast.parse(path.read_text()))
-    ]
+    silent = [relative(path) for module, path in MODULES.items() if not outline(module).docstring]
+    silent += [relative(path) for path in TESTS if path.name != "__init__.py" and not DOCSTRING.match(path.read_text())]
     assert silent == []
 
 
 def test_imports_make_no_circle() -> None:
-    ours = {module: {name for name in imports(module) if name in MODULES and name != module} for module in MODULES}
+    ours = {module: (set(outline(module).imports) & MODULES.keys()) - {module} for module in MODULES}
     assert len(list(graphlib.TopologicalSorter(ours).static_order())) == len(MODULES)  # a CycleError names the circle
 
 
 def test_pure_modules_keep_their_word() -> None:
     broken = []
     for module in filter(is_pure, MODULES):
-        for name in imports(module):
+        for name in outline(module).imports:
             if name in IMPURE or name.split(".")[0] in IMPURE:
                 broken.append(f"{module} is Pure and imports {name}")
             elif name in MODULES and not is_pure(name):
@@ -157,12 +175,13 @@ def test_pure_modules_keep_their_word() -> None:
 @pytest.mark.parametrize("pattern", BANS)
 def test_what_is_banned_has_a_replacement(pattern: str) -> None:
     instead, home = BANS[pattern]
+    banned = re.compile(pattern)
     found = [
         f"{relative(path)}:{number}: use {instead}"
         for path in MODULES.values()
         if not re.search(home, relative(path))
         for number, line in enumerate(path.read_text().splitlines(), 1)
-        if re.search(pattern, line)
+        if banned.search(line)
     ]
     assert found == []
 
@@ -171,7 +190,7 @@ def test_only_programs_print() -> None:
     found = [
         f"{relative(path)}:{node.lineno}: log it (component_base.logs)"
         for module, path in MODULES.items()
-        if not PRINTERS.match(relative(path))
+        if not PRINTERS.match(relative(path)) and "print(" in path.read_text()
         for node in ast.walk(tree(module))
         if isinstance(node, ast.Call) and isinstance(node.func, ast.Name) and node.func.id == "print"
     ]

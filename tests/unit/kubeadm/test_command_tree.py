@@ -180,11 +180,13 @@ def test_defaults_are_a_configuration(kind: str, tmp_path: Path, capsys: pytest.
 def test_bash_completes(tmp_path: Path) -> None:
     """The script in a real bash, as readline would call it."""
     program = str(Path(sys.executable).with_name("kubeadm"))
+    completion = tmp_path / "completion"
+    completion.write_bytes(subprocess.check_output([program, "completion", "bash"]))
 
     def completed(line: str) -> list[str]:
         words = line.split(" ")
         script = (
-            f"source <(kubeadm completion bash)\ncompopt() {{ :; }}\nCOMP_LINE='{line}'; COMP_POINT=${{#COMP_LINE}}\n"
+            f"source {completion}\ncompopt() {{ :; }}\nCOMP_LINE='{line}'; COMP_POINT=${{#COMP_LINE}}\n"
             f"COMP_WORDS=({' '.join(words[:-1])} '{words[-1]}'); COMP_CWORD={len(words) - 1}\n"
             "$(complete -p kubeadm | sed 's/.*-F \\([^ ]*\\) .*/\\1/')\nprintf '%s\\n' \"${COMPREPLY[@]}\"\n"
         )
