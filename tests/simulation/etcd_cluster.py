@@ -87,7 +87,7 @@ class EtcdCluster:
         self.network = VirtualNetwork(self.scheduler, random.Random(rng.random()))
         self.faults = Faults.draw(rng)
         size = rng.choice((1, 2, 3, 3, 3, 3, 5))
-        names = [f"m{each}" for each in range(1, size + 1)]
+        names = tuple(f"m{each}" for each in range(1, size + 1))
         base = self._base = base_config(
             names, heartbeat_s=HEARTBEAT_S, election_ticks=ELECTION_TICKS, progress_notify_s=rng.choice((0.3, 2.0))
         )

@@ -7,6 +7,7 @@ messages.
 
 import asyncio
 import contextlib
+import functools
 import io
 import random
 from collections.abc import Callable, Sequence
@@ -577,7 +578,8 @@ def peer_url(name: str) -> str:
     return f"http://{name}:2380"
 
 
-def base_config(names: Sequence[str], **changes: Any) -> config.Config:
+@functools.cache  # Parsing the flags would take a twentieth of a schedule's time.
+def base_config(names: tuple[str, ...], **changes: Any) -> config.Config:
     """What all members have in common."""
     initial = ",".join(f"{name}={peer_url(name)}" for name in names)
     options = flag_table.flag_set().parse(

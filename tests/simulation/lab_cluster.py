@@ -62,6 +62,7 @@ class Lab:
         self.reliable, self.snapshots = reliable, snapshots
         self._bounds = bounds  # of Raft's Options
         self.long_reordering = False
+        self.counts_bytes = False  # Encoding every message takes long.
         self.now = 0
         self.calls: Counter[str] = Counter()  # requests sent, and bytes
         self.committed: dict[int, Entry] = {}
@@ -352,7 +353,8 @@ class Lab:
         for message in messages:
             if message.type not in ANSWERS:
                 self.calls["requests"] += 1
-            self.calls["bytes"] += len(raft_codec.message_bytes(message))
+            if self.counts_bytes:
+                self.calls["bytes"] += len(raft_codec.message_bytes(message))
             self.calls[message.type.name] += 1
             lost = not self.reliable and self.rng.random() < 0.1
             delay = self.rng.randint(0, 1 if self.reliable else 27)

@@ -124,7 +124,7 @@ class Cluster:
         self.invariants = Invariants()
         self.committed: dict[int, bytes] = {}
         self.proposals = 0
-        self.trace: list[str] = []
+        self._told: list[str | Message] = []
         for member in self.members.values():
             self.start(member)
 
@@ -163,8 +163,13 @@ class Cluster:
         member.under_way = None
         self.note(f"crash {member.id}")
 
-    def note(self, text: str) -> None:
-        self.trace.append(text)
+    def note(self, told: str | Message) -> None:
+        self._told.append(told)
+
+    @property
+    def trace(self) -> list[str]:
+        """What happened, line by line. Messages are put into words only when somebody wants to read them."""
+        return [told if isinstance(told, str) else describe.message(told) for told in self._told]
 
     def alive(self) -> list[Member]:
         return [member for member in self.members.values() if member.node is not None]
@@ -232,7 +237,7 @@ class Cluster:
         if member is None or member.node is None or (message.from_ in self.cut) != (message.to in self.cut):
             self.report(message, failed=True)
             return
-        self.note(describe.message(message))
+        self.note(message)
         try:
             member.node.step(message)
         except ProposalDropped:

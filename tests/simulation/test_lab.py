@@ -75,10 +75,10 @@ def test_rpc_bytes_3b(seed: int) -> None:
     """TestRPCBytes3B: each command is sent to each server just once."""
     lab = Lab(3, seed)
     lab.one(3, retry=False)
-    before = lab.calls["bytes"]
+    lab.counts_bytes = True
     for _ in range(10):
         lab.one(3, retry=False, command=lab.command(5000))
-    assert lab.calls["bytes"] - before <= 3 * 10 * 5000 + 50_000
+    assert 2 * 10 * 5000 <= lab.calls["bytes"] <= 3 * 10 * 5000 + 50_000
 
 
 def test_follower_failure_3b(seed: int) -> None:
