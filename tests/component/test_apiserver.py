@@ -4,7 +4,6 @@ import asyncio
 import io
 import json
 import os
-import ssl
 import subprocess
 from collections.abc import AsyncIterator, Iterator
 from typing import Any
@@ -52,7 +51,7 @@ class Api:
 
 @pytest.fixture
 async def apis(servers: tuple[Server, Server]) -> AsyncIterator[tuple[Api, Api]]:
-    context = ssl._create_unverified_context()
+    context = apiserver.unverified_tls()
     async with aiohttp.ClientSession(connector=aiohttp.TCPConnector(ssl=context, limit=0)) as session:
         yield Api(session, servers[0]), Api(session, servers[1])
 

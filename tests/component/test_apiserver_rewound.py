@@ -3,7 +3,6 @@ before.
 """
 
 import json
-import ssl
 import urllib.request
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -25,7 +24,7 @@ MAPS = "/api/v1/namespaces/default/configmaps"
 def call(server: apiserver.Server, path: str, body: dict[str, Any] | None = None, timeout_s: float = 20) -> IO[bytes]:
     headers = {"Authorization": f"Bearer {server.token}", "Content-Type": "application/json"}
     request = urllib.request.Request(server.url + path, json.dumps(body).encode() if body else None, headers)
-    opened: IO[bytes] = urllib.request.urlopen(request, context=ssl._create_unverified_context(), timeout=timeout_s)
+    opened: IO[bytes] = urllib.request.urlopen(request, context=apiserver.unverified_tls(), timeout=timeout_s)
     return opened
 
 

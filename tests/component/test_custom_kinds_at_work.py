@@ -5,7 +5,6 @@ of others.
 import contextlib
 import json
 import os
-import ssl
 import subprocess
 import sys
 import urllib.error
@@ -49,7 +48,7 @@ class Api:
             self.server.url + path, body and json.dumps(body).encode(), headers, method=method
         )
         try:
-            with urllib.request.urlopen(request, context=ssl._create_unverified_context(), timeout=60) as answer:
+            with urllib.request.urlopen(request, context=apiserver.unverified_tls(), timeout=60) as answer:
                 return json.load(answer)
         except urllib.error.HTTPError as error:
             return {"code": error.code, "message": error.read().decode()}

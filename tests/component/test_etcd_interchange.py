@@ -4,6 +4,7 @@ directories.
 Each direction ends with a server that answers every key with its value, its revisions and its leases as they were.
 """
 
+import base64
 import json
 import shutil
 from collections.abc import Sequence
@@ -12,6 +13,7 @@ from typing import Any
 
 import pytest
 
+from harness import etcd_pair
 from harness import etcd_processes as etcd
 from harness.etcd_processes import OURS, REAL, Member
 from harness.ports import free_ports
@@ -46,8 +48,15 @@ def fill(member: Member) -> None:
     ctl(REAL, member, "put", "/leased", "y", "--lease", lease)
     ctl(REAL, member, "put", "/big", stdin="b" * 300_000)
     ctl(REAL, member, "put", "/ünï", "ö")
+    put_a_dozen(member, "/more")
+
+
+def put_a_dozen(member: Member, prefix: str) -> None:
+    """Write more entries than SNAPSHOT_OFTEN, through the JSON gateway, which saves a process for each."""
     for number in range(12):
-        ctl(REAL, member, "put", f"/more/{number}", "z")
+        key = base64.b64encode(f"{prefix}/{number}".encode()).decode()
+        answer = etcd_pair.Member(member.url).http("POST", "/v3/kv/put", json.dumps({"key": key, "value": "eg=="}))
+        assert answer.status == 200, answer
 
 
 def revision(member: Member) -> int:
@@ -86,8 +95,7 @@ def test_a_stopped_members_directory_is_gone_on_with(first: str, snapshots: Sequ
             assert everything(member) == before
             assert ids(member) == who
             ctl(REAL, member, "put", "/written-by", kind)
-            for number in range(12):
-                ctl(REAL, member, "put", f"/{kind}/{number}", "z")
+            put_a_dozen(member, f"/{kind}")
             before = everything(member)
 
 

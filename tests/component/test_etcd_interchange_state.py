@@ -114,7 +114,8 @@ def _is_protected(member: Member) -> None:
 @pytest.mark.parametrize("snapshots", [[], ["--snapshot-count=5"]], ids=["log alone", "with .snap"])
 def test_users_and_roles_go_with_a_directory(first: str, second: str, snapshots: Sequence[str], tmp_path: Path) -> None:
     ports, data = free_ports(2), tmp_path / "data"
-    with etcd.serving(first, data, ports, *snapshots) as member:
+    # The next test has passwords of the default cost, which every command takes long to check.
+    with etcd.serving(first, data, ports, "--bcrypt-cost=4", *snapshots) as member:
         _protect(member)
         _is_protected(member)
         before = keys_and_hash(member, *ROOT)

@@ -9,7 +9,6 @@ import difflib
 import http.client
 import json
 import re
-import ssl
 import threading
 import uuid
 from collections.abc import Callable, Iterator
@@ -65,7 +64,7 @@ class Stage:
 
     def send(self, method: str, path: str, body: Any = None, **headers: str) -> tuple[int, Any, Any]:
         connection = http.client.HTTPSConnection(
-            self.server.url.removeprefix("https://"), context=ssl._create_unverified_context(), timeout=60
+            self.server.url.removeprefix("https://"), context=apiserver.unverified_tls(), timeout=60
         )
         sent = {
             "Authorization": f"Bearer {self.server.token}",

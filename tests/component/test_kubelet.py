@@ -7,7 +7,6 @@ import json
 import os
 import re
 import signal
-import ssl
 import subprocess
 import sys
 import threading
@@ -100,7 +99,7 @@ class Node:
             self.server.url + path, json.dumps(body).encode() if body else None, headers, method=method
         )
         try:
-            with urllib.request.urlopen(request, context=ssl._create_unverified_context(), timeout=10) as response:
+            with urllib.request.urlopen(request, context=apiserver.unverified_tls(), timeout=10) as response:
                 found: dict[str, Any] = json.load(response)
                 return found
         except urllib.error.HTTPError as error:
@@ -156,7 +155,7 @@ class Node:
             f"https://127.0.0.1:{self.port}{path}", headers={"Authorization": f"Bearer {token}"} if token else {}
         )
         try:
-            with urllib.request.urlopen(request, context=ssl._create_unverified_context(), timeout=10) as answer:
+            with urllib.request.urlopen(request, context=apiserver.unverified_tls(), timeout=10) as answer:
                 return answer.status, answer.read().decode()
         except urllib.error.HTTPError as error:
             with error:

@@ -3,7 +3,6 @@
 import contextlib
 import http.client
 import json
-import ssl
 import subprocess
 from collections.abc import Iterator
 from dataclasses import dataclass
@@ -69,7 +68,7 @@ def asking(
         "Content-Type": PROTOBUF if isinstance(body, bytes) else "application/json",
     }
     connection = http.client.HTTPSConnection(
-        server.url.removeprefix("https://"), context=ssl._create_unverified_context(), timeout=60
+        server.url.removeprefix("https://"), context=apiserver.unverified_tls(), timeout=60
     )
     with contextlib.closing(connection):
         connection.request(

@@ -22,7 +22,9 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from harness import judges, warm_programs
+from harness.handshakes import unverified_client
 from harness.ports import free_port
+from kubette.component_base import tls_groups
 
 TOKEN = "admintoken"
 START_TIMEOUT_S = 120.0
@@ -59,6 +61,13 @@ def ours_of_its_release(name: str = "kube-apiserver") -> list[str]:
         "-m",
         f"kubette.{name.replace('-', '_')}",
     ]
+
+
+def unverified_tls() -> ssl.SSLContext:
+    """Return a client's context that accepts any server. Its key exchange is the cheap one that kubectl prefers."""
+    context = unverified_client()
+    tls_groups.prefer_as_go_does(context)
+    return context
 
 
 def _start(directory: Path, name: str, argv: Sequence[str]) -> warm_programs.AnyProcess:
@@ -169,7 +178,7 @@ def start(directory: Path, etcd: str, flags: Sequence[str] = (), program: Sequen
 
 def wait_ready(server: Server, timeout_s: float = START_TIMEOUT_S) -> None:
     """Until /readyz says so. Fails with the log when the process ends first."""
-    context = ssl._create_unverified_context()
+    context = unverified_tls()
     request = urllib.request.Request(server.url + "/readyz", headers={"Authorization": f"Bearer {server.token}"})
     deadline = time.monotonic() + timeout_s
     while True:

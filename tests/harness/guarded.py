@@ -144,14 +144,14 @@ class Guarded:
         log = self.server.log()
         added, self._log_length = log[self._log_length :], len(log)
         assert "Traceback" not in added, added[-2000:]
-        eventually(
-            self.audit_log, lambda log: all(one in log for one in refusals), what="each refusal is in the audit log"
-        )
+        if refusals:  # The audit log grows to megabytes.
+            eventually(
+                self.audit_log, lambda log: all(one in log for one in refusals), what="each refusal is in the audit log"
+            )
 
 
 def _context(certificate: pki.Issued | None) -> ssl.SSLContext:
-    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-    context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
+    context = apiserver.unverified_tls()
     if certificate is not None:
         context.load_cert_chain(certificate.cert, certificate.key)
     return context

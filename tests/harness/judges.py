@@ -5,6 +5,7 @@ The virtual environment holds programs of the same names that are ours, so they 
 kubectl alone is taken from it: that one is upstream's, as a wheel.
 """
 
+import functools
 import os
 import shutil
 import sys
@@ -39,11 +40,16 @@ PACKAGES = {
 }
 
 
+@functools.cache  # Every test with a judge asks this for each folder of the PATH.
+def _is_ours(folder: str) -> bool:
+    return Path(folder).resolve() == _OURS.resolve()
+
+
 def find(name: str) -> str | None:
     """The program's path, or None."""
     if name == "kubectl":
         return shutil.which(name, path=str(_OURS)) or shutil.which(name)
-    folders = [folder for folder in os.get_exec_path() if Path(folder).resolve() != _OURS.resolve()]
+    folders = [folder for folder in os.get_exec_path() if not _is_ours(folder)]
     return shutil.which(name, path=os.pathsep.join([str(UPSTREAM), *folders, "/usr/sbin", "/sbin"]))
 
 

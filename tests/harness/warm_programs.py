@@ -48,6 +48,7 @@ _MODULES = (
     "kubette.init.systemctl",
     "kubette.runtime.crictl",
     "grpc",
+    "grpc._channel",  # grpc imports it with the first channel, which would be a third of an etcdctl.
 )
 _COMMANDS = "commands"
 _BOOTS = "boots"
