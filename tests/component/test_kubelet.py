@@ -7,7 +7,6 @@ import json
 import os
 import re
 import signal
-import ssl
 import subprocess
 import sys
 import threading
@@ -21,7 +20,7 @@ from typing import Any
 import grpc
 import pytest
 
-from harness import apiserver, fake_cri
+from harness import apiserver, fake_cri, warm_programs
 from harness.ports import free_port
 from kubette.api import csi
 from kubette.cri import api_pb2, services
@@ -62,7 +61,7 @@ class Node:
         }
         (directory / "config.yaml").write_text(json.dumps(config))
         self.runtime = subprocess.Popen([sys.executable, fake_cri.__file__, self.socket])
-        self.kubelet: subprocess.Popen[bytes] | None = None
+        self.kubelet: warm_programs.AnyProcess | None = None
 
     def start(self, *flags: str, program: tuple[str, str] = ("-m", "kubette.kubelet")) -> None:
         argv = [
@@ -70,17 +69,8 @@ class Node:
             f"--kubeconfig={self.server.kubeconfig}",
             f"--root-dir={self.directory}/root",
         ]
-        with (self.directory / "kubelet.log").open("ab") as log:
-            command = [
-                sys.executable,
-                *program,
-                *argv,
-                "--hostname-override=n1",
-                f"--node-ip={NODE_IP}",
-                "-v=3",
-                *flags,
-            ]
-            self.kubelet = subprocess.Popen(command, stdout=log, stderr=log)
+        command = [sys.executable, *program, *argv, "--hostname-override=n1", f"--node-ip={NODE_IP}", "-v=3", *flags]
+        self.kubelet = warm_programs.start(command, self.directory / "kubelet.log")
 
     def stop(self, how: signal.Signals = signal.SIGTERM) -> None:
         assert self.kubelet is not None
@@ -109,7 +99,7 @@ class Node:
             self.server.url + path, json.dumps(body).encode() if body else None, headers, method=method
         )
         try:
-            with urllib.request.urlopen(request, context=ssl._create_unverified_context(), timeout=10) as response:
+            with urllib.request.urlopen(request, context=apiserver.unverified_tls(), timeout=10) as response:
                 found: dict[str, Any] = json.load(response)
                 return found
         except urllib.error.HTTPError as error:
@@ -165,7 +155,7 @@ class Node:
             f"https://127.0.0.1:{self.port}{path}", headers={"Authorization": f"Bearer {token}"} if token else {}
         )
         try:
-            with urllib.request.urlopen(request, context=ssl._create_unverified_context(), timeout=10) as answer:
+            with urllib.request.urlopen(request, context=apiserver.unverified_tls(), timeout=10) as answer:
                 return answer.status, answer.read().decode()
         except urllib.error.HTTPError as error:
             with error:

@@ -9,6 +9,7 @@ interrupted and prints the kubeconfig. The etcd is the `etcd` on PATH (`--etcd P
 """
 
 import contextlib
+import functools
 import json
 import os
 import ssl
@@ -19,10 +20,11 @@ import urllib.request
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from pathlib import Path
-from typing import IO
 
-from harness import judges
+from harness import judges, warm_programs
+from harness.handshakes import unverified_client
 from harness.ports import free_port
+from kubette.component_base import tls_groups
 
 TOKEN = "admintoken"
 START_TIMEOUT_S = 120.0
@@ -39,7 +41,7 @@ class Server:
     kubeconfig: Path
     etcd: str
     directory: Path
-    process: subprocess.Popen[bytes]
+    process: warm_programs.AnyProcess
 
     def log(self) -> str:
         return (self.directory / "kube-apiserver.log").read_text()
@@ -61,13 +63,24 @@ def ours_of_its_release(name: str = "kube-apiserver") -> list[str]:
     ]
 
 
-def _start(directory: Path, name: str, argv: Sequence[str]) -> subprocess.Popen[bytes]:
-    file: IO[bytes] = open(directory / f"{name}.log", "ab")  # noqa: SIM115  the process owns it
-    with file:
-        return subprocess.Popen(argv, stdout=file, stderr=file, stdin=subprocess.DEVNULL)
+def unverified_tls() -> ssl.SSLContext:
+    """Return a client's context that accepts any server. Its key exchange is the cheap one that kubectl prefers."""
+    context = unverified_client()
+    tls_groups.prefer_as_go_does(context)
+    return context
 
 
-def _stop(process: subprocess.Popen[bytes]) -> None:
+def _start(directory: Path, name: str, argv: Sequence[str]) -> warm_programs.AnyProcess:
+    return warm_programs.start(argv, directory / f"{name}.log")
+
+
+@functools.cache
+def _service_account_key() -> bytes:
+    """Servers share one key, because an RSA key takes long to make."""
+    return subprocess.run(["openssl", "genrsa", "2048"], check=True, capture_output=True).stdout
+
+
+def _stop(process: warm_programs.AnyProcess) -> None:
     if process.poll() is None:
         process.terminate()
         try:
@@ -119,7 +132,7 @@ def start(directory: Path, etcd: str, flags: Sequence[str] = (), program: Sequen
     tokens, key, port = directory / "tokens.csv", directory / "sa.key", free_port()
     tokens.write_text(f'{TOKEN},admin,admin,"system:masters"\nusertoken,user,user,\n')
     if not key.exists():
-        subprocess.run(["openssl", "genrsa", "-out", str(key), "2048"], check=True, capture_output=True)
+        key.write_bytes(_service_account_key())
     own = {
         "etcd-servers": etcd,
         "secure-port": str(port),
@@ -165,7 +178,7 @@ def start(directory: Path, etcd: str, flags: Sequence[str] = (), program: Sequen
 
 def wait_ready(server: Server, timeout_s: float = START_TIMEOUT_S) -> None:
     """Until /readyz says so. Fails with the log when the process ends first."""
-    context = ssl._create_unverified_context()
+    context = unverified_tls()
     request = urllib.request.Request(server.url + "/readyz", headers={"Authorization": f"Bearer {server.token}"})
     deadline = time.monotonic() + timeout_s
     while True:
