@@ -55,7 +55,7 @@ import subprocess, sys
 from harness import pods
 from harness.eventually import eventually
 from harness.pods import fetch
-from kubette.runtime.netlink import Netlink
+from kubette.stdx.netlink import Netlink
 
 with Netlink() as link:
     link.set_up(1)

@@ -16,7 +16,7 @@ from pathlib import Path
 from kubette.kube_proxy.network_policy import ANYONE, Allowance, Allowances, Rules
 from kubette.kube_proxy.policy_filter import PolicyFilter
 from kubette.runtime import syscalls
-from kubette.runtime.netlink import Netlink
+from kubette.stdx.netlink import Netlink
 
 LEFT, RIGHT = [f"10.244.1.{n}" for n in range(2, 8)], [f"10.244.2.{n}" for n in range(2, 8)]
 PORTS, PROTOCOLS = (80, 81, 90), {"TCP": socket.IPPROTO_TCP, "UDP": socket.IPPROTO_UDP}

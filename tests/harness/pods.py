@@ -12,8 +12,8 @@ from pathlib import Path
 from typing import Any
 
 from kubette.runtime import syscalls
-from kubette.runtime.netlink import Netlink
 from kubette.runtime.pod_network import PodNetwork
+from kubette.stdx.netlink import Netlink
 
 CIDR, ADDRESS = "10.244.1.0/24", "192.0.2.1"
 PORT = 7

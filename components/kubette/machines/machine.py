@@ -34,7 +34,7 @@ from kubette.machines import (
     ssh,
 )
 from kubette.oci import store_protocol
-from kubette.stdx import files, interpreter_signals, saved_text
+from kubette.stdx import files, interpreter_signals, netlink, saved_text
 
 CONSOLE_LOG_BYTES_MAX = 1 << 20  # the console starts anew at a boot that finds it larger
 OPEN_FILES = 1048576  # what systemd gives its services
@@ -99,7 +99,7 @@ def _report_error(channel: socket.socket, error: BaseException) -> None:
 def _build(boot: Boot, channel: socket.socket) -> None:
     """The builder. Returns in the builder only; PID 1 never returns."""
     namespaces.setns(boot.switch_fd, namespaces.CLONE_NEWNET)
-    switch = network.open_netlink()  # stays in the switch when this process moves on
+    switch = netlink.Netlink()  # stays in the switch when this process moves on
     kinds = (
         namespaces.CLONE_NEWNS
         | namespaces.CLONE_NEWUTS

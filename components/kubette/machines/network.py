@@ -12,12 +12,12 @@ from typing import Any
 
 from kubette.component_base import load_balancer_network
 from kubette.machines import spec
+from kubette.stdx.netlink import LOOPBACK, TABLE_LOCAL, Netlink, split_network
 
 BRIDGE = "switch0"
 # Without one of its own a bridge has the lowest of its ports': when that machine goes, the others lose their gateway
 # until they ask for it anew.
 BRIDGE_MAC_ADDRESS = "02:6b:00:a8:38:01"
-TABLE_LOCAL = 255  # RT_TABLE_LOCAL: what the kernel takes for its own
 
 # A router between pod networks that never tells machines of shortcuts; a reply may come back another way (rp_filter
 # loose).
@@ -40,10 +40,14 @@ MACHINE_SYSCTLS = {
 
 
 def open_netlink() -> Any:
-    """A netlink socket of the current network namespace; it stays there when the thread moves on."""
+    """Return pyroute2's client for the current network namespace. It is slow to import, so no boot uses it."""
     from pyroute2 import IPRoute
 
     return IPRoute()
+
+
+def hardware_address(text: str) -> bytes:
+    return bytes.fromhex(text.replace(":", ""))
 
 
 def write_sysctls(settings: dict[str, str]) -> None:
@@ -55,24 +59,18 @@ def write_sysctls(settings: dict[str, str]) -> None:
 def build_switch(cluster: spec.Cluster) -> None:
     """Make the bridge with the cluster's two addresses, in the current network namespace."""
     write_sysctls(SWITCH_SYSCTLS)
-    with open_netlink() as netlink:
-        netlink.link("set", index=netlink.link_lookup(ifname="lo")[0], state="up")
-        netlink.link("add", ifname=BRIDGE, kind="bridge", address=BRIDGE_MAC_ADDRESS)
-        bridge = netlink.link_lookup(ifname=BRIDGE)[0]
-        for address, length in ((spec.SWITCH_ADDRESS, cluster.network.prefixlen), (spec.LOAD_BALANCER_ADDRESS, 32)):
-            netlink.addr("add", index=bridge, address=address, prefixlen=length)
-        netlink.link("set", index=bridge, state="up")
+    with Netlink() as netlink:
+        netlink.set_up(LOOPBACK)
+        netlink.add_bridge(BRIDGE)
+        bridge = netlink.existing_index(BRIDGE)
+        netlink.set_hardware_address(bridge, hardware_address(BRIDGE_MAC_ADDRESS))
+        netlink.add_address(bridge, spec.SWITCH_ADDRESS, cluster.network.prefixlen)
+        netlink.add_address(bridge, spec.LOAD_BALANCER_ADDRESS, 32)
+        netlink.set_up(bridge)
         # A service's address comes out of a machine only while nobody there has rules for it yet (kube-proxy is
         # starting). The connection is refused here, by a reset: one that waited in silence would stay unanswered also
         # after the rules are made, until its own timeout.
-        netlink.route(
-            "add",
-            dst=cluster.service_network,
-            oif=netlink.link_lookup(ifname="lo")[0],
-            type="local",
-            table=TABLE_LOCAL,
-            scope="host",
-        )
+        netlink.add_local_route(*split_network(cluster.service_network))
 
 
 def port_name(machine: spec.Machine) -> str:
@@ -80,55 +78,42 @@ def port_name(machine: spec.Machine) -> str:
     return f"port{machine.index}"
 
 
-def connect(switch: Any, machine: spec.Machine, pid: int) -> None:
+def connect(switch: Netlink, machine: spec.Machine, pid: int) -> None:
     """Plug a cable between the switch (a netlink socket there) and the network namespace of process
     `pid`, as its eth0.
     """
-    from pyroute2.netlink.exceptions import NetlinkError
-
     port = port_name(machine)
-    for leftover in switch.link_lookup(ifname=port):
-        # The kernel takes a dead machine's network down in its own time; its port must not be in the way. It may be
-        # done just now.
-        try:
-            switch.link("del", index=leftover)
-        except NetlinkError as error:
-            if error.code != errno.ENODEV:
-                raise
-    switch.link(
-        "add", ifname=port, kind="veth", peer={"ifname": "eth0", "address": machine.mac_address, "net_ns_pid": pid}
-    )
-    index = switch.link_lookup(ifname=port)[0]
-    switch.link("set", index=index, master=switch.link_lookup(ifname=BRIDGE)[0], state="up")
+    # The kernel takes a dead machine's network down in its own time; its port must not be in the way. It may be done
+    # just now.
+    try:
+        switch.delete(port)
+    except OSError as error:
+        if error.errno != errno.ENODEV:
+            raise
+    switch.add_veth(port, "eth0", f"/proc/{pid}/ns/net")
+    switch.set_up(switch.existing_index(port), master=switch.existing_index(BRIDGE))
 
 
 def configure(cluster: spec.Cluster, machine: spec.Machine) -> None:
-    """Give the machine its address and default route, in its own network namespace."""
+    """Give the machine its addresses and default route, in its own network namespace."""
     write_sysctls(MACHINE_SYSCTLS)
-    with open_netlink() as netlink:
-        netlink.link("set", index=netlink.link_lookup(ifname="lo")[0], state="up")
-        eth0 = netlink.link_lookup(ifname="eth0")[0]
-        netlink.addr(
-            "add",
-            index=eth0,
-            address=machine.address,
-            prefixlen=cluster.network.prefixlen,
-            broadcast=str(cluster.network.broadcast_address),
-        )
-        netlink.link("set", index=eth0, state="up")
+    with Netlink() as netlink:
+        netlink.set_up(LOOPBACK)
+        eth0 = netlink.existing_index("eth0")
+        netlink.set_hardware_address(eth0, hardware_address(machine.mac_address))
+        netlink.add_address(eth0, machine.address, cluster.network.prefixlen, str(cluster.network.broadcast_address))
+        netlink.set_up(eth0)
         # A machine needs a default route: the kernel routes before it rewrites a service address.
-        netlink.route("add", dst="default", gateway=spec.SWITCH_ADDRESS)
+        netlink.add_route("0.0.0.0", 0, eth0, spec.SWITCH_ADDRESS)
         # The same holds for the addresses of load balancers, which would otherwise be the machine's own loopback.
-        netlink.route("add", dst=str(load_balancer_network.NETWORK), gateway=spec.SWITCH_ADDRESS, table=TABLE_LOCAL)
+        netlink.add_route(*split_network(str(load_balancer_network.NETWORK)), eth0, spec.SWITCH_ADDRESS, TABLE_LOCAL)
 
 
-def replace_route(netlink: Any, destination: str, gateway: str) -> None:
-    netlink.route("replace", dst=destination, gateway=gateway)
+def replace_route(netlink: Netlink, destination: str, gateway: str) -> None:
+    netlink.add_route(*split_network(destination), 0, gateway)
 
 
-def delete_route(netlink: Any, destination: str) -> None:
+def delete_route(netlink: Netlink, destination: str) -> None:
     """Remove a route; one that is gone already is fine."""
-    from pyroute2.netlink.exceptions import NetlinkError
-
-    with contextlib.suppress(NetlinkError):
-        netlink.route("del", dst=destination)
+    with contextlib.suppress(OSError):
+        netlink.delete_route(*split_network(destination))

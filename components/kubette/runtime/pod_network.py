@@ -14,9 +14,9 @@ from pathlib import Path
 from typing import Any
 
 from kubette.component_base import load_balancer_network, logs
-from kubette.runtime import host_ports, ipam, netlink, syscalls
+from kubette.runtime import host_ports, ipam, syscalls
 from kubette.runtime.errors import CriError
-from kubette.stdx import files
+from kubette.stdx import files, netlink
 
 log = logs.logger(__name__)
 

@@ -11,8 +11,8 @@ from pathlib import Path
 from typing import Any
 
 from kubette.cri import api_pb2
-from kubette.runtime import netlink, records
-from kubette.stdx import clock
+from kubette.runtime import records
+from kubette.stdx import clock, netlink
 
 _TICK_NS = 10**9 // os.sysconf("SC_CLK_TCK")
 # One walk over /proc serves all containers of a list call.

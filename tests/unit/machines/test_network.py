@@ -1,10 +1,8 @@
 """The cable between a machine and the switch, with a kernel that is still taking the last one away."""
 
 import errno
-from typing import Any
 
 import pytest
-from pyroute2.netlink.exceptions import NetlinkError
 
 from kubette.machines import network, spec
 
@@ -16,20 +14,21 @@ class Switch:
 
     def __init__(self, code: int) -> None:
         self._code = code
-        self.ports = [7]
         self.asked: list[str] = []
 
-    def link_lookup(self, ifname: str) -> list[int]:
-        return list(self.ports) if ifname == "port1" else [1]
+    def existing_index(self, name: str) -> int:
+        return 1
 
-    def link(self, what: str, **_: Any) -> None:
-        self.asked.append(what)
-        if what == "del":
-            self.ports = []
-            if self._code:
-                raise NetlinkError(self._code)
-        elif what == "add":
-            self.ports = [8]
+    def delete(self, name: str) -> None:
+        self.asked.append("del")
+        if self._code:
+            raise OSError(self._code, "refused")
+
+    def add_veth(self, *_: str) -> None:
+        self.asked.append("add")
+
+    def set_up(self, index: int, master: int) -> None:
+        self.asked.append("set")
 
 
 @pytest.mark.parametrize("code", [0, errno.ENODEV])
@@ -40,5 +39,5 @@ def test_a_port_that_the_kernel_has_just_removed_is_not_in_the_way(code: int) ->
 
 
 def test_a_port_that_cannot_be_removed_is_told() -> None:
-    with pytest.raises(NetlinkError):
+    with pytest.raises(PermissionError):
         network.connect(Switch(errno.EPERM), MACHINE, 1)

@@ -2,6 +2,7 @@
 
 from kubette.component_base import logs
 from kubette.machines import network
+from kubette.stdx.netlink import Netlink
 
 log = logs.logger(__name__)
 
@@ -11,7 +12,7 @@ def apply_routes(current: dict[str, str], wanted: dict[str, str]) -> dict[str, s
     if wanted == current:
         return current
     routes = dict(current)
-    with network.open_netlink() as netlink:
+    with Netlink() as netlink:
         for destination in current.keys() - wanted.keys():
             network.delete_route(netlink, destination)
             del routes[destination]
@@ -20,7 +21,7 @@ def apply_routes(current: dict[str, str], wanted: dict[str, str]) -> dict[str, s
                 continue
             try:
                 network.replace_route(netlink, destination, gateway)
-            except Exception as error:  # netlink's own errors: an address outside the switch, or an absurd network
+            except (OSError, ValueError) as error:  # The gateway is outside the switch, or the network is absurd.
                 log.error("Failed to set route", err=error, destination=destination, gateway=gateway)
                 continue
             routes[destination] = gateway

@@ -7,8 +7,9 @@ from collections.abc import AsyncIterator
 from pathlib import Path
 
 from kubette.cri import api_pb2
-from kubette.runtime import netlink, syscalls
+from kubette.runtime import syscalls
 from kubette.runtime.errors import CriError
+from kubette.stdx import netlink
 
 _HOLDER = "kubette.runtime.user_namespaces.holder"
 

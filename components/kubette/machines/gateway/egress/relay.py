@@ -30,7 +30,7 @@ CONNECTING_MAX = 1024  # further first packets are lost
 _ETH_P_IP = 0x0800
 _SO_ATTACH_FILTER = 26
 _IP_ORIGDSTADDR = 20
-_IFF_NOARP = 0x80
+_RULE_PRIORITY = 32000  # before the kernel's rule for the main table
 _SYN = 0x02
 _ACK = 0x10
 # Classic BPF: operation, lines to skip if true, if false, operand.
@@ -70,26 +70,18 @@ def _lay_cable() -> None:
     batch.rule("prerouting", nft.comes_by(FAR_END), nft.jump("outside"))
     batch.commit()
     with uplink.netlink() as netlink:
-        netlink.link(
-            "add",
-            ifname=uplink.DEVICE,
-            address=MAC_ADDRESS,
-            kind="veth",
-            peer={"ifname": FAR_END, "address": MAC_ADDRESS},
-        )
+        netlink.add_veth(uplink.DEVICE, FAR_END, "/proc/thread-self/ns/net")
         near = socket.if_nametoindex(uplink.DEVICE)
         far = socket.if_nametoindex(FAR_END)
-        netlink.link("set", index=near, flags=_IFF_NOARP, change=_IFF_NOARP)
+        netlink.disable_arp(near)
         for index in (near, far):
-            netlink.link("set", index=index, state="up")
+            netlink.set_hardware_address(index, network.hardware_address(MAC_ADDRESS))
+            netlink.set_up(index)
         # rp_filter lets nothing in by a device without one
-        netlink.addr("add", index=far, address=uplink.ROUTER, prefixlen=32)
-        netlink.route(
-            "replace", dst="0.0.0.0/0", oif=socket.if_nametoindex("lo"), type="local", table=ROUTING_TABLE, scope="host"
-        )
-        if not any(rule["table"] == ROUTING_TABLE for rule in netlink.get_rules()):
-            netlink.rule("add", table=ROUTING_TABLE, iifname=FAR_END)
-        netlink.route("replace", dst="0.0.0.0/0", oif=near, scope="link")
+        netlink.add_address(far, uplink.ROUTER, 32)
+        netlink.add_local_route("0.0.0.0", 0, ROUTING_TABLE)
+        netlink.route_by_table(FAR_END, ROUTING_TABLE, _RULE_PRIORITY)
+        netlink.add_route("0.0.0.0", 0, near)
 
 
 def _first_packets() -> socket.socket:

@@ -7,10 +7,9 @@ import contextlib
 import os
 import socket
 from collections.abc import Iterator
-from typing import Any
 
-from kubette.machines import network
 from kubette.stdx import nftables as nft
+from kubette.stdx.netlink import Netlink, split_network
 
 DEVICE = "uplink0"
 TABLE = "kubette-way-out"
@@ -23,24 +22,22 @@ KEPT_INSIDE = ("169.254.0.0/16", "0.0.0.0/8")
 
 
 @contextlib.contextmanager
-def netlink() -> Iterator[Any]:
-    """A netlink socket whose errors are OSError."""
-    from pyroute2.netlink.exceptions import NetlinkError
-
+def netlink() -> Iterator[Netlink]:
+    """A netlink socket whose errors name the device."""
     try:
-        with network.open_netlink() as opened:
+        with Netlink() as opened:
             yield opened
-    except NetlinkError as error:
-        raise OSError(error.code, f"cannot set up {DEVICE}: {os.strerror(error.code).lower()}") from error
+    except OSError as error:
+        cause = os.strerror(error.errno).lower() if error.errno else str(error)
+        raise OSError(error.errno, f"cannot set up {DEVICE}: {cause}") from error
 
 
 def reset(pod_network: str) -> None:
     """Before a backend starts: no device of an earlier one, and the routes of what never leaves."""
     with netlink() as link:
-        for index in link.link_lookup(ifname=DEVICE):
-            link.link("del", index=index)
+        link.delete(DEVICE)
         for destination in (pod_network, *KEPT_INSIDE):  # the pods of a node that is gone, or hollow, are not elsewhere
-            link.route("replace", dst=destination, type="unreachable")
+            link.add_unreachable_route(*split_network(destination))
 
 
 def route_by_tap() -> None:
@@ -53,6 +50,6 @@ def route_by_tap() -> None:
     with netlink() as link:
         index = socket.if_nametoindex(DEVICE)
         # the program's own addresses may stand for the host: no route leads to them
-        link.addr("add", index=index, address=ADDRESS, prefixlen=32)
-        link.link("set", index=index, state="up")
-        link.route("replace", dst="0.0.0.0/0", gateway=ROUTER, oif=index, flags=["onlink"])
+        link.add_address(index, ADDRESS, 32)
+        link.set_up(index)
+        link.add_route("0.0.0.0", 0, index, ROUTER, is_on_link=True)

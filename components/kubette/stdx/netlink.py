@@ -1,10 +1,11 @@
-"""A small rtnetlink client: bridges, veth pairs, addresses, routes. Enough for a pod's network, and nothing more.
+"""A small rtnetlink client: bridges, veth pairs, addresses and routes, for the networks of machines and pods.
 
-Counterpart of vishvananda/netlink in upstream's CNI plugins. pyroute2 does all of this and more, for 15 MB resident in
-a process that lives as long as its machine; we need few messages. A `Netlink` speaks to the network namespace it was
-opened in, wherever the thread goes after.
+Counterpart of vishvananda/netlink in upstream's CNI plugins. pyroute2 does all of this and more, but its import would
+slow every boot and cost 15 MB. A `Netlink` speaks to the network namespace it was opened in, wherever the thread goes
+after.
 """
 
+import contextlib
 import errno
 import os
 import socket
@@ -16,6 +17,7 @@ _RTM_DELLINK = 17
 _RTM_GETLINK = 18
 _RTM_NEWADDR = 20
 _RTM_NEWROUTE = 24
+_RTM_DELROUTE = 25
 _RTM_SETLINK = 19
 _RTM_NEWRULE = 32
 _RTM_DELRULE = 33
@@ -25,6 +27,7 @@ _CREATE = 0x400
 _EXCL = 0x200
 _REPLACE = 0x100
 _IFF_UP = 1
+_IFF_NOARP = 0x80
 _IFLA_ADDRESS = 1
 _IFLA_IFNAME = 3
 _IFLA_MASTER = 10
@@ -39,6 +42,7 @@ _INFO_DATA = 2
 _VETH_INFO_PEER = 1
 _IFA_ADDRESS = 1
 _IFA_LOCAL = 2
+_IFA_BROADCAST = 4
 _RTA_DST = 1
 _RTA_OIF = 4
 _RTA_GATEWAY = 5
@@ -53,9 +57,15 @@ _RULE_LOOKUP = 1
 _RULE_BLACKHOLE = 6
 _PROTOCOL_STATIC = 4
 _UNICAST = 1
+_LOCAL = 2
+_UNREACHABLE = 7
+_ON_LINK = 4
 _SCOPE_UNIVERSE = 0
 _SCOPE_LINK = 253
+_SCOPE_HOST = 254
+_SCOPE_ANY = 255
 _TIMEOUT_S = 5.0
+LOOPBACK = 1  # The index of `lo` is the same in every network namespace.
 
 
 def _attribute(kind: int, value: bytes) -> bytes:
@@ -69,6 +79,19 @@ def _name(name: str) -> bytes:
 
 def _link(index: int = 0, flags: int = 0, change: int = 0, family: int = socket.AF_UNSPEC) -> bytes:
     return struct.pack("=BxHiII", family, 0, index, flags, change)
+
+
+def split_network(network: str) -> tuple[str, int]:
+    """Return the address and the prefix length of a network such as `10.244.1.0/24`."""
+    address, _, prefix_length = network.partition("/")
+    return address, int(prefix_length)
+
+
+def _route(destination: str, prefix_length: int, table: int, scope: int, kind: int, flags: int = 0) -> bytes:
+    body = struct.pack("=BBBBBBBBI", socket.AF_INET, prefix_length, 0, 0, table, _PROTOCOL_STATIC, scope, kind, flags)
+    if prefix_length:
+        body += _attribute(_RTA_DST, socket.inet_aton(destination))
+    return body
 
 
 def attributes(data: bytes) -> dict[int, bytes]:
@@ -97,6 +120,9 @@ class Netlink:
     def __exit__(
         self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
     ) -> None:
+        self.close()
+
+    def close(self) -> None:
         self._socket.close()
 
     def _call(self, kind: int, flags: int, body: bytes, what: str) -> bytes:
@@ -126,6 +152,13 @@ class Netlink:
                 return None
             raise
         return int(struct.unpack_from("=BxHi", answer)[2])
+
+    def existing_index(self, name: str) -> int:
+        """Return the index of a link that must exist."""
+        index = self.index(name)
+        if index is None:
+            raise OSError(errno.ENODEV, f"cannot find link {name}: no such device")
+        return index
 
     def statistics(self, name: str) -> dict[str, int]:
         """rtnl_link_stats64's first eight counters of a link."""
@@ -160,6 +193,9 @@ class Netlink:
         body = _attribute(_IFLA_MASTER, struct.pack("=I", master)) if master else b""
         self._call(_RTM_NEWLINK, 0, _link(index, _IFF_UP, _IFF_UP) + body, "set link up")
 
+    def disable_arp(self, index: int) -> None:
+        self._call(_RTM_NEWLINK, 0, _link(index, _IFF_NOARP, _IFF_NOARP), "disable ARP")
+
     def set_hairpin(self, index: int) -> None:
         """Let a port of a bridge get back what it sent."""
         mode = _attribute(_IFLA_PROTINFO | _NLA_NESTED, _attribute(_IFLA_BRPORT_MODE, b"\1"))
@@ -174,11 +210,13 @@ class Netlink:
         if index is not None:
             self._call(_RTM_DELLINK, 0, _link(index), f"delete link {name}")
 
-    def add_address(self, index: int, address: str, prefix_length: int) -> None:
+    def add_address(self, index: int, address: str, prefix_length: int, broadcast: str = "") -> None:
         """Give a link an IPv4 address; having it already is no error."""
         packed = socket.inet_aton(address)
         body = struct.pack("=BBBBI", socket.AF_INET, prefix_length, 0, 0, index)
         body += _attribute(_IFA_LOCAL, packed) + _attribute(_IFA_ADDRESS, packed)
+        if broadcast:
+            body += _attribute(_IFA_BROADCAST, socket.inet_aton(broadcast))
         try:
             self._call(_RTM_NEWADDR, _CREATE | _EXCL, body, f"add address {address}")
         except OSError as error:
@@ -186,19 +224,47 @@ class Netlink:
                 raise
 
     def add_route(
-        self, destination: str, prefix_length: int, index: int, gateway: str = "", table: int = _TABLE_MAIN
+        self,
+        destination: str,
+        prefix_length: int,
+        index: int,
+        gateway: str = "",
+        table: int = _TABLE_MAIN,
+        *,
+        is_on_link: bool = False,
     ) -> None:
-        """An IPv4 route, on the link itself or by a gateway; `0.0.0.0`/0 is the default route."""
+        """Add or replace an IPv4 route, on the link itself or by a gateway; `0.0.0.0`/0 is the default route.
+
+        With the index 0, the kernel finds the gateway's link. With `is_on_link`, the gateway needs no route of its own.
+        """
         scope = _SCOPE_UNIVERSE if gateway else _SCOPE_LINK
-        body = struct.pack(
-            "=BBBBBBBBI", socket.AF_INET, prefix_length, 0, 0, table, _PROTOCOL_STATIC, scope, _UNICAST, 0
-        )
-        if prefix_length:
-            body += _attribute(_RTA_DST, socket.inet_aton(destination))
+        body = _route(destination, prefix_length, table, scope, _UNICAST, _ON_LINK if is_on_link else 0)
         if gateway:
             body += _attribute(_RTA_GATEWAY, socket.inet_aton(gateway))
         body += _attribute(_RTA_OIF, struct.pack("=I", index))
         self._call(_RTM_NEWROUTE, _CREATE | _REPLACE, body, f"add route {destination}/{prefix_length}")
+
+    def add_local_route(self, destination: str, prefix_length: int, table: int = TABLE_LOCAL) -> None:
+        """Make the kernel take a network's addresses for its own."""
+        body = _route(destination, prefix_length, table, _SCOPE_HOST, _LOCAL)
+        body += _attribute(_RTA_OIF, struct.pack("=I", LOOPBACK))
+        self._call(_RTM_NEWROUTE, _CREATE | _REPLACE, body, f"add route {destination}/{prefix_length}")
+
+    def add_unreachable_route(self, destination: str, prefix_length: int) -> None:
+        body = _route(destination, prefix_length, _TABLE_MAIN, _SCOPE_UNIVERSE, _UNREACHABLE)
+        self._call(_RTM_NEWROUTE, _CREATE | _REPLACE, body, f"add route {destination}/{prefix_length}")
+
+    def delete_route(self, destination: str, prefix_length: int) -> None:
+        body = _route(destination, prefix_length, _TABLE_MAIN, _SCOPE_ANY, _UNICAST)
+        self._call(_RTM_DELROUTE, 0, body, f"delete route {destination}/{prefix_length}")
+
+    def route_by_table(self, interface: str, table: int, priority: int) -> None:
+        """Look up the packets that arrive on an interface in another table; having the rule already is no error."""
+        body = struct.pack("=BBBBBBBBI", socket.AF_INET, 0, 0, 0, table, 0, 0, _RULE_LOOKUP, 0)
+        body += _attribute(_FRA_PRIORITY, struct.pack("=I", priority))
+        body += _attribute(_FRA_IIFNAME, interface.encode() + b"\0")
+        with contextlib.suppress(FileExistsError):
+            self._call(_RTM_NEWRULE, _CREATE | _EXCL, body, "add routing rule")
 
     def block_loopback_from(self, interface: str) -> None:
         """Drop the packets for 127.0.0.0/8 that arrive on an interface, even if it has `route_localnet`."""
