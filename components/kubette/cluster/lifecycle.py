@@ -37,6 +37,8 @@ from kubette.machines import (
 )
 from kubette.stdx import moved
 
+_BOOTS = "kubette.cluster.boots"
+
 
 def locate(name: str) -> layout.Layout:
     """Return the paths of the cluster with this name, whether it exists or not."""
@@ -59,7 +61,7 @@ def create(config: ClusterConfig, progress: Progress, *, retain: bool = False, k
 
     `kubeconfig` is the absolute path of a file that gets the cluster's context.
     """
-    warm.import_http()
+    warm.load_early(_BOOTS)
     from kubette.cluster import boots
     from kubette.cluster.provision import component_checks, hollow_nodes
 
@@ -98,7 +100,7 @@ def start(
 
     Machines that the changes ask for are added. That is also the only change that a running cluster takes.
     """
-    warm.import_http()
+    warm.load_early(_BOOTS)
     from kubette.cluster import boots, membership
 
     with session.recovered(cluster_dir, progress) as current:
@@ -210,6 +212,7 @@ def fork(
 
     `source_lock` is held while the disks are copied. By default that is the source's own lock.
     """
+    warm.load_early(_BOOTS)
     from kubette.cluster import boots, cluster_copy
 
     wanted = ClusterConfig.from_dict(changes)

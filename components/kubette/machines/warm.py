@@ -41,7 +41,6 @@ LIBRARIES = (
     "yaml",
     "psutil",
     "setproctitle",
-    "pyroute2",
     "jwt",
     "cryptography.x509",
     "cryptography.hazmat.backends.openssl.backend",
@@ -69,6 +68,8 @@ AT_WORK = (
 # Never imported here: its bytecode is there when the package was compiled as a whole.
 _LATE_MODULE = "runtime/stand_ins/wget.py"
 _DATACLASS_CACHE = Path(importlib.util.cache_from_source(__file__)).with_suffix(".dataclasses")
+# A cache drops what its block does not use, so each block has its own.
+_EARLY_DATACLASS_CACHE = _DATACLASS_CACHE.with_suffix(".early-dataclasses")
 
 
 def compile_sources() -> None:
@@ -91,9 +92,23 @@ def compile_sources() -> None:
 
 
 def import_http() -> None:
-    """Import aiohttp in the quick way. A boot calls this before its first import of an API client."""
+    """Import aiohttp in the quick way. This must come before the first import of an API client."""
     with _without_ca_bundle():
         _import("aiohttp")
+
+
+def load_early(module: str) -> None:
+    """Import the module that a boot begins with, in the quick way of `load`. The rest follows after its checks."""
+    if module in sys.modules:
+        return
+    gc.disable()
+    try:
+        with dataclass_cache.in_use(_EARLY_DATACLASS_CACHE):
+            import_http()
+            importlib.import_module(module)
+    finally:
+        gc.freeze()  # Otherwise the next collection would examine all that was imported.
+        gc.enable()
 
 
 @functools.cache

@@ -60,6 +60,28 @@ if os.geteuid():
 as_pid_1(parent)
 """
 
+# A boot's first imports, and then all others.
+BOOT = """
+import gc, sys
+from kubette.machines import warm
+
+def collections():
+    return sum(generation["collections"] for generation in gc.get_stats())
+
+gc.collect()
+before = collections()
+warm.load_early("kubette.cluster.boots")
+print(collections() - before, gc.isenabled())
+warm.load()
+print("pyroute2" in sys.modules)
+"""
+
+
+@pytest.mark.slow
+def test_a_boot_imports_without_collecting_garbage_and_without_pyroute2() -> None:
+    done = subprocess.run([sys.executable, "-c", BOOT], capture_output=True, text=True, check=True)
+    assert done.stdout.split() == ["0", "True", "False"]
+
 
 def test_children_with_the_same_process_id_generate_different_keys() -> None:
     if refusal := namespaces.probe():
