@@ -15,7 +15,7 @@ from kubette.cluster.clock import start as clock_start
 from kubette.cluster.errors import PhaseError
 from kubette.cluster.operations import journal, session
 from kubette.cluster.operations.operation import TRANSIENT, Needs, Operation, Steps
-from kubette.cluster.provision import hollow_nodes, styles
+from kubette.cluster.provision import hollow_nodes, spare_keys, styles
 from kubette.cluster.provision.bring_up import BringUp
 from kubette.machines import layout, replacements, spec
 
@@ -95,6 +95,7 @@ class Start(Operation):
         hollow = hollow or hollow_nodes.read(self.cluster_dir, cluster, self.hollow_config)
         hollow_nodes.bring_up(self.cluster_dir, cluster, hollow, self.progress)
         add_context(self.cluster_dir, self.kubeconfig)
+        spare_keys.restock(self.cluster_dir)
 
 
 @dataclasses.dataclass

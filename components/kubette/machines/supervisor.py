@@ -6,8 +6,8 @@ speaks init's protocol (docs/protocols.md): one JSON object a line, `{"id", "met
 `{"id", "result"}` or `{"id", "error": {"name", "message"}}`.
 
 Methods: `Status`, `StartMachine`, `StopMachine`, `RebootMachine`, `KillMachine`, `PauseMachine`, `ResumeMachine` (each
-`{"name", …}`), `ReloadGateway`, `ReloadMachines`, `Shutdown {"timeout"}`. A method that changes a machine's power
-answers when the change is complete.
+`{"name", …}`), `ReloadGateway`, `ReloadMachines`, `RefillKeys {"directory"}`, `Shutdown {"timeout"}`. A method that
+changes a machine's power answers when the change is complete.
 """
 
 import contextlib
@@ -26,6 +26,7 @@ from kubette.machines import (
     cgroups,
     daemon_log,
     image_server,
+    key_stock,
     layout,
     machine,
     namespaces,
@@ -135,6 +136,7 @@ class Supervisor:
         self._gateway_channel: socket.socket | None = None
         self._gateway_reports = b""
         self._gateway_status: dict[str, Any] = {}
+        self._refill_pid = 0
         self._closing: list[Call] = []
         self._is_closing = False
         self._methods: dict[str, Callable[[Call, dict[str, Any]], None]] = {
@@ -148,6 +150,7 @@ class Supervisor:
             "ResumeMachine": self._resume_machine,
             "ReloadGateway": self._reload_gateway,
             "ReloadMachines": self._reload_machines,
+            "RefillKeys": self._refill_keys,
             "Shutdown": self._shutdown,
         }
 
@@ -177,6 +180,9 @@ class Supervisor:
         try:
             self._loop.run()
         finally:
+            if self._refill_pid:
+                os.kill(self._refill_pid, signal.SIGKILL)
+                os.waitpid(self._refill_pid, 0)
             for listener in listeners:
                 listener.close()
             for path in sockets:
@@ -359,6 +365,15 @@ class Supervisor:
         self._send_gateway({"cluster": cluster.to_json()})
         call.answer({})
 
+    def _refill_keys(self, call: Call, params: dict[str, Any]) -> None:
+        """Generate keys for the user's next cluster. The response comes first, so that nobody waits for the fork."""
+        directory = Path(params.get("directory", ""))
+        if not directory.is_absolute():
+            raise ControlError("the directory of the keys must be an absolute path")
+        call.answer({})
+        with contextlib.suppress(OSError):
+            self._refill_pid = self._refill_pid or key_stock.start_refill(directory)
+
     def _shutdown(self, call: Call, params: dict[str, Any]) -> None:
         self._closing.append(call)
         self._close_down(float(params.get("timeout", power.DOWN_TIMEOUT_S)))
@@ -430,6 +445,9 @@ class Supervisor:
             self._ended(pid, os.waitstatus_to_exitcode(status))
 
     def _ended(self, pid: int, code: int) -> None:
+        if pid == self._refill_pid:
+            self._refill_pid = 0
+            return
         if pid == self._gateway_pid:
             self._gateway_ended(code)
             return

@@ -9,6 +9,7 @@ APIs.
 import datetime
 from pathlib import Path
 
+from kubette.cluster.provision import spare_keys
 from kubette.cluster.provision.hard_way_files import KUBERNETES, Pairs
 from kubette.kubeadm import pki
 from kubette.machines import spec
@@ -65,7 +66,9 @@ def leaves(cluster: spec.Cluster) -> list[pki.Leaf]:
 def issue(cluster: spec.Cluster, now: datetime.datetime) -> dict[str, tuple[bytes, bytes]]:
     """Stem (of a CA or a leaf) to certificate and key, PEM."""
     wanted = leaves(cluster)
-    keys = pki.new_keys(len(AUTHORITIES) + len(wanted))
+    count = len(AUTHORITIES) + len(wanted)
+    with spare_keys.from_stock(count):
+        keys = pki.new_keys(count)
     authorities = {stem: pki.new_authority(name, keys.pop(), now) for stem, name in AUTHORITIES.items()}
     pairs = {
         stem: (pki.pem(authority.certificate), pki.key_pem(authority.key)) for stem, authority in authorities.items()
