@@ -5,7 +5,7 @@ import socket
 from pathlib import Path
 
 from kubette.component_base import version
-from kubette.kubeadm import kubelet_config
+from kubette.kubeadm import helper_programs, kubelet_config
 from kubette.kubeadm.phases import kubeconfig
 from kubette.kubeadm.phases.context import Context, PhaseError, write_yaml
 from kubette.stdx import files, go_yaml
@@ -54,15 +54,10 @@ def write_instance(context: Context) -> None:
 
 async def systemctl(verb: str, unit: str) -> None:
     """Raises PhaseError with what systemctl printed."""
-    process = await asyncio.create_subprocess_exec(
-        "systemctl", verb, unit, stdout=asyncio.subprocess.PIPE, stderr=asyncio.subprocess.STDOUT
-    )
     async with asyncio.timeout(_SYSTEMCTL_TIMEOUT_S):
-        output, _ = await process.communicate()
-    if process.returncode:
-        raise PhaseError(
-            "kubelet-start", f"couldn't {verb} the {unit} service: {output.decode(errors='replace').strip()}"
-        )
+        code, output = await helper_programs.run("systemctl", verb, unit)
+    if code:
+        raise PhaseError("kubelet-start", f"couldn't {verb} the {unit} service: {output.strip()}")
 
 
 async def move_to_its_server(context: Context) -> None:
