@@ -330,12 +330,16 @@ class App:
     def _listening(self, context: Any) -> contextlib.AbstractAsyncContextManager[int]:
         options = self.config.options
         handle = browser_headers.added(
-            self.server.handle, options.cors_allowed_origins, options.strict_transport_security_directives
+            self._handle, options.cors_allowed_origins, options.strict_transport_security_directives
         )
         runner = web.ServerRunner(
             web.Server(handle, handler_cancellation=True, **http_server.OPTIONS), shutdown_timeout=1.0
         )
         return http_server.running(runner, options.bind_address, options.secure_port, context)
+
+    async def _handle(self, request: web.BaseRequest) -> web.StreamResponse:
+        await self.post_start.hold()
+        return await self.server.handle(request)
 
     async def _stop(self) -> None:
         self._stopping = True

@@ -3,7 +3,7 @@ health check till then.
 """
 
 import asyncio
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Sequence
 from pathlib import Path
 from typing import Any
 
@@ -24,6 +24,7 @@ from kubette.stdx.tasks import Scope, together
 log = logs.logger(__name__)
 
 RETRY_S = 0.5
+HOLD_S_MAX = 2.0  # A hook may be waiting for a webhook that needs this server.
 PASSING_CODES = (404, 409, 503, 504)  # the namespace is yet to come, another server was faster, etcd is away
 NAMESPACES_PERIOD_S = 60.0  # upstream's systemnamespaces controller
 
@@ -45,6 +46,9 @@ STARTED_WITH_THE_SERVER = (
     "apiservice-openapiv3-controller",
 )
 STORAGE_READINESS_SINCE = 36
+NAMESPACES_HOOK = "start-system-namespaces-controller"
+SERVICE_HOOKS = ("start-kubernetes-service-cidr-controller", "bootstrap-controller")  # The Service needs its range.
+AGGREGATOR_GROUP = "apiregistration.k8s.io"
 
 Hook = Callable[[], Awaitable[None]]
 
@@ -64,13 +68,14 @@ class PostStart:
         self._core = core
         self._loopback = Loopback(core)
         self._done: set[str] = set()
+        self._may_serve = asyncio.Event()
         self._service: KubernetesService | None = None
         self._client = client
         self._config = config
         self._hooks: dict[str, Hook] = dict.fromkeys(STARTED_WITH_THE_SERVER, _started)
         if core.resources.table.minor >= STORAGE_READINESS_SINCE:
             self._hooks["storage-readiness"] = self._storage
-        self._hooks["start-system-namespaces-controller"] = self._namespaces
+        self._hooks[NAMESPACES_HOOK] = self._namespaces
         if core.identity.rbac is not None:
             self._hooks["rbac/bootstrap-roles"] = self._rbac
         self._hooks["scheduling/bootstrap-system-priority-classes"] = self._priority_classes
@@ -92,7 +97,7 @@ class PostStart:
 
     async def check_informers(self) -> str | None:
         """Admission and authorization read watch caches, and the first of those is filled when the namespaces exist."""
-        return await self._check("start-system-namespaces-controller")()
+        return await self._check(NAMESPACES_HOOK)()
 
     def _check(self, name: str) -> Check:
         async def check() -> str | None:
@@ -101,21 +106,43 @@ class PostStart:
         return check
 
     def start(self, scope: Scope, port: int) -> None:
-        """Begin; the order of the table is the order of the first attempts, since later ones need the namespaces."""
         self._service = KubernetesService(self._config, self._loopback, self._client, port)
         scope.start(self._run(scope), "post-start-hooks")
-        scope.start(self._keep("start-system-namespaces-controller", NAMESPACES_PERIOD_S), "system-namespaces")
+        scope.start(self._limit_hold(), "post-start-hold")
+        scope.start(self._keep(NAMESPACES_HOOK, NAMESPACES_PERIOD_S), "system-namespaces")
         if "bootstrap-controller" in self._hooks:
             scope.start(self._keep("bootstrap-controller", REFRESH_S), "kubernetes-service")
 
+    async def hold(self) -> None:
+        """Make a request wait for the hooks' first attempts, but only in the server's first moments.
+
+        Without the default roles nearly every client would be refused, and would back off for longer than this takes.
+        """
+        await self._may_serve.wait()
+
+    async def _limit_hold(self) -> None:
+        await asyncio.sleep(HOLD_S_MAX)
+        self._may_serve.set()
+
     async def _run(self, scope: Scope) -> None:
+        await self._attempt_unfinished()
+        self._may_serve.set()
         while len(self._done) < len(self._hooks):
-            for name, hook in self._hooks.items():
-                if name not in self._done and await self._attempt(name, hook):
-                    self._done.add(name)
-            await asyncio.sleep(RETRY_S if len(self._done) < len(self._hooks) else 0)
+            await asyncio.sleep(RETRY_S)
+            await self._attempt_unfinished()
         for resource in dangling_flow_schemas.RESOURCES:
             scope.start(dangling_flow_schemas.follow(self._core, resource), f"dangling-{resource}")
+
+    async def _attempt_unfinished(self) -> None:
+        """Most hooks need only the namespaces. They run side by side, so that etcd syncs their writes together."""
+        await self._attempt_in_order([NAMESPACES_HOOK])
+        others = [[name] for name in self._hooks if name not in (NAMESPACES_HOOK, *SERVICE_HOOKS)]
+        await together(self._attempt_in_order(names) for names in (SERVICE_HOOKS, *others))
+
+    async def _attempt_in_order(self, names: Sequence[str]) -> None:
+        for name in names:
+            if name in self._hooks and name not in self._done and await self._attempt(name, self._hooks[name]):
+                self._done.add(name)
 
     async def _keep(self, name: str, period_s: float) -> None:
         while True:
@@ -141,59 +168,55 @@ class PostStart:
         await self._core.feed.probe()
 
     async def _namespaces(self) -> None:
-        for name in objects.SYSTEM_NAMESPACES:
-            await self._loopback.ensure("", "namespaces", objects.namespace(name))
+        await self._loopback.ensure_all(
+            "", "namespaces", [objects.namespace(name) for name in objects.SYSTEM_NAMESPACES]
+        )
 
     async def _priority_classes(self) -> None:
-        for one in objects.priority_classes():
-            await self._loopback.ensure("scheduling.k8s.io", "priorityclasses", one)
+        await self._loopback.ensure_all("scheduling.k8s.io", "priorityclasses", objects.priority_classes())
 
     async def _flow_control(self) -> None:
         group = "flowcontrol.apiserver.k8s.io"
-        await together(
-            self._ensure(group, "prioritylevelconfigurations", one) for one in flow_control.priority_levels()
-        )
-        await together(self._ensure(group, "flowschemas", one) for one in flow_control.flow_schemas())
-
-    async def _ensure(self, group: str, resource: str, wanted: dict[str, Any]) -> None:
-        await self._loopback.ensure(group, resource, wanted)
+        await self._loopback.ensure_all(group, "prioritylevelconfigurations", flow_control.priority_levels())
+        await self._loopback.ensure_all(group, "flowschemas", flow_control.flow_schemas())
 
     async def _rbac(self) -> None:
         defaults = default_roles.load(self._core.resources.table.minor)
-        await together(self._reconcile(wanted) for wanted in defaults)
+        for kinds_of_step in (("ClusterRole", "Role"), ("ClusterRoleBinding", "RoleBinding")):
+            await together(self._reconcile(kind, defaults) for kind in kinds_of_step)
 
-    async def _reconcile(self, wanted: dict[str, Any]) -> None:
-        """One default role or binding."""
+    async def _reconcile(self, kind: str, defaults: list[dict[str, Any]]) -> None:
+        """Write those default roles or bindings of one kind that are missing, or that grant too little."""
         group = "rbac.authorization.k8s.io"
-        resource = wanted["kind"].lower() + "s"
-        current = await self._loopback.get(group, resource, meta.namespace(wanted), meta.name(wanted))
-        changed = default_roles.reconciled(wanted, current)
-        if changed is None:
-            return
-        if current is None:
-            await self._loopback.ensure(group, resource, changed)
-        else:
-            await self._loopback.update(group, resource, changed)
+        resource = kind.lower() + "s"
+        wanted = [one for one in defaults if one["kind"] == kind]
+        stored = await self._loopback.get_all(group, resource, wanted)
+
+        async def write(one: dict[str, Any], current: dict[str, Any] | None) -> None:
+            if current is None:
+                await self._loopback.create_unless_taken(group, resource, one)
+            elif changed := default_roles.reconciled(one, current):
+                await self._loopback.update(group, resource, changed)
+
+        await together(write(one, current) for one, current in zip(wanted, stored, strict=True))
 
     async def _api_services(self) -> None:
         table = self._core.resources.table
-        await together(
-            self._api_service(group, version) for group in table.groups() for version in table.versions(group)
-        )
+        wanted = []
+        for group in table.groups():
+            priority = kinds.GROUP_PRIORITY_MINIMUM.get(group, 16000)
+            for version in table.versions(group):
+                if group == AGGREGATOR_GROUP:
+                    # Upstream's aggregator does not register its own group. A stored cluster may still have that entry.
+                    await self._loopback.delete(group, "apiservices", "", f"{version}.{group}")
+                else:
+                    wanted.append(objects.api_service(group, version, priority, kinds.version_priority(group, version)))
+        await self._loopback.ensure_all(AGGREGATOR_GROUP, "apiservices", wanted)
         # An earlier start may have registered versions that --runtime-config has since switched off.
         for api_version in self._config.disabled_group_versions:
             group, _, version = api_version.rpartition("/")
             if self._core.resources.is_built_in(group, version):
-                await self._loopback.delete("apiregistration.k8s.io", "apiservices", "", f"{version}.{group}")
-
-    async def _api_service(self, group: str, version: str) -> None:
-        if group == "apiregistration.k8s.io":
-            # Upstream's aggregator does not register its own group. A stored cluster may still have that entry.
-            await self._loopback.delete(group, "apiservices", "", f"{version}.{group}")
-            return
-        priority = kinds.GROUP_PRIORITY_MINIMUM.get(group, 16000)
-        wanted = objects.api_service(group, version, priority, kinds.version_priority(group, version))
-        await self._ensure("apiregistration.k8s.io", "apiservices", wanted)
+                await self._loopback.delete(AGGREGATOR_GROUP, "apiservices", "", f"{version}.{group}")
 
     async def _authentication_info(self) -> None:
         """How servers that this one forwards to can believe it.

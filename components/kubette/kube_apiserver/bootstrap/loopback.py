@@ -2,6 +2,7 @@
 client).
 """
 
+from collections.abc import Sequence
 from typing import Any, cast
 
 from kubette.apimachinery import meta, status
@@ -11,8 +12,10 @@ from kubette.kube_apiserver.auth.interfaces import PRIVILEGED_GROUP, UserInfo
 from kubette.kube_apiserver.catalogue.definition import Definition
 from kubette.kube_apiserver.core import Call, Core
 from kubette.kube_apiserver.request_info import RequestInfo
+from kubette.kube_apiserver.storage import keys
 from kubette.kube_apiserver.storage.store import Remove
 from kubette.kube_apiserver.verbs import create, delete, options, persist, write
+from kubette.stdx.tasks import together
 
 USER = UserInfo("system:apiserver", "", (PRIVILEGED_GROUP, "system:authenticated"))
 OPTIONS = options.WriteOptions(dry_run=False, manager="kube-apiserver", validation="Ignore", force=False)
@@ -53,6 +56,16 @@ class Loopback:
         found = await call.resource.store.find(namespace, name)
         return found.object() if found is not None else None
 
+    async def get_all(self, group: str, resource: str, wanted: Sequence[Object]) -> list[Object | None]:
+        """Return the stored object for each of the wanted ones, or None. etcd is not asked for each of them."""
+        store = self._call("list", group, resource, "", "").resource.store
+        assert store is not None
+        await store.wait_ready()
+        await store.consistent()
+        names = [keys.relative_key(store.kind, meta.namespace(obj), meta.name(obj)) for obj in wanted]
+        records = [store.cacher.items.get(name) for name in names]
+        return [found.object() if found is not None else None for found in records]
+
     async def create(self, group: str, resource: str, obj: Object) -> Object:
         call = self._call("create", group, resource, meta.namespace(obj), "")
         return (await create.create(call, copy(obj), OPTIONS)).object()
@@ -61,6 +74,16 @@ class Loopback:
         """Create it if it is not there; returns what was made."""
         if await self.get(group, resource, meta.namespace(obj), meta.name(obj)) is not None:
             return None
+        return await self.create_unless_taken(group, resource, obj)
+
+    async def ensure_all(self, group: str, resource: str, wanted: Sequence[Object]) -> None:
+        """Create those that are not there, all at once, so that etcd syncs them together."""
+        stored = await self.get_all(group, resource, wanted)
+        missing = [obj for obj, current in zip(wanted, stored, strict=True) if current is None]
+        await together(self.create_unless_taken(group, resource, obj) for obj in missing)
+
+    async def create_unless_taken(self, group: str, resource: str, obj: Object) -> Object | None:
+        """Return what was made, or None if another server was faster."""
         try:
             return await self.create(group, resource, obj)
         except status.ApiError as error:

@@ -1,0 +1,62 @@
+"""What the server does before it serves its first request."""
+
+import asyncio
+import contextlib
+from collections.abc import AsyncIterator
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from harness import api_in_process
+from harness.api_in_process import Api
+from kubette.kube_apiserver.bootstrap import hooks
+from kubette.stdx.tasks import Scope
+
+pytestmark = pytest.mark.slow
+
+ROLE = "/apis/rbac.authorization.k8s.io/v1/clusterroles/system:discovery"
+
+
+@contextlib.asynccontextmanager
+async def started(api: Api) -> AsyncIterator[hooks.PostStart]:
+    post_start = hooks.PostStart(api.app.core, api.app.client, api.app.config)
+    async with Scope() as scope:
+        post_start.start(scope, 6443)
+        await post_start.hold()
+        yield post_start
+
+
+async def unfinished(post_start: hooks.PostStart) -> list[str]:
+    return [name for name, check in post_start.checks().items() if await check()]
+
+
+async def test_default_objects_are_not_read_one_by_one_and_are_repaired(tmp_path: Path, monkeypatch) -> None:
+    monkeypatch.setattr(hooks, "HOLD_S_MAX", 600.0)
+    async with api_in_process.serving(tmp_path) as api:
+        read: list[bytes] = []
+        etcd_range = api.app.client.range
+
+        async def counted(key: bytes, *arguments: Any, **keywords: Any) -> Any:
+            read.append(key)
+            return await etcd_range(key, *arguments, **keywords)
+
+        monkeypatch.setattr(api.app.client, "range", counted)
+        async with started(api) as post_start:
+            assert await unfinished(post_start) == []
+        assert not [key for key in read if key.endswith((b"/system:discovery", b"/catch-all", b"/v1.apps"))]
+        role = (await api("GET", ROLE)).body
+        await api("PUT", ROLE, {**role, "rules": []})
+        async with started(api):
+            assert (await api("GET", ROLE)).body["rules"] == role["rules"]
+
+
+async def test_a_hook_that_hangs_holds_up_neither_the_others_nor_requests(tmp_path: Path, monkeypatch) -> None:
+    async def hang(_: hooks.PostStart) -> None:
+        await asyncio.Event().wait()
+
+    monkeypatch.setattr(hooks.PostStart, "_rbac", hang)
+    monkeypatch.setattr(hooks, "HOLD_S_MAX", 0.01)
+    async with api_in_process.serving(tmp_path) as api, started(api) as post_start, asyncio.timeout(60):
+        while await unfinished(post_start) != ["poststarthook/rbac/bootstrap-roles"]:  # noqa: ASYNC110
+            await asyncio.sleep(0.01)
