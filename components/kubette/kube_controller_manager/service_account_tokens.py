@@ -63,21 +63,18 @@ class ServiceAccountTokens:
         )
 
     async def _ensure_account(self) -> None:
-        """The account, and its namespace when a new cluster's has not been made yet (creating that needs rights we may
-        not have).
-        """
-        for resource, namespace, name in (
-            (resources.NAMESPACES, "", NAMESPACE),
-            (resources.SERVICEACCOUNTS, NAMESPACE, self._account),
-        ):
-            try:
-                await self._root.get(resource, namespace, name)
-                continue
-            except status.ApiError as error:
-                if not status.is_not_found(error):
-                    raise
-            try:
-                await self._root.create(resource, namespace, {"metadata": {"name": name}})
-            except status.ApiError as error:
-                if not status.is_already_exists(error):
-                    raise
+        """Create the account, and its namespace when a new cluster's has not been made yet."""
+        try:
+            await self._create(resources.SERVICEACCOUNTS, NAMESPACE, self._account)
+        except status.ApiError as error:
+            if not status.is_not_found(error):
+                raise
+            await self._create(resources.NAMESPACES, "", NAMESPACE)
+            await self._create(resources.SERVICEACCOUNTS, NAMESPACE, self._account)
+
+    async def _create(self, resource: resources.Resource, namespace: str, name: str) -> None:
+        try:
+            await self._root.create(resource, namespace, {"metadata": {"name": name}})
+        except status.ApiError as error:
+            if not status.is_already_exists(error):
+                raise

@@ -1,0 +1,37 @@
+"""How a controller gets its own account."""
+
+from typing import Any
+
+from kubette.apimachinery import status
+from kubette.client.resources import Resource
+from kubette.kube_controller_manager.service_account_tokens import ServiceAccountTokens
+from kubette.stdx.clock import SYSTEM_CLOCK
+
+
+class Server:
+    """A token needs its account, and an account needs its namespace."""
+
+    def __init__(self, *existing: str) -> None:
+        self.existing = set(existing)
+        self.requests = 0
+
+    async def create(self, resource: Resource, namespace: str, body: Any, name: str = "", subresource: str = "") -> Any:
+        self.requests += 1
+        needed = name or namespace
+        if needed and needed not in self.existing:
+            raise status.not_found(resource.group_resource, needed)
+        if subresource:
+            return {"status": {"token": f"token of {name}"}}
+        self.existing.add(body["metadata"]["name"])
+        return body
+
+
+async def test_a_new_account_costs_only_two_more_requests() -> None:
+    server = Server("kube-system")
+    assert await ServiceAccountTokens(server, "ttl-controller", SYSTEM_CLOCK).token() == "token of ttl-controller"
+    assert server.requests == 3
+
+
+async def test_a_missing_namespace_is_created_too() -> None:
+    server = Server()
+    assert await ServiceAccountTokens(server, "ttl-controller", SYSTEM_CLOCK).token() == "token of ttl-controller"
