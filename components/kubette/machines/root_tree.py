@@ -164,13 +164,24 @@ def _copy_public(source: Path, target: Path) -> None:
     if os.path.lexists(target) or not os.path.lexists(source):
         return
     target.parent.mkdir(parents=True, exist_ok=True)
-    with contextlib.suppress(OSError, shutil.Error):  # an unreadable file is left out, the rest is there
-        if source.is_dir() and not source.is_symlink():
-            shutil.copytree(
-                source, target, symlinks=True, ignore=shutil.ignore_patterns("private", "*.key", "*.rpmsave")
-            )
+    _copy_entry(str(source), str(target))
+
+
+def _copy_entry(source: str, target: str) -> None:
+    """Most of the hundreds of entries are links, whose times and attributes are not worth copying."""
+    with contextlib.suppress(OSError):  # An unreadable file is left out, and the rest is there.
+        mode = os.lstat(source).st_mode
+        if stat.S_ISLNK(mode):
+            os.symlink(os.readlink(source), target)
+        elif stat.S_ISDIR(mode):
+            names = os.listdir(source)
+            os.mkdir(target)
+            for name in names:
+                if name != "private" and not name.endswith((".key", ".rpmsave")):
+                    _copy_entry(f"{source}/{name}", f"{target}/{name}")
+            shutil.copystat(source, target)
         else:
-            shutil.copy2(source, target, follow_symlinks=False)
+            shutil.copy2(source, target)
 
 
 def write_units(target: Path) -> None:

@@ -1,0 +1,24 @@
+"""What a new machine gets of the host's /etc."""
+
+import os
+import stat
+from pathlib import Path
+
+from kubette.machines import root_tree
+
+
+def test_links_are_made_anew_and_private_files_stay_behind(tmp_path: Path) -> None:
+    source = tmp_path / "source"
+    (source / "private").mkdir(parents=True)
+    (source / "server.key").write_text("secret")
+    (source / "bundle.crt").write_text("public")
+    (source / "bundle.crt").chmod(0o444)
+    (source / "link").symlink_to("/nowhere")
+    os.utime(source / "link", (0, 0), follow_symlinks=False)
+    source.chmod(0o750)
+    target = tmp_path / "etc/ssl"
+    root_tree._copy_public(source, target)
+    assert sorted(path.name for path in target.iterdir()) == ["bundle.crt", "link"]
+    assert [stat.S_IMODE(path.stat().st_mode) for path in (target, target / "bundle.crt")] == [0o750, 0o444]
+    assert (target / "link").readlink() == Path("/nowhere")
+    assert (target / "link").lstat().st_mtime != 0
