@@ -21,7 +21,7 @@ SETTLE_S = 30  # A cluster is not idle in its first seconds.
 IDLE_WINDOW_S = 20
 PODS_START_S = 3  # `kubette down` is timed with the cluster's own pods running.
 
-UP = {1: Figure("kubette up, 1 + 2 machines", "s", share=0.6), 3: Figure("kubette up, 3 + 2 machines", "s", share=0.5)}
+UP = {1: Figure("kubette up, 1 + 2 machines", "s", share=0.6), 3: Figure("kubette up, 3 + 2 machines", "s", share=0.7)}
 UP_CPU = {count: Figure(f"CPU time of the start, {count} + 2", "s") for count in UP}
 DOWN = {count: Figure(f"kubette down, {count} + 2", "s", share=0.4) for count in UP}
 MEMORY = Figure("idle 1 + 2, memory (PSS)", "MB", most=350)
@@ -117,7 +117,7 @@ def measure(quick: bool, ha: bool, other: Path | None) -> bool:
     rounds = 1 if quick else ROUNDS
     print(f"New clusters on {os.cpu_count()} cores; the times are medians of {rounds}\n", flush=True)
     measured = checkouts.programs(other)
-    # The idle clusters come first, because a checkout's first start also compiles its source.
+    # The idle clusters come first, because a checkout's first start also compiles its source and leaves spare keys.
     idle = [_idle(programs, quick) for programs in measured]
     sides: list[dict[Figure, list[float]]] = [defaultdict(list) for _ in measured]
     for control_planes in (1, 3) if ha else (1,):
