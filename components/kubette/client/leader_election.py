@@ -156,7 +156,8 @@ class LeaderElector:
             elif (left_s := self._observed.stale_at - self._clock.monotonic()) > 0:
                 # Upstream's candidate sleeps on past the lease's end, and nobody leads meanwhile.
                 delay_s = min(delay_s, left_s + _TIMER_SLACK_S)
-            await asyncio.sleep(delay_s)
+            if not await self._client.back_off(delay_s) and self._errors:
+                self._errors -= 1
         self.is_leader = True
         log.info("Successfully acquired lease", lease=f"{self._config.namespace}/{self._config.name}")
 

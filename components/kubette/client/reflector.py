@@ -63,6 +63,7 @@ class Reflector:
         self._rng = rng or random.Random()
         self.resource_version = ""
         self._connected = False  # the last watch got a response
+        self._is_early = False  # This attempt comes before its time, so its failure does not count.
 
     async def run(self) -> None:
         """Follow the resource until cancelled; every failure is logged, waited for and tried again."""
@@ -87,10 +88,13 @@ class Reflector:
                     self.resource_version = ""
                 failures += 1
                 self._report(error, failures)
-            if failures:
-                await asyncio.sleep(RETRY.delay(failures - 1, self._rng))
+            self._is_early = failures > 0 and not await self._client.back_off(RETRY.delay(failures - 1, self._rng))
+            if self._is_early:
+                failures -= 1
 
     def _report(self, error: Exception, failures: int) -> None:
+        if self._is_early:
+            return
         if failures == 1:
             log.v(2, "Reflector lost its connection", resource=self._resource.group_resource, err=error)
         elif failures == 5 or failures % 60 == 0:

@@ -96,6 +96,10 @@ class Client:
     async def __aexit__(self, *_: object) -> None:
         await self._transport.close()
 
+    async def back_off(self, delay_s: float) -> bool:
+        """Pause after a failure, and return whether the whole delay has passed. See `Outage.back_off`."""
+        return await self._transport.outage.back_off(delay_s)
+
     # Reads
 
     async def get(self, resource: Resource, namespace: str, name: str, subresource: str = "", **params: str) -> Object:

@@ -18,6 +18,7 @@ import aiohttp
 from multidict import CIMultiDict
 
 from kubette.client.kubeconfig import ClientConfig
+from kubette.client.outage import Outage
 from kubette.client.request_metrics import NO_ANSWER, RequestMetrics
 from kubette.component_base import tls, tls_resumption, tls_words, version
 from kubette.stdx import descriptors, saved_text
@@ -147,6 +148,7 @@ class Transport:
         self._max_connections = max_connections
         self._session: aiohttp.ClientSession | None = None
         self.metrics: RequestMetrics | None = None
+        self.outage = Outage()
 
     def _open(self) -> aiohttp.ClientSession:
         if self._session is None:
@@ -214,9 +216,12 @@ class Transport:
                 middlewares=(_once,) if method in _RESENT_WRITES else None,
             )
             code = str(response.status)
+            self.outage.end()
             return response
         except (TimeoutError, aiohttp.ClientError, OSError, _NotAgain) as failure:
             error = failure.error if isinstance(failure, _NotAgain) else failure
+            if is_definite(error):
+                self.outage.begin()
             raise TransportError(
                 f'{method.capitalize()} "{url}": {self.describe(error)}', is_definite(error)
             ) from error

@@ -7,6 +7,7 @@ from typing import Any
 
 from kubette.apimachinery import status
 from kubette.client.leader_election import Config, LeaderElector
+from kubette.client.outage import Outage
 from kubette.client.transport import TransportError
 
 
@@ -18,6 +19,7 @@ class ApiServer:
         self.fails = ""  # "refuses" or "forgets to answer"
         self.failed = asyncio.Event()
         self.starting = 0  # so many more requests find nobody listening
+        self.back_off = Outage().back_off
 
     async def get(self, _: Any, namespace: str, name: str) -> dict[str, Any]:
         if self.starting:

@@ -9,6 +9,7 @@ import pytest
 from kubette.apimachinery import status
 from kubette.apimachinery.objects import Object
 from kubette.client import reflector, resources
+from kubette.client.outage import Outage
 from kubette.client.transport import TransportError
 from kubette.stdx.backoff import Backoff
 
@@ -24,6 +25,7 @@ class Server:
         self._script = list(script)
         self.asked: list[str] = []
         self.idle = asyncio.Event()
+        self.back_off = Outage().back_off
 
     async def list_all(self, resource: object, namespace: str = "", **_: object) -> tuple[list[Object], str]:
         self.asked.append("list")

@@ -3,7 +3,6 @@
 When, and of which facts, is the caller's business.
 """
 
-import asyncio
 from collections.abc import Callable
 
 from kubette.apimachinery import status as api_status
@@ -64,8 +63,8 @@ class NodeReporter:
                     refused()
             except TransportError as error:
                 log.error("Unable to register node with API server", err=error, node=self._config.node_name)
-            await asyncio.sleep(delay_s)
-            delay_s = min(2 * delay_s, REGISTER_RETRY_S_MAX)
+            if await self._client.back_off(delay_s):
+                delay_s = min(2 * delay_s, REGISTER_RETRY_S_MAX)
 
     async def _reconcile(self, wanted: Object) -> bool:
         """The node exists: make its labels and annotation what a kubelet of this configuration sets."""
