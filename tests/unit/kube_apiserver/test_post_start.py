@@ -60,3 +60,13 @@ async def test_a_hook_that_hangs_holds_up_neither_the_others_nor_requests(tmp_pa
     async with api_in_process.serving(tmp_path) as api, started(api) as post_start, asyncio.timeout(60):
         while await unfinished(post_start) != ["poststarthook/rbac/bootstrap-roles"]:  # noqa: ASYNC110
             await asyncio.sleep(0.01)
+
+
+async def test_the_first_request_waits_for_the_default_objects(tmp_path: Path, monkeypatch) -> None:
+    monkeypatch.setattr(hooks, "HOLD_S_MAX", 600.0)
+    async with api_in_process.serving(tmp_path) as api, Scope() as scope:
+        post_start = api.app.post_start
+        monkeypatch.setattr(api.app.server, "handle", lambda _: unfinished(post_start))
+        request = scope.start(api.app._handle(None))
+        post_start.start(scope, 6443)
+        assert await request == []
