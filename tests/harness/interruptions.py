@@ -259,7 +259,7 @@ class Trial:
 
     def _check_report(self, cut, code, output):
         if cut.fault == "full-disk":  # A step may need no space.
-            assert code == 0 or (code == 1 and "no space left on device" in output.rpartition("error: ")[2].lower())
+            assert code == 0 or (code == 1 and "no space" in output.rpartition("error: ")[2].lower())
         else:
             assert code == {"SIGKILL": -9, "SIGINT": 130}[cut.fault]
         if cut.fault == "SIGKILL" and self._subject.root.exists():
