@@ -5,16 +5,18 @@ CI=true it fails: a judge that is silently absent judges nothing. `@pytest.mark.
 `@pytest.mark.long` runs with `--long` only.
 """
 
+import contextlib
 import gc
 import os
 import signal
-from collections.abc import Generator
+from collections.abc import Generator, Sequence
 from typing import Any
 
+import execnet
 import hypothesis
 import pytest
 
-from harness import isolation, judges, scheduling
+from harness import isolation, judges, prepared_states, scheduling
 from harness.course_table import Table
 from kubette.component_base import run
 
@@ -43,6 +45,14 @@ def pytest_configure(config: pytest.Config) -> None:
         # A shell that starts the tests in the background has them ignore Ctrl-C, and with them everything that they
         # start.
         signal.signal(signal.SIGINT, signal.default_int_handler)
+        cleanups = contextlib.ExitStack()
+        cleanups.enter_context(prepared_states.shared_folder())
+        config.add_cleanup(cleanups.close)
+
+
+@pytest.hookimpl(optionalhook=True)
+def pytest_xdist_setupnodes(specs: Sequence[execnet.XSpec]) -> None:
+    isolation.prepare_workers(specs)
 
 
 @pytest.hookimpl(wrapper=True)

@@ -3,13 +3,33 @@
 import contextlib
 import ctypes
 import os
-from collections.abc import Iterator
+import shlex
+import subprocess
+import sys
+from collections.abc import Iterator, Sequence
+from pathlib import Path
 
+import execnet
 import pytest
 
 CLONE_NEWNET = 0x40000000
 NETWORK = "/proc/thread-self/ns/net"
+# An ordinary user cannot leave a user namespace. So this worker of such a user stays in the computer's own network.
+CONNECTED_WORKER = "gw0"
 _sealed: set[str] = set()
+
+
+def prepare_workers(workers: Sequence[execnet.XSpec]) -> None:
+    """Let an ordinary user's workers start in networks of their own. Those of root call `own_network` themselves."""
+    if os.geteuid() == 0:
+        return
+    launcher = [sys.executable, "-P", str(Path(__file__).with_name("user_network.py"))]
+    # A host that forbids user namespaces runs no clusters either, so its workers can share one network.
+    if subprocess.run([*launcher, "true"], capture_output=True, check=False).returncode != 0:
+        return
+    for worker in workers:
+        if worker.id != CONNECTED_WORKER:
+            worker.python = shlex.join([*launcher, sys.executable])
 
 
 def own_network() -> None:
@@ -49,4 +69,6 @@ def is_sealed() -> bool:
 
 def outside() -> tuple[str, ...]:
     """What to put before a command that needs the network of the machine (an installation)."""
-    return ("nsenter", f"--net=/proc/{os.getppid()}/ns/net", "--") if "PYTEST_XDIST_WORKER" in os.environ else ()
+    if os.geteuid() != 0 or "PYTEST_XDIST_WORKER" not in os.environ:
+        return ()
+    return ("nsenter", f"--net=/proc/{os.getppid()}/ns/net", "--")

@@ -10,11 +10,16 @@ from pathlib import Path
 from xdist.scheduler import LoadScopeScheduling
 from xdist.workermanage import WorkerController
 
+from harness.course_table import HERE as COURSE
 from harness.course_table import STYLE
+from harness.isolation import CONNECTED_WORKER
 
 ROOT = Path(__file__).parents[2]
 E2E = "tests/e2e/"
 SHARED_CLUSTER = f"{E2E}shared-cluster"
+# The tests of the first style would take too long on one cluster, so the course has its own.
+COURSE_CLUSTER = f"{E2E}course-cluster"
+INSTALLATION = f"{E2E}test_installation.py"  # It needs the computer's network.
 DOCUMENTS = f"{E2E}test_documentation.py"
 MATRIX = f"{E2E}test_interruptions.py::test_every_step"
 # A new user types these documents one after the other, in a shell that has seen no others.
@@ -23,14 +28,20 @@ _FIRST_STEPS_IDS = ("[README.md]", "[docs/tour.md]")
 # These groups take minutes. They begin first, so that no worker is still busy with one when the others have finished.
 LONGEST = (
     DOCUMENTS,
-    FIRST_STEPS,
-    f"{SHARED_CLUSTER}-kubeadm",
     f"{E2E}test_labs.py-kubeadm",
+    f"{SHARED_CLUSTER}-kubeadm",
+    COURSE_CLUSTER,
     f"{SHARED_CLUSTER}-systemd",
+    f"{COURSE}test_upgrade_ha.py",
+    f"{E2E}test_upstream.py",
+    f"{E2E}test_ha.py",
     f"{E2E}test_pytest_plugin.py",
     f"{E2E}test_rootless.py",
-    f"{E2E}test_installation.py",
+    FIRST_STEPS,
+    f"{COURSE}test_upgrade.py",
     f"{E2E}test_ui.py",
+    f"{E2E}test_images.py",
+    INSTALLATION,
 )
 
 
@@ -56,6 +67,8 @@ def group(nodeid: str) -> str:
         return path
     if _has_its_own_cluster(path):
         return f"{path}-{style[1]}"
+    if path.startswith(COURSE) and style[1] == "kubeadm":
+        return COURSE_CLUSTER
     return f"{SHARED_CLUSTER}-{style[1]}"
 
 
@@ -75,14 +88,22 @@ class Scheduler(LoadScopeScheduling):
         return group(nodeid)
 
     def _assign_work_unit(self, node: WorkerController) -> None:
-        may_start_clusters = node is not self.nodes[-1] or not self._can_spare_a_worker()
-        chosen = next_group(list(self.workqueue), may_start_clusters)
+        may_start_clusters = node is not self._spared_worker()
+        chosen = next_group(self._offered_to(node), may_start_clusters)
         if chosen is None:
             node.shutdown()
             return
         self.workqueue.move_to_end(chosen, last=False)  # The base class takes the first group.
         super()._assign_work_unit(node)
 
-    def _can_spare_a_worker(self) -> bool:
-        """Whether all workers are still there, so that the others will run the tests with clusters."""
-        return len(self.nodes) == self.numnodes > 1
+    def _offered_to(self, node: WorkerController) -> list[str]:
+        """Return the waiting groups, without those that are kept for the worker that reaches the network."""
+        connected = [one for one in self.nodes if one.gateway.id == CONNECTED_WORKER]
+        is_kept = bool(connected) and node not in connected
+        return [name for name in self.workqueue if not (is_kept and name == INSTALLATION)]
+
+    def _spared_worker(self) -> WorkerController | None:
+        """Return the worker that starts no clusters. There is one only while all the others are there to do that."""
+        if not len(self.nodes) == self.numnodes > 1:
+            return None
+        return max(self.nodes, key=lambda node: node.gateway.id)

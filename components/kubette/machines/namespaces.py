@@ -162,7 +162,7 @@ def enter_user_namespace() -> None:
     """
     uid = os.geteuid()
     gid = os.getegid()
-    ranges = _subordinate_ranges(uid)
+    ranges = subordinate_ranges(uid)
     helper = _start_id_mapper(os.getpid(), uid, gid, *ranges) if ranges else None
     unshare(CLONE_NEWUSER)
     if helper is not None and helper():
@@ -172,7 +172,7 @@ def enter_user_namespace() -> None:
     Path("/proc/self/gid_map").write_text(f"0 {gid} 1")
 
 
-def _subordinate_ranges(uid: int) -> tuple[tuple[int, int], tuple[int, int]] | None:
+def subordinate_ranges(uid: int) -> tuple[tuple[int, int], tuple[int, int]] | None:
     """The user's (start, count) in /etc/subuid and /etc/subgid, when there are programs to map them."""
     if shutil.which("newuidmap") is None or shutil.which("newgidmap") is None:
         return None
