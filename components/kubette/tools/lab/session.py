@@ -22,6 +22,9 @@ from kubette.tools.lab.library import helpers
 SCRIPT_TIMEOUT_S = 180.0
 CHECK_TIMEOUT_S = 60.0
 PAUSE_S = 0.5
+# Each round of checks starts several programs, which take CPU time from the repair that they are waiting for.
+PAUSE_GROWTH = 1.5
+PAUSE_S_MAX = 2.0
 
 
 class Session:
@@ -98,8 +101,10 @@ class Session:
     def wait(self, exercise: Exercise, is_reached: Callable[[list[str]], bool], timeout_s: float) -> list[str]:
         """What is missing as soon as that is as it should be, or in the end."""
         deadline = SYSTEM_CLOCK.monotonic() + timeout_s
+        pause_s = PAUSE_S
         while True:
             seen = self.missing(exercise)
             if is_reached(seen) or SYSTEM_CLOCK.monotonic() > deadline:
                 return seen
-            time.sleep(PAUSE_S)
+            time.sleep(pause_s)
+            pause_s = min(pause_s * PAUSE_GROWTH, PAUSE_S_MAX)
