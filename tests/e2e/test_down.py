@@ -77,7 +77,7 @@ def listens(port: int) -> bool:
 def test_nothing_is_left(new_cluster: Callable[..., Cluster]) -> None:
     cluster = new_cluster("leaves")
     before = host(cluster)
-    cluster.up("--workers=1")
+    cluster.boot_prepared(workers=1)
     kubectl = cluster.kubectl
     kubectl("create", "deployment", "web", "--image=nginx", "--replicas=2")
     kubectl("create", "service", "nodeport", "web", "--tcp=80:80", "--node-port=30990")

@@ -1,6 +1,6 @@
-"""Three control planes and two workers: any one machine may fail, and all of them may be rebooted.
+"""Three control planes and a worker: any one machine may fail, and all of them may be rebooted.
 
-One cluster for the file; each test leaves all five machines up.
+One cluster for the file; each test leaves all four machines up.
 """
 
 import json
@@ -9,7 +9,7 @@ from typing import Any
 
 import pytest
 
-from harness import control_plane
+from harness import control_plane, real_etcdctl
 from harness.cluster import CONTROL_PLANE, Cluster
 from harness.eventually import eventually
 from harness.writer import Writer
@@ -17,7 +17,7 @@ from harness.writer import Writer
 pytestmark = pytest.mark.needs("etcdctl")
 
 CONTROL_PLANES = ["controlplane", "controlplane02", "controlplane03"]
-MACHINES = [*CONTROL_PLANES, "node01", "node02"]
+MACHINES = [*CONTROL_PLANES, "node01"]
 ADDRESSES = {name: f"192.168.56.{11 + n}" for n, name in enumerate(MACHINES)}
 # These end when etcd or their lease is out of reach for too long, as upstream's, and are started again.
 IMPATIENT = ("kube-apiserver-", "kube-controller-manager-", "kube-scheduler-")
@@ -31,7 +31,9 @@ ETCDCTL = [
 @pytest.fixture(scope="module")
 def ha(new_cluster: Callable[..., Cluster]) -> Cluster:
     cluster = new_cluster("ha")
-    cluster.up("--control-planes=3", "--workers=2")
+    cluster.boot_prepared(control_planes=3, workers=1)
+    for machine in CONTROL_PLANES:
+        real_etcdctl.install(cluster, machine)
     return cluster
 
 
@@ -88,7 +90,7 @@ def lease(ha: Cluster, name: str) -> dict[str, Any]:
 
 
 def is_whole(ha: Cluster) -> bool:
-    """Five Ready nodes, three servers, three members that have the same log."""
+    """Four Ready nodes, three servers, three members that have the same log."""
     found = statuses(ha, "controlplane")
     newest = max(status["raftIndex"] for status in found.values())
     return (
@@ -138,7 +140,7 @@ def test_any_machine_of_three_is_killed_and_no_acknowledged_write_is_lost(ha: Cl
     identities = {name: member["ID"] for name, member in members(ha).items()}
     remaining = list(CONTROL_PLANES)
     while remaining:
-        eventually(lambda: is_whole(ha), timeout_s=60, what="five machines up")
+        eventually(lambda: is_whole(ha), timeout_s=60, what="four machines up")
         current = leader(ha)
         victim = current if current in remaining else remaining[0]
         remaining.remove(victim)
@@ -209,7 +211,7 @@ def test_a_reboot_of_all_machines_brings_back_the_same_cluster(ha: Cluster) -> N
 
 def test_one_of_three_paused_is_out_of_the_way_and_comes_back(ha: Cluster) -> None:
     """A machine that hangs keeps its connections open: nobody may wait for it."""
-    eventually(lambda: is_whole(ha), timeout_s=60, what="five machines up")
+    eventually(lambda: is_whole(ha), timeout_s=60, what="four machines up")
     victim = leader(ha)
     with Writer(ha.kubeconfig, "paused") as writer:
         ha("machine", "pause", victim)

@@ -52,7 +52,7 @@ def service(name: str, app: str, port: int, **more: Any) -> dict[str, Any]:
 def front(new_cluster: Callable[..., Cluster]) -> Iterator[Cluster]:
     """It has the pods "red" on node01 and "blue" on the control plane, which respond with their names."""
     cluster = new_cluster("front")
-    cluster.up("--workers=1")
+    cluster.boot_prepared(workers=1)
     cluster.kubectl.wait("create", "serviceaccount/default")
     cluster.kubectl.apply(server("red", "node01", hostPort=HOST_PORT), server("blue", "controlplane"))
     cluster.kubectl.wait("condition=Ready", "pod/red", "pod/blue")

@@ -12,10 +12,11 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
-from harness import isolation, judges, warm_programs
+from harness import isolation, judges, prepared_states, warm_programs
 from harness.kubectl import Kubectl
 from harness.ports import free_port
 from harness.terminal import on_terminal
+from kubette.machines import layout
 
 KUBETTE = str(Path(sys.executable).with_name("kubette"))
 UP_TIMEOUT_S = 240.0
@@ -64,14 +65,14 @@ class Cluster:
     ) -> subprocess.CompletedProcess[str]:
         """Any command of kubette, whatever its outcome."""
         command = self.command(verb, *args)
-        # what `up` starts outlives it, and would carry all that the tests have imported
-        if command[0] == KUBETTE and verb != "up":
+        if command[0] == KUBETTE:
             code, out, err = warm_programs.run(
                 warm_programs.KUBETTE,
                 command[1:],
                 stdin=stdin.encode(),
                 environment=self.environment,
                 timeout_s=timeout_s,
+                boots=verb in ("up", "fork"),
             )
             return subprocess.CompletedProcess(
                 command, code, out.decode(errors="replace"), err.decode(errors="replace")
@@ -94,6 +95,22 @@ class Cluster:
         self.up_output = self.up_output or output
         assert done.returncode == 0, f"kubette up: exit code {done.returncode}\n{output}"
         return output
+
+    def boot_prepared(self, **settings: Any) -> None:
+        """Boot a copy of the prepared state with these fields of `ClusterConfig`, and wait until its DNS works.
+
+        It is for tests that are not about creating a cluster. Every machine and pod of a copy has been restarted once.
+        """
+        code, out, err = warm_programs.run(
+            prepared_states.__name__,
+            [self.name, json.dumps(settings)],
+            stdin=b"",
+            environment=self.environment,
+            timeout_s=2 * UP_TIMEOUT_S,  # The state may have to be created first.
+            boots=True,
+        )
+        assert code == 0, (out + err).decode(errors="replace")
+        self.api_port = layout.Layout(self.home / self.name).load().api_port
 
     def on(self, machine: str, *command: str, timeout_s: float = COMMAND_TIMEOUT_S) -> str:
         """A command on a machine, by `kubette ssh`."""

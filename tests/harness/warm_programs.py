@@ -23,6 +23,8 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
+import setproctitle
+
 from kubette.stdx import descriptors
 
 REQUEST_BYTES_MAX = 1 << 20
@@ -130,6 +132,8 @@ def _serve(listener: socket.socket, boots: bool) -> None:
     gc.freeze()
     if boots:
         importlib.import_module("kubette.machines.warm").load()
+        # Machines set their process titles. The library finds the space for those only before the environment changes.
+        setproctitle.getproctitle()
     running: dict[int, tuple[int, socket.socket]] = {}  # by pidfd
     while True:
         readable, _, _ = select.select(

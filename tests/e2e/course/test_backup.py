@@ -29,7 +29,10 @@ OTHERS_CERTIFICATE = {"kubeadm": "/var/lib/kubelet/pki/kubelet", "systemd": "/va
 @pytest.fixture(scope="module")
 def cluster(style: str, new_cluster: Callable[..., Cluster]) -> Iterator[Cluster]:
     own = new_cluster(f"backup-{style}")
-    own.up(f"--style={style}", "--workers=1")
+    if style == "kubeadm":
+        own.boot_prepared(workers=1)
+    else:  # No other test has this shape, so a prepared state would not pay.
+        own.up(f"--style={style}", "--workers=1")
     real_etcdctl.install(own, "controlplane")
     yield own
     own.remove()
@@ -55,6 +58,7 @@ def web(kubectl: Kubectl, name: str = "blue") -> None:
     kubectl("rollout", "status", f"deployment/{name}", "--timeout=120s", timeout_s=130)
 
 
+@pytest.mark.any_style
 def test_b01_a_folder_of_manifests_is_applied_twice(kubectl: Kubectl, tmp_path: Path) -> None:
     for kind in ("deployment", "configmap"):
         more = ("--image=nginx", "--replicas=1") if kind == "deployment" else ("--from-literal=a=b",)
@@ -63,6 +67,7 @@ def test_b01_a_folder_of_manifests_is_applied_twice(kubectl: Kubectl, tmp_path: 
     assert kubectl("apply", "-f", f"{tmp_path}/") == "configmap/kept unchanged\ndeployment.apps/kept unchanged\n"
 
 
+@pytest.mark.any_style
 def test_b02_all_objects_in_one_file_are_applied_again(cluster: Cluster, kubectl: Kubectl) -> None:
     """The file is as `get` wrote it, with all that the server had given the objects: those that are there and have
     changed since are refused, what is not there is made.
@@ -97,6 +102,7 @@ def test_b02_all_objects_in_one_file_are_applied_again(cluster: Cluster, kubectl
     )
 
 
+@pytest.mark.any_style
 def test_b03_a_generic_client_saves_a_namespace_and_brings_it_back(cluster: Cluster, kubectl: Kubectl) -> None:
     """Velero in short: what there is by discovery, its objects by pages,
     created again in a namespace of another name.
@@ -402,5 +408,6 @@ def test_b16_a_restore_with_bumped_revisions_tells_everyone_who_remembers(style:
     kubectl("delete", "deployment,service", "green")
 
 
+@pytest.mark.any_style  # test_ha.py restores a cluster of units.
 def test_backup_and_restore_in_one_command(cluster: Cluster, tmp_path: Path) -> None:
     restoring.story(cluster, tmp_path)

@@ -26,7 +26,7 @@ def cluster2(new_cluster: Callable[..., Cluster], tmp_path_factory: pytest.TempP
     place = tmp_path_factory.mktemp("two")
     first, second = (new_cluster(name, place) for name in ("cluster1", "cluster2"))
     second.up("--workers=0", "--etcd=external")
-    first.up("--workers=0")
+    first.boot_prepared(workers=1)
     for each in (first, second):
         first.kubectl("config", "rename-context", f"kubette-{each.name}", each.name)
     real_etcdctl.install(second, ETCD)

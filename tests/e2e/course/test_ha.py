@@ -19,12 +19,16 @@ pytestmark = pytest.mark.needs("etcdctl")
 MACHINES = {"controlplane": "192.168.56.11", "controlplane02": "192.168.56.12", "controlplane03": "192.168.56.13"}
 FOLDER = "/var/lib/etcd-from-backup"
 SNAPSHOT = "/opt/snapshot.db"
+PAUSE_S = 0.3  # Without a pause, kubectl would take a core from the server that is starting.
 
 
 @pytest.fixture(scope="module")
 def cluster(style: str, new_cluster: Callable[..., Cluster]) -> Iterator[Cluster]:
     own = new_cluster(f"ha-{style}")
-    own.up(f"--style={style}", "--control-planes=3", "--workers=0")
+    if style == "kubeadm":
+        own.boot_prepared(control_planes=3, workers=1)
+    else:  # No other test has this shape, so a prepared state would not pay.
+        own.up(f"--style={style}", "--control-planes=3", "--workers=0")
     for machine in MACHINES:
         real_etcdctl.install(own, machine)
     yield own
@@ -63,7 +67,7 @@ def losses(cluster: Cluster, machine: str) -> list[str]:
     over = threading.Event()
 
     def ask() -> None:
-        while not over.is_set():
+        while not over.wait(PAUSE_S):
             try:
                 done = cluster.kubectl.run("get", "nodes", "--request-timeout=20s", timeout_s=40)
                 failures.extend([done.stderr] if done.returncode else [])
