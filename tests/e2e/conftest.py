@@ -1,5 +1,4 @@
-"""Two clusters for most of the tests here, of a control plane and two workers: kubeadm's and the "hard way", one after
-the other.
+"""Shared clusters for most of the tests here, of a control plane and two workers: kubeadm's and the "hard way".
 
 - A test that takes `cluster` (or `kubectl`, a namespace of its own there) runs in both styles; `style` says in which.
   `@pytest.mark.style("kubeadm")` keeps a test to the style it is about; in a file with both, the second is marked
@@ -13,17 +12,19 @@ import os
 import re
 import shutil
 import tempfile
-from collections.abc import Callable, Generator, Iterator
+from collections.abc import Callable, Generator, Iterator, Sequence
 from pathlib import Path
 from typing import Any
 
 import pytest
 
 from harness import judges, scheduling
+from harness.api import Api
 from harness.cluster import Cluster
 from harness.course_rows import STYLES
 from harness.course_table import STYLE
-from harness.kubectl import Kubectl
+from harness.eventually import eventually
+from harness.kubectl import TIMEOUT_S, Kubectl
 
 HERE = Path(__file__).parent
 RUNNING = pytest.StashKey[list[Cluster]]()
@@ -37,6 +38,13 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
         # All of the file's in that style, since they may be one story.
         if style in STYLES[1:] and item.path in in_the_first:
             item.add_marker(pytest.mark.more)
+        if style in styles_of(item)[1:] and item.get_closest_marker("any_style"):
+            item.add_marker(pytest.mark.long)
+
+
+def styles_of(test: pytest.Item) -> Sequence[str]:
+    marker = test.get_closest_marker("style")
+    return marker.args if marker else STYLES
 
 
 def style_of(nodeid: str) -> str:
@@ -53,12 +61,7 @@ def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
     if "style" in metafunc.fixturenames and not any(
         "style" in (names.split(",") if isinstance(names, str) else names) for names in chosen
     ):
-        marker = metafunc.definition.get_closest_marker("style")
-        first, *others = marker.args if marker else STYLES
-        marks = [pytest.mark.long] if metafunc.definition.get_closest_marker("any_style") else []
-        metafunc.parametrize(
-            "style", [first, *(pytest.param(one, marks=marks) for one in others)], indirect=True, scope="session"
-        )
+        metafunc.parametrize("style", styles_of(metafunc.definition), indirect=True, scope="session")
 
 
 @pytest.hookimpl(wrapper=True)
@@ -147,14 +150,21 @@ def cluster(style: str, shared_cluster: Cluster) -> Cluster:
 def kubectl(cluster: Cluster, request: pytest.FixtureRequest) -> Iterator[Kubectl]:
     """kubectl in a namespace of the test's own."""
     namespace = re.sub(r"[^a-z0-9]+", "-", request.node.name.lower())[:60].strip("-")
-    admin = cluster.kubectl
-    admin("create", "namespace", namespace)
-    inside = admin.in_namespace(namespace)
+    path = f"/api/v1/namespaces/{namespace}"
+
+    def call(method: str, path: str, body: Any = None) -> Any:
+        """A kubectl process would cost ten times as much. No connection is kept, because tests restart the server."""
+        with Api(cluster.kubeconfig, TIMEOUT_S) as api:
+            return api(method, path, body)
+
+    call("POST", "/api/v1/namespaces", {"metadata": {"name": namespace}})
     # Pods need the service account that a controller makes in each namespace; after a test that stopped the API server
     # another manager leads first.
-    inside.wait("create", "serviceaccount/default", timeout_s=120)
-    yield inside
-    admin("delete", "namespace", namespace, "--wait=false")
+    eventually(lambda: call("GET", f"{path}/serviceaccounts/default"), timeout_s=120)
+    yield cluster.kubectl.in_namespace(namespace)
+    call("DELETE", path)
+    # Most pods ignore SIGTERM. They would run on for half a minute, and a later drain would wait for them.
+    call("DELETE", f"{path}/pods", {"gracePeriodSeconds": 1})
 
 
 @pytest.fixture

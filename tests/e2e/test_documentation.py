@@ -10,7 +10,7 @@ import shutil
 import sys
 import tempfile
 from collections.abc import Iterator
-from functools import partial
+from functools import cache, partial
 from pathlib import Path
 
 import pytest
@@ -32,6 +32,7 @@ LESS = (
     (re.compile(r"^kubette addon enable\b.*"), "kubette addon list"),  # their images cannot be pulled here
     # These need programs that the reader brings. test_upstream.py and test_real_components.py run the commands.
     (re.compile(r"^(kubette (up .*--upstream|swap) [^#]*).*"), r"\1 --help"),
+    (re.compile(r"^(scripts/simulate .*) 20\b"), r"\1 2"),  # tests/simulation runs the other seeds.
     (re.compile(r"^scripts/hosts\b.*"), "scripts/hosts --list"),
     (re.compile(r"^scripts/judge-controllers\b.*"), "scripts/judge-controllers --help"),
     (re.compile(r"^scripts/ui\b.*"), "scripts/ui --help"),  # one needs a registry, and both write into the checkout
@@ -91,11 +92,17 @@ def test_every_command_of_the_document_works(session: Session, document: str) ->
             type_step(session, document, step)
 
 
+@cache
+def run_once(session: Session, command: str) -> tuple[int, str]:
+    """Many commands are replaced by the same one, whose outcome does not depend on what came before."""
+    return session.run(command)
+
+
 def type_step(session: Session, document: str, step: Step) -> None:
     command = step.command
     for pattern, instead in LESS:
         command = pattern.sub(instead, command)
-    code, printed = session.run(command)
+    code, printed = session.run(command) if command == step.command else run_once(session, command)
     assert code == step.exit_code, f"{document}: {step.command}: exit code {code}\n{printed}"
     if command == step.command:
         line = missing_line(step, printed)

@@ -50,7 +50,8 @@ def mine(home: Path, new_cluster: Callable[..., Cluster]) -> Cluster:
     for part in filter(lambda name: (CHECKOUT / name).exists(), PARTS):
         source = CHECKOUT / part
         if source.is_dir():
-            shutil.copytree(source, checkout / part, ignore=shutil.ignore_patterns("__pycache__", "*.egg-info"))
+            # The bytecode comes along. test_installation.py covers sources that were never compiled.
+            shutil.copytree(source, checkout / part, ignore=shutil.ignore_patterns("*.egg-info"))
         else:
             shutil.copy(source, checkout / part)
     subprocess.run(["chown", "-R", f"{USER}:", str(home)], check=True)

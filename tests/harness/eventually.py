@@ -20,6 +20,7 @@ SHARE = 0.05
 # times the processor time of a look: a kubectl takes a tenth of a second, and who waits must not take a core from those
 # who work
 REST = 4.0
+REST_GROWTH_PER_S = 2.0  # The longer a wait has lasted, the less likely its next look is to be the last.
 REST_S_MAX = 2.0
 
 
@@ -43,7 +44,8 @@ def eventually(
         waited_s = time.monotonic() - began
         if waited_s > timeout_s:
             raise AssertionError(f"not within {timeout_s:.0f} s: {what or is_reached}; last seen: {seen}")
-        rest_s = min(REST * (_processor_s() - used_s), REST_S_MAX)
+        rest = REST + REST_GROWTH_PER_S * waited_s
+        rest_s = min(rest * (_processor_s() - used_s), REST_S_MAX)
         time.sleep(max(INTERVAL_S, SHARE * waited_s, rest_s))
 
 

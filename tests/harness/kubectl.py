@@ -20,6 +20,8 @@ from typing import Any
 from harness.terminal import on_terminal
 
 TIMEOUT_S = 60.0
+# Collecting garbage and waking threads are a quarter of the short life of a kubectl, and the tests start thousands.
+THRIFTY_GO = {"GOGC": "1000", "GOMAXPROCS": "1"}
 
 
 class Kubectl:
@@ -29,8 +31,7 @@ class Kubectl:
         self, program: str, kubeconfig: Path, namespace: str = "default", environment: Mapping[str, str] | None = None
     ) -> None:
         self.program, self.kubeconfig, self.namespace = program, kubeconfig, namespace
-        # Collecting garbage is a fifth of the short life of a kubectl, and the tests start thousands.
-        self._environment = {**(environment or os.environ), "GOGC": "1000", "KUBECONFIG": str(kubeconfig)}
+        self._environment = {**(environment or os.environ), **THRIFTY_GO, "KUBECONFIG": str(kubeconfig)}
 
     def in_namespace(self, namespace: str) -> "Kubectl":
         return Kubectl(self.program, self.kubeconfig, namespace, self._environment)

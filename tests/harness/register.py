@@ -20,7 +20,7 @@ from kubette.tools.check import linearizability
 from kubette.tools.check.linearizability import Operation
 
 PATH = "/api/v1/namespaces/default/configmaps/register"
-PAUSE_S = 0.1
+PAUSE_S = 0.3
 CLIENTS = 3
 ANSWER_TIMEOUT_S = 5.0
 

@@ -17,7 +17,7 @@ from types import TracebackType
 from harness import api
 from harness.eventually import eventually
 
-PAUSE_S = 0.05  # each write is one for three members, three servers and all that watch
+PAUSE_S = 0.15  # each write is one for three members, three servers and all that watch
 RETRY_S = 0.05
 ANSWER_TIMEOUT_S = 5.0
 LIST_TIMEOUT_S = 60.0

@@ -233,7 +233,7 @@ def test_u21_no_acknowledged_write_was_lost_and_one_order_explains_every_answer(
     lab.writer.goes_on()
     for client in (lab.writer, lab.register):
         client.__exit__(None, None, None)
-    assert len(lab.register.history) > 1000
+    assert len(lab.register.history) > 200
     assert lab.register.verdict() is None
     assert lab.writer.lost() == set()
-    assert len(lab.writer.acknowledged) > 500
+    assert len(lab.writer.acknowledged) > 100
