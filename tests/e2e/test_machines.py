@@ -89,6 +89,7 @@ def test_a_stopped_unit_stays_stopped_and_comes_back(cluster: Cluster, kubectl: 
     kubectl.wait("condition=Ready", "node/node02")
 
 
+@pytest.mark.any_style
 def test_hostname_files_and_exit_codes_are_the_machines_own(cluster: Cluster) -> None:
     assert cluster.on("node01", "hostname") == "node01\n"
     assert cluster.on("node01", "cat", "/etc/hostname") == "node01\n"

@@ -6,6 +6,8 @@ import urllib.error
 import urllib.request
 from collections.abc import Callable
 
+import pytest
+
 from harness import api
 from harness.cluster import Cluster
 from harness.eventually import eventually
@@ -67,6 +69,7 @@ def test_rbac_denies_in_upstreams_words_and_a_binding_allows(cluster: Cluster, k
     assert (code, json.loads(body)["reason"]) == (403, "Forbidden")
 
 
+@pytest.mark.any_style
 def test_nobody_binds_a_role_that_is_more_than_his_own(kubectl: Kubectl) -> None:
     kubectl("create", "serviceaccount", "climber")
     kubectl("create", "role", "binds", "--verb=create", "--resource=rolebindings.rbac.authorization.k8s.io")

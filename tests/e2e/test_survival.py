@@ -85,9 +85,13 @@ def is_whole(style: str, kubectl: Kubectl) -> bool:
     return len(items) >= PARTS_MIN[style] and all(c.get("Ready") == "True" for c in conditions)
 
 
-@pytest.mark.parametrize(
-    ("machine", "program"), PROCESSES, ids=[f"{program}-{machine}".strip("-") for machine, program in PROCESSES]
-)
+def case(machine: str, program: str) -> object:
+    is_alike_in_both_styles = program in ("coredns", "containerd")
+    marks = pytest.mark.any_style if is_alike_in_both_styles else ()
+    return pytest.param(machine, program, id=f"{program}-{machine}".strip("-"), marks=marks)
+
+
+@pytest.mark.parametrize(("machine", "program"), [case(machine, program) for machine, program in PROCESSES])
 def test_a_killed_process_comes_back_and_nothing_else_restarts(
     style: str, cluster: Cluster, pods: Kubectl, machine: str, program: str
 ) -> None:

@@ -34,11 +34,16 @@ class Table:
                 f"{row}  {style:8} {outcome(seen):22} {sum(seconds for _, seconds in seen):6.1f} s"
             )
         ran = {row for row, _ in self._outcomes}
-        passed = ran - {row for (row, _), seen in self._outcomes.items() if not outcome(seen).startswith("passed")}
+        # A row that is alike in both styles skips the second, and has passed all the same.
+        passed = self._rows_that("passed") - self._rows_that("failed")
         terminalreporter.write_line(
             f"{len(passed)} of {len(ROWS)} rows passed; not run: "
             f"{' '.join(row for row in ROWS if row not in ran) or 'none'}"
         )
+
+    def _rows_that(self, result: str) -> set[str]:
+        """Return the rows that have this result in some style."""
+        return {row for (row, _), seen in self._outcomes.items() if outcome(seen).startswith(result)}
 
 
 def outcome(seen: list[tuple[str, float]]) -> str:

@@ -633,11 +633,29 @@ def test_c06_one_process_hosts_them_all(world: World) -> None:
     )
 
 
-@pytest.mark.parametrize("controller", BEHAVIOURS)
+# These need flags, files or credentials that each style sets up in its own way.
+SET_UP_BY_STYLE = (
+    "bootstrap-signer-controller",
+    "certificatesigningrequest-approving-controller",
+    "certificatesigningrequest-signing-controller",
+    "deployment-controller",  # It stands for all that only need their service account.
+    "horizontal-pod-autoscaler-controller",
+    "node-ipam-controller",
+    "root-ca-certificate-publisher-controller",
+    "serviceaccount-token-controller",
+    "token-cleaner-controller",
+)
+
+
+@pytest.mark.parametrize(
+    "controller",
+    [pytest.param(name, marks=() if name in SET_UP_BY_STYLE else pytest.mark.any_style) for name in BEHAVIOURS],
+)
 def test_c06_each_controller_does_its_work(controller: str, world: World) -> None:
     BEHAVIOURS[controller](world)
 
 
+@pytest.mark.any_style
 def test_c01_nodes_are_looked_at_every_five_seconds(world: World) -> None:
     """The time between two looks, by the manager's own metric; a second more or less."""
     world.kubectl(

@@ -14,6 +14,8 @@ from harness.cluster import Cluster
 from harness.eventually import eventually
 from harness.kubectl import Kubectl
 
+pytestmark = pytest.mark.any_style
+
 SYSTEM = "kube-system"
 CONTROL_PLANE_TAINT = "node-role.kubernetes.io/control-plane"
 UNSCHEDULABLE = {"key": "node.kubernetes.io/unschedulable", "effect": "NoSchedule"}

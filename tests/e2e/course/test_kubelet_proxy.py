@@ -52,6 +52,7 @@ def test_k01_a_kubelet_registers_its_node_and_renews_its_lease(cluster: Cluster)
     cluster.kubectl("rollout", "status", "deployment/coredns", "--namespace=kube-system", "--timeout=60s", timeout_s=70)
 
 
+@pytest.mark.any_style
 def test_k02_an_image_is_fetched_or_backed_off_and_so_is_a_bad_command(kubectl: Kubectl, is_long: bool) -> None:
 
     def described(name: str, *words: str, timeout_s: float = 40) -> None:
@@ -195,6 +196,7 @@ READY = {
 }
 
 
+@pytest.mark.any_style
 def test_p01_a_service_keeps_its_address_while_pods_come_and_go(cluster: Cluster, kubectl: Kubectl) -> None:
     """What is not ready is no endpoint, and whoever asks by the address does not notice which pod answers."""
     spec = pod("database", image="nginx", command="exec nginx -g 'daemon off;'", readinessProbe=READY)

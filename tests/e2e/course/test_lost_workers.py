@@ -9,6 +9,8 @@ from harness.cluster import Cluster
 from harness.eventually import eventually
 from harness.lost_nodes import MANAGER, deployment, no_execute, pods, seconds, timings, wait_unknown
 
+pytestmark = pytest.mark.any_style
+
 
 @pytest.fixture(scope="module")
 def three_workers(style: str, new_cluster: Callable[..., Cluster]) -> Iterator[Cluster]:

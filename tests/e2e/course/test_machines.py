@@ -8,6 +8,7 @@ from harness.eventually import eventually
 MACHINES = ("controlplane", "node01", "node02")
 
 
+@pytest.mark.any_style
 def test_n01_each_machine_has_its_own_name_and_files(cluster: Cluster) -> None:
     assert cluster.typed("node01", "hostname") == "node01\n"
     assert cluster.typed("node02", "hostname") == "node02\n"
@@ -19,6 +20,7 @@ def test_n01_each_machine_has_its_own_name_and_files(cluster: Cluster) -> None:
         cluster.typed("node01", f"rm {files}")
 
 
+@pytest.mark.any_style
 def test_n01_ssh_leads_from_one_machine_to_another(cluster: Cluster) -> None:
     assert cluster.typed("controlplane", "ssh node01 hostname") == "node01\n"
     assert cluster.typed("node01", "ssh root@192.168.56.13 'hostname; pwd; echo $USER'") == "node02\n/root\nroot\n"

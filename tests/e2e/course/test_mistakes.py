@@ -150,6 +150,7 @@ def test_joining_with_a_wrong_hash_or_an_expired_token(cluster: Cluster, style: 
     kubectl.wait("condition=Ready", "node/node02", timeout_s=60)
 
 
+@pytest.mark.any_style
 def test_draining_the_last_node(cluster: Cluster, style: str) -> None:
     kubectl = cluster.kubectl
     kubectl("create", "deployment", "last", "--image=nginx")

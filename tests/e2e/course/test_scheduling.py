@@ -12,6 +12,8 @@ import pytest
 from harness.cluster import Cluster
 from harness.eventually import eventually
 
+pytestmark = pytest.mark.any_style
+
 CPUS = {"node-1": 4, "node-2": 4, "node-3": 12, "node-4": 16}
 
 
