@@ -32,7 +32,7 @@ LESS = (
     (re.compile(r"^kubette addon enable\b.*"), "kubette addon list"),  # their images cannot be pulled here
     # These need programs that the reader brings. test_upstream.py and test_real_components.py run the commands.
     (re.compile(r"^(kubette (up .*--upstream|swap) [^#]*).*"), r"\1 --help"),
-    (re.compile(r"^(scripts/simulate .*) 20\b"), r"\1 2"),  # tests/simulation runs the other seeds.
+    (re.compile(r"^(scripts/simulate [^#]*) 20\b"), r"\1 2"),  # tests/simulation runs the other seeds.
     (re.compile(r"^scripts/hosts\b.*"), "scripts/hosts --list"),
     (re.compile(r"^scripts/judge-controllers\b.*"), "scripts/judge-controllers --help"),
     (re.compile(r"^scripts/ui\b.*"), "scripts/ui --help"),  # one needs a registry, and both write into the checkout
