@@ -31,7 +31,7 @@ ETCDCTL = [
 @pytest.fixture(scope="module")
 def ha(new_cluster: Callable[..., Cluster]) -> Cluster:
     cluster = new_cluster("ha")
-    cluster.boot_prepared(control_planes=3, workers=1)
+    cluster.up("--control-planes=3", "--workers=1")
     for machine in CONTROL_PLANES:
         real_etcdctl.install(cluster, machine)
     return cluster

@@ -33,7 +33,7 @@ REMEMBER_SOCKETS = (
 @pytest.fixture(scope="module")
 def ha(new_cluster: Callable[..., Cluster]) -> Iterator[Cluster]:
     made = new_cluster("e2e-ui")
-    made.boot_prepared(control_planes=3, workers=1)
+    made.up("--control-planes=3", "--workers=1")
     yield made
     made.remove()
 

@@ -25,10 +25,7 @@ PAUSE_S = 0.3  # Without a pause, kubectl would take a core from the server that
 @pytest.fixture(scope="module")
 def cluster(style: str, new_cluster: Callable[..., Cluster]) -> Iterator[Cluster]:
     own = new_cluster(f"ha-{style}")
-    if style == "kubeadm":
-        own.boot_prepared(control_planes=3, workers=1)
-    else:  # No other test has this shape, so a prepared state would not pay.
-        own.up(f"--style={style}", "--control-planes=3", "--workers=0")
+    own.up(f"--style={style}", "--control-planes=3", "--workers=0")
     for machine in MACHINES:
         real_etcdctl.install(own, machine)
     yield own
