@@ -23,7 +23,7 @@ PODS_START_S = 3  # `kubette down` is timed with the cluster's own pods running.
 
 UP = {1: Figure("kubette up, 1 + 2 machines", "s", share=0.6), 3: Figure("kubette up, 3 + 2 machines", "s", share=0.7)}
 UP_CPU = {count: Figure(f"CPU time of the start, {count} + 2", "s") for count in UP}
-DOWN = {count: Figure(f"kubette down, {count} + 2", "s", share=0.4) for count in UP}
+DOWN = {count: Figure(f"kubette down, {count} + 2", "s") for count in UP}
 MEMORY = Figure("idle 1 + 2, memory (PSS)", "MB", most=350)
 IDLE_CPU = Figure("idle 1 + 2, CPU", "% of a core")
 

@@ -12,6 +12,7 @@ import pytest
 import kubette
 from harness import mischief
 from harness.eventually import eventually
+from kubette.tools.checkpoints import facts, survey
 
 pytestmark = pytest.mark.needs("nft", "iptables-restore")
 SEED = int(os.environ.get("KUBETTE_TEST_SEED", "1"))
@@ -148,8 +149,6 @@ def test_the_data_of_a_volume_comes_back_from_the_disks_with_the_flags_and_the_f
     ],
 )
 def test_a_change_on_a_machine_is_noticed(own, change, undoing, difference):
-    from kubette.tools.checkpoints import facts, survey
-
     (pid,) = (machine["pid"] for machine in own.status()["machines"] if machine["name"] == "node01")
     disk = own.cluster_dir.machine_root("node01")
     before = survey.take(disk, pid, ())
