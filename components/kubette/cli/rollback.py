@@ -9,7 +9,8 @@ from kubette.cluster.operations import report
 from kubette.cluster.progress import Progress
 from kubette.component_base import option
 from kubette.component_base.flags import FlagSet
-from kubette.machines import warm
+from kubette.library import rollbacks
+from kubette.tools.checkpoints import storage
 
 USAGE = "kubette rollback [NAME]"
 
@@ -24,10 +25,6 @@ def flags() -> FlagSet:
 
 
 def run(options: Options) -> int:
-    warm.import_http()  # A boot may follow, and it has to be the first to import aiohttp.
-    from kubette.library import rollbacks
-    from kubette.tools.checkpoints import storage
-
     lifecycle.interrupt_on_signals()
     words = common_flags.arguments(options, USAGE, 0, 1)
     cluster_dir = lifecycle.locate(options.name)

@@ -6,8 +6,6 @@ from kubette.cluster import lifecycle
 from kubette.cluster.errors import CommandError
 from kubette.cluster.operations import report, session
 from kubette.cluster.progress import Progress
-from kubette.library import serving
-from kubette.library.api import Api
 from kubette.machines import layout
 from kubette.tools.checkpoints import recording, storage
 from kubette.tools.checkpoints.rollback import Rollback
@@ -42,6 +40,10 @@ def roll_back(
 
 
 def _wait_serving(cluster_dir: layout.Layout, description: storage.Description) -> None:
+    # These import aiohttp, which a rollback in place does not need.
+    from kubette.library import serving
+    from kubette.library.api import Api
+
     since = serving.booted_at(cluster_dir)
     if description.has_leaders:
         serving.wait_leaders(Api(cluster_dir.kubeconfig), since)
