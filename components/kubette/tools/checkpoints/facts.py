@@ -7,12 +7,14 @@ import re
 from collections.abc import Iterator, Mapping
 from typing import NamedTuple
 
+from kubette.machines.gateway.local_path import plan as local_path
+
 Facts = Mapping[str, str]
 
 FILE = "file "
 PROCESS = "process "
 PODS = "/var/lib/kubelet/pods"
-VOLUMES = "/var/local-path-provisioner"
+VOLUMES = local_path.BASE
 # The kubelet and the runtime make files here for each pod, and remove them with it.
 _OF_PODS = re.compile(
     rf"{FILE}({PODS}|{VOLUMES}|/var/lib/containerd|/var/lib/cni|/run/containerd|/run/netns|/var/log/pods)(/|$)"
