@@ -74,7 +74,7 @@ def refresh(cluster_dir: layout.Layout) -> str:
     with session.locked(cluster_dir, _silent()) as current:
         if current.interrupted:
             return f"{current.interrupted[-1]} was interrupted"
-        if reason := in_place.attempt(cluster_dir, cluster_dir.checkpoints / _FRESH, looks_first=False):
+        if reason := in_place.attempt(cluster_dir, cluster_dir.checkpoints / _FRESH, checks_first=False):
             return reason
         for leftover in (*cluster_dir.checkpoints.glob("[!.]*"), backup.folder(cluster_dir)):
             ownership.remove(leftover)

@@ -25,9 +25,9 @@ from kubette.tools.checkpoints.keys import KeySpace, differs_only_in_status
 TIMEOUT_S = 60.0
 # A difference will not go away if it has lasted this long and nobody is working. Components retry after a second.
 STUCK_S = 3.0
-# Somebody insists on a key that has been undone this often.
+# A key that has been undone this often is being rewritten by some controller, and would be for ever.
 ROUNDS_MAX = 20
-# A controller that sets a status again after this many rounds knows better. The checkpoint had caught it at work.
+# If a controller sets a status again this often, the status in the checkpoint was already out of date.
 STATUS_ROUNDS_MAX = 3
 
 
@@ -35,11 +35,13 @@ class _ObstacleError(Exception):
     """The rollback cannot succeed in place."""
 
 
-def attempt(cluster_dir: layout.Layout, path: Path, programs: Collection[int] = (), *, looks_first: bool = True) -> str:
+def attempt(
+    cluster_dir: layout.Layout, path: Path, programs: Collection[int] = (), *, checks_first: bool = True
+) -> str:
     """Roll back to the baseline in the file `path`. Return why that was impossible, or nothing if it has succeeded.
 
     `programs` are as for `LiveCluster`. The caller holds the cluster's lock, and has a single thread.
-    With `looks_first`, a change that only a boot can undo is found before anything is written. That takes time.
+    With `checks_first`, a change that only a boot can undo is found before anything is written. That takes time.
     """
     if not cluster_dir.is_running():
         return "the cluster is stopped"
@@ -52,7 +54,7 @@ def attempt(cluster_dir: layout.Layout, path: Path, programs: Collection[int] = 
         if fault_journal.in_force(cluster_dir):
             Chaos(cluster_dir).heal()
         live = live_cluster.LiveCluster(cluster_dir, programs)
-        if obstacle := live_cluster.at_switch(live, lambda: _roll_back(live, wanted, looks_first)):
+        if obstacle := live_cluster.at_switch(live, lambda: _roll_back(live, wanted, checks_first)):
             return obstacle
     except ClusterError as error:  # Whatever is broken, a boot repairs it.
         return str(error)
@@ -81,16 +83,16 @@ def forget_discovery(cluster_dir: layout.Layout) -> None:
     ownership.remove(cluster_dir.root / "kubectl-cache" / "discovery")
 
 
-async def _roll_back(live: live_cluster.LiveCluster, wanted: baseline.Baseline, looks_first: bool) -> str:
+async def _roll_back(live: live_cluster.LiveCluster, wanted: baseline.Baseline, checks_first: bool) -> str:
     try:
         async with asyncio.timeout(TIMEOUT_S), mirror.following(wanted.etcd, KeySpace(wanted.etcd_prefix)) as etcd:
-            await _Rollback(live, wanted, etcd).run(looks_first)
+            await _Rollback(live, wanted, etcd).run(checks_first)
     except _ObstacleError as obstacle:
         return str(obstacle)
     except EtcdError as error:
         return f"etcd does not work: {error}"
     except TimeoutError:
-        return f"the cluster did not come to rest within {TIMEOUT_S:g} s"
+        return f"the cluster did not settle within {TIMEOUT_S:g} s"
     return ""
 
 
@@ -104,27 +106,26 @@ class _Rollback:
         self._kept_pods = {name: facts.names_in(facts.PODS, wanted.facts[name]) for name in live.init_pids}
         self._rounds = collections.Counter[bytes]()
         self._planned_at = -1  # the mirror's count of changes when the keys were last compared
-        self._stillness = live_cluster.Stillness(live, etcd)
+        self._timer = live_cluster.IdleTimer(live, etcd)
 
-    async def run(self, looks_first: bool) -> None:
-        if looks_first:
+    async def run(self, checks_first: bool) -> None:
+        if checks_first:
             await self._leftovers()
         await self._maybe_undo_writes()
         self._maybe_kill_containers()
-        now = SYSTEM_CLOCK.host_wall()
-        await asyncio.sleep(faults.recovered_at(_faults_since(self._live.cluster_dir, self._wanted), now) - now)
+        await self._wait_retransmissions()
         leftovers: list[str] = []
         stuck_at = math.inf
         while True:
             await self._wait_quiet()
-            is_stuck = self._stillness.is_idle() and SYSTEM_CLOCK.monotonic() >= stuck_at
+            is_stuck = self._timer.is_idle() and SYSTEM_CLOCK.monotonic() >= stuck_at
             self._restore_images()
             self._remove_volumes()
             earlier = leftovers
             leftovers = await self._leftovers()
             await self._etcd.catch_up()
-            self._stillness.look()
-            if await self._maybe_undo_writes() or not self._stillness.is_quiet():
+            self._timer.sample()
+            if await self._maybe_undo_writes() or not self._timer.is_quiet():
                 continue
             if not leftovers:
                 return
@@ -133,13 +134,18 @@ class _Rollback:
             elif is_stuck:
                 raise _ObstacleError(leftovers[0])
 
+    async def _wait_retransmissions(self) -> None:
+        records = _faults_since(self._live.cluster_dir, self._wanted)
+        now = SYSTEM_CLOCK.host_wall()
+        await asyncio.sleep(faults.recovered_at(records, now) - now)
+
     async def _wait_quiet(self) -> None:
-        self._stillness.start_over()
-        while not self._stillness.is_quiet():
-            await self._stillness.tick()
+        self._timer.reset()
+        while not self._timer.is_quiet():
+            await self._timer.tick()
             has_written = await self._maybe_undo_writes()
             if self._maybe_kill_containers() or has_written:
-                self._stillness.start_over()
+                self._timer.reset()
 
     async def _maybe_undo_writes(self) -> bool:
         if self._planned_at == self._etcd.changes:

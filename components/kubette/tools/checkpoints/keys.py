@@ -55,7 +55,7 @@ class KeySpace:
         return key.removeprefix(self._prefix).decode(errors="backslashreplace")
 
     def differs(self, key: bytes, old: Entry | None, new: Entry | None) -> bool:
-        """Return whether a key has changed in more than the signs of life that running processes keep writing."""
+        """Return whether a key has changed in more than the heartbeats that running processes keep writing."""
         if key == _COMPACTION_KEY or self.is_under(key, b"masterleases/"):
             return False
         if old is None or new is None:
@@ -85,7 +85,7 @@ class KeySpace:
             after = _decoded(present[key].value) if key in present else {}
             if self.is_under(key, b"pods/") and (obstacle := _pod_obstacle(before, after)):
                 return Plan(obstacle=obstacle)
-            if after and before and _is_past_return(before, after):
+            if after and before and _needs_recreation(before, after):
                 plan.first.append(Write(key))
             plan.second.append(Write(key, wanted[key].value, wanted[key].lease))
         plan.second += last
@@ -155,17 +155,17 @@ def _pod_obstacle(before: Object, after: Object) -> str:
     """A kubelet never takes back the end of a pod, or a change of its containers."""
     if not get_in(before, "spec", "nodeName") or _MIRROR in meta.annotations(before):
         return ""
-    if not after or _is_past_return(before, after):
+    if not after or _needs_recreation(before, after):
         return f"pod {meta.key(before)} was deleted"
     return f"the spec of pod {meta.key(before)} has changed" if before["spec"] != after.get("spec") else ""
 
 
-def _is_past_return(before: Object, after: Object) -> bool:
+def _needs_recreation(before: Object, after: Object) -> bool:
     """Watchers never see an update that changes a UID, revives an object or unbinds a pod. They see a deletion."""
-    return any(
-        get_in(before, *path) != get_in(after, *path)
-        for path in (("metadata", "uid"), ("metadata", "deletionTimestamp"))
-    ) or (before.get("kind") == "Pod" and get_in(before, "spec", "nodeName") != get_in(after, "spec", "nodeName"))
+    paths = [("metadata", "uid"), ("metadata", "deletionTimestamp")]
+    if before.get("kind") == "Pod":
+        paths.append(("spec", "nodeName"))
+    return any(get_in(before, *path) != get_in(after, *path) for path in paths)
 
 
 def _is_settled(pod: Object) -> bool:

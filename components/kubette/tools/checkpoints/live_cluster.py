@@ -1,4 +1,4 @@
-"""A running cluster, as the child process sees it that records a baseline or rolls back in place."""
+"""Observes a running cluster, for the child process that records a baseline or rolls back in place."""
 
 import asyncio
 import contextlib
@@ -16,7 +16,7 @@ from kubette.tools.checkpoints.mirror import Mirror
 
 # The kernel does not report that a process has run out of work, so we look this often.
 TICK_S = 0.01
-# The hops from one process to the next show as work. This covers the few milliseconds of a first retry.
+# A request in flight keeps some process runnable, so this need only cover the delay of a first retry.
 QUIET_S = 0.03
 # A pod that computes all the time must not keep a cluster from counting as quiet.
 SILENCE_S_MAX = 2.0
@@ -36,9 +36,9 @@ class LiveCluster:
         self._on_host = [f"/proc/{pid}" for pid in (self.gateway_pid, *with_descendants(programs))]
 
     def is_working(self) -> bool:
-        return processes.is_any_working(self._on_host) or any(
-            processes.is_any_working(machine.directories()) for machine in self.processes.values()
-        )
+        if processes.is_any_working(self._on_host):
+            return True
+        return any(processes.is_any_working(machine.directories()) for machine in self.processes.values())
 
     async def facts(self, mirror: Mirror) -> dict[str, dict[str, str]]:
         """Return the facts of each machine, and under the empty name those of etcd and the gateway."""
@@ -62,7 +62,7 @@ def with_descendants(pids: Collection[int]) -> Iterator[int]:
             yield from [pid, *(child.pid for child in psutil.Process(pid).children(recursive=True))]
 
 
-class Stillness:
+class IdleTimer:
     """Measures for how long nothing has been written to etcd, and no process has had work."""
 
     def __init__(self, live: LiveCluster, mirror: Mirror) -> None:
@@ -73,9 +73,9 @@ class Stillness:
 
     async def tick(self) -> None:
         await asyncio.sleep(TICK_S)
-        self.look()
+        self.sample()
 
-    def look(self) -> None:
+    def sample(self) -> None:
         now = SYSTEM_CLOCK.monotonic()
         if self._mirror.changes != self._changes:
             self._changes = self._mirror.changes
@@ -83,7 +83,7 @@ class Stillness:
         elif self._live.is_working():
             self._worked_at = now
 
-    def start_over(self) -> None:
+    def reset(self) -> None:
         """The caller has given the cluster work, or has not been watching."""
         self._worked_at = self._begun_at = SYSTEM_CLOCK.monotonic()
 

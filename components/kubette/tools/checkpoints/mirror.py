@@ -18,7 +18,7 @@ _EVERYTHING = (b"\0", b"\0")
 
 
 class Mirror:
-    """`changes` counts the changes that were more than a sign of life. Every method may raise EtcdError."""
+    """`changes` counts the changes that were more than a heartbeat. Every method may raise EtcdError."""
 
     def __init__(self, client: Client, space: KeySpace) -> None:
         self.entries: dict[bytes, Entry] = {}

@@ -1,4 +1,4 @@
-"""Records the baseline of a running cluster, once that has come to rest."""
+"""Records the baseline of a running cluster, once the cluster has settled."""
 
 from collections.abc import Collection
 from pathlib import Path
@@ -57,14 +57,14 @@ async def _observe(
     cluster_dir = live.cluster_dir
     space = KeySpace(reached.etcd_prefix)
     async with mirror.following(reached.etcd, space) as etcd:
-        stillness = live_cluster.Stillness(live, etcd)
+        timer = live_cluster.IdleTimer(live, etcd)
         deadline = SYSTEM_CLOCK.monotonic() + SETTLING_S_MAX
         while SYSTEM_CLOCK.monotonic() < deadline:
-            await stillness.tick()
-            if stillness.is_quiet() and stillness.silent_s() >= SILENCE_S:
+            await timer.tick()
+            if timer.is_quiet() and timer.silent_s() >= SILENCE_S:
                 if not space.unsettled_pods(etcd.entries):
                     break
-                stillness.start_over()
+                timer.reset()
         if earlier is not None:
             await etcd.carry_out(space.plan_events(earlier.entries, etcd.entries))
         await etcd.catch_up()

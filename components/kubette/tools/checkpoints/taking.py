@@ -37,7 +37,7 @@ class Take(Operation):
 
     def _copy(self) -> None:
         draft = storage.Stored(storage.new_scratch(self.cluster_dir))
-        with self.progress.phase("Waiting for the cluster to come to rest"):
+        with self.progress.phase("Waiting for the cluster to settle"):
             recording.record(self.cluster_dir, draft.baseline, self.programs)
             ready_pods, has_leaders = asyncio.run(_what_serves(self.cluster_dir))
         with self.progress.phase("Copying the machines' disks"):
