@@ -5,6 +5,8 @@
   `more`, and with `any_style` `long`. Each test leaves the cluster as it found it.
 - A file that needs another shape (three control planes, an old release, a cluster to break) makes it with `new_cluster`
   in a module fixture and removes it there.
+- A test also fails if a program of its clusters has crashed or logged what it should not (`harness/log_check.py`), or
+  if something is left of the pods that it deleted in the shared cluster. `@pytest.mark.logs(PATTERN)` expects a line.
 - When a test fails its report ends with the state of the clusters.
 """
 
@@ -18,7 +20,7 @@ from typing import Any
 
 import pytest
 
-from harness import judges, scheduling
+from harness import judges, leftover_check, scheduling
 from harness.api import Api
 from harness.cluster import Cluster
 from harness.course_rows import STYLES
@@ -28,6 +30,7 @@ from harness.kubectl import TIMEOUT_S, Kubectl
 
 HERE = Path(__file__).parent
 RUNNING = pytest.StashKey[list[Cluster]]()
+EXPECTED = pytest.StashKey[dict[Path, set[str]]]()  # The patterns of `logs` markers, by the cluster's home.
 
 
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
@@ -54,6 +57,7 @@ def style_of(nodeid: str) -> str:
 
 def pytest_configure(config: pytest.Config) -> None:
     config.stash[RUNNING] = []
+    config.stash[EXPECTED] = {}
 
 
 def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
@@ -66,20 +70,38 @@ def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
 
 @pytest.hookimpl(wrapper=True)
 def pytest_runtest_teardown(item: pytest.Item, nextitem: pytest.Item | None) -> Generator[None, None, None]:
+    try:
+        yield
+    finally:
+        leave_no_cluster_idle(item, nextitem)
+        surprises = take_surprises(item)
+    if surprises:
+        pytest.fail("\n".join(["The cluster's logs show what they should not:", *surprises]), pytrace=False)
+
+
+def leave_no_cluster_idle(item: pytest.Item, nextitem: pytest.Item | None) -> None:
     """A worker that goes on to another group leaves no cluster running: a few idle ones take a quarter of two cores
     from all later tests.
     """
-    try:
-        return (yield)
-    finally:
-        is_last = (
-            nextitem is not None
-            and nextitem.path != item.path
-            and scheduling.group(nextitem.nodeid) != scheduling.group(item.nodeid)
-        )
-        if is_last and hasattr(item.config, "workerinput"):
-            for cluster in filter(lambda one: one.home.exists(), item.config.stash[RUNNING]):
-                cluster.remove()
+    is_last = (
+        nextitem is not None
+        and nextitem.path != item.path
+        and scheduling.group(nextitem.nodeid) != scheduling.group(item.nodeid)
+    )
+    if is_last and hasattr(item.config, "workerinput"):
+        for cluster in filter(lambda one: one.home.exists(), item.config.stash[RUNNING]):
+            cluster.remove()
+
+
+def take_surprises(item: pytest.Item) -> list[str]:
+    """What a test has provoked may be logged after its end, so its patterns hold for the later tests too."""
+    expected = item.config.stash[EXPECTED]
+    found = []
+    for cluster in item.config.stash[RUNNING]:
+        patterns = expected.setdefault(cluster.home, set())
+        patterns.update(pattern for marker in item.iter_markers("logs") for pattern in marker.args)
+        found += [f"{cluster.name}: {surprise}" for surprise in cluster.surprises(sorted(patterns))]
+    return found
 
 
 @pytest.hookimpl(wrapper=True)
@@ -144,6 +166,14 @@ def cluster(style: str, shared_cluster: Cluster) -> Cluster:
             "rollout", "status", "deployment/coredns", "--namespace=kube-system", "--timeout=60s", timeout_s=70
         )
     return shared_cluster
+
+
+@pytest.fixture(autouse=True)
+def nothing_is_left(request: pytest.FixtureRequest) -> Iterator[None]:
+    shared = request.getfixturevalue("cluster") if "shared_cluster" in request.fixturenames else None
+    yield
+    if shared is not None and (left := leftover_check.lasting(shared)):
+        pytest.fail("\n".join(["Something is left of deleted pods:", *left]), pytrace=False)
 
 
 @pytest.fixture

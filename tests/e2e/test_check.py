@@ -21,7 +21,7 @@ BENCH = Path(__file__).parents[2] / "scripts" / "bench"
 
 def test_a_cluster_keeps_its_promises_and_its_saved_history_says_the_same(cluster: Cluster, tmp_path: Path) -> None:
     said = cluster("check", "--for=1s", "--settle=90s", f"--save={tmp_path}/history", timeout_s=300)
-    assert "no violation of 11 promises" in said
+    assert "no violation of 13 promises" in said
     assert "not checked" not in said
     again = subprocess.run([cluster.program, "check", tmp_path / "history"], capture_output=True, text=True, check=True)
     assert again.stdout == said
@@ -73,7 +73,7 @@ def test_the_bench_prints_its_figures_and_finds_no_violation(which: str, rows: t
     done = subprocess.run([sys.executable, BENCH, which, "--quick"], capture_output=True, text=True, check=False)
     for row in rows:
         assert re.search(rf"^\| {row}[^|]*\| \d", done.stdout, re.MULTILINE), done.stdout + done.stderr
-    assert "no violation of 11 promises" in done.stdout
+    assert "no violation of 13 promises" in done.stdout
     if which == "failover" and judges.find("kube-apiserver"):
         assert re.search(r"kubette: kills .* upstream v1\.34\.\d+.*: kills", done.stdout)
         assert re.search(r"^\| API server killed.*\| (met|MISSED) +\| 2 ", done.stdout, re.MULTILINE), done.stdout

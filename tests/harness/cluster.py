@@ -7,12 +7,12 @@ import os
 import shutil
 import subprocess
 import sys
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
-from harness import isolation, judges, prepared_states, warm_programs
+from harness import isolation, judges, log_check, prepared_states, warm_programs
 from harness.kubectl import Kubectl
 from harness.ports import free_port
 from harness.terminal import on_terminal
@@ -35,6 +35,7 @@ class Cluster:
     kubectl_program: str = ""
     api_port: int = field(default_factory=free_port)
     up_output: str = ""  # of the first `up`
+    _logs: log_check.Logs = field(default_factory=log_check.Logs)
 
     @property
     def home(self) -> Path:
@@ -137,8 +138,14 @@ class Cluster:
 
     def remove(self) -> None:
         """Whatever became of it."""
+        self._logs.collect(self.home)
         self.run("down", "--purge")
         shutil.rmtree(self.home, ignore_errors=True)
+
+    def surprises(self, expected: Sequence[str] = ()) -> list[str]:
+        """What its programs have logged since the last call, and should not have. It also works after `remove`."""
+        self._logs.collect(self.home)
+        return self._logs.take_surprises(expected)
 
     def diagnostics(self) -> str:
         """What one wants to know of a cluster in which a test failed."""

@@ -5,6 +5,7 @@ again. One key is never reconciled twice at once; different keys are, up to `wor
 """
 
 import asyncio
+import traceback
 from collections.abc import Awaitable, Callable, Iterable
 from dataclasses import dataclass
 from typing import Any
@@ -163,18 +164,10 @@ class Controller:
             )
         elif isinstance(error, ApiError) and (error.code in (404, 409) or _is_namespace_terminating(error)):
             log.v(2, "Reconcile met a newer object", controller=self.name, key=key, err=error)
-        elif isinstance(error, (ApiError, TransportError)):
-            log.error("Reconcile failed", err=error, controller=self.name, key=key, retry_after_s=round(delay_s, 3))
         else:
-            import traceback
-
-            log.error(
-                "Reconcile failed",
-                err="".join(traceback.format_exception(error)),
-                controller=self.name,
-                key=key,
-                retry_after_s=round(delay_s, 3),
-            )
+            log.error("Reconcile failed", err=error, controller=self.name, key=key, retry_after_s=round(delay_s, 3))
+            if not isinstance(error, (ApiError, TransportError)):
+                traceback.print_exception(error)
 
 
 def _is_namespace_terminating(error: ApiError) -> bool:

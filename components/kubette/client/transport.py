@@ -20,7 +20,7 @@ from multidict import CIMultiDict
 from kubette.client.kubeconfig import ClientConfig
 from kubette.client.outage import Outage
 from kubette.client.request_metrics import NO_ANSWER, RequestMetrics
-from kubette.component_base import tls, tls_resumption, tls_words, version
+from kubette.component_base import error_text, tls, tls_resumption, version
 from kubette.stdx import descriptors, saved_text
 from kubette.stdx.clock import SYSTEM_CLOCK
 
@@ -231,27 +231,9 @@ class Transport:
 
     def describe(self, error: BaseException) -> str:
         """An exception of aiohttp in the words of Go's net/http."""
-        if isinstance(error, aiohttp.ClientConnectorCertificateError):
-            cause = error.certificate_error
-            return (
-                tls_words.handshake_failure(cause)
-                if isinstance(cause, ssl.SSLError)
-                else f"tls: failed to verify certificate: x509: {cause}"
-            )
-        if isinstance(error, aiohttp.ClientConnectorError):
-            number = error.os_error.errno
-            if isinstance(error.os_error, socket.gaierror):
-                reason = "no such host" if number == socket.EAI_NONAME else error.os_error.strerror
-                return f"dial tcp: lookup {error.host}: {reason}"
-            if not number and not str(error.os_error):
-                return "EOF"  # it was made, and closed during the TLS handshake
-            reason = os.strerror(number).lower() if number and number > 0 else str(error.os_error)
-            return f"dial tcp {self._host}: connect: {reason}"
-        if isinstance(error, aiohttp.ServerDisconnectedError):
-            return "EOF"
         if isinstance(error, asyncio.TimeoutError):
             return "context deadline exceeded (Client.Timeout exceeded while awaiting headers)"
-        return str(error) or type(error).__name__
+        return error_text.describe(error)
 
 
 def is_definite(error: BaseException) -> bool:

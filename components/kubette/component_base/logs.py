@@ -54,9 +54,24 @@ def is_verbose(level: int) -> bool:
     return level <= _threshold
 
 
+def _in_words(pairs: dict[str, Any]) -> dict[str, Any]:
+    """Replace each exception by its text. That of a bug also gets the key `exception`, which the doctor looks for."""
+    if not any(key == "err" or isinstance(value, BaseException) for key, value in pairs.items()):
+        return pairs
+    from kubette.component_base import error_text  # It imports asyncio and ssl, which small programs do without.
+
+    shown = dict(pairs)
+    for key, value in pairs.items():
+        if isinstance(value, BaseException):
+            shown[key] = error_text.describe(value)
+        elif key == "err" and isinstance(value, str):
+            shown[key] = error_text.without_numbers(value)
+        if error_text.is_bug(value):
+            shown["exception"] = type(value).__name__
+    return shown
+
+
 def _quote(value: Any) -> str:
-    if isinstance(value, BaseException):
-        value = str(value) or type(value).__name__
     if isinstance(value, str):
         return '"' + value.replace("\\", "\\\\").replace('"', '\\"').replace("\n", "\\n") + '"'
     if isinstance(value, bool):
@@ -96,6 +111,7 @@ class Logger:
     def _write(self, severity: str, message: str, pairs: dict[str, Any]) -> None:
         if self._bound:
             pairs = {**self._bound, **pairs}
+        pairs = _in_words(pairs)
         if _sink is not None:
             _sink.write(severity, self._name, message, pairs, 3)
             return

@@ -49,8 +49,6 @@ class ZapSink:
 
 
 def _value(value: Any) -> Any:
-    if isinstance(value, BaseException):
-        return str(value) or type(value).__name__
     return value if isinstance(value, (bool, int, float, str, list, tuple)) else str(value)
 
 

@@ -11,7 +11,7 @@ import ssl
 from collections.abc import Sequence
 from urllib.parse import urlsplit
 
-from kubette.component_base import tls, tls_words
+from kubette.component_base import error_text, tls, tls_words
 from kubette.etcd_api.errors import Code
 from kubette.etcd_client.connection import Call, Connection
 from kubette.etcd_client.errors import EtcdError
@@ -129,7 +129,9 @@ def _words(error: Exception) -> str:
         return f"authentication handshake failed: {tls_words.handshake_failure(error)}"
     if isinstance(error, OSError) and error.errno and error.errno > 0:
         return f"connect: {os.strerror(error.errno).lower()}"
-    return "i/o timeout" if isinstance(error, TimeoutError) else str(error) or "EOF"
+    if isinstance(error, TimeoutError):
+        return "i/o timeout"
+    return error_text.describe(error) if str(error) else "EOF"
 
 
 def _context(ca_file: str, cert_file: str, key_file: str) -> ssl.SSLContext:

@@ -14,11 +14,13 @@ from kubette.cluster import fault_journal as faults
 from kubette.cluster.access import journal
 from kubette.cluster.access.machine_commands import tail
 from kubette.testing.cluster import Cluster
+from kubette.tools.log_check import reader
 
 LINES_OF_OWN = 40
 LINES_OF_SYSTEM = 5
 ROWS_MAX = 40
 LOGS_MAX = 30
+OWN_FAULTS_MAX = 5
 ANSWER_TIMEOUT_S = 20.0
 _LOOKS = (
     ("nodes",),
@@ -28,8 +30,9 @@ _LOOKS = (
 
 
 def sections(cluster: Cluster) -> list[tuple[str, str]]:
-    """Titles and texts; what the test itself has brought comes last, next to the summary."""
+    """Titles and texts; what most likely explains the failure comes last, next to the summary."""
     found = [*_system_logs(cluster), *_looks(cluster), ("faults", _faults(cluster)), *_own_logs(cluster)]
+    found.append(("a fault in kubette, and not in your test", _own_faults(cluster)))
     return [(f"kubette {cluster.name}: {title}", "\n".join(lines)) for title, lines in found if lines]
 
 
@@ -55,6 +58,11 @@ def _faults(cluster: Cluster) -> list[str]:
         for one in faults.read(cluster.cluster_dir)[-ROWS_MAX:]
         if one["time"] >= cluster.handed_out_at
     ]
+
+
+def _own_faults(cluster: Cluster) -> list[str]:
+    faults = reader.recent_faults(cluster.cluster_dir)[-OWN_FAULTS_MAX:]
+    return [line for fault in faults for line in (str(fault), *fault.details)]
 
 
 def _system_logs(cluster: Cluster) -> Iterator[tuple[str, list[str]]]:

@@ -2,9 +2,10 @@
 
 import base64
 
-from kubette.apimachinery import meta, status, timestamps
+from kubette.apimachinery import meta, timestamps
 from kubette.apimachinery.objects import Object
 from kubette.client import resources
+from kubette.client.rest import FAILURES
 from kubette.component_base import logs
 from kubette.kube_controller_manager import objects
 from kubette.kube_controller_manager.context import Context
@@ -66,5 +67,5 @@ class CSRCleaner:
         try:
             await self._client.delete(resources.CERTIFICATESIGNINGREQUESTS, "", meta.name(csr), uid=meta.uid(csr))
             log.info("Deleted certificate request", csr=meta.name(csr), reason=reason)
-        except status.ApiError as error:
+        except FAILURES as error:
             log.v(2, "Certificate request not deleted", csr=meta.name(csr), err=error)

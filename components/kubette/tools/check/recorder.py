@@ -112,4 +112,6 @@ class _Recorder:
             look("twins", eyes.twins, may_pass=False),
             look("orphans", eyes.orphans, may_pass=True),
             look("rules", eyes.rules, may_pass=True),
+            look("leftovers", eyes.leftovers, may_pass=True),
         )
+        await look("logs", lambda: eyes.logs(self._now()), may_pass=False)

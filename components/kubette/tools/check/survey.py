@@ -1,6 +1,6 @@
 """Looks at a cluster, one for each promise about its state.
 
-Copies and twins are wrong at once. Orphans and rules are put right by controllers in their time: they count only when
+Copies and twins are wrong at once. Orphans, leftovers and rules are put right in time: they count only when
 every look for `settle_s` has seen them.
 """
 
@@ -11,11 +11,12 @@ from collections.abc import AsyncIterator, Awaitable, Callable, Mapping
 
 from kubette.client import discovery, resources, rest
 from kubette.cluster.access import on_machines
-from kubette.tools.check import copies, node_rules, processes, running, service_rules
+from kubette.tools.check import copies, holdings, leftovers, node_rules, processes, running, service_rules
 from kubette.tools.check.api_server import AGENT
 from kubette.tools.check.history import Look
 from kubette.tools.check.sight import Sight, count
 from kubette.tools.check.site import Site
+from kubette.tools.log_check import reader
 
 LOOK_TIMEOUT_S = 15.0
 AGAIN_S = 1.0
@@ -131,6 +132,27 @@ class Survey:
                 f"{mode} on {count(len(names), 'node')}" for mode, names in modes.items()
             )
         return sight
+
+    async def leftovers(self) -> Sight:
+        # The machines come first, for the same reason as with orphans.
+        held = {
+            name: holdings.of_machine(self._site.cluster_dir.machine_root(name), pid)
+            for name, (_, pid) in self._site.machines().items()
+        }
+        try:
+            async with self._api() as api:
+                pods, _ = await api.list_all(resources.PODS, metadata_only=True)
+        except rest.FAILURES as error:
+            return Sight(unseen=[f"the API: {error}"])
+        uids = {pod["metadata"]["uid"] for pod in pods}
+        sight = Sight(count(len(held), "machine"))
+        for name, each in held.items():
+            sight.wrong |= {f"{name} still has {thing}": [] for thing in leftovers.find(each, uids)}
+        return sight
+
+    async def logs(self, recorded_s: float) -> Sight:
+        faults = reader.recent_faults(self._site.cluster_dir, max(recorded_s, reader.RECENT_S))
+        return Sight(f"{count(len(faults), 'fault')} in the logs", {str(each): list(each.details) for each in faults})
 
     def _api(self) -> rest.Client:
         return rest.Client(self._site.balanced, AGENT, timeout_s=LOOK_TIMEOUT_S)

@@ -21,6 +21,8 @@ LOOKS = {
     "orphans": "nothing is orphaned",
     "twins": "no process runs twice",
     "rules": "kube-proxy's rules fit the EndpointSlices",
+    "leftovers": "nothing is left of deleted pods",
+    "logs": "no program of kubette has failed",
 }
 VIOLATIONS_MAX = 20  # of one promise: one fault shows in all that follows
 

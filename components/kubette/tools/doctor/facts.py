@@ -10,6 +10,7 @@ from typing import Any
 
 from kubette.apimachinery.objects import Object
 from kubette.stdx.mappings import get_in
+from kubette.tools.log_check.incidents import Incident
 
 CONTROL_PLANE = ("etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler")
 MANIFESTS = "/etc/kubernetes/manifests"
@@ -161,6 +162,7 @@ class Facts:
     disk_fault: str = ""  # why nothing can be written to the cluster's directory on the host
     disk_remedy: str = ""
     operations: tuple[Mapping[str, Any], ...] = ()  # the unfinished ones, as `kubette status` lists them
+    own_faults: tuple[Incident, ...] = ()  # the recent ones
 
     def knows(self, resource: str) -> bool:
         """Whether it means something that an object is not listed."""

@@ -20,6 +20,7 @@ from kubette.cluster.operations import report as operations
 from kubette.machines import client, clocks, layout, os_errors, spec
 from kubette.tools.doctor import machine_files, machine_report, manifests, pki
 from kubette.tools.doctor.facts import MANIFESTS, Facts, File, Machine
+from kubette.tools.log_check import reader
 
 SCRIPT_TIMEOUT_S = 30.0
 API_TIMEOUT_S = 5.0
@@ -91,6 +92,7 @@ def gather(cluster_dir: layout.Layout, cluster: spec.Cluster) -> Facts:
         error,
         surroundings,
         operations=tuple(operations.unfinished(cluster_dir)),
+        own_faults=tuple(reader.recent_faults(cluster_dir)),
         disk_fault=f"{cluster_dir.root}: {str(unusable.strerror).lower()}" if unusable else "",
         disk_remedy=os_errors.remedy(unusable, cluster_dir.root) if unusable else "",
     )

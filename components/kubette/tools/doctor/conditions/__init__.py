@@ -12,6 +12,7 @@ from kubette.tools.doctor.conditions import (
     network,
     nodes,
     operations,
+    own_faults,
     pods,
     stand_ins,
     static_pods,
@@ -22,6 +23,7 @@ from kubette.tools.doctor.finding import Condition
 
 TABLE: tuple[Condition, ...] = (
     *operations.CONDITIONS,
+    *own_faults.CONDITIONS,
     *machines.CONDITIONS,
     *static_pods.CONDITIONS,
     *api_configuration.CONDITIONS,

@@ -1,0 +1,93 @@
+"""An exception in the words that Go would use, and whether it shows a bug in our code."""
+
+import asyncio
+import os
+import re
+import socket
+import ssl
+import sys
+
+from kubette.component_base import tls_words
+
+# Python raises these when code is wrong. Our own errors have classes of their own, or are a ValueError or an OSError.
+_OF_BUGS = (
+    ArithmeticError,
+    AssertionError,
+    AttributeError,
+    ImportError,
+    LookupError,
+    NameError,
+    RuntimeError,
+    TypeError,
+    BaseExceptionGroup,
+)
+_ERROR_NUMBER = re.compile(r"\[Errno -?\d+\] (.)")
+
+
+def is_bug(error: object) -> bool:
+    is_built_in = type(error).__module__ == "builtins"
+    return isinstance(error, asyncio.InvalidStateError) or (is_built_in and isinstance(error, _OF_BUGS))
+
+
+def describe(error: BaseException) -> str:
+    return _of_http(error) or _of_system(error) or without_numbers(str(error)) or type(error).__name__
+
+
+def without_numbers(text: str) -> str:
+    """Rewrite the system's errors that a longer message quotes."""
+    return _ERROR_NUMBER.sub(lambda found: found[1].lower(), text)
+
+
+def _of_system(error: BaseException) -> str:
+    if isinstance(error, ssl.SSLError) and getattr(error, "reason", None):
+        return tls_words.handshake_failure(error)
+    if isinstance(error, asyncio.IncompleteReadError):
+        return "unexpected EOF"
+    if not isinstance(error, OSError):
+        return ""
+    if error.errno and error.strerror:
+        # asyncio replaces the cause with the address, as in "Connect call failed ('127.0.0.1', 80)".
+        text = os.strerror(error.errno) if error.strerror.startswith("Connect call failed") else error.strerror
+        cause = text[0].lower() + text[1:]
+        return f"{error.filename}: {cause}" if error.filename else cause
+    if isinstance(error, TimeoutError) and not str(error):
+        return "context deadline exceeded"
+    if isinstance(error, ConnectionError) and not str(error):
+        return "connection reset by peer"
+    return ""
+
+
+def _of_http(error: BaseException) -> str:
+    if "aiohttp" not in sys.modules:
+        return ""  # The import is expensive, and without it there is no such error.
+    import aiohttp
+
+    if isinstance(error, aiohttp.ClientConnectorCertificateError):
+        cause = error.certificate_error
+        if isinstance(cause, ssl.SSLError):
+            return tls_words.handshake_failure(cause)
+        return f"tls: failed to verify certificate: x509: {cause}"
+    if isinstance(error, aiohttp.ClientConnectorError):
+        return _of_dial(error.os_error, error.host, error.port)
+    if isinstance(error, aiohttp.ServerDisconnectedError):
+        return "EOF"
+    if isinstance(error, aiohttp.ClientPayloadError):
+        return "unexpected EOF"
+    if isinstance(error, aiohttp.ServerTimeoutError):
+        return "i/o timeout"
+    if isinstance(error, aiohttp.ClientConnectionResetError):
+        return "use of closed network connection"
+    return ""
+
+
+def _of_dial(error: OSError, host: str, port: int | None) -> str:
+    if isinstance(error, socket.gaierror):
+        reason = "no such host" if error.errno == socket.EAI_NONAME else error.strerror
+        return f"dial tcp: lookup {host}: {reason}"
+    if isinstance(error, ssl.SSLError):
+        return describe(error)
+    if not error.errno and not str(error):
+        return "EOF"  # The connection was made, and closed during the TLS handshake.
+    reason = os.strerror(error.errno).lower() if error.errno and error.errno > 0 else str(error)
+    address = f"[{host}]:{port}" if ":" in host else f"{host}:{port}"
+    return f"dial tcp {address}: connect: {reason}"

@@ -1,0 +1,21 @@
+"""Pure: crashes and internal errors of kubette's own programs."""
+
+from collections.abc import Iterator
+
+from kubette.tools.doctor.facts import Facts
+from kubette.tools.doctor.finding import WARNING, Condition, Seen
+
+
+def logged(facts: Facts) -> Iterator[Seen]:
+    """A program that fails in a loop gets one finding, for its latest fault."""
+    by_age = sorted(facts.own_faults, key=lambda fault: fault.time)
+    for fault in {(fault.program, fault.place): fault for fault in by_age}.values():
+        yield Seen(
+            f"{fault.program} on {fault.place}",
+            f"it {fault.kind}: {fault.text}",
+            "this is a fault in kubette, and not in what you did",
+            "kubette logs --export DIRECTORY; then send that directory with a bug report",
+        )
+
+
+CONDITIONS = (Condition("kubette-fault", WARNING, "a program of kubette crashed or had an internal error", logged),)

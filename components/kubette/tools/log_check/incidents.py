@@ -1,0 +1,135 @@
+"""Pure: the lines of a log that tell of trouble.
+
+A *fault* is kubette's own: no input and no outage excuses it. An error line may be the right response to either.
+Only the start of a line and its structure count, because a line may quote the output of a user's Python program.
+"""
+
+import enum
+import json
+import re
+from collections.abc import Iterable, Iterator
+from dataclasses import dataclass, replace
+from typing import NamedTuple
+
+TRACEBACK_LINES_MAX = 60
+# Nobody sends these to stop a program. The kernel or the program itself raises them.
+CRASH_SIGNALS = {4: "SIGILL", 6: "SIGABRT", 7: "SIGBUS", 8: "SIGFPE", 11: "SIGSEGV", 13: "SIGPIPE", 31: "SIGSYS"}
+
+_TRACEBACK = re.compile(r"( *\+ Exception Group )?Traceback \(most recent call last\):")
+_END_OF_TRACEBACK = re.compile(r"(?: *\| )?([A-Za-z_].*)")
+_WARNING = re.compile(r"\S+:\d+: \w*Warning: ")
+_OF_INTERPRETER = (
+    "Exception ignored ",
+    "Exception in callback ",
+    "Fatal Python error: ",
+    "Future exception was never retrieved",
+    "Task exception was never retrieved",
+    "Task was destroyed but it is pending",
+    "Unclosed client session",
+    "Unclosed connect",
+)
+_QUOTED = r'"((?:[^"\\]|\\.)*)"'
+_KLOG = re.compile(rf"([IWE])\d{{4}} [\d:.]+ +\d+ \w+\.py\] {_QUOTED}(.*)")
+_PAIR = re.compile(rf" (\w+)=(?:{_QUOTED}|\S*)")
+_KILLED = re.compile(r"\S+: Main process exited, code=(?:killed|dumped), status=(\d+)")
+_GATEWAY_ENDED = re.compile(r'W.*\] "Gateway ended and was started again" status=(-?\d+)')
+
+
+class Kind(enum.StrEnum):
+    CRASH = "crashed"
+    TRACEBACK = "logged a traceback"
+    WARNING = "logged a warning of Python"
+    INTERNAL_ERROR = "logged an internal error"
+    ERROR = "logged an error"
+
+
+class Line(NamedTuple):
+    """`place` is a machine's name or "the host", and `time` is the Unix time there."""
+
+    program: str
+    place: str
+    time: float
+    text: str
+
+
+@dataclass(frozen=True, slots=True)
+class Incident:
+    """`text` is one line. `details` are the lines of a traceback."""
+
+    kind: Kind
+    program: str
+    place: str
+    time: float
+    text: str
+    details: tuple[str, ...] = ()
+
+    @property
+    def is_fault(self) -> bool:
+        return self.kind is not Kind.ERROR
+
+    def __str__(self) -> str:
+        return f"{self.program} on {self.place} {self.kind}: {self.text}"
+
+
+def find(lines: Iterable[Line]) -> Iterator[Incident]:
+    """The lines of several programs may be mixed, as they are in a journal."""
+    tracebacks: dict[str, Incident] = {}
+    for line in lines:
+        if line.program in tracebacks:
+            tracebacks[line.program] = _continued(tracebacks[line.program], line.text)
+            if _END_OF_TRACEBACK.fullmatch(line.text):
+                yield tracebacks.pop(line.program)
+        elif _TRACEBACK.match(line.text):
+            tracebacks[line.program] = Incident(Kind.TRACEBACK, *line, details=(line.text,))
+        elif incident := _of_line(line):
+            yield incident
+    yield from tracebacks.values()
+
+
+def _continued(traceback: Incident, text: str) -> Incident:
+    end = _END_OF_TRACEBACK.fullmatch(text)
+    details = (*traceback.details, text)[-TRACEBACK_LINES_MAX:]
+    return replace(traceback, text=end[1] if end else traceback.text, details=details)
+
+
+def _of_line(line: Line) -> Incident | None:
+    if ended := _GATEWAY_ENDED.match(line.text):
+        code = int(ended[1])
+        gateway = line._replace(program="gateway")
+        return _of_signal(gateway, -code) if code < 0 else Incident(Kind.CRASH, *gateway[:3], f"exit code {code}")
+    if killed := _KILLED.match(line.text):
+        return _of_signal(line, int(killed[1]))
+    if line.text.startswith(_OF_INTERPRETER) or _WARNING.match(line.text):
+        return Incident(Kind.WARNING, *line)
+    if klog := _KLOG.fullmatch(line.text):
+        keys = [pair[1] for pair in _PAIR.finditer(klog[3])]
+        return _of_entry(line, f'"{klog[2]}"{klog[3]}', is_error=klog[1] == "E", is_internal="exception" in keys)
+    if line.text.startswith("{") and ".py" in line.text:
+        return _of_json(line)
+    return None
+
+
+def _of_signal(line: Line, number: int) -> Incident | None:
+    if number not in CRASH_SIGNALS:
+        return None
+    return Incident(Kind.CRASH, *line._replace(text=f"it died of {CRASH_SIGNALS[number]}"))
+
+
+def _of_json(line: Line) -> Incident | None:
+    """etcd names the level of each line. The JSON of the other programs shows an error by the lack of `v`."""
+    try:
+        entry = json.loads(line.text)
+    except ValueError:
+        return None
+    if ".py" not in str(entry.get("caller")):
+        return None
+    is_error = entry["level"] == "error" if "level" in entry else "v" not in entry
+    cause = entry.get("err") or entry.get("error")
+    text = f'"{entry.get("msg")}"' + (f' err="{cause}"' if cause else "")
+    return _of_entry(line, text, is_error, is_internal="exception" in entry)
+
+
+def _of_entry(line: Line, text: str, is_error: bool, is_internal: bool) -> Incident | None:
+    if not (is_error or is_internal):
+        return None
+    return Incident(Kind.INTERNAL_ERROR if is_internal else Kind.ERROR, *line._replace(text=text))

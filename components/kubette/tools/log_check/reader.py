@@ -1,0 +1,131 @@
+"""Reads the logs of kubette's own programs from a cluster's directory, whether the cluster runs or not."""
+
+import contextlib
+import datetime
+import json
+import os
+import re
+from collections.abc import Callable, Collection, Iterable, Iterator
+from pathlib import Path
+
+from kubette.init import journal, journal_text
+from kubette.machines import clocks, layout, spec
+from kubette.tools.log_check import incidents
+from kubette.tools.log_check.incidents import Incident, Line
+
+RECENT_S = 3600.0
+HOST = "the host"
+COMPONENTS = frozenset(
+    {
+        "containerd",
+        "coredns",
+        "etcd",
+        "hollow-nodes",
+        "kube-apiserver",
+        "kube-controller-manager",
+        "kube-proxy",
+        "kube-scheduler",
+        "kubelet",
+    }
+)
+_CONTAINER_STARTS = re.compile(r"Starting (\S+) - cri container (\S+)\.\.\.")
+_CRI_LINE = re.compile(r"(\S+) (?:stdout|stderr) [FP] (.*)")
+_HEAD_BYTES = 256
+
+
+def recent_faults(cluster_dir: layout.Layout, period_s: float = RECENT_S) -> list[Incident]:
+    """Return the faults of the last `period_s` seconds, by the clock of the machine that logged each of them."""
+    faults = [incident for incident in Reader(cluster_dir).read() if incident.is_fault]
+    return [fault for fault in faults if _age_s(cluster_dir, fault) <= period_s]
+
+
+def _age_s(cluster_dir: layout.Layout, incident: Incident) -> float:
+    try:
+        return clocks.now(cluster_dir, "" if incident.place == HOST else incident.place) - incident.time
+    except spec.SpecError:
+        return 0.0
+
+
+class Reader:
+    """Each call of `read` goes on where the last one ended."""
+
+    def __init__(self, cluster_dir: layout.Layout) -> None:
+        self._cluster_dir = cluster_dir
+        # A file is known by its place and its first line, because rotation renames it and a rollback may replace it.
+        self._offsets: dict[tuple[Path, bytes], int] = {}
+        self._containers: dict[str, str] = {}  # The names of containers, by their units.
+
+    def read(self) -> list[Incident]:
+        try:
+            cluster = self._cluster_dir.load()
+        except (spec.SpecError, OSError):
+            return []
+        ours = COMPONENTS - cluster.foreign_programs.keys() - ({"containerd"} if cluster.has_containerd else set())
+        logs = [*self._of_host(cluster)]
+        for machine in cluster.machines:
+            logs += self._of_machine(machine.name, ours)
+        return [incident for lines in logs for incident in incidents.find(lines)]
+
+    def _of_host(self, cluster: spec.Cluster) -> Iterator[Iterable[Line]]:
+        directory = self._cluster_dir.supervisor_log.parent
+        for program in ("supervisor", "gateway", "chaos"):
+            yield self._of_plain_file(directory / f"{program}.log", program, HOST)
+        for machine in cluster.machines:
+            yield self._of_plain_file(self._cluster_dir.console_log(machine.name), "init", machine.name)
+
+    def _of_plain_file(self, path: Path, program: str, place: str) -> Iterator[Line]:
+        """A traceback has no time of its own, so every line gets the time of the file's last change."""
+        with contextlib.suppress(OSError, spec.SpecError):
+            time = clocks.read(self._cluster_dir, "" if place == HOST else place).wall_at(path.stat().st_mtime)
+            for text in self._new_lines(path, path):
+                yield Line(program, place, time, text)
+
+    def _of_machine(self, machine: str, ours: Collection[str]) -> Iterator[Iterable[Line]]:
+        root = self._cluster_dir.machine_root(machine)
+        for path in _listed(lambda: journal.files(f"{root}{journal.DIRECTORY}")):
+            yield (line for line in self._of_journal(path, machine) if line.program in ours)
+        for path in _listed(lambda: sorted(root.glob("var/log/pods/kube-system_*/*/*.log"))):
+            if path.parent.name in ours:
+                yield self._of_container(path, machine)
+
+    def _of_journal(self, path: Path, machine: str) -> Iterator[Line]:
+        for text in self._new_lines(path, path.parent):
+            try:
+                record = journal_text.decode(json.loads(text))
+            except ValueError:
+                continue  # A power cut has torn the line.
+            if record is None:
+                continue
+            if starts := _CONTAINER_STARTS.fullmatch(record.message):
+                self._containers[starts[1]] = starts[2]
+            program = self._containers.get(record.unit) or record.unit.removesuffix(".service")
+            yield Line(program, machine, record.time_us / 1e6, record.message)
+
+    def _of_container(self, path: Path, machine: str) -> Iterator[Line]:
+        for text in self._new_lines(path, path.parent):
+            if found := _CRI_LINE.fullmatch(text):
+                with contextlib.suppress(ValueError):
+                    time = datetime.datetime.fromisoformat(found[1]).timestamp()
+                    yield Line(path.parent.name, machine, time, found[2])
+
+    def _new_lines(self, path: Path, place: Path) -> list[str]:
+        """Return the whole lines that have not been read yet. A link on a machine must not lead to a host's file."""
+        try:
+            with open(os.open(path, os.O_RDONLY | os.O_NOFOLLOW | os.O_NONBLOCK), "rb") as file:
+                key = (place, file.readline(_HEAD_BYTES))
+                offset = min(self._offsets.get(key, 0), os.fstat(file.fileno()).st_size)
+                file.seek(offset)
+                data = file.read()
+        except OSError:
+            return []
+        whole = data[: data.rfind(b"\n") + 1]
+        self._offsets[key] = offset + len(whole)
+        return whole.decode(errors="replace").split("\n")[:-1]
+
+
+def _listed(list_files: Callable[[], list[Path]]) -> list[Path]:
+    """A pod's directory may go while it is listed."""
+    try:
+        return list_files()
+    except OSError:
+        return []

@@ -1,0 +1,75 @@
+"""The error lines that upstream's programs write too. `log_check.py` lets them pass."""
+
+import re
+
+# Every loop of upstream's logs an error while a peer is down, starting, cut off or overloaded.
+OUTAGES = (
+    "connection refused",
+    "connection reset by peer",
+    "connection timed out",
+    "broken pipe",
+    "no route to host",
+    "network is unreachable",
+    "use of closed network connection",
+    r"\bEOF\b",
+    "i/o timeout",
+    "context deadline exceeded",
+    "context canceled",
+    "code = (Unavailable|DeadlineExceeded|Canceled)",
+    "etcdserver: (request timed out|leader changed|no leader|server stopped|too many requests)",
+    "[Tt]oo many requests",
+    "the server is currently unable to handle the request",
+    "Timeout: ",
+    "storage is \\(re\\)initializing",
+    "apiserver is shutting down",
+)
+# Upstream logs these for a mistake of the user, or for a race that the next attempt wins. The cause may be anything.
+MESSAGES = (
+    # The kubelet.
+    "Authorization error",
+    "Container runtime sanity check failed",
+    "Could not process manifest file",
+    "Error syncing pod, skipping",
+    "Error updating node status, will retry",
+    "Failed to execute PostStartHook",
+    "Failed to get node when trying to set owner ref to the node lease",
+    "Failed to initialize CSINode",
+    "Failed to update lease",
+    "Pod sandbox could not be created",
+    "PreStop hook failed",
+    "PullImage from image service failed",
+    "Unable to authenticate the request due to an error",
+    "Unable to register node with API server",
+    # The control plane.
+    "Error retrieving or updating lease lock",
+    "Error scheduling pod; retrying",
+    "Failed to release lock",
+    "Failed to update pod condition",
+    "Reconcile failed",
+    "This member has been removed from the cluster",
+    "Unable to authenticate the request",
+    "Unable to write event",
+    "Unable to write event (retry limit exceeded!)",
+    # The gateway plays metrics-server.
+    "Failed to scrape node",
+)
+# A program may end by its own decision only for these reasons.
+EXITS = (
+    # A kubelet is restarted until kubeadm has written its configuration.
+    "failed to load kubelet config file",
+    "leaderelection lost",
+)
+
+_ORDINARY = re.compile(
+    "|".join(
+        [
+            rf' (err|error)=".*({"|".join(OUTAGES)})',
+            *(f'^"{re.escape(message)}"' for message in MESSAGES),
+            *(f'^"command failed" err=".*{reason}' for reason in EXITS),
+        ]
+    )
+)
+
+
+def has(text: str) -> bool:
+    return bool(_ORDINARY.search(text))
