@@ -20,6 +20,7 @@ from typing import NamedTuple
 import psutil
 
 from benchmarks import hurt_cluster, table
+from harness import log_check, ordinary_errors
 from kubette import Chaos, ChaosError, ClusterError
 from kubette.client import resources, rest
 from kubette.cluster import fault_journal
@@ -144,6 +145,7 @@ def measure(duration_s: float, seed: int) -> bool:
     failures: list[str] = []
     with hurt_cluster.running() as cluster_dir:
         recording = hurt_cluster.Recording(cluster_dir)
+        logs = log_check.Logs()
         with (
             recording.on(),
             site.at_switch(cluster_dir, load(site.of(cluster_dir), seed)) as errand,
@@ -156,6 +158,7 @@ def measure(duration_s: float, seed: int) -> bool:
                     failures.append(failure)
                     print(failure, flush=True)
                 time.sleep(REST_S)  # connections that the faults have cut are made again
+                logs.collect(cluster_dir.root.parent)  # A container's log goes after its second restart.
                 counts.append((time.monotonic() - began, now := count(cluster_dir)))
                 megabytes, descriptors = (
                     sum(use.megabytes for use in now.values()),
@@ -176,7 +179,10 @@ def measure(duration_s: float, seed: int) -> bool:
             f"{len(failures)} storms failed\n"
         )
         is_met = len(counts) > 1 and show(counts)
-        return recording.judge() and is_met and not failures
+        surprises = logs.take_surprises(ordinary_errors.UNDER_FAULTS)
+        for surprise in surprises:
+            print(f"FAULT {surprise}")
+        return recording.judge() and is_met and not failures and not surprises
 
 
 def storm(cluster_dir: layout.Layout, seed: int, duration_s: float) -> str:

@@ -15,7 +15,7 @@ from pathlib import Path
 
 import psutil
 
-from harness import isolation
+from harness import isolation, leftover_check
 from harness.cluster import Cluster
 from judging import e2e_results
 from judging.e2e_results import Result, SuiteError
@@ -78,8 +78,11 @@ def image_archives(directory: Path) -> list[Path]:
 
 def run(
     suite: Suite, selection: Selection, images: Sequence[Path], procs: int, up_flags: Sequence[str], output: Path
-) -> list[Result]:
-    """Run the selected tests on a new cluster, and remove the cluster afterwards."""
+) -> tuple[list[Result], list[str]]:
+    """Run the selected tests on a new cluster, and remove the cluster afterwards.
+
+    Return their results, and what the cluster has logged or left behind that it should not have.
+    """
     output.mkdir(parents=True, exist_ok=True)
     if suite.ginkgo is None:
         _say(f"There is no ginkgo in {suite.program.parent} or on the PATH, so the tests run one at a time.")
@@ -91,9 +94,10 @@ def run(
         results = _run_phase(suite, cluster, selection, "parallel", procs, output)
         if not any(result.state == "interrupted" for result in results):
             results += _run_phase(suite, cluster, selection, "serial", 1, output)
+        surprises = [*leftover_check.lasting(cluster), *cluster.surprises()]
     if not results:
         raise SuiteError(f"no test matches {selection.focus}")
-    return results
+    return results, surprises
 
 
 @contextlib.contextmanager

@@ -4,6 +4,7 @@ import json
 import re
 import subprocess
 import sys
+import uuid
 from pathlib import Path
 from typing import Any
 
@@ -58,6 +59,27 @@ def test_a_node_that_has_stopped_listening_has_a_twin_an_orphan_and_old_rules(
     assert "/twin runs on node01, where the API has no such pod" in found["orphans"]
     assert re.search(r"node01 sends tcp \S+:80 of Service \S+/twin to the wrong endpoints", found["rules"])
     assert Path(done.stderr.rpartition("The whole history: ")[2].strip()).is_file()
+
+
+def test_a_crash_and_a_leftover_are_reported_although_the_cluster_has_recovered(new_cluster) -> None:
+    cluster = new_cluster("crashed")
+    cluster.boot_prepared(workers=1)
+    assert cluster.surprises() == []
+    stray = f"/mnt/pods/{uuid.uuid4()}"
+    cluster.typed("node01", f"mkdir -p {stray} && mount -t tmpfs stray {stray}")
+    cluster.typed("node01", "prlimit --core=0 --pid $(pgrep -x kubelet) && pkill -ABRT -x kubelet")
+    crash = "kubelet on node01 crashed: it died of SIGABRT"
+    assert eventually(cluster.surprises) == [crash]
+    assert cluster.surprises() == []
+
+    findings = json.loads(cluster.run("doctor", "--output=json").stdout)["findings"]
+    assert [each["where"] for each in findings if each["id"] == "kubette-fault"] == ["kubelet on node01"]
+    done = cluster.run("check", "--for=100ms", "--settle=1s", "--output=json")
+    found = {each["id"]: [one["what"] for one in each["violations"]] for each in json.loads(done.stdout)["promises"]}
+    assert done.returncode == 1
+    assert found["logs"] == [crash]
+    assert f"node01 still has the mount {stray}" in found["leftovers"]
+    cluster.remove()
 
 
 @pytest.mark.long

@@ -15,7 +15,7 @@ from pathlib import Path
 
 import pytest
 
-from harness import judges
+from harness import judges, log_check
 from harness.documentation import ROOT, Session, Step, blocks, documents, mentioned, missing_line, steps, untyped
 from harness.eventually import eventually
 
@@ -48,8 +48,19 @@ LOOKS = re.compile(r"(kubectl (get|describe|auth can-i|logs|top)|kubette (trace|
 
 
 @pytest.fixture(scope="module")
-def session() -> Iterator[Session]:
-    directory = Path(tempfile.mkdtemp(prefix="kubette-docs-"))
+def directory() -> Iterator[Path]:
+    made = Path(tempfile.mkdtemp(prefix="kubette-docs-"))
+    yield made
+    shutil.rmtree(made, ignore_errors=True)
+
+
+@pytest.fixture(scope="module")
+def logs() -> log_check.Logs:
+    return log_check.Logs()
+
+
+@pytest.fixture(scope="module")
+def session(directory: Path) -> Iterator[Session]:
     environment = {
         **os.environ,
         "HOME": str(directory),
@@ -68,7 +79,6 @@ def session() -> Iterator[Session]:
             "for name in $(kubette list | awk 'NR > 1 { print $1 }'); do kubette down --name $name --purge; done"
         )
         session.close()
-        shutil.rmtree(directory, ignore_errors=True)
 
 
 @pytest.mark.timeout(1800)  # a document brings up several clusters
@@ -79,7 +89,9 @@ def session() -> Iterator[Session]:
         *LAST,
     ],
 )
-def test_every_command_of_the_document_works(session: Session, document: str) -> None:
+def test_every_command_of_the_document_works(
+    session: Session, directory: Path, logs: log_check.Logs, document: str
+) -> None:
     if document == LAST[0]:  # it begins with a cluster that was never there
         session.run("kubette down --purge")
     else:
@@ -90,6 +102,9 @@ def test_every_command_of_the_document_works(session: Session, document: str) ->
             eventually(partial(type_step, session, document, step), lambda _: True)
         else:
             type_step(session, document, step)
+        logs.collect(directory / "home")
+    # Many documents provoke errors on purpose.
+    assert logs.take_surprises(["logged an error: "]) == []
 
 
 @cache

@@ -40,6 +40,8 @@ def test_fails(kubette_cluster, kubectl, chaos):
     with cluster.watch("events", namespace="default") as events:  # after a boot they may wait ten seconds behind one \
 that found no server
         events.until(lambda event: event.object["reason"] == "Started" and event.name.startswith("talker"))
+    with cluster.cluster_dir.gateway_log.open("a") as log:
+        print("Task exception was never retrieved", file=log)
     chaos.pause("kube-scheduler")
     kubectl("get", "nonsense")
 
@@ -152,6 +154,8 @@ def test_the_manuals_tests_pass_and_one_that_fails_tells_of_its_cluster(tmp_path
         "last words",
         "on the host\n(exit code 3)",
         "kube-apiserver: ",
+        "a fault in kubette, and not in your test",
+        "gateway on the host logged a warning of Python: Task exception was never retrieved",
     ):
         assert told in printed, printed
 

@@ -10,8 +10,8 @@ from pathlib import Path
 
 from harness import ordinary_errors
 from kubette.machines import layout
-from kubette.tools.log_check import reader
-from kubette.tools.log_check.incidents import Incident
+from kubette.tools.log_check import incidents, reader
+from kubette.tools.log_check.incidents import Incident, Line
 
 SHOWN_MAX = 20
 _PYTHONS_WORDS = re.compile(
@@ -24,13 +24,22 @@ def is_surprise(incident: Incident) -> bool:
     return incident.is_fault or bool(_PYTHONS_WORDS.search(incident.text)) or not ordinary_errors.has(incident.text)
 
 
-def surprises(incidents: Iterable[Incident], expected: Sequence[str] = ()) -> list[str]:
+def surprises(logged: Iterable[Incident], expected: Sequence[str] = ()) -> list[str]:
     """`expected` are regular expressions. Lines with the same message are shown once."""
     found: dict[tuple[str, str], Incident] = {}
-    for incident in filter(is_surprise, incidents):
+    for incident in filter(is_surprise, logged):
         if not any(re.search(pattern, str(incident)) for pattern in expected):
             found.setdefault((incident.program, re.sub(r"\d+", "", incident.text[:120])), incident)
     return ["\n    ".join([str(incident), *incident.details]) for incident in found.values()][:SHOWN_MAX]
+
+
+def of_files(paths: Iterable[Path]) -> list[str]:
+    """Check programs that run without a cluster. Each file is named after its program."""
+    logged: list[Incident] = []
+    for path in paths:
+        texts = path.read_text(errors="replace").split("\n")
+        logged += incidents.find(Line(path.stem, reader.HOST, 0.0, text) for text in texts)
+    return surprises(logged)
 
 
 class Logs:

@@ -23,17 +23,31 @@ OUTAGES = (
     "storage is \\(re\\)initializing",
     "apiserver is shutting down",
 )
-# Upstream logs these for a mistake of the user, or for a race that the next attempt wins. The cause may be anything.
+# The same holds for a cache that is behind, and for an API server that does not know its clients' rights yet.
+RACES = ("the object has been modified", r'\\" not found', "already exists", "is forbidden", "Unauthorized")
+# Upstream logs these, or the same failure in other words, for a mistake of the user or for a race that the next
+# attempt wins. The cause may be anything.
 MESSAGES = (
     # The kubelet.
     "Authorization error",
+    "Certificate request was not signed",
+    "Container runtime events are not available, listing instead",
     "Container runtime sanity check failed",
     "Could not process manifest file",
     "Error syncing pod, skipping",
     "Error updating node status, will retry",
+    "Eviction manager: failed to get statistics",
+    "Failed to clean up orphaned pod volumes dir",
+    "Failed to create legacy symbolic link",
     "Failed to execute PostStartHook",
     "Failed to get node when trying to set owner ref to the node lease",
     "Failed to initialize CSINode",
+    "Failed to list the runtime's pods",
+    "Failed to register plugin",
+    "Failed to remove from the runtime",
+    "Failed to request the node's client certificate, will retry",
+    "Failed to unpublish volume",
+    "Failed to unstage volume",
     "Failed to update lease",
     "Pod sandbox could not be created",
     "PreStop hook failed",
@@ -43,7 +57,10 @@ MESSAGES = (
     # The control plane.
     "Error retrieving or updating lease lock",
     "Error scheduling pod; retrying",
+    "Failed to garbage collect pod",
+    "Failed to preempt pod",
     "Failed to release lock",
+    "Failed to release resource claim",
     "Failed to update pod condition",
     "Reconcile failed",
     "This member has been removed from the cluster",
@@ -59,12 +76,17 @@ EXITS = (
     "failed to load kubelet config file",
     "leaderelection lost",
 )
+# A test that fills or breaks a disk, or takes a program's descriptors or memory away, expects these as well.
+UNDER_FAULTS = (
+    "logged an error: .*(no space left on device|read-only file system|input/output error|too many open files)",
+)
 
 _ORDINARY = re.compile(
     "|".join(
         [
-            rf' (err|error)=".*({"|".join(OUTAGES)})',
+            rf' (err|error)=".*({"|".join(OUTAGES + RACES)})',
             *(f'^"{re.escape(message)}"' for message in MESSAGES),
+            r'^"([A-Z][a-z]+(?:[A-Z][a-z]+)+|Attach|Exec) failed"',  # containerd logs each CRI call that fails.
             *(f'^"command failed" err=".*{reason}' for reason in EXITS),
         ]
     )

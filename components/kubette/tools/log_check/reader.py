@@ -5,10 +5,9 @@ import datetime
 import json
 import os
 import re
-from collections.abc import Callable, Collection, Iterable, Iterator
+from collections.abc import Collection, Iterable, Iterator
 from pathlib import Path
 
-from kubette.init import journal, journal_text
 from kubette.machines import clocks, layout, spec
 from kubette.tools.log_check import incidents
 from kubette.tools.log_check.incidents import Incident, Line
@@ -82,24 +81,23 @@ class Reader:
 
     def _of_machine(self, machine: str, ours: Collection[str]) -> Iterator[Iterable[Line]]:
         root = self._cluster_dir.machine_root(machine)
-        for path in _listed(lambda: journal.files(f"{root}{journal.DIRECTORY}")):
+        # The archived files come first, because a container's name may be in one of them.
+        for path in (*_listed(root, "var/log/journal/system@*.jsonl"), root / "var/log/journal/system.jsonl"):
             yield (line for line in self._of_journal(path, machine) if line.program in ours)
-        for path in _listed(lambda: sorted(root.glob("var/log/pods/kube-system_*/*/*.log"))):
+        for path in _listed(root, "var/log/pods/kube-system_*/*/*.log"):
             if path.parent.name in ours:
                 yield self._of_container(path, machine)
 
     def _of_journal(self, path: Path, machine: str) -> Iterator[Line]:
         for text in self._new_lines(path, path.parent):
             try:
-                record = journal_text.decode(json.loads(text))
-            except ValueError:
+                time_us, _, _, unit, _, _, _, message = json.loads(text)
+            except (ValueError, TypeError):
                 continue  # A power cut has torn the line.
-            if record is None:
-                continue
-            if starts := _CONTAINER_STARTS.fullmatch(record.message):
+            if starts := _CONTAINER_STARTS.fullmatch(message):
                 self._containers[starts[1]] = starts[2]
-            program = self._containers.get(record.unit) or record.unit.removesuffix(".service")
-            yield Line(program, machine, record.time_us / 1e6, record.message)
+            program = self._containers.get(unit) or unit.removesuffix(".service")
+            yield Line(program, machine, time_us / 1e6, message)
 
     def _of_container(self, path: Path, machine: str) -> Iterator[Line]:
         for text in self._new_lines(path, path.parent):
@@ -123,9 +121,9 @@ class Reader:
         return whole.decode(errors="replace").split("\n")[:-1]
 
 
-def _listed(list_files: Callable[[], list[Path]]) -> list[Path]:
+def _listed(root: Path, pattern: str) -> list[Path]:
     """A pod's directory may go while it is listed."""
     try:
-        return list_files()
+        return sorted(root.glob(pattern))
     except OSError:
         return []

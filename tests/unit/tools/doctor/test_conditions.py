@@ -9,6 +9,7 @@ import pytest
 
 from kubette.tools.doctor import conditions, finding, report
 from kubette.tools.doctor.facts import Certificate, Container, Etcd, Facts, File, Machine, Manifest
+from kubette.tools.log_check.incidents import Incident, Kind
 
 from . import healthy
 from .healthy import NOW, PKI, certificate, obj, pod, stamp, waiting
@@ -783,6 +784,11 @@ STORIES: list[tuple[str, Break, str]] = [
         "nf_tables is not available",
     ),
     ("stand-in-image", STAND_IN, "pod default/web"),
+    (
+        "kubette-fault",
+        lambda facts: replace(facts, own_faults=(Incident(Kind.CRASH, "gateway", "the host", NOW, "exit code 1"),)),
+        "it crashed: exit code 1",
+    ),
 ]
 
 

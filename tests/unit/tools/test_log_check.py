@@ -1,0 +1,147 @@
+"""What real programs write when they go wrong is found in a cluster's logs, and a user's text is not."""
+
+import errno
+import subprocess
+import sys
+
+import pytest
+
+from harness import log_check
+from kubette.component_base import logs
+from kubette.etcd.zap_log import ZapSink
+from kubette.init.journal import Journal
+from kubette.machines import layout, spec
+from kubette.stdx.clock import SYSTEM_CLOCK
+from kubette.tools.log_check import incidents, reader
+from kubette.tools.log_check.incidents import Kind, Line
+
+log = logs.logger(__name__)
+FORGOTTEN_TASK = """
+import asyncio
+async def fail(): raise KeyError('uid')
+async def main():
+    asyncio.ensure_future(fail())
+    await asyncio.sleep(0)
+asyncio.run(main())
+"""
+PANIC = 'E1229 01:46:04.375511       4 server.py] "Recovered from a panic" err="x" exception="KeyError"'
+
+
+def found_in(text):
+    return list(incidents.find(Line("kubelet", "node01", 0.0, line) for line in text.splitlines()))
+
+
+@pytest.fixture(params=["klog", "json", "zap"])
+def logged(request, capsys):
+    """Return a function that finds the incidents in what was logged since its last call."""
+    if request.param == "json":
+        logs.set_format("json")
+    if request.param == "zap":
+        logs.set_sink(ZapSink("info", "json", [Stderr()]))
+    yield lambda: found_in(capsys.readouterr().err)
+    logs.set_sink(None)
+
+
+class Stderr:
+    """pytest replaces the stream between a test's set-up and its body."""
+
+    def __getattr__(self, name):
+        return getattr(sys.stderr, name)
+
+
+@pytest.mark.parametrize(
+    ("program", "kinds", "text"),
+    [
+        ("{}['uid']", [Kind.TRACEBACK], "KeyError: 'uid'"),
+        ("raise ExceptionGroup('all', [KeyError()])", [Kind.TRACEBACK], "ExceptionGroup: all (1 sub-exception)"),
+        ("async def f(): pass\nf()", [Kind.WARNING], "coroutine 'f' was never awaited"),
+        (FORGOTTEN_TASK, [Kind.WARNING, Kind.TRACEBACK], "KeyError: 'uid'"),
+    ],
+)
+def test_the_interpreters_complaints_are_faults(program, kinds, text):
+    found = found_in(subprocess.run([sys.executable, "-c", program], capture_output=True, text=True).stderr)
+    assert [each.kind for each in found] == kinds
+    assert text in found[-1].text
+
+
+def test_an_exception_of_a_bug_is_a_fault_at_any_level(logged):
+    log.warning("Failed to delete stale conntrack entries", err=RuntimeError("Event loop is closed"))
+    log.error("Error syncing pod, skipping", err=KeyError("uid"))
+    assert [each.kind for each in logged()] == [Kind.INTERNAL_ERROR] * 2
+
+
+def test_the_output_of_a_users_program_is_no_fault(logged):
+    output = 'Traceback (most recent call last):\nKeyError: " exception="KeyError"\na.py:1: UserWarning: '
+    log.info("Probe failed", output=output)
+    log.error("PreStop hook failed", err=output)
+    assert [each.kind for each in logged()] == [Kind.ERROR]
+
+
+@pytest.mark.parametrize(
+    ("message", "error", "is_surprise"),
+    [
+        ("Failed to watch etcd", ConnectionRefusedError(errno.ECONNREFUSED, "Connect call failed ('a', 1)"), False),
+        ("Failed to watch etcd", TimeoutError(), False),
+        ("Error syncing pod, skipping", "the image cannot be pulled", False),
+        ("Error syncing pod, skipping", "cannot start: 'NoneType' object has no attribute 'id'", True),
+        ("Failed to sync proxy rules", "exit status 2", True),
+        ("command failed", "leaderelection lost", False),
+        ("command failed", "unknown admission plugin", True),
+    ],
+)
+def test_an_error_line_passes_only_where_upstream_logs_one_too(logged, message, error, is_surprise):
+    log.error(message, err=error)
+    found = logged()
+    assert bool(log_check.surprises(found)) == is_surprise
+    assert log_check.surprises(found, [message]) == []
+
+
+@pytest.mark.parametrize(
+    ("line", "crashes"),
+    [
+        ("kubelet.service: Main process exited, code=dumped, status=11/SEGV", ["kubelet"]),
+        ("kubelet.service: Main process exited, code=killed, status=9/KILL", []),
+        ('W1229 01:46:04.3 4 supervisor.py] "Gateway ended and was started again" status=-13', ["gateway"]),
+        ('W1229 01:46:04.3 4 supervisor.py] "Gateway ended and was started again" status=1', ["gateway"]),
+        ('W1229 01:46:04.3 4 supervisor.py] "Gateway ended and was started again" status=-9', []),
+    ],
+)
+def test_a_death_is_a_crash_unless_somebody_killed_the_program(line, crashes):
+    assert [each.program for each in found_in(line) if each.kind is Kind.CRASH] == crashes
+
+
+@pytest.fixture
+def cluster_dir(tmp_path):
+    made = layout.Layout(tmp_path)
+    made.save(spec.plan("kubette", 1, 2, "v1.36.2"))
+    return made
+
+
+def journal_of(cluster_dir, machine):
+    return Journal(str(cluster_dir.machine_root(machine) / "var/log/journal"), SYSTEM_CLOCK, machine)
+
+
+def test_each_line_is_read_once_across_a_rotation(cluster_dir):
+    journal = journal_of(cluster_dir, "node01")
+    logs_of_cluster = reader.Reader(cluster_dir)
+    journal.write("kubelet.service", "kubelet", 4, 6, PANIC)
+    assert len(logs_of_cluster.read()) == 1
+    journal.write("kubelet.service", "kubelet", 4, 6, PANIC)
+    journal.rotate()
+    journal.write("containerd.service", "containerd", 5, 6, PANIC)
+    assert [each.program for each in logs_of_cluster.read()] == ["kubelet", "containerd"]
+    assert logs_of_cluster.read() == []
+
+
+def test_only_the_recent_faults_of_our_own_programs_count(cluster_dir):
+    journal = journal_of(cluster_dir, "node02")
+    journal.write("mine.service", "python", 9, 6, "Traceback (most recent call last):")
+    for unit, container in (("cri-a.scope", "kube-proxy"), ("cri-b.scope", "web")):
+        journal.manager(6, f"Starting {unit} - cri container {container}...", unit)
+        journal.manager(4, f"{unit}: Main process exited, code=dumped, status=11/SEGV", unit)
+    for pod, stamp in (("kube-system_a_1", "2999"), ("kube-system_b_2", "2001"), ("default_c_3", "2999")):
+        path = cluster_dir.machine_root("controlplane") / f"var/log/pods/{pod}/etcd/0.log"
+        path.parent.mkdir(parents=True)
+        path.write_text(f"{stamp}-01-01T00:00:00.123456789Z stderr F {PANIC}\n")
+    faults = reader.recent_faults(cluster_dir)
+    assert [(each.program, each.place) for each in faults] == [("etcd", "controlplane"), ("kube-proxy", "node02")]
