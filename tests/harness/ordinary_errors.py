@@ -75,6 +75,8 @@ EXITS = (
     # A kubelet is restarted until kubeadm has written its configuration.
     "failed to load kubelet config file",
     "leaderelection lost",
+    # A program that is restarted may come before its predecessor has ended.
+    "address already in use",
 )
 # A test that fills or breaks a disk, or takes a program's descriptors or memory away, expects these as well.
 UNDER_FAULTS = (

@@ -55,6 +55,7 @@ def test_c08_c09_controllers_are_chosen_in_its_file(style: str, cluster: Cluster
 
 
 @pytest.mark.style("systemd")  # the row is about the unit; the manifest's flags are S04's and S05's
+@pytest.mark.logs("strict decoding error")
 def test_s03_it_runs_as_a_service_and_reads_its_configuration(cluster: Cluster, kubectl: Kubectl) -> None:
     unit = cluster.typed("controlplane", "systemctl cat kube-scheduler")
     assert "--config=/etc/kubernetes/config/kube-scheduler.yaml" in unit

@@ -165,10 +165,18 @@ def test_a_claim_uses_the_attributes_it_has_wants_and_changes_to() -> None:
 
 
 def test_a_pod_needs_its_csi_volume_on_its_node_alone() -> None:
-    claim = {"metadata": {"name": "c", "namespace": "d"}, "spec": {"volumeName": "pv"}}
+    claim = {
+        "metadata": {"name": "c", "namespace": "d", "uid": "1"},
+        "spec": {"volumeName": "pv"},
+        "status": {"phase": "Bound"},
+    }
     volume: Object = {
         "metadata": {"name": "pv"},
-        "spec": {"csi": {"driver": "x.y", "volumeHandle": "h"}, "accessModes": ["ReadWriteOnce"]},
+        "spec": {
+            "csi": {"driver": "x.y", "volumeHandle": "h"},
+            "accessModes": ["ReadWriteOnce"],
+            "claimRef": {"uid": "1"},
+        },
     }
     pod = {
         "metadata": {"name": "p", "namespace": "d"},
@@ -191,6 +199,9 @@ def test_a_pod_needs_its_csi_volume_on_its_node_alone() -> None:
     assert attach.conflict(attach.Wanted(volume), "n2", [here], [pod]) == ""
     attached = attach.reported([{**here, "status": {"attached": True}}, there], {"pv": volume}.get)
     assert attached == {name: {"name": "kubernetes.io/csi/x.y^h", "devicePath": ""}}
+    for unbound_or_anothers in (None, {"uid": "2"}):
+        volume["spec"]["claimRef"] = unbound_or_anothers
+        assert wanted() == []
 
 
 # Tokens

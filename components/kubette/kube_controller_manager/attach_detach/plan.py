@@ -10,6 +10,7 @@ from kubette.apimachinery import meta
 from kubette.apimachinery.objects import Object
 from kubette.kube_controller_manager import pods
 from kubette.kube_controller_manager.objects import spec, status
+from kubette.stdx.mappings import get_in
 
 Get = Callable[[str], Object | None]
 
@@ -49,8 +50,7 @@ def wanted(node: str, on_node: Iterable[Object], claim_of: Get, volume_of: Get, 
     found: dict[str, Wanted] = {}
     for pod in on_node:
         for name in () if pods.is_terminal(pod) else volumes.claims_of(pod):
-            claim = claim_of(f"{meta.namespace(pod)}/{name}")
-            volume = volume_of(spec(claim).get("volumeName") or "") if claim is not None else None
+            volume = _bound_volume(claim_of(f"{meta.namespace(pod)}/{name}"), volume_of)
             if (
                 volume is not None
                 and "csi" in volume["spec"]
@@ -58,6 +58,15 @@ def wanted(node: str, on_node: Iterable[Object], claim_of: Get, volume_of: Get, 
             ):
                 found.setdefault(attachment_name(volume, node), Wanted(volume)).pods.append(pod)
     return found
+
+
+def _bound_volume(claim: Object | None, volume_of: Get) -> Object | None:
+    """A claim may name any volume, so the volume must name the claim too."""
+    if claim is None or status(claim).get("phase") != "Bound":
+        return None
+    volume = volume_of(spec(claim).get("volumeName") or "")
+    is_mutual = volume is not None and get_in(volume, "spec", "claimRef", "uid") == meta.uid(claim)
+    return volume if is_mutual else None
 
 
 def is_of_a_volume(one: Object, volume_of: Get) -> bool:
