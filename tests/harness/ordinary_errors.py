@@ -22,6 +22,7 @@ OUTAGES = (
     "Timeout: ",
     "storage is \\(re\\)initializing",
     "apiserver is shutting down",
+    "no space left on device",
 )
 # The same holds for a cache that is behind, and for an API server that does not know its clients' rights yet.
 RACES = ("the object has been modified", r'\\" not found', "already exists", "is forbidden", "Unauthorized")
@@ -78,10 +79,8 @@ EXITS = (
     # A program that is restarted may come before its predecessor has ended.
     "address already in use",
 )
-# A test that fills or breaks a disk, or takes a program's descriptors or memory away, expects these as well.
-UNDER_FAULTS = (
-    "logged an error: .*(no space left on device|read-only file system|input/output error|too many open files)",
-)
+# A test that breaks a disk or takes a program's descriptors away, expects these as well.
+UNDER_FAULTS = ("logged an error: .*(read-only file system|input/output error|too many open files)",)
 
 _ORDINARY = re.compile(
     "|".join(

@@ -141,4 +141,4 @@ def checked(cluster: Cluster) -> Iterator[None]:
             checker.send_signal(signal.SIGINT)
             report = checker.communicate(timeout=SWAP_TIMEOUT_S)[0]
     kept = [line for line in report.splitlines() if line.startswith(" ✓ ") and "watches of etcd" not in line]
-    assert len(kept) == 10, report
+    assert len(kept) == 12, report
