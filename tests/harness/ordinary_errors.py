@@ -22,6 +22,7 @@ OUTAGES = (
     "Timeout: ",
     "storage is \\(re\\)initializing",
     "apiserver is shutting down",
+    "etcd was restored from a backup",
     "no space left on device",
 )
 # The same holds for a cache that is behind, and for an API server that does not know its clients' rights yet.
@@ -68,7 +69,9 @@ MESSAGES = (
     "Unable to authenticate the request",
     "Unable to write event",
     "Unable to write event (retry limit exceeded!)",
-    # The gateway plays metrics-server.
+    "Failed to sync the kubernetes service",
+    # The gateway plays metrics-server and a cloud's load balancers.
+    "Failed to open host port, trying again until it is free",
     "Failed to scrape node",
 )
 # A program may end by its own decision only for these reasons.
@@ -78,6 +81,8 @@ EXITS = (
     "leaderelection lost",
     # A program that is restarted may come before its predecessor has ended.
     "address already in use",
+    # The etcd of a new machine is restarted until it has been made a member.
+    "error validating peerURLs",
 )
 # A test that breaks a disk or takes a program's descriptors away, expects these as well.
 UNDER_FAULTS = ("logged an error: .*(read-only file system|input/output error|too many open files)",)

@@ -213,12 +213,14 @@ def spawn(pid: int, command: Command, stdin: int, stdout: int, stderr: int) -> i
     try:
         for source, target in ((stdin, 0), (stdout, 1), (stderr, 2)):
             os.dup2(source, target)
-        os.closerange(3, 4096)
+        forking.close_all_but({0, 1, 2})
         os.setsid()  # a Ctrl-C at the terminal is for the caller to act on
         namespaces.die_with_parent(signal.SIGTERM)
         code = run(pid, command)
     except EnterError as error:
         os.write(2, f"error: {error}\n".encode())
+    except OSError as error:
+        os.write(2, f"error: cannot run a program on the machine: {error.strerror or error}\n".encode())
     finally:
         os._exit(code)
 
@@ -232,7 +234,7 @@ def _run_on_terminal(command: Command, extra: Mapping[str, str]) -> int:
         fcntl.ioctl(slave, termios.TIOCSCTTY, 0)
         for fd in (0, 1, 2):
             os.dup2(slave, fd)
-        os.closerange(3, 4096)
+        forking.close_all_but({0, 1, 2})
         _exec(command, extra)
     os.close(slave)
     _copy_size(master)

@@ -4,7 +4,6 @@ user's words.
 
 import contextlib
 import fcntl
-import gc
 import os
 import signal
 import socket
@@ -21,8 +20,6 @@ def start(cluster_dir: layout.Layout, cluster: spec.Cluster, api_socket: socket.
     """Daemonize a supervisor and wait until its control socket answers. Raises LaunchError."""
     cluster_dir.supervisor_log.parent.mkdir(parents=True, exist_ok=True)
     warm.load()  # before the fork: what this process runs on the machines next begins warm too
-    # The children close all descriptors. A socket that they collected later would close whatever has its number then.
-    gc.collect()
     # A Ctrl-C waits until there is a supervisor that can be told to stop.
     previous = signal.pthread_sigmask(signal.SIG_BLOCK, {signal.SIGINT, signal.SIGTERM, signal.SIGHUP})
     try:

@@ -10,7 +10,6 @@ then is the supervisor the parent whose death is to be PID 1's.
 """
 
 import importlib
-import itertools
 import os
 import signal
 import socket
@@ -35,6 +34,7 @@ from kubette.machines import (
 )
 from kubette.oci import store_protocol
 from kubette.stdx import files, interpreter_signals, netlink, saved_text
+from kubette.stdx.forking import close_all_but as close_all_but
 
 CONSOLE_LOG_BYTES_MAX = 1 << 20  # the console starts anew at a boot that finds it larger
 OPEN_FILES = 1048576  # what systemd gives its services
@@ -82,13 +82,6 @@ def reset_after_fork(keep: set[int]) -> None:
     interpreter_signals.ignore()
     signal.pthread_sigmask(signal.SIG_SETMASK, set())
     close_all_but({0, 1, 2, *keep})
-
-
-def close_all_but(keep: set[int]) -> None:
-    edges = [-1, *sorted(keep), os.sysconf("SC_OPEN_MAX")]
-    for low, high in itertools.pairwise(edges):
-        if low + 1 < high:  # closerange(0, 0) closes everything (the kernel is asked for 0 to -1)
-            os.closerange(low + 1, high)
 
 
 def _report_error(channel: socket.socket, error: BaseException) -> None:

@@ -1,5 +1,7 @@
-"""Forks a process that a user may interrupt at any moment."""
+"""Forks a process that a user may interrupt at any moment, and closes what the child inherits."""
 
+import gc
+import itertools
 import os
 import signal
 
@@ -20,3 +22,16 @@ def fork() -> int:
             os._exit(128 + signal.SIGINT)
         raise
     return pid
+
+
+def close_all_but(keep: set[int]) -> None:
+    """Close the descriptors that a child has inherited.
+
+    The parent's garbage may still own some of them. It must never be collected here, because it would then close
+    whichever files have taken those numbers.
+    """
+    gc.freeze()
+    edges = [-1, *sorted(keep), os.sysconf("SC_OPEN_MAX")]
+    for low, high in itertools.pairwise(edges):
+        if low + 1 < high:  # closerange(0, 0) closes everything (the kernel is asked for 0 to -1)
+            os.closerange(low + 1, high)

@@ -35,6 +35,7 @@ def cluster2(new_cluster: Callable[..., Cluster], tmp_path_factory: pytest.TempP
         each.run("down", "--purge")
 
 
+@pytest.mark.logs("cannot access data directory")
 def test_b19_an_external_etcd_is_restored(cluster2: Cluster) -> None:
     kubectl = cluster2.kubectl
     assert sorted(kubectl("config", "get-contexts", "-o", "name").split()) == ["cluster1", "cluster2"]
