@@ -156,7 +156,7 @@ class App:
         )
         self.core.auditor = auditor.build(options, self.clock, registry)
         prefix = options.etcd_prefix.rstrip("/")
-        ranges = ServiceRanges(options.service_cluster_ip_range, lister)
+        ranges = ServiceRanges(cfg.service_range, lister)
         addresses = Addresses(self.client, prefix, ranges, self.core.now, self.core.new_uid, self.core.rng)
         self.allocators = self.core.allocators = ServiceAllocators(
             addresses, NodePorts(self.client, prefix, cfg.node_ports, self.core.rng)

@@ -13,7 +13,7 @@ import orjson
 from kubette.apimachinery import field_errors, meta, status
 from kubette.apimachinery.objects import Object
 from kubette.etcd_client.client import Client, prefix_end
-from kubette.kube_apiserver.allocators.needs import MANAGED_BY, MANAGER, Network
+from kubette.kube_apiserver.allocators.needs import MANAGED_BY, MANAGER, Network, offers
 from kubette.kube_apiserver.allocators.ranges import ServiceRanges
 from kubette.kube_apiserver.storage import record
 
@@ -54,12 +54,8 @@ class Addresses:
             wanted = ipaddress.ip_address(address)
         except ValueError:
             return False
-        if not any(wanted in network for network in await self.ranges.all()):
-            raise _refused(
-                service,
-                address,
-                f"the provided IP ({address}) is not in the valid range. The range of valid IPs is {self.ranges.first}",
-            )
+        if not any(offers(network, wanted) for network in await self.ranges.usable()):
+            raise _refused(service, address, await self.ranges.describe_mismatch(address))
         if not await self.claim(service, address):
             raise _refused(service, address, "provided IP is already allocated")
         return True
@@ -67,7 +63,7 @@ class Addresses:
     async def choose(self, service: Object) -> str:
         found = await self._etcd.range(self._prefix, prefix_end(self._prefix), keys_only=True)
         used = {kv.key.removeprefix(self._prefix).decode() for kv in found.kvs}
-        for network in await self.ranges.all():
+        for network in await self.ranges.usable():
             if (address := await self._choose_from(network, used, service)) is not None:
                 return address
         raise status.internal("failed to allocate a serviceIP: range is full")

@@ -122,3 +122,9 @@ class Holdings:
 
 def holdings(service: Object | None) -> Holdings:
     return Holdings({*addresses(service)}, {*node_ports(service)})
+
+
+def offers(network: Network, address: ipaddress.IPv4Address | ipaddress.IPv6Address) -> bool:
+    """Return whether a Service may have this address of the range: not its first one, nor IPv4's broadcast address."""
+    is_broadcast = network.version == 4 and address == network.broadcast_address
+    return address in network and address != network.network_address and not is_broadcast

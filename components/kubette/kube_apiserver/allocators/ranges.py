@@ -1,42 +1,61 @@
-"""The ranges that Service addresses are taken from: the one of the flag, and those that administrators add as
-ServiceCIDRs (KEP-1880).
+"""The ranges that Service addresses are taken from, as in upstream's MetaAllocator (KEP-1880).
+
+The ServiceCIDR objects decide. --service-cluster-ip-range only says what the default ServiceCIDR is created with, so
+its range counts only while that object is missing: in a server's first moments, and in releases without the kind.
 """
 
 import ipaddress
-from typing import Any
 
 from kubette.apimachinery import meta
+from kubette.apimachinery.objects import Object
 from kubette.kube_apiserver.allocators.needs import Network
 from kubette.kube_apiserver.lister import Lister
 
+GROUP = "networking.k8s.io"
+RESOURCE = "servicecidrs"
+DEFAULT_NAME = "kubernetes"
+
 
 class ServiceRanges:
-    def __init__(self, first: str, lister: Lister | None = None) -> None:
-        self.first: Network = ipaddress.ip_network(first)
+    def __init__(self, of_flag: Network, lister: Lister | None = None) -> None:
+        self._of_flag = of_flag
         self._lister = lister
 
-    async def all(self) -> list[Network]:
-        """In the order in which they are used: that of the flag, then by age."""
-        usable = [
-            one
-            for one in await self._added()
-            if meta.is_condition_true(one, "Ready") and not meta.is_being_deleted(one)
-        ]
-        networks = [ipaddress.ip_network(cidr) for one in sorted(usable, key=_age) for cidr in one["spec"]["cidrs"]]
-        return list(
-            dict.fromkeys([self.first, *(network for network in networks if network.version == self.first.version)])
-        )
+    async def usable(self) -> list[Network]:
+        """Return the ranges that give addresses, in the order of their use: the default one, and then by age."""
+        stored = await self._stored()
+        ready = sorted(filter(_is_usable, stored), key=_rank)
+        networks = self._stand_in(stored) + _networks(ready)
+        return list(dict.fromkeys(network for network in networks if network.version == self._of_flag.version))
 
     async def known(self) -> list[Network]:
-        """Also those that give no more addresses."""
-        return [
-            self.first,
-            *(ipaddress.ip_network(cidr) for one in await self._added() for cidr in one["spec"]["cidrs"]),
-        ]
+        """Return all ranges, including those that give no more addresses."""
+        stored = await self._stored()
+        return self._stand_in(stored) + _networks(stored)
 
-    async def _added(self) -> list[dict[str, Any]]:
-        return await self._lister.list("networking.k8s.io", "servicecidrs") if self._lister is not None else []
+    async def describe_mismatch(self, address: str) -> str:
+        """Say that no usable range holds the address. Upstream's words changed when it got ServiceCIDRs."""
+        if await self._stored():
+            return "the provided network does not match the current range"
+        return f"the provided IP ({address}) is not in the valid range. The range of valid IPs is {self._of_flag}"
+
+    async def _stored(self) -> list[Object]:
+        return await self._lister.list(GROUP, RESOURCE) if self._lister is not None else []
+
+    def _stand_in(self, stored: list[Object]) -> list[Network]:
+        return [] if any(meta.name(one) == DEFAULT_NAME for one in stored) else [self._of_flag]
 
 
-def _age(one: dict[str, Any]) -> tuple[str, str]:
-    return meta.creation_timestamp(one), meta.name(one)
+def _is_usable(service_cidr: Object) -> bool:
+    """A range without a Ready condition is usable, because the controller manager may not be running."""
+    ready = meta.condition(service_cidr, "Ready")
+    return not meta.is_being_deleted(service_cidr) and (ready is None or ready.get("status") == "True")
+
+
+def _rank(service_cidr: Object) -> tuple[bool, str, str]:
+    name = meta.name(service_cidr)
+    return name != DEFAULT_NAME, meta.creation_timestamp(service_cidr), name
+
+
+def _networks(service_cidrs: list[Object]) -> list[Network]:
+    return [ipaddress.ip_network(cidr) for one in service_cidrs for cidr in one["spec"]["cidrs"]]

@@ -13,6 +13,7 @@ from kubette.apimachinery.status import ApiError
 from kubette.component_base import logs
 from kubette.etcd_client import Client, EtcdError
 from kubette.kube_apiserver.bootstrap import dangling_flow_schemas, flow_control, objects
+from kubette.kube_apiserver.bootstrap.default_service_cidr import DefaultServiceCIDR
 from kubette.kube_apiserver.bootstrap.kubernetes_service import KubernetesService
 from kubette.kube_apiserver.bootstrap.loopback import Loopback
 from kubette.kube_apiserver.bootstrap.master_leases import REFRESH_S
@@ -26,6 +27,7 @@ log = logs.logger(__name__)
 RETRY_S = 0.5
 HOLD_S_MAX = 2.0  # A hook may be waiting for a webhook that needs this server.
 PASSING_CODES = (404, 409, 503, 504)  # the namespace is yet to come, another server was faster, etcd is away
+SERVICE_CIDR_PERIOD_S = 10.0  # upstream's defaultservicecidr controller
 NAMESPACES_PERIOD_S = 60.0  # upstream's systemnamespaces controller
 
 # The tasks behind these hooks start together with the server, so the hooks have finished as soon as the others begin.
@@ -47,7 +49,8 @@ STARTED_WITH_THE_SERVER = (
 )
 STORAGE_READINESS_SINCE = 36
 NAMESPACES_HOOK = "start-system-namespaces-controller"
-SERVICE_HOOKS = ("start-kubernetes-service-cidr-controller", "bootstrap-controller")  # The Service needs its range.
+SERVICE_CIDR_HOOK = "start-kubernetes-service-cidr-controller"
+SERVICE_HOOKS = (SERVICE_CIDR_HOOK, "bootstrap-controller")  # The Service needs its range.
 AGGREGATOR_GROUP = "apiregistration.k8s.io"
 
 Hook = Callable[[], Awaitable[None]]
@@ -84,7 +87,7 @@ class PostStart:
         self._hooks["start-cluster-authentication-info-controller"] = self._authentication_info
         self._hooks["start-legacy-token-tracking-controller"] = self._legacy_tokens
         if core.resources.by_group("networking.k8s.io", "servicecidrs") is not None:
-            self._hooks["start-kubernetes-service-cidr-controller"] = self._service_cidr
+            self._hooks[SERVICE_CIDR_HOOK] = DefaultServiceCIDR(core, config.service_range).reconcile
         if core.identity.tokens is not None:
             core.identity.tokens.legacy.write = self._write_secret
         if config.options.endpoint_reconciler_type == "lease":
@@ -110,6 +113,8 @@ class PostStart:
         scope.start(self._run(scope), "post-start-hooks")
         scope.start(self._limit_hold(), "post-start-hold")
         scope.start(self._keep(NAMESPACES_HOOK, NAMESPACES_PERIOD_S), "system-namespaces")
+        if SERVICE_CIDR_HOOK in self._hooks:
+            scope.start(self._keep(SERVICE_CIDR_HOOK, SERVICE_CIDR_PERIOD_S), "default-service-cidr")
         if "bootstrap-controller" in self._hooks:
             scope.start(self._keep("bootstrap-controller", REFRESH_S), "kubernetes-service")
 
@@ -234,20 +239,6 @@ class PostStart:
             await self._loopback.ensure("", "configmaps", wanted)
         elif (changed := objects.joined_authentication_info(current, wanted)) != current:
             await self._loopback.update("", "configmaps", changed)
-
-    async def _service_cidr(self) -> None:
-        wanted = objects.service_cidr(str(self._config.service_range))
-        await self._ensure_with_status(
-            "networking.k8s.io", "servicecidrs", wanted, objects.service_cidr_status(self._core.now())
-        )
-
-    async def _ensure_with_status(
-        self, group: str, resource: str, wanted: dict[str, Any], status: dict[str, Any]
-    ) -> None:
-        """A status is written for what was made now: nobody else does."""
-        made = await self._loopback.ensure(group, resource, wanted)
-        if made is not None:
-            await self._loopback.update(group, resource, {**made, "status": status}, "status")
 
     async def _legacy_tokens(self) -> None:
         await self._loopback.ensure("", "configmaps", objects.legacy_token_tracking(self._core.now()))

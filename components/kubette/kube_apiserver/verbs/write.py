@@ -217,13 +217,14 @@ async def _prepare_create(call: Call, obj: Object, options: WriteOptions) -> Obj
         call.warn(text)
     await core.chain.validate(attributes(call, Operation.create, obj, None, options.dry_run))
     # Upstream finds this in its storage layer, so validation and admission refuse first.
-    if metadata.pop("resourceVersion", "") not in ("", "0"):  # kubeadm sends the zero
+    if expected_version(obj):
         raise status.bad_request("resourceVersion should not be set on objects to be created")
+    metadata.pop("resourceVersion", None)  # kubeadm sends a zero.
     return obj
 
 
 def expected_version(obj: Object) -> str:
-    """Return the resource version that an update wants to replace, or an empty string if it names none.
+    """Return the resource version that a write wants to replace, or an empty string if it names none.
 
     Upstream reads it as a number, of which 0 means none. What is not a number gets a 500 there, and a conflict here.
     """

@@ -1,5 +1,6 @@
 """Addresses and node ports over an etcd made of a dict: unique, given back, refused in upstream's words."""
 
+import ipaddress
 import random
 from types import SimpleNamespace
 from typing import Any
@@ -40,9 +41,8 @@ class Etcd:
 
 def allocators(etcd: Etcd, cidr: str = "10.96.0.0/24", lister: Any = None) -> ServiceAllocators:
     rng = random.Random(7)
-    addresses = Addresses(
-        etcd, "/registry", ServiceRanges(cidr, lister), lambda: "2026-11-22T00:00:00Z", lambda: "uid", rng
-    )
+    ranges = ServiceRanges(ipaddress.ip_network(cidr), lister)
+    addresses = Addresses(etcd, "/registry", ranges, lambda: "2026-11-22T00:00:00Z", lambda: "uid", rng)
     return ServiceAllocators(addresses, NodePorts(etcd, "/registry", range(30000, 30004), rng))
 
 
@@ -81,19 +81,45 @@ async def test_every_service_gets_its_own_address_until_the_range_is_full() -> N
         await create(allocator, service("one-too-many"))
 
 
+class ServiceCIDRs:
+    """A lister that has these objects."""
+
+    def __init__(self, *objects: dict[str, Any]) -> None:
+        self._objects = objects
+
+    async def list(self, group: str, resource: str) -> list[dict[str, Any]]:
+        return list(self._objects)
+
+
+def service_cidr(name: str, cidr: str, ready: str = "True", **metadata: str) -> dict[str, Any]:
+    conditions = [{"type": "Ready", "status": ready}] if ready else []
+    return {"metadata": {"name": name, **metadata}, "spec": {"cidrs": [cidr]}, "status": {"conditions": conditions}}
+
+
+@pytest.mark.parametrize(
+    ("stored", "usable"),
+    [
+        ([], ["10.96.0.0/24"]),
+        ([service_cidr("kubernetes", "10.1.0.0/24")], ["10.1.0.0/24"]),
+        ([service_cidr("kubernetes", "10.96.0.0/24", "False")], []),
+        ([service_cidr("kubernetes", "10.96.0.0/24", deletionTimestamp="2026-11-22T00:00:00Z")], []),
+        (
+            [service_cidr("a", "10.2.0.0/24", ""), service_cidr("kubernetes", "10.1.0.0/24")],
+            ["10.1.0.0/24", "10.2.0.0/24"],
+        ),
+        ([service_cidr("six", "fd00::/112")], ["10.96.0.0/24"]),
+    ],
+)
+async def test_the_flag_counts_only_while_the_default_service_cidr_is_missing(
+    stored: list[dict[str, Any]], usable: list[str]
+) -> None:
+    ranges = allocators(Etcd(), "10.96.0.0/24", ServiceCIDRs(*stored)).addresses.ranges
+    assert [str(network) for network in await ranges.usable()] == usable
+
+
 async def test_a_full_range_is_followed_by_one_that_was_added() -> None:
-    def added(name: str, cidr: str, ready: str = "True") -> dict[str, Any]:
-        return {
-            "metadata": {"name": name},
-            "spec": {"cidrs": [cidr]},
-            "status": {"conditions": [{"type": "Ready", "status": ready}]},
-        }
-
-    class Lister:
-        async def list(self, group: str, resource: str) -> list[dict[str, Any]]:
-            return [added("early", "10.1.0.0/28", "False"), added("more", "10.2.0.0/28")]
-
-    allocator = allocators(Etcd(), "10.96.0.0/28", Lister())
+    added = ServiceCIDRs(service_cidr("early", "10.1.0.0/28", "False"), service_cidr("more", "10.2.0.0/28"))
+    allocator = allocators(Etcd(), "10.96.0.0/28", added)
     given = [(await create(allocator, service(f"s{i}")))["spec"]["clusterIP"] for i in range(15)]
     assert [ip.startswith("10.96.0.") for ip in given] == [True] * 14 + [False]
     assert given[-1].startswith("10.2.0.")
@@ -105,8 +131,9 @@ async def test_a_chosen_address_is_refused_when_taken_or_outside() -> None:
     await create(allocator, service("a", clusterIP="10.96.0.10"))
     with pytest.raises(ApiError, match="failed to allocate IP 10.96.0.10: provided IP is already allocated"):
         await create(allocator, service("b", clusterIP="10.96.0.10"))
-    with pytest.raises(ApiError, match="is not in the valid range"):
-        await create(allocator, service("c", clusterIP="10.1.0.1"))
+    for address in ("10.1.0.1", "10.96.0.0", "10.96.0.255"):
+        with pytest.raises(ApiError, match="is not in the valid range"):
+            await create(allocator, service("c", clusterIP=address))
     headless = await create(allocator, service("d", clusterIP="None"))
     assert headless["spec"]["clusterIP"] == "None"
 
