@@ -15,9 +15,9 @@ from kubette.kubeadm.config import API_PORT, Cluster, ConfigError
 from kubette.stdx import go_yaml, nesting
 from kubette.stdx.mappings import get_in
 
-_COMPONENT_GROUPS = {
-    "KubeletConfiguration": "kubelet.config.k8s.io",
-    "KubeProxyConfiguration": "kubeproxy.config.k8s.io",
+_COMPONENT_API_VERSIONS = {
+    "KubeletConfiguration": "kubelet.config.k8s.io/v1beta1",
+    "KubeProxyConfiguration": "kubeproxy.config.k8s.io/v1alpha1",
 }
 PULL_POLICIES = ("Always", "IfNotPresent", "Never")
 DEFAULT_VERSION = "stable-1"
@@ -95,7 +95,12 @@ def load(text: str, newest: str = schemas.LATEST, path: str = "") -> Documents:
             found[kind] = _decode(part, kind, version)
             warnings += _validity_warnings(part)
             wait = wait or get_in(part, "apiServer", "timeoutForControlPlane", default="")
-        elif _COMPONENT_GROUPS.get(kind) == group:
+        elif (supported := _COMPONENT_API_VERSIONS.get(kind, "")).startswith(f"{group}/"):
+            if part["apiVersion"] != supported:
+                raise ConfigError(
+                    f'unsupported apiVersion "{part["apiVersion"]}", '
+                    f'you may have to do manual conversion to "{supported}" and run kubeadm again'
+                )
             found[kind] = part
         else:
             warnings.append(

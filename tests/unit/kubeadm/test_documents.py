@@ -66,6 +66,14 @@ INIT = "apiVersion: kubeadm.k8s.io/v1beta4\nkind: InitConfiguration\n"
             HEAD.replace("37", "34") + "featureGates: {WaitForAllControlPlaneComponents: false}\n",
             'featureGates.WaitForAllControlPlaneComponents: Unsupported value: "false"',
         ),
+        (
+            HEAD + "---\napiVersion: kubelet.config.k8s.io/v1alpha1\nkind: KubeletConfiguration\n",
+            'unsupported apiVersion "kubelet.config.k8s.io/v1alpha1", you may have to do manual conversion to',
+        ),
+        (
+            HEAD + "---\napiVersion: kubeproxy.config.k8s.io/v1\nkind: KubeProxyConfiguration\n",
+            'manual conversion to "kubeproxy.config.k8s.io/v1alpha1" and run kubeadm again',
+        ),
         (HEAD + "certificatesDir: pki\n", 'certificatesDir: Invalid value: "pki": path is not absolute'),
         (
             HEAD + "certificatesDir: pki\netcd: {local: {dataDir: db}}\n",  # all at once

@@ -47,9 +47,12 @@ def certificates(tmp_path: Path) -> Path:
     return tmp_path
 
 
-def test_only_join_refuses_a_certificate_that_lacks_a_name(certificates: Path) -> None:
+def test_init_warns_of_a_certificate_that_lacks_a_name_and_join_refuses_it(
+    certificates: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
     wanted = dataclasses.replace(LEAF, sans=("Door.corp.test", "10.0.0.1", "other.test"))
     existing_certs.check(certificates, wanted, is_joining=False)
+    assert f"not other.test; move {certificates}/apiserver.crt and its key away" in capsys.readouterr().err
     with pytest.raises(ConfigError, match=r"apiserver is invalid: x509: .*, not other\.test"):
         existing_certs.check(certificates, wanted, is_joining=True)
 
