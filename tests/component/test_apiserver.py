@@ -14,8 +14,11 @@ import pytest
 from harness import apiserver, judges
 from harness.apiserver import Server
 from kubette.apimachinery.objects import Object
+from kubette.component_base import version
 
 pytestmark = [pytest.mark.slow, pytest.mark.needs("etcd", "etcdctl", "kubectl", "openssl")]
+
+CUSTOM_VERSION = f"{version.DEFAULT_VERSION}-custom+1"
 
 
 @pytest.fixture(scope="module")
@@ -23,7 +26,9 @@ def servers(tmp_path_factory: pytest.TempPathFactory) -> Iterator[tuple[Server, 
     root = tmp_path_factory.mktemp("apiservers")
     with (
         apiserver.running(root / "a") as first,
-        apiserver.running(root / "b", ["--advertise-address=192.0.2.11"], etcd=first.etcd) as second,
+        apiserver.running(
+            root / "b", ["--advertise-address=192.0.2.11", f"--version={CUSTOM_VERSION}"], etcd=first.etcd
+        ) as second,
     ):
         yield first, second
 
@@ -373,6 +378,11 @@ async def test_strangers_get_what_rbac_gives_them(apis: tuple[Api, Api]) -> None
     )
     assert (await apis[0]("GET", MAPS, Authorization="Bearer wrong"))[0] == 401
     assert (await apis[0]("GET", "/version", Authorization=""))[0] == 200
+
+
+async def test_the_version_flag_sets_the_reported_version(apis: tuple[Api, Api]) -> None:
+    reported = [(await api("GET", "/version"))[1]["gitVersion"] for api in apis]
+    assert reported == [version.DEFAULT_VERSION, CUSTOM_VERSION]
 
 
 async def test_a_body_too_large_is_refused(apis: tuple[Api, Api]) -> None:

@@ -183,6 +183,7 @@ class Options:
         self.changed: set[str] = set()
         self.warnings: list[str] = []
         self.notices: list[Notice] = []
+        self.reported_version = ""  # from --version=vX.Y.Z
 
 
 OptionsT = TypeVar("OptionsT", bound=Options)
@@ -200,6 +201,7 @@ class FlagSet:
     withheld: list[Flag] = field(default_factory=list)  # they have their defaults and cannot be given
     options_type: type[Options] = Options  # what `parse` returns
     takes_underscores: bool = False  # Kubernetes' programs read --a_b as --a-b
+    takes_version: bool = False  # --version=vX.Y.Z sets the version that the program reports
     undeclared: Callable[[], Iterable[Flag]] | None = None  # further flags, which are loaded only when needed
 
     def complete(self) -> None:
@@ -337,6 +339,9 @@ class FlagSet:
         if flag is None:
             if self.single_dash and name in ("help", "h"):
                 raise HelpRequested
+            if name == "version" and self.takes_version and value.startswith("v"):
+                options.reported_version = value
+                return
             if name in ("help", "version"):
                 requests[name] = value if has_value else "true"
                 return

@@ -9,11 +9,13 @@ package: kubelet's puts a file `kubelet` with the release in RELEASES_DIRECTORY,
 import functools
 import os
 import platform
+import re
 import sys
 
 DEFAULT_VERSION = "v1.37.1"
 VARIABLE = "KUBETTE_KUBERNETES_VERSION"
 RELEASES_DIRECTORY = "/var/lib/kubette/releases"
+_SEMANTIC_VERSION = r"(v\d+\.\d+\.\d+)(?:-[0-9A-Za-z.-]+)?(?:\+[0-9A-Za-z.-]+)?"
 
 
 def go_platform() -> str:
@@ -25,6 +27,17 @@ def go_platform() -> str:
 def git_version() -> str:
     """For instance `v1.37.0`."""
     return os.environ.get(VARIABLE) or installed(os.path.basename(sys.argv[0]))
+
+
+def report_as(text: str) -> None:
+    """Give this process's version another suffix, as vendors do with `v1.37.1-custom`. Raises ValueError."""
+    matched = re.fullmatch(_SEMANTIC_VERSION, text)
+    if matched is None:
+        raise ValueError(f'could not parse "{text}" as version')
+    own = git_version()
+    if matched[1] != re.split("[-+]", own)[0]:
+        raise ValueError(f'version "{text}" must match major/minor/patch of default version "{own}"')
+    os.environ[VARIABLE] = text
 
 
 @functools.cache  # A running process stays what it was started as, whatever is installed meanwhile.
@@ -52,7 +65,7 @@ def version_info() -> dict[str, str]:
         "major": str(major),
         "minor": str(minor),
         "gitVersion": git_version(),
-        "gitCommit": "",
+        "gitCommit": "unknown",  # An installed package has no commit, and some tools refuse an empty one.
         "gitTreeState": "clean",
         "buildDate": "1970-01-01T00:00:00Z",
         "goVersion": f"python{platform.python_version()}",

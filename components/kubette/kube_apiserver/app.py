@@ -71,6 +71,11 @@ ETCD_START_TIMEOUT_S = 20.0
 
 async def serve(options: Options) -> None:
     """Run until cancelled."""
+    if options.reported_version:
+        try:
+            version.report_as(options.reported_version)
+        except ValueError as error:
+            raise StartupError(f'invalid argument "{options.reported_version}" for "--version" flag: {error}') from None
     await App(config.load(options)).run()
 
 

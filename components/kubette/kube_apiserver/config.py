@@ -26,6 +26,7 @@ def flag_set() -> flags.FlagSet:
         "replicationcontrollers, and others. The API Server services REST operations and provides the frontend to the "
         "cluster's shared state through which all other components interact.",
     )
+    known.takes_version = True
     known.deprecate("apiserver-count", "apiserver-count is deprecated and will be removed in a future version.")
     known.rename(
         "audit-webhook-batch-initial-backoff",
