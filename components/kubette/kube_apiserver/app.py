@@ -15,7 +15,7 @@ from aiohttp import web
 
 from kubette.api import kinds
 from kubette.apimachinery.schema import Schemas
-from kubette.component_base import http_server, logs, metrics, process_metrics, tls, version
+from kubette.component_base import http_server, logs, metrics, openssl_library, process_metrics, tls, version
 from kubette.component_base.feature_gates import FeatureGates
 from kubette.component_base.run import StartupError
 from kubette.etcd_client import Client, EtcdError
@@ -324,6 +324,8 @@ class App:
 
             context.load_verify_locations(cafile=options.requestheader_client_ca_file)
             context.verify_mode = ssl.CERT_OPTIONAL
+        ca_files = (options.client_ca_file, options.requestheader_client_ca_file)
+        openssl_library.name_client_authorities(context, filter(None, ca_files))
         return context, tls.ReloadingPair(context, cert, key)
 
     async def _refresh_certificates(self, pair: tls.ReloadingPair) -> None:

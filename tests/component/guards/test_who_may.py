@@ -4,6 +4,7 @@ import base64
 import hmac
 import json
 import ssl
+import subprocess
 import time
 from pathlib import Path
 from typing import Any
@@ -108,6 +109,14 @@ def test_only_the_front_proxy_names_users_in_headers(api: Guarded) -> None:
     assert api.name_of(token="usertoken", headers=headers) == "user"
     assert api.name_of(certificate=api.proxies.issue("another"), headers=headers) == 401
     assert api("GET", f"{CORE}/secrets", token="", headers=headers).status == 403
+
+
+def test_the_handshake_names_the_authorities_of_clients_and_proxies(api: Guarded) -> None:
+    argv = ["openssl", "s_client", "-connect", f"127.0.0.1:{api.port}", "-nameopt", "RFC2253"]
+    output = subprocess.run(argv, input="", capture_output=True, text=True, check=False, timeout=120).stdout
+    _, _, rest = output.partition("Acceptable client certificate CA names\n")
+    authorities = [x509.load_pem_x509_certificate(Path(one.cert).read_bytes()) for one in (api.clients, api.proxies)]
+    assert set(rest.splitlines()[:2]) == {one.subject.rfc4514_string() for one in authorities}
 
 
 def test_only_the_cipher_suites_of_the_flag_are_spoken(api: Guarded) -> None:

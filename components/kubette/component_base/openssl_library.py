@@ -1,0 +1,66 @@
+"""Reaches the OpenSSL that Python's `ssl` module uses, for the settings that this module does not offer."""
+
+import ctypes
+import functools
+import os
+import ssl
+import sys
+from collections.abc import Iterable
+
+_SSL_CTRL_SET_GROUPS_LIST = 92
+_POINTER = ctypes.c_void_p
+# The result type and the argument types of each function.
+_SIGNATURES = {
+    "SSL_CTX_ctrl": (ctypes.c_long, (_POINTER, ctypes.c_int, ctypes.c_long, ctypes.c_char_p)),
+    "SSL_CTX_set_client_CA_list": (None, (_POINTER, _POINTER)),
+    "SSL_add_file_cert_subjects_to_stack": (ctypes.c_int, (_POINTER, ctypes.c_char_p)),
+    "OPENSSL_sk_new_null": (_POINTER, ()),
+    "ERR_clear_error": (None, ()),
+}
+
+
+def set_groups(context: ssl.SSLContext, groups: str) -> None:
+    """Set the key exchanges. Nothing changes if OpenSSL is out of reach, or refuses one of them."""
+    library = _library()
+    if library is None:
+        return
+    if not library.SSL_CTX_ctrl(_pointer(context), _SSL_CTRL_SET_GROUPS_LIST, 0, groups.encode()):
+        library.ERR_clear_error()
+
+
+def name_client_authorities(context: ssl.SSLContext, ca_files: Iterable[str]) -> None:
+    """Make a server tell its clients which CAs it accepts, as Go does, so that they can choose a certificate.
+
+    If OpenSSL is out of reach, the server names none, which lets a client send any certificate.
+    """
+    library = _library()
+    if library is None:
+        return
+    names = library.OPENSSL_sk_new_null()
+    for path in ca_files:
+        library.SSL_add_file_cert_subjects_to_stack(names, os.fsencode(path))
+    library.ERR_clear_error()
+    library.SSL_CTX_set_client_CA_list(_pointer(context), names)  # The context now owns the list.
+
+
+def _pointer(context: ssl.SSLContext) -> ctypes.c_void_p:
+    # In CPython up to 3.14, the pointer to the SSL_CTX is the first field after the object's header.
+    return _POINTER.from_address(id(context) + object.__basicsize__)
+
+
+@functools.cache
+def _library() -> ctypes.PyDLL | None:
+    if sys.implementation.name != "cpython" or sys.version_info >= (3, 15):
+        return None
+    import _ssl
+
+    try:
+        # Symbols are also looked up in the module's dependencies, so this finds the very OpenSSL that it uses.
+        library = ctypes.PyDLL(_ssl.__file__)
+        for name, (result, arguments) in _SIGNATURES.items():
+            function = getattr(library, name)
+            function.restype = result
+            function.argtypes = arguments
+    except (OSError, AttributeError):  # OpenSSL is linked into the interpreter.
+        return None
+    return library
