@@ -15,7 +15,7 @@ from aiohttp import web
 
 from kubette.api import kinds
 from kubette.apimachinery.schema import Schemas
-from kubette.component_base import http_server, logs, metrics, process_metrics, tls, version
+from kubette.component_base import http_server, logs, metrics, openssl_library, process_metrics, tls, version
 from kubette.component_base.feature_gates import FeatureGates
 from kubette.component_base.run import StartupError
 from kubette.etcd_client import Client, EtcdError
@@ -71,6 +71,11 @@ ETCD_START_TIMEOUT_S = 20.0
 
 async def serve(options: Options) -> None:
     """Run until cancelled."""
+    if options.reported_version:
+        try:
+            version.report_as(options.reported_version)
+        except ValueError as error:
+            raise StartupError(f'invalid argument "{options.reported_version}" for "--version" flag: {error}') from None
     await App(config.load(options)).run()
 
 
@@ -156,7 +161,7 @@ class App:
         )
         self.core.auditor = auditor.build(options, self.clock, registry)
         prefix = options.etcd_prefix.rstrip("/")
-        ranges = ServiceRanges(options.service_cluster_ip_range, lister)
+        ranges = ServiceRanges(cfg.service_range, lister)
         addresses = Addresses(self.client, prefix, ranges, self.core.now, self.core.new_uid, self.core.rng)
         self.allocators = self.core.allocators = ServiceAllocators(
             addresses, NodePorts(self.client, prefix, cfg.node_ports, self.core.rng)
@@ -319,6 +324,8 @@ class App:
 
             context.load_verify_locations(cafile=options.requestheader_client_ca_file)
             context.verify_mode = ssl.CERT_OPTIONAL
+        ca_files = (options.client_ca_file, options.requestheader_client_ca_file)
+        openssl_library.name_client_authorities(context, filter(None, ca_files))
         return context, tls.ReloadingPair(context, cert, key)
 
     async def _refresh_certificates(self, pair: tls.ReloadingPair) -> None:
