@@ -300,7 +300,13 @@ def test_a_cron_job_lives_in_its_time_zone_and_does_not_drown_in_missed_starts()
     long_asleep = cron.due(cron_job("* * * * *", start), start + 86400 * 30)
     assert long_asleep.missed > cron.MISSED_STARTS_MAX
     assert long_asleep.at == start + 86400 * 30
-    with pytest.raises(cron.ScheduleError):
-        cron.due(cron_job("not a schedule", start), start)
+    for schedule, reason in {
+        "not a schedule": "UnparseableSchedule",
+        "0 0 1 13 *": "UnparseableSchedule",
+        "59 23 31 2 *": "InvalidSchedule",
+    }.items():
+        with pytest.raises(cron.ScheduleError) as refusal:
+            cron.due(cron_job(schedule, start), start)
+        assert refusal.value.reason == reason
     with pytest.raises(cron.ScheduleError, match="unknown time zone"):
         cron.due(cron_job("* * * * *", start, timeZone="Mars/Base"), start)

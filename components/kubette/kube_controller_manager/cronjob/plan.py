@@ -82,7 +82,25 @@ def _times(schedule: str, after: datetime.datetime) -> "cronsim.CronSim":
     try:
         return cronsim.CronSim(expression, after)
     except cronsim.CronSimError as error:
+        if _is_readable_in_any_month(expression, after):
+            # Upstream parses a date such as 31 February, and fails only when it compares two starts.
+            cause = "time difference between two schedules is less than 1 second"
+            raise ScheduleError(f"invalid schedule: {schedule} : {cause}", "InvalidSchedule") from error
         raise ScheduleError(f'unparseable schedule: "{schedule}" : {error}') from error
+
+
+def _is_readable_in_any_month(expression: str, after: datetime.datetime) -> bool:
+    """Return whether the only fault is a day that none of the chosen months has."""
+    fields = expression.split()
+    if len(fields) != 5:
+        return False
+    minute, hour, day, month, weekday = fields
+    try:
+        cronsim.CronSim(f"{minute} {hour} {day} * {weekday}", after)
+        cronsim.CronSim(f"{minute} {hour} * {month} {weekday}", after)
+    except cronsim.CronSimError:
+        return False
+    return True
 
 
 def due(cron_job: Object, now: float) -> Due:
