@@ -7,13 +7,13 @@ manifests and images stay the same whoever's program runs.
 
 import json
 import os
-import signal
 import sys
 from collections.abc import Sequence
 from pathlib import Path
 
 from kubette.component_base import foreign_program
 from kubette.component_base.foreign_program import ForeignProgram
+from kubette.stdx import interpreter_signals
 
 DIRECTORY = Path("/run/kubette-programs")
 # A replacement may be a script that starts our program in the end. This variable keeps the two from looping.
@@ -43,9 +43,7 @@ def exec_if_replaced(component: str, argv: Sequence[str] | None) -> None:
     for word in given:
         if word not in arguments:
             _tell(f"kubette: {word} is left out or respelled for {program}")
-    # Python ignores these signals, and the program would inherit that.
-    signal.signal(signal.SIGPIPE, signal.SIG_DFL)
-    signal.signal(signal.SIGXFSZ, signal.SIG_DFL)
+    interpreter_signals.restore()
     try:
         os.execve(DIRECTORY / component, [component, *arguments], {**os.environ, _VARIABLE: component})
     except OSError as error:

@@ -12,6 +12,7 @@ import subprocess
 import sys
 from collections.abc import Sequence
 
+from kubette.stdx import interpreter_signals
 from kubette.stdx.clock import FOLDER, SETTING, SYSTEM_CLOCK
 
 # GNU's options that take a value, and those of them that name another time than now.
@@ -31,7 +32,9 @@ def script(real: str, python: str) -> str:
 
 
 def main(real: str, words: Sequence[str]) -> None:
-    os.execv(real, ["date", *arguments(real, words, SYSTEM_CLOCK.wall())])
+    argv = ["date", *arguments(real, words, SYSTEM_CLOCK.wall())]
+    interpreter_signals.restore()
+    os.execv(real, argv)
 
 
 def arguments(real: str, words: Sequence[str], now: float) -> list[str]:

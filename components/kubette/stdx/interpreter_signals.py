@@ -10,3 +10,9 @@ def ignore() -> None:
     """
     signal.signal(signal.SIGPIPE, signal.SIG_IGN)
     signal.signal(signal.SIGXFSZ, signal.SIG_IGN)
+
+
+def restore() -> None:
+    """Give these signals their default actions again. Call this right before `os.exec` of a foreign program."""
+    signal.signal(signal.SIGPIPE, signal.SIG_DFL)
+    signal.signal(signal.SIGXFSZ, signal.SIG_DFL)

@@ -1,7 +1,9 @@
 """A fork that goes on in Python survives a closed connection, and a program that it executes has default signals."""
 
+import signal
 import subprocess
 import sys
+from pathlib import Path
 
 import pytest
 
@@ -40,3 +42,12 @@ os.wait()
 def test_a_write_to_a_closed_pipe_is_only_an_error(start: str) -> None:
     done = subprocess.run([sys.executable, "-c", PROGRAM + STARTS[start]], capture_output=True, text=True, timeout=60)
     assert done.stdout == "survived -13\n", done.stderr
+
+
+@pytest.mark.slow
+def test_the_hosts_date_is_executed_with_default_signals(tmp_path: Path) -> None:
+    real = tmp_path / "date"
+    real.write_text("#!/bin/sh\nkill -PIPE $$\n")
+    real.chmod(0o755)
+    done = subprocess.run([sys.executable, "-m", "kubette.machines.date", real], timeout=60)
+    assert done.returncode == -signal.SIGPIPE
