@@ -10,7 +10,6 @@ import asyncio
 import ipaddress
 import itertools
 import socket
-import struct
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from typing import Any, cast
@@ -19,6 +18,7 @@ from kubette.component_base import logs
 from kubette.kube_proxy import in_name_of
 from kubette.kube_proxy.change_tracker import Endpoint, ServicePort
 from kubette.kube_proxy.node_port_addresses import EVERY
+from kubette.stdx import transports
 from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.stdx.tasks import Scope
 
@@ -118,7 +118,11 @@ class _TcpListener:
         self._server = await asyncio.start_server(self._serve, address, port, reuse_address=True)
 
     async def _serve(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-        client = writer.get_extra_info("peername")[0]
+        peer = writer.get_extra_info("peername")
+        if peer is None:  # The client has reset the connection already.
+            writer.close()
+            return
+        client = peer[0]
         for endpoint in self._target.candidates(client):
             try:
                 there, back = await self._open(client, endpoint)
@@ -127,14 +131,12 @@ class _TcpListener:
             except asyncio.CancelledError:
                 break  # the process ends; asyncio would report a cancelled task of its server as a fault
             try:
-                await asyncio.gather(_copy(reader, back), _copy(there, writer))
+                await asyncio.gather(_copy(reader, writer, back), _copy(there, back, writer))
             finally:
                 back.close()
                 writer.close()
             return
-        # A reset, as a REJECT rule would answer: closing with a linger time of zero sends one.
-        writer.get_extra_info("socket").setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
-        writer.transport.abort()
+        transports.reset(writer.transport)  # A REJECT rule would respond in the same way.
 
     async def _open(self, client: str, endpoint: Endpoint) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:
         sock = self._target.socket(socket.SOCK_STREAM, client, endpoint)
@@ -151,16 +153,17 @@ class _TcpListener:
             self._server.close()
 
 
-async def _copy(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-    """Until one side ends. Where the other one has been reset meanwhile nothing is written: uvloop raises for that."""
+async def _copy(reader: asyncio.StreamReader, source: asyncio.StreamWriter, target: asyncio.StreamWriter) -> None:
+    """Copy one direction until it ends. `source` is the connection of `reader`. A reset of either is passed on."""
     try:
-        while (data := await reader.read(_CHUNK)) and not writer.is_closing():
-            writer.write(data)
-            await writer.drain()
-        if writer.can_write_eof() and not writer.is_closing():
-            writer.write_eof()
-    except (OSError, ConnectionError):
-        writer.transport.abort()
+        while data := await reader.read(_CHUNK):
+            transports.write(target, data)
+            await target.drain()
+        transports.check_end(source.transport)
+        transports.write_eof(target)
+    except OSError:
+        transports.reset(source.transport)
+        transports.reset(target.transport)
 
 
 class _UdpListener(asyncio.DatagramProtocol):

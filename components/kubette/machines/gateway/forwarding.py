@@ -9,7 +9,7 @@ import socket
 from collections.abc import Callable, Sequence
 from typing import cast
 
-from kubette.stdx import tasks
+from kubette.stdx import tasks, transports
 
 CONNECT_TIMEOUT_S = 1.0
 CONNECTIONS_MAX = 4096  # a forwarder; the next one is refused
@@ -30,7 +30,7 @@ class _End(asyncio.Protocol):
 
     With `half_close` an end of input is passed on and the other direction stays open until it ends too. TLS has no use
     for that, and a TLS client would wait long for the farewell of a server that was killed: there the end of one
-    direction ends both.
+    direction ends both. TLS also notices a stream that is cut short, while other protocols need to be sent a reset.
     """
 
     def __init__(self, half_close: bool) -> None:
@@ -42,31 +42,62 @@ class _End(asyncio.Protocol):
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         self.transport = cast(asyncio.Transport, transport)
 
+    def _open_peer(self) -> asyncio.Transport | None:
+        """uvloop closes a transport some time before it calls `connection_lost`, and raises if it is used then."""
+        transport = self.peer.transport if self.peer is not None else None
+        return None if transport is None or transport.is_closing() else transport
+
+    def _was_reset(self) -> bool:
+        assert self.transport is not None
+        try:
+            transports.check_end(self.transport)
+        except OSError:
+            return True
+        return False
+
+    def break_off(self) -> None:
+        if self.transport is None:
+            return
+        if self._half_close:
+            transports.reset(self.transport)
+        else:
+            self.transport.abort()
+
     def data_received(self, data: bytes) -> None:
-        if self.peer is not None and self.peer.transport is not None:
-            self.peer.transport.write(data)
+        if (transport := self._open_peer()) is not None:
+            transport.write(data)
 
     def eof_received(self) -> bool:
         self._has_ended = True
-        peer = self.peer
-        if peer is None or peer.transport is None or not self._half_close or peer._has_ended:
-            return False  # the transport closes, and `connection_lost` closes the peer's
-        if peer.transport.can_write_eof():
-            peer.transport.write_eof()
+        transport = self._open_peer()
+        if self.peer is None or transport is None:
+            return False
+        if self._half_close and self._was_reset():
+            self.peer.break_off()
+            return False
+        if not self._half_close or self.peer._has_ended:
+            # The peer is told now, because `connection_lost` waits until this end has read what is left for it.
+            transport.close()
+            return False
+        transport.write_eof()
         return True
 
     def pause_writing(self) -> None:
-        if self.peer is not None and self.peer.transport is not None:
-            self.peer.transport.pause_reading()
+        if (transport := self._open_peer()) is not None:
+            transport.pause_reading()
 
     def resume_writing(self) -> None:
-        if self.peer is not None and self.peer.transport is not None:
-            self.peer.transport.resume_reading()
+        if (transport := self._open_peer()) is not None:
+            transport.resume_reading()
 
     def connection_lost(self, exc: Exception | None) -> None:
-        transport = self.peer.transport if self.peer is not None else None
-        if transport is not None and not transport.is_closing():
-            transport.abort() if exc is not None else transport.close()
+        transport = self._open_peer()
+        if self.peer is None or transport is None:
+            return
+        if exc is None:
+            transport.close()
+        else:
+            self.peer.break_off()
 
 
 class _Inbound(_End):
@@ -164,8 +195,8 @@ class TcpForwarder:
         """End the connections that go to a machine."""
         for inbound in [c for c in self.connections if c.machine == machine]:
             for end in (inbound, inbound.peer):
-                if end is not None and end.transport is not None:
-                    end.transport.abort()
+                if end is not None:
+                    end.break_off()
 
     async def close(self) -> None:
         """Close the listening socket and every connection."""

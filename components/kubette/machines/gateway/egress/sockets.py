@@ -6,11 +6,10 @@ import asyncio
 import concurrent.futures
 import contextlib
 import socket
-import struct
 from collections.abc import Awaitable, Callable
 
 from kubette.machines.gateway.egress.packets import Address
-from kubette.stdx import tasks
+from kubette.stdx import tasks, transports
 
 CHUNK_BYTES = 1 << 16  # more than any datagram
 CONNECTIONS_MAX = 4096  # a listener; the next one is closed
@@ -77,7 +76,7 @@ async def accept_each(listener: socket.socket, serve: Callable[[socket.socket], 
             try:
                 await serve(connection)
             except OSError:
-                _reset_at_close(connection)
+                transports.reset_at_close(connection)
             connections.remove(connection)
 
     async with tasks.Scope() as scope:
@@ -96,10 +95,6 @@ async def accept_each(listener: socket.socket, serve: Callable[[socket.socket], 
             scope.start(attend(connection))
 
 
-def _reset_at_close(sock: socket.socket) -> None:
-    sock.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
-
-
 async def splice(inside: socket.socket, outside: socket.socket) -> None:
     """Until both directions have ended. A reset is passed on: half an answer must not look like a whole one."""
     inside.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
@@ -109,8 +104,8 @@ async def splice(inside: socket.socket, outside: socket.socket) -> None:
             group.create_task(_copy(inside, outside))
             group.create_task(_copy(outside, inside))
     except* OSError:
-        _reset_at_close(inside)
-        _reset_at_close(outside)
+        transports.reset_at_close(inside)
+        transports.reset_at_close(outside)
 
 
 async def _copy(source: socket.socket, target: socket.socket) -> None:
