@@ -11,6 +11,8 @@ from typing import Any
 
 import h11
 
+from kubette.stdx import transports
+
 CHUNK_BYTES = 64 << 10
 HEAD_BYTES_MAX = 64 << 10
 
@@ -66,7 +68,10 @@ class _Side:
         while self._http.their_state is h11.SEND_BODY:
             event = self._next_nowait()
             if event is h11.NEED_DATA:
-                self._http.receive_data(await self.reader.read(CHUNK_BYTES))
+                data = await self.reader.read(CHUNK_BYTES)
+                if not data:
+                    transports.check_end(self.writer.transport)  # A body may be meant to end with the connection.
+                self._http.receive_data(data)
             elif isinstance(event, h11.Data) and event.data:
                 return bytes(event.data)
         return b""
@@ -74,7 +79,7 @@ class _Side:
     async def read_beginning(self, bytes_max: int) -> bytes:
         """The body, as far as it arrives and is wanted."""
         body = b""
-        with contextlib.suppress(ConnectionError, ProtocolError):
+        with contextlib.suppress(OSError, ProtocolError):
             while len(body) < bytes_max and (data := await self.read()):
                 body += data
         return body[:bytes_max]
@@ -88,19 +93,20 @@ class Asking(_Side):
 
     def begin(self, method: str, target: str, headers: Iterable[tuple[str, str]]) -> None:
         try:
-            self.writer.write(self._http.send(h11.Request(method=method, target=target, headers=_encoded(headers))))
+            head = self._http.send(h11.Request(method=method, target=target, headers=_encoded(headers)))
         except (h11.LocalProtocolError, UnicodeError) as error:
             raise ProtocolError(f"net/http: invalid request: {error}") from None
+        transports.write(self.writer, head)
 
     async def write(self, data: bytes) -> None:
         """A piece of the body that the headers have announced."""
-        self.writer.write(self._http.send(h11.Data(data)))
+        transports.write(self.writer, self._http.send(h11.Data(data)))
         await self.writer.drain()
 
     async def answer(self) -> AnswerHead:
         """End the request, and wait for the final answer or a change of protocol."""
         if end := self._http.send(h11.EndOfMessage()):
-            self.writer.write(end)
+            transports.write(self.writer, end)
         received = b""
         while len(received) <= HEAD_BYTES_MAX + CHUNK_BYTES:
             try:
@@ -152,7 +158,7 @@ class Answering(_Side):
         head = self._http.send(
             kind(status_code=status, headers=_encoded(headers), reason=http.HTTPStatus(status).phrase)
         )
-        self.writer.write(head + body)
+        transports.write(self.writer, head + body)
         await self.writer.drain()
 
 

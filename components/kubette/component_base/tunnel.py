@@ -11,6 +11,7 @@ from typing import NoReturn
 from aiohttp import web
 
 from kubette.component_base.http1 import CHUNK_BYTES, AnswerHead, Asking
+from kubette.stdx import transports
 from kubette.stdx.tasks import Scope
 
 BUFFER_BYTES_MAX = 4 * CHUNK_BYTES
@@ -20,11 +21,12 @@ async def join(request: web.BaseRequest, backend: Asking, switched: AnswerHead, 
     """Give the client the backend's 101, and carry bytes until either side ends."""
     transport = request.transport
     original = request.protocol
-    if transport is None:
+    if transport is None or transport.is_closing():
         raise ConnectionResetError
     client = _Taken(transport)
     # From here on the HTTP server sees nothing of this connection; what it had already read comes first.
     transport.set_protocol(client)
+    transports.keep_last_data(transport)
     try:
         transport.write(switched.received)
         client.data_received(bytes(getattr(original, "_message_tail", b"")))
@@ -83,7 +85,7 @@ class _Taken(asyncio.Protocol):
                 self._buffer.clear()
                 if not self._transport.is_closing():
                     self._transport.resume_reading()
-                writer.write(data)
+                transports.write(writer, data)
                 await writer.drain()
             if self._ended and not self._buffer:
                 return

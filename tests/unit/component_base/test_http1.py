@@ -8,11 +8,18 @@ import pytest
 from kubette.component_base import http1
 
 
+class Writer(io.BytesIO):
+    transport = asyncio.Transport()
+
+    def is_closing(self):
+        return False
+
+
 def asking(answer):
     reader = asyncio.StreamReader()
     reader.feed_data(answer)
     reader.feed_eof()
-    return http1.Asking(reader, io.BytesIO())
+    return http1.Asking(reader, Writer())
 
 
 @pytest.mark.parametrize(

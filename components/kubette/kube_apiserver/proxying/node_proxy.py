@@ -6,7 +6,6 @@ then on is two sockets joined: whatever client and kubelet agree on works.
 """
 
 import asyncio
-import contextlib
 import dataclasses
 import ipaddress
 import socket
@@ -27,6 +26,7 @@ from kubette.kube_apiserver.filters.answer import Answer
 from kubette.kube_apiserver.options import Options
 from kubette.kube_apiserver.proxying import websocket_log
 from kubette.kube_apiserver.proxying.kubelet_location import Location, is_proxyable
+from kubette.stdx import transports
 
 DIAL_TIMEOUT_S = 10.0
 IDLE_TIMEOUT_S = 4 * 3600.0  # upstream's streaming-connection-idle-timeout
@@ -93,7 +93,7 @@ async def connect(
     """One connection. Raises an ApiError in Go's words."""
     try:
         async with asyncio.timeout(timeout_s):
-            return await asyncio.open_connection(
+            reader, writer = await asyncio.open_connection(
                 location.address or location.host,
                 location.port,
                 ssl=context,
@@ -105,6 +105,8 @@ async def connect(
         raise _cannot_dial(location, f"tls: {error.reason or error}") from error
     except OSError as error:
         raise _cannot_dial(location, (error.strerror or str(error)).lower()) from error
+    transports.keep_last_data(writer.transport)
+    return reader, writer
 
 
 async def checked(location: Location) -> Location:
@@ -170,6 +172,11 @@ async def _ask(
         return await backend.answer()
     except http1.ProtocolError as error:
         raise status.service_unavailable(f"error trying to reach service: {error}") from error
+    except OSError as error:
+        if request.transport is None:  # It is the client that has gone.
+            raise
+        why = (error.strerror or str(error)).lower()
+        raise status.service_unavailable(f"error trying to reach service: {why}") from error
 
 
 async def stream(
@@ -216,21 +223,31 @@ async def stream(
             response.enable_chunked_encoding()
         await response.prepare(request)
         audit.started(request, code)
-        with contextlib.suppress(ConnectionError, http1.ProtocolError):
-            while data := await backend.read():
-                if is_page and len(page) + len(data) <= PAGE_BYTES_MAX:
-                    page += data
-                    continue
-                # Too large to be held: the rest, and with it the page, goes as it is.
-                is_page = False
-                await response.write(bytes(page) + data)
-                page.clear()
+        while data := await _read_body(backend):
+            if is_page and len(page) + len(data) <= PAGE_BYTES_MAX:
+                page += data
+                continue
+            # Too large to be held: the rest, and with it the page, goes as it is.
+            is_page = False
+            await response.write(bytes(page) + data)
+            page.clear()
         if page:
             await response.write(proxied_links.rewritten(bytes(page), host_port, page_prefix))
         await response.write_eof()
         return response
     finally:
         backend.writer.close()
+
+
+async def _read_body(backend: http1.Asking) -> bytes:
+    """Return the next piece of the response. Raises ConnectionAbortedError if the response breaks off.
+
+    The server then closes the client's connection without the last chunk, so half a response does not look whole.
+    """
+    try:
+        return await backend.read()
+    except (OSError, http1.ProtocolError) as error:
+        raise ConnectionAbortedError("the backend's response broke off") from error
 
 
 async def log_over_websocket(

@@ -1,9 +1,8 @@
 """A container's log over a WebSocket, as browsers and dashboards ask for it. The kubelet itself sends plain HTTP."""
 
 import base64
-import contextlib
 
-from aiohttp import web
+from aiohttp import WSCloseCode, web
 
 from kubette.apimachinery import status
 from kubette.component_base import http1
@@ -44,11 +43,14 @@ async def send(request: web.BaseRequest, backend: http1.Asking) -> web.StreamRes
 
 
 async def _copy(backend: http1.Asking, socket: web.WebSocketResponse) -> None:
-    with contextlib.suppress(ConnectionError, http1.ProtocolError):
+    try:
         await _send_message(socket, b"")  # An empty first message tells the client that the stream is open.
         while data := await backend.read():
             await _send_message(socket, data)
-    await socket.close()
+    except (OSError, http1.ProtocolError):
+        await socket.close(code=WSCloseCode.INTERNAL_ERROR)  # A log that broke off must not look whole.
+    else:
+        await socket.close()
 
 
 async def _send_message(socket: web.WebSocketResponse, data: bytes) -> None:

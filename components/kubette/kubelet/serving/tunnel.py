@@ -34,7 +34,7 @@ async def upgrade(request: web.Request, url: str, idle_timeout_s: float) -> web.
                 status=head.status, body=await runtime.read_beginning(REFUSAL_BYTES_MAX), content_type="text/plain"
             )
         await tunnel.join(request, runtime, head, idle_timeout_s)
-    except http1.ProtocolError as error:
+    except (OSError, http1.ProtocolError) as error:
         return web.Response(status=500, text=f"error upgrading connection to the container runtime: {error}")
     finally:
         runtime.writer.close()
