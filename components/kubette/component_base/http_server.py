@@ -17,25 +17,28 @@ from kubette.component_base.run import StartupError
 
 KEEPALIVE_S = 90.0  # the idle timeout of upstream's servers
 
+_CLIENTS_DOING = (HttpProcessingError, ConnectionResetError, BrokenPipeError)
+
 Tls = ssl.SSLContext | tls_port.CurrentContext | None
 
 
 class _Complaints(logging.Logger):
     """aiohttp logs a malformed request with a traceback and the offending line, which may hold a token.
 
-    Go's servers say nothing of one.
+    It does the same for a client that hangs up while its handler reads or writes. Go's servers say nothing of either.
     """
 
     def handle(self, record: logging.LogRecord) -> None:
-        if not (record.exc_info and isinstance(record.exc_info[1], HttpProcessingError)):
+        if not (record.exc_info and isinstance(record.exc_info[1], _CLIENTS_DOING)):
             super().handle(record)
 
 
+LOGGER = _Complaints("aiohttp.server", logging.WARNING)
 OPTIONS: dict[str, Any] = {
     "access_log": None,
     "auto_decompress": False,  # as in Go: a few bytes of gzip may be a great many
     "keepalive_timeout": KEEPALIVE_S,  # also for a request's head, however it trickles in
-    "logger": _Complaints("aiohttp.server", logging.WARNING),
+    "logger": LOGGER,
     "max_field_size": 1 << 16,
     "max_line_size": 1 << 16,
 }

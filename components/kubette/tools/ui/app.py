@@ -15,7 +15,7 @@ from pathlib import Path
 from aiohttp import web
 
 from kubette.cluster.errors import CommandError
-from kubette.component_base import logs
+from kubette.component_base import http_server, logs
 from kubette.machines import layout, spec
 from kubette.stdx import tasks
 from kubette.stdx.clock import SYSTEM_CLOCK
@@ -68,7 +68,9 @@ async def _serve(
     etcd = EtcdWatch(cluster_dir, cluster, world, ports)
     recorder = Recorder(cluster_dir, cluster, world, (api, machines, etcd), ports)
     server = Server(cluster_dir, cluster, world, api, recorder, token, dict(os.environ))
-    runner = web.AppRunner(server.application(), access_log=None, shutdown_timeout=SHUTDOWN_TIMEOUT_S)
+    runner = web.AppRunner(
+        server.application(), access_log=None, logger=http_server.LOGGER, shutdown_timeout=SHUTDOWN_TIMEOUT_S
+    )
     ended = asyncio.Event()
     for which in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
         asyncio.get_running_loop().add_signal_handler(which, ended.set)
