@@ -9,6 +9,7 @@ socket.
 One connection carries calls and events side by side. PID 1 outlives everything on its machine, so a lost connection is
 not retried here: calls raise `InitUnavailable`, `subscribe` ends, and the owner decides. Event buffers are bounded: a
 subscriber that falls EVENTS_MAX behind loses its connection and must list again, as with any watch.
+The output of an attached unit is not buffered here. It is read only as fast as it is taken.
 """
 
 import asyncio
@@ -24,6 +25,7 @@ SOCKET_PATH = "/run/systemd/private"
 # A line carries at most one unit's properties or one chunk of output.
 LINE_BYTES_MAX = 4 << 20
 EVENTS_MAX = 10_000
+PACED_EVENTS_MAX = 16
 CALL_TIMEOUT_S = 120.0  # longer than DefaultTimeoutStartSec: init itself bounds every job
 
 
@@ -41,9 +43,16 @@ class InitUnavailable(ConnectionError):
 
 
 class Connection:
-    """One connection; made by `connect`, usable from any task of its loop."""
+    """One connection; made by `connect`, usable from any task of its loop.
 
-    def __init__(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter, scope: tasks.Scope) -> None:
+    A connection that `is_paced` stops reading while a few events wait, which holds up the results of its calls too.
+    """
+
+    def __init__(
+        self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter, scope: tasks.Scope, is_paced: bool = False
+    ) -> None:
+        self._is_paced = is_paced
+        self._event_taken = asyncio.Event()
         self._reader = reader
         self._writer = writer
         self._next_id = 0
@@ -82,12 +91,16 @@ class Connection:
     async def events(self) -> AsyncIterator[tuple[str, dict[str, Any]]]:
         """The events of this connection in order; ends with the connection."""
         while (event := await self._events.get()) is not None:
+            self._event_taken.set()
             yield event
 
     async def _read(self) -> None:
         try:
             while line := await self._reader.readline():
                 self._deliver(json.loads(line))
+                while self._is_paced and self._events.qsize() >= PACED_EVENTS_MAX:
+                    self._event_taken.clear()
+                    await self._event_taken.wait()
         except (OSError, ValueError, asyncio.QueueFull):
             pass  # the ending below tells everyone who waits
         finally:
@@ -114,7 +127,7 @@ class Connection:
 
 
 @contextlib.asynccontextmanager
-async def connect(path: str = SOCKET_PATH) -> AsyncIterator[Connection]:
+async def connect(path: str = SOCKET_PATH, is_paced: bool = False) -> AsyncIterator[Connection]:
     """A connection for the length of the block. Raises InitUnavailable when nobody listens."""
     try:
         reader, writer = await asyncio.open_unix_connection(path, limit=LINE_BYTES_MAX)
@@ -122,7 +135,7 @@ async def connect(path: str = SOCKET_PATH) -> AsyncIterator[Connection]:
         raise InitUnavailable(f"cannot reach init at {path}: {error}") from error
     async with tasks.Scope() as scope:
         try:
-            yield Connection(reader, writer, scope)
+            yield Connection(reader, writer, scope, is_paced)
         finally:
             writer.close()
 
@@ -130,17 +143,19 @@ async def connect(path: str = SOCKET_PATH) -> AsyncIterator[Connection]:
 class Attachment:
     """A unit's output from now on, and its input. Made by `attach`."""
 
-    def __init__(self, connection: Connection, name: str) -> None:
+    def __init__(self, connection: Connection, attached: Connection, name: str) -> None:
         self._connection = connection
+        self._attached = attached
         self._name = name
 
     async def output(self) -> AsyncIterator[tuple[str, bytes]]:
-        """`("stdout" | "stderr", data)` until the unit's output ends or the connection is lost."""
-        async for event, params in self._connection.events():
+        """`("stdout" | "stderr", data)` until the unit's output ends. Raises InitUnavailable if it breaks off."""
+        async for event, params in self._attached.events():
             if event == "Output":
                 yield params["stream"], base64.b64decode(params["data"])
             elif event == "OutputEnd":
                 return
+        raise InitUnavailable("the output broke off, or was not read for too long")
 
     async def write(self, data: bytes) -> None:
         """Give the unit input; returns when its pipe has taken all of it (back-pressure)."""
@@ -157,7 +172,10 @@ class Attachment:
 
 @contextlib.asynccontextmanager
 async def attach(name: str, path: str = SOCKET_PATH) -> AsyncIterator[Attachment]:
-    """Attach to a running unit over a connection of its own. Leaving the block detaches; the unit lives on."""
-    async with connect(path) as connection:
-        await connection.call("AttachUnit", name=name)
-        yield Attachment(connection, name)
+    """Attach to a running unit until the block is left. The unit lives on.
+
+    The output has a connection of its own, so that input still flows while the output is not read.
+    """
+    async with connect(path) as connection, connect(path, is_paced=True) as attached:
+        await attached.call("AttachUnit", name=name)
+        yield Attachment(connection, attached, name)

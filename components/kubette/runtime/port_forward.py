@@ -9,12 +9,11 @@ import asyncio
 import contextlib
 import struct
 from collections.abc import Awaitable, Callable, Sequence
-from typing import Any
 
 from kubette.component_base import logs
 from kubette.runtime import wire
 from kubette.runtime.errors import CriError
-from kubette.stdx import tasks
+from kubette.stdx import tasks, transports
 
 log = logs.logger(__name__)
 
@@ -101,24 +100,28 @@ async def _forward_pair(
         server.forget(error)
         return
     try:
-        await asyncio.gather(_to_pod(data, writer), _from_pod(reader, data))
-    except OSError as problem:
-        log.v(3, "Forwarded connection ended", port=port, err=problem)
+        async with asyncio.TaskGroup() as directions:
+            directions.create_task(_to_pod(data, writer))
+            directions.create_task(_from_pod(reader, data))
+    except* OSError as problems:
+        log.v(3, "Forwarded connection ended", port=port, err=problems.exceptions[0])
     finally:
         writer.close()
-        with contextlib.suppress(ConnectionError):
-            await data.close()
-            await error.close()
+        # This comes first, because data that nobody reads would hold up the client's other connections.
         server.forget(data)
         server.forget(error)
+    with contextlib.suppress(ConnectionError):
+        await data.close()
+        await error.close()
 
 
-async def _to_pod(source: Any, writer: asyncio.StreamWriter) -> None:
+async def _to_pod(source: wire.SpdyStream, writer: asyncio.StreamWriter) -> None:
     async for chunk in source:
-        writer.write(chunk)
+        transports.write(writer, chunk)
         await writer.drain()
-    if writer.can_write_eof():
-        writer.write_eof()
+    if source.is_reset:
+        raise ConnectionResetError("the client has reset the stream")
+    transports.write_eof(writer)
 
 
 async def _from_pod(reader: asyncio.StreamReader, sink: wire.SpdyStream) -> None:
@@ -133,7 +136,7 @@ async def _forward_channels(messages: wire.Messages, dial: Dial, ports: tuple[in
     A channel has no end of its own: when the last of the pod's connections is over, so is the client's.
     """
     writers: dict[int, asyncio.StreamWriter] = {}
-    async with tasks.Scope(wire.report) as group:
+    async with contextlib.AsyncExitStack() as connections, tasks.Scope(wire.report) as group:
         readers: list[asyncio.Task[None]] = []
         for index, port in enumerate(ports):
             for channel in (2 * index, 2 * index + 1):
@@ -143,18 +146,17 @@ async def _forward_channels(messages: wire.Messages, dial: Dial, ports: tuple[in
             except (OSError, CriError, TimeoutError) as problem:
                 await messages.send(bytes([2 * index + 1]) + str(problem).encode())
                 continue
+            connections.callback(writers[2 * index].close)
             readers.append(group.start(_channel_from_pod(messages, 2 * index, reader)))
         farewell = group.start(_close_after(messages, readers))
         async for message in messages:
             writer = writers.get(message[0]) if message else None
             if writer is not None:
                 with contextlib.suppress(ConnectionError):
-                    writer.write(message[1:])
+                    transports.write(writer, message[1:])
                     await writer.drain()
         for task in (farewell, *readers):
             task.cancel()
-    for writer in writers.values():
-        writer.close()
 
 
 async def _close_after(messages: wire.Messages, readers: Sequence[asyncio.Task[None]]) -> None:

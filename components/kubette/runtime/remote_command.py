@@ -40,8 +40,9 @@ SPDY_PROTOCOLS = (
 )
 # How long a client may take to open its streams (upstream's streamCreationTimeout).
 STREAM_CREATION_S = 30.0
-# How long a client may take to hang up after it has been told the end.
-FAREWELL_S = 5.0
+# How long a client may take to hang up after the end was sent. A slow reader may still be megabytes behind, and its
+# next ping to a closed connection would cause a reset that discards them.
+FAREWELL_S = 600.0
 # A command whose client has gone may write this much more. Then it blocks, as on containerd's full pipes.
 DROPPED_BYTES_MAX = 64 << 10
 
@@ -141,6 +142,8 @@ async def _carry(client: Client, open_session: SessionOpener, command: sessions.
             else:
                 ends = {incoming, outgoing, group.start(detached.wait())}
                 await asyncio.wait(ends, return_when=asyncio.FIRST_COMPLETED)
+                if outgoing.done():
+                    outgoing.result()  # Output that broke off must not look whole.
                 outgoing.cancel()
             await client.finish(status(code, command.argv), code)
             # The client hangs up first: closing with unread input would reset the connection.
@@ -253,7 +256,9 @@ class _SpdyClient:
             wanted.add("resize")
         async with asyncio.timeout(STREAM_CREATION_S):
             while wanted - self._streams.keys():
-                stream = await anext(self._opened)
+                stream = await anext(self._opened, None)
+                if stream is None:
+                    raise EOFError("the client left before it had opened its streams")
                 self._streams[stream.headers.get("streamtype", "")] = stream
 
     async def output(self, stream: str, data: bytes) -> None:

@@ -15,6 +15,7 @@ from wsproto.utilities import generate_accept_token
 
 from kubette.component_base import http1, logs
 from kubette.runtime import spdy
+from kubette.stdx import transports
 
 log = logs.logger(__name__)
 
@@ -87,7 +88,7 @@ class Messages:
                     await self.close(event.code, event.reason or "")
                     return
                 if isinstance(event, events.Ping) and self._frames.state is ConnectionState.OPEN:
-                    self._writer.write(self._frames.send(event.response()))
+                    transports.write(self._writer, self._frames.send(event.response()))
                 elif isinstance(event, events.Message):
                     message += event.data.encode() if isinstance(event.data, str) else event.data
                     if len(message) > MESSAGE_BYTES_MAX:
@@ -99,8 +100,9 @@ class Messages:
 
     async def send(self, data: bytes, text: bool = False) -> None:
         if self._frames.state is ConnectionState.OPEN:
-            self._writer.write(
-                self._frames.send(events.TextMessage(data.decode()) if text else events.BytesMessage(data))
+            transports.write(
+                self._writer,
+                self._frames.send(events.TextMessage(data.decode()) if text else events.BytesMessage(data)),
             )
             await self._writer.drain()
 
@@ -108,7 +110,7 @@ class Messages:
         """Send the close frame, once."""
         if self._frames.state in (ConnectionState.OPEN, ConnectionState.REMOTE_CLOSING):
             with contextlib.suppress(ConnectionError):
-                self._writer.write(self._frames.send(events.CloseConnection(code, reason or None)))
+                transports.write(self._writer, self._frames.send(events.CloseConnection(code, reason or None)))
                 await self._writer.drain()
 
 
@@ -124,7 +126,7 @@ class Bytes:
             yield data
 
     async def send(self, data: bytes) -> None:
-        self._writer.write(data)
+        transports.write(self._writer, data)
         await self._writer.drain()
 
     async def close(self) -> None:
@@ -146,6 +148,7 @@ class SpdyStream:
         self._room = asyncio.Semaphore(self.FRAMES_MAX)
         self._is_abandoned = False
         self._ended = False
+        self.is_reset = False  # by the client
 
     async def __aiter__(self) -> AsyncIterator[bytes]:
         while (data := await self._incoming.get()) is not None:
@@ -162,12 +165,20 @@ class SpdyStream:
         """Nothing more comes from the client."""
         self._incoming.put_nowait(None)
 
+    def take_reset(self) -> None:
+        """The client neither sends nor reads any more."""
+        self.is_reset = True
+        self.take_end()
+
     def abandon(self) -> None:
         """Nobody reads this stream any more: what comes is dropped, and holds nothing up."""
         self._is_abandoned = True
         self._room.release()
 
     async def send(self, data: bytes) -> None:
+        """Raises ConnectionError if the client has gone, or has reset the stream."""
+        if self.is_reset:
+            raise ConnectionResetError("the client has reset the stream")
         if not self._ended and data:
             await self._connection.send_data(self.number, data)
 
@@ -235,7 +246,7 @@ class SpdyServer:
             case spdy.Reset():
                 known = self._streams.pop(event.stream, None)
                 if known is not None:
-                    known.take_end()
+                    known.take_reset()
             case spdy.Ping():
                 await self._transport.send(event.reply)
             case spdy.GoAway():

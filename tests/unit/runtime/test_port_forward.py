@@ -1,12 +1,13 @@
 """What a port-forward does at its ends."""
 
 import asyncio
+import socket
 from collections.abc import AsyncIterator
 from typing import Any
 
 import pytest
 
-from kubette.runtime import port_forward
+from kubette.runtime import port_forward, spdy, wire
 
 
 class Stream:
@@ -57,3 +58,29 @@ async def test_a_client_of_channels_is_told_when_the_last_connection_is_over() -
     async with server:
         await port_forward._forward_channels(messages, lambda _: asyncio.open_connection("127.0.0.1", port), (80,))
     assert messages.sent == [b"\0P\0", b"\1P\0", b"\0bye"]
+
+
+class Wire:
+    """The bytes that a SPDY server sends to its client."""
+
+    async def send(self, data: bytes) -> None:
+        await asyncio.sleep(0)
+
+
+@pytest.mark.parametrize("is_half_closed", [False, True])
+async def test_the_pod_is_hung_up_on_when_the_client_resets_its_stream(is_half_closed: bool) -> None:
+    transport: Any = Wire()
+    server = wire.SpdyServer(transport)
+    data = await server._handle(spdy.StreamOpened(1, finished=is_half_closed))
+    error = await server._handle(spdy.StreamOpened(3))
+    assert data is not None
+    assert error is not None
+    ours, pods = socket.socketpair()
+    with pods:
+        pods.sendall(b"an endless response")
+        await server._handle(spdy.Reset(1))
+        async with asyncio.timeout(60):
+            await port_forward._forward_pair(server, data, error, 80, lambda _: asyncio.open_connection(sock=ours))
+        await asyncio.sleep(0)
+        with pytest.raises(ConnectionError):
+            pods.sendall(b"that goes on")

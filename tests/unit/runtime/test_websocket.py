@@ -35,6 +35,9 @@ class Client:
     def write(self, data):
         self.got += data
 
+    def is_closing(self):
+        return False
+
     async def drain(self):
         pass
 

@@ -1,0 +1,46 @@
+"""An attachment to a unit, against a stand-in for init that sends output as fast as it is taken."""
+
+import asyncio
+import base64
+import contextlib
+import json
+
+import pytest
+
+from kubette.component_base import init_client
+
+CHUNK = bytes(64 << 10)
+CHUNKS = 512
+
+
+def line(message):
+    return json.dumps(message).encode() + b"\n"
+
+
+@pytest.mark.slow
+async def test_unread_output_stays_with_init_and_output_that_breaks_off_is_an_error(tmp_path):
+    output = line({"event": "Output", "params": {"stream": "stdout", "data": base64.b64encode(CHUNK).decode()}})
+    sent_all = asyncio.Event()
+
+    async def init(reader, writer):
+        with contextlib.closing(writer):
+            while text := await reader.readline():
+                call = json.loads(text)
+                writer.write(line({"id": call["id"]}))
+                if call["method"] == "AttachUnit":
+                    for _ in range(CHUNKS):
+                        writer.write(output)
+                        await writer.drain()
+                    sent_all.set()
+                    return
+
+    path = str(tmp_path / "init")
+    async with await asyncio.start_unix_server(init, path), init_client.attach("unit", path) as attachment:
+        with pytest.raises(TimeoutError):
+            await asyncio.wait_for(sent_all.wait(), 1.5)
+        await attachment.write(b"input still flows")
+        chunks = attachment.output()
+        for _ in range(CHUNKS):
+            assert await anext(chunks) == ("stdout", CHUNK)
+        with pytest.raises(init_client.InitUnavailable):
+            await anext(chunks)
