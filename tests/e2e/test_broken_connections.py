@@ -1,0 +1,500 @@
+"""Every kind of stream, broken by each of its ends in every way, before, during and after a transfer.
+
+In each case the other end must learn of it, the streams of bystanders must go on, and no process may hoard what a
+stalled reader does not take. The seed chooses the cases that run without `--long`.
+"""
+
+import contextlib
+import gzip
+import itertools
+import json
+import os
+import random
+import signal
+import socket
+import subprocess
+import time
+from collections.abc import Iterable, Iterator, Sequence
+from concurrent.futures import ThreadPoolExecutor
+
+import dns.message
+import dns.query
+import pytest
+
+from harness import isolation, oci_images, stream_ends
+from harness.eventually import eventually
+from harness.extension_server import rule
+from harness.stream_ends import BROKEN, PATIENCE_S, CommandEnd, End, ResponseEnd, SocketEnd
+from harness.stream_kinds import (
+    BOTH,
+    CLIENT,
+    CLOSE,
+    FAULTS,
+    HALF_CLOSE,
+    KINDS,
+    RESET,
+    SERVER,
+    STALL,
+    TEMPLATES,
+    WEBSOCKET,
+    Stream,
+    ask_api,
+    proxy_paths,
+    served_page,
+    server_behind,
+)
+from harness.stream_stage import HELD, MACHINE, PODS, TLS_PORT, HeldServer, Stage, request, response
+
+pytestmark = [pytest.mark.root, pytest.mark.needs("ip")]
+
+SEED = int(os.environ.get("KUBETTE_TEST_SEED", "1"))
+BEFORE = "before"
+DURING = "during"
+AFTER = "after"
+MOMENTS = (BEFORE, DURING, AFTER)
+BREAKS = (CLOSE, RESET, HALF_CLOSE)
+BYSTANDERS = ("exec", "upgraded-proxy", "node-port", "egress")
+MESSAGE_BYTES = 16 << 10  # It fits into the buffers of every stream.
+CONGESTION_BYTES = 6 << 20  # A log of this size is not rotated yet.
+GROWTH_BYTES_MAX = 40 << 20
+LONG_STALL_S = 40  # The event loop gives a TLS connection 30 seconds to close.
+# Each of these cases has found a fault, and runs with every seed.
+REGRESSIONS = (
+    ("node-port", CLIENT, RESET, BEFORE),
+    ("node-port", SERVER, RESET, DURING),
+    ("pod-proxy", SERVER, CLOSE, DURING),
+    ("service-proxy", SERVER, RESET, DURING),
+    ("pod-proxy", RESET, ""),
+    ("aggregated-api", CLIENT, STALL, AFTER),
+    ("upgraded-proxy", SERVER, STALL, AFTER),
+    ("attach", CLIENT, STALL, DURING),
+)
+
+
+def sampled(name: str, cases: Iterable[Sequence[str]], size: int) -> list[object]:
+    """Return the cases as parameters. All are marked as long, except for a sample and the regressions."""
+    every = list(cases)
+    chosen = [*random.Random(f"{SEED} {name}").sample(every, size), *REGRESSIONS]
+    return [pytest.param(*case, marks=[] if case in chosen else [pytest.mark.long]) for case in every]
+
+
+def stream_cases(faults: Sequence[str]) -> Iterator[tuple[str, str, str, str]]:
+    for (name, kind), end, fault, moment in itertools.product(KINDS.items(), BOTH, faults, MOMENTS):
+        is_possible = fault in (kind.client_faults if end == CLIENT else kind.server_faults)
+        if is_possible and (fault != STALL or opposite(end) in kind.senders):
+            yield name, end, fault, moment
+
+
+def opposite(end: str) -> str:
+    return SERVER if end == CLIENT else CLIENT
+
+
+def exchange(stream: Stream, senders: Sequence[str] = BOTH) -> None:
+    for name in senders:
+        sender = getattr(stream, name)
+        sender.send(MESSAGE_BYTES)
+        getattr(stream, opposite(name)).catch_up(sender)
+
+
+def break_socket(sock: socket.socket, fault: str) -> None:
+    getattr(SocketEnd(sock), fault)()
+
+
+def wait_hung_up(sock: socket.socket) -> None:
+    SocketEnd(sock).wait_ended(may_have_gaps=True)
+
+
+@pytest.fixture(scope="module")
+def shared_stage(new_cluster, tmp_path_factory):
+    with isolation.sealed(), contextlib.ExitStack() as stack:
+        cluster = new_cluster("broken", as_user=("env", "-u", "KUBETTE_OFFLINE"))
+        stack.callback(cluster.remove)
+        stage = Stage(cluster, tmp_path_factory.mktemp("streams"), stack)
+        yield stage, [KINDS[name].open(stage, stack) for name in BYSTANDERS]
+
+
+@pytest.fixture
+def check_bystanders(shared_stage):
+    def check():
+        for stream in shared_stage[1]:
+            exchange(stream)
+
+    return check
+
+
+@pytest.fixture
+def stage(shared_stage, check_bystanders):
+    stage = shared_stage[0]
+    yield stage
+    for server in (stage.http_server, stage.machine_server, stage.tls_server):
+        server.drop_held()
+    check_bystanders()
+
+
+@pytest.fixture
+def stack(stage):
+    with contextlib.ExitStack() as stack:
+        yield stack
+
+
+@contextlib.contextmanager
+def bounded_memory(stage: Stage) -> Iterator[None]:
+    before = stage.memory_bytes()
+    yield
+    growth = {process: size - before.get(process, size) for process, size in stage.memory_bytes().items()}
+    assert not {process: size for process, size in growth.items() if size > GROWTH_BYTES_MAX}
+
+
+@pytest.mark.parametrize(("name", "end", "fault", "moment"), sampled("breaks", stream_cases(BREAKS), 12))
+def test_the_other_end_learns_that_a_stream_broke(stage, stack, name, end, fault, moment):
+    kind = KINDS[name]
+    stream = kind.open(stage, stack)
+    breaker: End = getattr(stream, end)
+    other: End = getattr(stream, opposite(end))
+    if moment != BEFORE:
+        exchange(stream, kind.senders)
+    if moment == DURING:
+        for sender in kind.senders:
+            getattr(stream, sender).flood(min(CONGESTION_BYTES, kind.flood_bytes), blocked_s=0.3)
+    stays_open = fault == HALF_CLOSE and end in kind.half_closers
+    # A program that is terminated drops its input, and so does a socket that is closed with unread data.
+    is_orderly = stays_open or (fault == CLOSE and moment != DURING and not isinstance(breaker, CommandEnd))
+    if is_orderly and moment == AFTER and end in kind.senders:
+        breaker.send(MESSAGE_BYTES)
+
+    getattr(breaker, fault)()
+    if fault == HALF_CLOSE and not stays_open:
+        # Such an end still reads. The stack closes the other end, and then waits until this one has seen that.
+        reading = stack.enter_context(ThreadPoolExecutor(1)).submit(breaker.wait_ended, may_have_gaps=True)
+        stack.callback(reading.result)
+        stack.callback(other.close)
+
+    if end == CLIENT and stream.is_released is not None and not stays_open:
+        eventually(stream.is_released, timeout_s=PATIENCE_S)
+        return
+    has_ended_in_order = other.wait_ended()
+    if end in (kind.loud_resets if fault == RESET else kind.loud_closes):
+        assert not has_ended_in_order, "a stream that broke off looked whole"
+    elif is_orderly and end in kind.senders:
+        assert other.received_bytes == breaker.sent_bytes
+    if stays_open:
+        assert has_ended_in_order
+        breaker.catch_up(other)
+        exchange(stream, [opposite(end)])
+        other.close()
+        assert breaker.wait_ended()
+
+
+@pytest.mark.parametrize(("name", "end", "fault", "moment"), sampled("stalls", stream_cases([STALL]), 2))
+def test_a_stalled_reader_holds_up_only_its_own_stream(stage, stack, check_bystanders, name, end, fault, moment):
+    """At the moment "after", the writer closes while the reader still stalls."""
+    kind = KINDS[name]
+    stream = kind.open(stage, stack)
+    reader: End = getattr(stream, end)
+    writer: End = getattr(stream, opposite(end))
+    if moment != BEFORE:
+        exchange(stream, kind.senders)
+
+    with bounded_memory(stage):
+        writer.flood(kind.flood_bytes, blocked_s=1)
+        check_bystanders()
+
+    if kind.may_have_gaps:
+        writer.close()
+        assert reader.wait_ended(may_have_gaps=True)
+    elif moment == AFTER and kind.server_faults:
+        # Terminating a program would drop its input.
+        writer.half_close() if isinstance(writer, CommandEnd) else writer.close()
+        reader.catch_up(writer)
+        reader.wait_ended()
+    else:
+        reader.catch_up(writer)
+        exchange(stream, [opposite(end)])
+
+
+@pytest.mark.long
+def test_a_reader_that_stalls_long_after_the_writer_has_finished_gets_everything(stage, stack):
+    # The page drops a browser that does not respond to its pings.
+    names = [name for name, kind in KINDS.items() if CLOSE in kind.server_faults and name != "web-page"]
+    streams = {(name, size): KINDS[name].open(stage, stack) for name in names for size in (2 << 20, CONGESTION_BYTES)}
+    for (_, size), stream in streams.items():
+        stream.server.flood(size, blocked_s=0.3)
+        stream.server.close()
+
+    time.sleep(LONG_STALL_S)
+
+    for stream in streams.values():
+        stream.client.wait_ended()
+    missing = {case: stream.server.sent_bytes - stream.client.received_bytes for case, stream in streams.items()}
+    assert not {case: size for case, size in missing.items() if size > 0}
+
+
+def spdy(protocol: str) -> dict[str, str]:
+    return {"Connection": "Upgrade", "Upgrade": "SPDY/3.1", "X-Stream-Protocol-Version": protocol}
+
+
+EXEC = f"{PODS}/shell/exec?command=cat&stdin=true&stdout=true"
+ATTACH = f"{PODS}/shell/attach?stdout=true"
+FOLLOW = f"{PODS}/shell/log?follow=true"
+REQUESTS = {
+    "watch": request("GET", f"{PODS}?watch=true", {}),
+    "watch-over-websocket": request("GET", f"{PODS}?watch=true", WEBSOCKET),
+    "log": request("GET", FOLLOW, {}),
+    "log-over-websocket": request("GET", FOLLOW, WEBSOCKET),
+    "exec": request("GET", EXEC, WEBSOCKET),
+    "exec-over-spdy": request("POST", EXEC, spdy("v4.channel.k8s.io")),
+    "attach": request("GET", ATTACH, WEBSOCKET),
+    "attach-over-spdy": request("POST", ATTACH, spdy("v4.channel.k8s.io")),
+    "port-forward": request("GET", f"{PODS}/far/portforward?ports={TLS_PORT}", WEBSOCKET),
+    "port-forward-over-spdy": request("POST", f"{PODS}/far/portforward", spdy("portforward.k8s.io")),
+    "node-log": request("GET", f"/api/v1/nodes/{MACHINE}/proxy/logs/", {}),
+    "upload": request("POST", proxy_paths()["pod-proxy"].removesuffix(HELD) + "/", {}, bytes(1 << 16)),
+    "write": request("POST", TEMPLATES, {}, bytes(1 << 16)),
+}
+
+
+def leave_early(connect, message: bytes, fault: str) -> None:
+    """Leave in the middle of the request, right after it, and while the response begins."""
+    for size, wait_s in ((len(message) // 2, 0), *((len(message), 0.001 * 2**step) for step in range(-1, 7))):
+        # The server may have responded and closed by then.
+        with connect() as sock, contextlib.suppress(*BROKEN):
+            sock.sendall(message[:size])
+            if wait_s:
+                sock.settimeout(wait_s)
+                with contextlib.suppress(TimeoutError):
+                    sock.recv(1)
+            break_socket(sock, fault)
+            if fault == HALF_CLOSE:
+                wait_hung_up(sock)
+
+
+@pytest.mark.parametrize(("name", "fault"), sampled("requests", itertools.product(REQUESTS, BREAKS), 3))
+def test_a_client_may_leave_the_api_before_its_stream_has_begun(stage, name, fault):
+    leave_early(stage.connect_to_api, REQUESTS[name], fault)
+
+    eventually(lambda: stage.find_process("cat") is None, timeout_s=PATIENCE_S)
+
+
+@pytest.mark.parametrize("fault", sampled("page", itertools.product(BREAKS), 1))
+def test_a_browser_may_leave_the_page_before_its_stream_has_begun(stage, fault):
+    with served_page(stage) as (address, path):
+        for name, headers in (("", {}), ("world", WEBSOCKET), ("run", WEBSOCKET), ("schema/v1", {})):
+            message = request("GET", path + name, headers)
+            leave_early(lambda: socket.create_connection(address, PATIENCE_S), message, fault)
+        with socket.create_connection(address, PATIENCE_S) as sock:
+            sock.sendall(request("GET", path, {}))
+            assert b"<html" in ResponseEnd(sock).response.read()
+
+
+@pytest.mark.parametrize(
+    ("proxy", "fault", "upgrade"), sampled("proxies", itertools.product(proxy_paths(), BREAKS, ("", "websocket")), 2)
+)
+def test_a_server_that_leaves_without_a_response_is_unavailable(stage, stack, proxy, fault, upgrade):
+    client = ask_api(stage, stack, proxy_paths()[proxy], WEBSOCKET if upgrade else {})
+
+    break_socket(stack.enter_context(server_behind(stage, proxy).take()[0]), fault)
+
+    assert stream_ends.read_head(client).startswith(b"HTTP/1.1 503")
+
+
+def send_part(sock: socket.socket, message: bytes, moment: str) -> None:
+    sock.sendall(message[: {BEFORE: 0, DURING: len(message) - 20, AFTER: len(message)}[moment]])
+
+
+def take_review(stage: Stage, stack: contextlib.ExitStack) -> tuple[socket.socket, bytes]:
+    """Wait for a call of the webhook. Return its connection, and the response that allows the request."""
+    sock, head = stage.tls_server.take()
+    stack.enter_context(sock)
+    size = int(head.lower().partition(b"content-length:")[2].split()[0])
+    with sock.makefile("rb") as body:
+        review = json.loads(body.read(size))
+    review["response"] = {"uid": review.pop("request")["uid"], "allowed": True}
+    return sock, response(json.dumps(review).encode())
+
+
+def creation(label: str) -> bytes:
+    config_map = json.dumps({"metadata": {"name": "judged", "labels": {"judged": label}}}).encode()
+    return request("POST", "/api/v1/namespaces/default/configmaps?dryRun=All", {}, config_map)
+
+
+@pytest.fixture
+def webhook(stage, stack, fault):
+    """It judges the config maps with its label. The fixture is the request that creates one, as a dry run."""
+    hook = {
+        "name": "held.example.com",
+        "admissionReviewVersions": ["v1"],
+        "sideEffects": "None",
+        "timeoutSeconds": 15 if fault == STALL else 30,
+        "clientConfig": {"url": f"https://{stage.pod_address}:{TLS_PORT}{HELD}", "caBundle": stage.ca_bundle},
+        "rules": [rule("configmaps")],
+        "objectSelector": {"matchLabels": {"judged": "yes"}},
+    }
+    # This one gets a response that is no review, so its refusal shows that the configuration is in effect.
+    probe = {
+        **hook,
+        "name": "probe.example.com",
+        "clientConfig": {"url": f"https://{stage.pod_address}:{TLS_PORT}/", "caBundle": stage.ca_bundle},
+        "objectSelector": {"matchLabels": {"judged": "probe"}},
+    }
+    path = "/apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations"
+    stage.api("POST", path, {"metadata": {"name": "held"}, "webhooks": [hook, probe]})
+    stack.callback(stage.api, "DELETE", f"{path}/held")
+
+    def is_in_effect() -> bool:
+        with stage.connect_to_api() as sock:
+            sock.sendall(creation("probe"))
+            return stream_ends.read_head(sock).startswith(b"HTTP/1.1 500")
+
+    eventually(is_in_effect, timeout_s=PATIENCE_S)
+    return creation("yes")
+
+
+def webhook_cases() -> Iterator[tuple[str, str, str]]:
+    yield from itertools.product([SERVER], FAULTS, MOMENTS)
+    yield from itertools.product([CLIENT], BREAKS, MOMENTS)
+
+
+@pytest.mark.parametrize(("end", "fault", "moment"), sampled("webhook", webhook_cases(), 1))
+def test_a_call_of_a_webhook_ends_with_either_side(stage, stack, check_bystanders, webhook, end, fault, moment):
+    client = stack.enter_context(stage.connect_to_api())
+    client.sendall(webhook)
+    server, allowed = take_review(stage, stack)
+    send_part(server, allowed, moment)
+
+    if fault == STALL:
+        check_bystanders()
+    else:
+        break_socket(client if end == CLIENT else server, fault)
+
+    if end == CLIENT:
+        wait_hung_up(server)
+        return
+    status = int(stream_ends.read_head(client).split()[1])
+    if moment != AFTER:
+        assert status == 500
+    else:
+        assert status in ((201, 500) if fault == RESET else (201,))  # A reset may overtake the response.
+
+
+@pytest.mark.parametrize(("fault", "moment"), sampled("dns", itertools.product(FAULTS, MOMENTS), 1))
+def test_a_client_of_the_cluster_dns_harms_no_other(stage, stack, fault, moment):
+    service = stage.api("GET", "/api/v1/namespaces/kube-system/services/kube-dns")
+    address = service["spec"]["clusterIP"]
+    query = dns.message.make_query("kubernetes.default.svc.cluster.local", "A")
+    framed = query.to_wire(prepend_length=True)
+
+    def is_resolved(ask) -> bool:
+        with stage.in_pod(), contextlib.suppress(dns.exception.Timeout, EOFError):
+            return bool(ask(query, address, timeout=5).answer)
+        return False
+
+    eventually(lambda: is_resolved(dns.query.tcp), timeout_s=PATIENCE_S)
+    with stage.in_pod():
+        client = stack.enter_context(socket.create_connection((address, 53), PATIENCE_S))
+    send_part(client, 20 * framed, moment)
+
+    with bounded_memory(stage):
+        if fault == STALL:
+            client.settimeout(1)
+            with contextlib.suppress(TimeoutError, *BROKEN):
+                client.sendall(framed[-20:] if moment == DURING else b"")
+                client.sendall(1_000_000 * framed)
+        else:
+            break_socket(client, fault)
+        for ask in (dns.query.udp, dns.query.tcp):
+            eventually(lambda ask=ask: is_resolved(ask), timeout_s=PATIENCE_S)
+
+    if fault == HALF_CLOSE:
+        with client.makefile("rb") as responses:
+            assert responses.read().count(b"\x0akubernetes") >= {BEFORE: 0, DURING: 19, AFTER: 20}[moment]
+
+
+def copy_cases() -> Iterator[tuple[str, str, str]]:
+    for direction, end, fault in itertools.product(("download", "upload"), BOTH, (CLOSE, RESET, STALL)):
+        is_reader = (end == CLIENT) == (direction == "download")
+        if is_reader or fault != STALL:
+            yield direction, end, fault
+
+
+@pytest.mark.parametrize(("direction", "end", "fault"), sampled("cp", copy_cases(), 1))
+def test_a_copy_that_breaks_off_does_not_look_whole(stage, stack, check_bystanders, direction, end, fault):
+    """The file is sparse, and far too large to be copied before the fault."""
+    name = stage.new_name()
+    shell = eventually(lambda: stage.find_process("sleep", "infinity"))
+    in_pod = f"/proc/{shell.pid}/root/tmp/{name}"
+    on_host = str(stage.directory / name)
+    paths = [(on_host, on_host), (f"shell:/tmp/{name}", in_pod)]
+    (source, source_file), (target, target_file) = paths if direction == "upload" else reversed(paths)
+    with open(source_file, "wb") as file:
+        file.truncate(64 << 30)
+    stack.callback(os.remove, source_file)
+    command = stage.cluster.kubectl.command("cp", source, target)
+    client = CommandEnd(command, stage.cluster.environment)
+    stack.callback(client.reset)
+    eventually(lambda: os.path.getsize(target_file), timeout_s=PATIENCE_S)
+    stack.callback(os.remove, target_file)
+    tar = stage.find_process("tar")
+    stack.callback(eventually, lambda: not tar.is_running() or tar.kill())
+    breaker = client.process if end == CLIENT else tar
+
+    if fault == STALL:
+        with bounded_memory(stage):
+            breaker.send_signal(signal.SIGSTOP)
+            with pytest.raises(subprocess.TimeoutExpired):
+                client.process.wait(3)
+            check_bystanders()
+        stalled_at = os.path.getsize(target_file)
+        breaker.send_signal(signal.SIGCONT)
+        eventually(lambda: os.path.getsize(target_file) > stalled_at, timeout_s=PATIENCE_S)
+        return
+    breaker.send_signal(signal.SIGTERM if fault == CLOSE else signal.SIGKILL)
+
+    if end == SERVER:
+        assert not client.wait_ended(may_have_gaps=True)
+    elif direction == "upload":
+        eventually(lambda: not tar.is_running(), timeout_s=PATIENCE_S)
+    else:
+        # As under containerd, a command outlives its client, and then blocks on its output.
+        assert client.process.wait(PATIENCE_S)
+
+
+def pull_cases() -> Iterator[tuple[str, str, str]]:
+    yield from itertools.product([SERVER], BREAKS, MOMENTS)
+    yield from itertools.product([CLIENT], (CLOSE, RESET), (BEFORE, DURING))
+
+
+@pytest.mark.parametrize(("end", "fault", "moment"), sampled("pull", pull_cases(), 1))
+def test_a_pull_that_breaks_off_is_completed_by_the_next(stage, stack, tmp_path, end, fault, moment):
+    name = stage.new_name()
+    content = oci_images.layer(oci_images.file("data", random.Random(name).randbytes(1 << 16)))
+    blob = gzip.compress(content, 0, mtime=0)
+    oci_images.Layout(tmp_path / "layout").add("1", [content])
+    blobs = {path.name: path.read_bytes() for path in (tmp_path / "layout/blobs/sha256").iterdir()}
+    manifest = next(data for data in blobs.values() if data.startswith(b'{"schemaVersion"'))
+    listener = socket.create_server(("127.0.0.1", 0))
+    image = f"localhost:{listener.getsockname()[1]}/{name}:1"
+    registry = HeldServer(
+        listener,
+        document=lambda target: blobs.get(target.rpartition(":")[2], manifest),
+        held=oci_images.digest(blob),
+    )
+    stack.callback(registry.close)
+
+    def pull() -> CommandEnd:
+        client = CommandEnd(stage.cluster.command("ssh", MACHINE, "crictl", "pull", image), stage.cluster.environment)
+        stack.callback(client.close)
+        return client
+
+    client = pull()
+    server = stack.enter_context(registry.take()[0])
+    registry.stop_holding()
+    send_part(server, response(blob), moment)
+
+    if end == CLIENT:
+        getattr(client, fault)()
+        wait_hung_up(server)
+    else:
+        break_socket(server, fault)
+        client.wait_ended(may_have_gaps=True)
+
+    assert pull().wait_ended(may_have_gaps=True)
