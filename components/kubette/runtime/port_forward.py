@@ -100,9 +100,9 @@ async def _forward_pair(
         server.forget(error)
         return
     try:
-        async with asyncio.TaskGroup() as directions:
-            directions.create_task(_to_pod(data, writer))
-            directions.create_task(_from_pod(reader, data))
+        async with asyncio.TaskGroup() as group:
+            group.create_task(_to_pod(data, writer))
+            group.create_task(_from_pod(reader, data))
     except* OSError as problems:
         log.v(3, "Forwarded connection ended", port=port, err=problems.exceptions[0])
     finally:
