@@ -345,7 +345,7 @@ KINDS = {
     "web-page": Kind(web_page, **_LOG),
     "exec": Kind(_exec(is_spdy=False), loud_resets=(SERVER,), **_COMMAND),
     "exec-over-spdy": Kind(_exec(is_spdy=True), loud_resets=(SERVER,), **_COMMAND),
-    "attach": Kind(attach, flood_bytes=8 << 20, **_COMMAND),
+    "attach": Kind(attach, **_COMMAND),
     "ssh": Kind(ssh, loud_resets=(SERVER,), **_COMMAND),
     "port-forward": Kind(port_forward, half_closers=(CLIENT,)),
     "port-forward-killed": Kind(port_forward_killed, client_faults=(RESET,), server_faults=()),

@@ -33,6 +33,9 @@ log = logs.logger(__name__)
 CONNECTIONS_MAX = 1000
 # Output of attached containers and events, waiting for their reader.
 QUEUE_BYTES_MAX = 16 << 20
+# A unit's output waits while an attached client is this far behind. Its log waits too, so the wait has a limit.
+ATTACHED_BYTES_MAX = 1 << 20
+ATTACHED_WAIT_S = 60.0
 CALLS_MAX = 200
 
 
@@ -46,11 +49,12 @@ class Connection:
         self._closers: list[Callable[[], None]] = []
         self._subscribed = False
         self._calls = 0
+        self._scope = tasks.Scope()
 
     async def serve(self) -> None:
         """Until the client hangs up."""
         try:
-            async with tasks.Scope() as scope:
+            async with self._scope as scope:
                 while line := await self._reader.readline():
                     if self._calls >= CALLS_MAX:
                         return
@@ -128,11 +132,15 @@ class Connection:
     async def attach(self, params: dict[str, Any]) -> None:
         runner = _runner(self.manager, params["name"])
         name = params["name"]
+        behind = asyncio.Event()
 
         def tap(stream: str, data: bytes) -> None:
             for at in range(0, len(data), CHUNK_BYTES):
                 chunk = base64.b64encode(data[at : at + CHUNK_BYTES]).decode()
                 self.send({"event": "Output", "params": {"name": name, "stream": stream, "data": chunk}})
+            transport = self._writer.transport
+            if not transport.is_closing() and transport.get_write_buffer_size() > ATTACHED_BYTES_MAX:
+                behind.set()
 
         def ended() -> None:
             self.send({"event": "OutputEnd", "params": {"name": name}})
@@ -144,6 +152,22 @@ class Connection:
         runner.output_ended.append(ended)
         self._closers.append(functools.partial(_discard, runner.taps, tap))
         self._closers.append(functools.partial(_discard, runner.output_ended, ended))
+        self._scope.start(self._pace(runner, behind))
+
+    async def _pace(self, runner: ServiceRunner, behind: asyncio.Event) -> None:
+        """Hold up a unit's output whenever this client has fallen behind, until it has caught up."""
+        while True:
+            await behind.wait()
+            runner.hold_output()
+            try:
+                async with asyncio.timeout(ATTACHED_WAIT_S):
+                    await self._writer.drain()
+            except OSError:  # A timeout is one too.
+                self._writer.transport.abort()
+                return
+            finally:
+                runner.release_output()
+            behind.clear()
 
 
 def _discard(items: list[Any], item: Any) -> None:

@@ -118,6 +118,7 @@ class ServiceRunner:
         self._forked: set[int] = set()
         self._namespace = 0
         self._readers: list[streams.Reader] = []
+        self._output_holds = 0
         self._cri_log: streams.CriLogSink | None = None
         self._terminal = -1
         self._reports: dict[int, tuple[str, str]] = {}
@@ -400,6 +401,18 @@ class ServiceRunner:
     def _tap(self, stream: str, data: bytes) -> None:
         for tap in list(self.taps):
             tap(stream, data)
+
+    def hold_output(self) -> None:
+        """Read no output until `release_output` has been called as often."""
+        self._output_holds += 1
+        for reader in self._readers:
+            reader.pause()
+
+    def release_output(self) -> None:
+        self._output_holds -= 1
+        if not self._output_holds:
+            for reader in self._readers:
+                reader.resume()
 
     def _reader_ended(self, reader: streams.Reader) -> None:
         self._readers.remove(reader)

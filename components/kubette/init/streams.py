@@ -126,6 +126,13 @@ class Reader:
         self._tap(self.stream, data)
         return True
 
+    def pause(self) -> None:
+        """Stop reading, so that the writer blocks when the pipe is full. `drain` still reads."""
+        asyncio.get_running_loop().remove_reader(self.fd)
+
+    def resume(self) -> None:
+        asyncio.get_running_loop().add_reader(self.fd, self._readable)
+
     def drain(self) -> None:
         """Take what is in the pipe now, so that an exit is told after the output before it."""
         for _ in range(DRAIN_CHUNKS_MAX):
