@@ -14,7 +14,7 @@ from kubette.apimachinery.objects import Object
 from kubette.client import resources
 from kubette.client.reflector import Reflector
 from kubette.client.rest import Client
-from kubette.component_base import logs
+from kubette.component_base import error_text, logs
 
 log = logs.logger(__name__)
 
@@ -117,7 +117,11 @@ class ClientCertificates:
             if wanted != (self._authorities, self._proxy):
                 self._trust(*wanted)
         except (ValueError, TypeError, ssl.SSLError) as error:
-            log.error("Unable to load client CA bundle", configmap=f"{NAMESPACE}/{CONFIG_MAP}", err=error)
+            log.error(
+                "Unable to load client CA bundle",
+                configmap=f"{NAMESPACE}/{CONFIG_MAP}",
+                err=error_text.of_document(error),
+            )
 
 
 def _published_proxy(data: Mapping[str, str]) -> RequestHeader | None:

@@ -33,6 +33,13 @@ def describe(error: BaseException) -> str:
     return _of_http(error) or _of_system(error) or without_numbers(str(error)) or type(error).__name__
 
 
+def of_document(error: BaseException) -> str:
+    """Describe a failure to read what another program has written. A KeyError is then that program's fault."""
+    if isinstance(error, KeyError):
+        return f'the field "{error.args[0]}" is missing'
+    return "a field has the wrong type" if is_bug(error) else describe(error)
+
+
 def without_numbers(text: str) -> str:
     """Rewrite the system's errors that a longer message quotes."""
     return _ERROR_NUMBER.sub(lambda found: found[1].lower(), text)

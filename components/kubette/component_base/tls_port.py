@@ -109,8 +109,10 @@ async def _greet(connection: socket.socket, peer: str, new_protocol: NewProtocol
                 log.info(f"http: TLS handshake error from {peer}: client sent an HTTP request to an HTTPS server")
                 return
             await secure(connection, new_protocol, context())
-    except (OSError, RuntimeError) as error:  # the latter is uvloop's word for a connection that was reset
+    except OSError as error:
         log.v(2, f"http: TLS handshake error from {peer}", err=error)
+    except RuntimeError:  # That is uvloop's word for a connection that was reset.
+        log.v(2, f"http: TLS handshake error from {peer}", err="connection reset by peer")
 
 
 async def _wait_readable(sock: socket.socket) -> None:

@@ -14,7 +14,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from urllib.parse import urlsplit
 
-from kubette.component_base import logs
+from kubette.component_base import error_text, logs
 from kubette.component_base.run import StartupError
 from kubette.etcd.options.config import Config
 from kubette.etcd.peers import peer_http
@@ -218,7 +218,7 @@ async def _ask(url: str, context: ssl.SSLContext | None, timeout_s: float) -> tu
         members = [membership.from_json(json.dumps(each).encode()) for each in json.loads(body)]
         return members, int(headers["x-etcd-cluster-id"], 16)
     except (OSError, TimeoutError, ValueError, KeyError) as error:
-        log.warning("Could not get the cluster's members", url=url, err=str(error) or type(error).__name__)
+        log.warning("Could not get the cluster's members", url=url, err=error_text.of_document(error))
         return None
 
 

@@ -19,6 +19,10 @@ _TIMEOUT_S = 30.0
 _LOCK_WAIT = ("-w", "5")  # another process may hold the xtables lock
 
 
+class RestoreError(RuntimeError):
+    """iptables-restore has failed. A plain RuntimeError would be logged as a bug of ours."""
+
+
 async def _run(*command: str, text: str = "") -> tuple[int, str, str]:
     """(exit code, output, errors).
 
@@ -87,7 +91,7 @@ class Iptables:
     async def apply(
         self, ports: Sequence[ServicePort], pod_network: str = "", node_port_ips: tuple[str, ...] = EVERY
     ) -> None:
-        """Raises RuntimeError with the program's words; the caller tries again."""
+        """Raises RestoreError with the program's words; the caller tries again."""
         await self._write(ports, node_port_ips)
         # A terminating endpoint has flows but no rule, so flows can become stale while the rules stay the same.
         await asyncio.to_thread(self._flows.forget_stale, ports)
@@ -103,7 +107,7 @@ class Iptables:
         code, _, err = await _run("iptables-restore", *_LOCK_WAIT, "--noflush", text=text_now)
         if code:
             self._failures.inc()
-            raise RuntimeError(f"failed to execute iptables-restore: exit status {code}: {err.strip()}")
+            raise RestoreError(f"failed to execute iptables-restore: exit status {code}: {err.strip()}")
         self._written = text
         for table in ("filter", "nat"):
             self._rules.set(text.partition(f"*{table}\n")[2].partition("COMMIT")[0].count("\n-A "), "IPv4", table)

@@ -12,7 +12,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from kubette.apimachinery.objects import Object
-from kubette.component_base import config_file, logs
+from kubette.component_base import config_file, error_text, logs
 from kubette.cri import api_pb2
 from kubette.runtime import hooks
 from kubette.runtime.errors import CriError
@@ -92,7 +92,9 @@ def _read_directory(directory: Path) -> dict[str, _Definition]:
         try:
             definitions = _read_file(file)
         except (KeyError, TypeError, ValueError, AttributeError, OSError, config_file.ConfigFileError) as error:
-            log.error("Skipped a CDI specification that cannot be read", file=str(file), err=error)
+            log.error(
+                "Skipped a CDI specification that cannot be read", file=str(file), err=error_text.of_document(error)
+            )
             continue
         conflicts |= found.keys() & definitions.keys()
         found |= definitions

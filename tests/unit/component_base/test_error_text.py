@@ -36,3 +36,8 @@ def test_an_error_class_of_ours_is_no_bug_whatever_it_derives_from():
 
     assert error_text.is_bug(KeyError("uid"))
     assert not error_text.is_bug(UnknownKindError("no such kind"))
+
+
+def test_what_another_program_left_out_is_named():
+    assert error_text.of_document(KeyError("kind")) == 'the field "kind" is missing'
+    assert error_text.of_document(TypeError("'int' object is not iterable")) == "a field has the wrong type"

@@ -11,7 +11,7 @@ import ssl
 from collections.abc import Sequence
 from dataclasses import dataclass
 
-from kubette.component_base import logs
+from kubette.component_base import error_text, logs
 from kubette.component_base.run import StartupError
 from kubette.etcd.member.server import Server
 from kubette.etcd.peers import peer_http
@@ -91,7 +91,7 @@ class Checker:
                         "failed hash kv request",
                         remote_peer_id=f"{member.id:x}",
                         requested_revision=revision,
-                        err=error,
+                        err=error_text.of_document(error),
                     )
         return found
 

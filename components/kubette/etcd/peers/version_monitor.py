@@ -12,7 +12,7 @@ import json
 import ssl
 from collections.abc import Awaitable, Callable
 
-from kubette.component_base import logs
+from kubette.component_base import error_text, logs
 from kubette.etcd import version
 from kubette.etcd.member.server import Server
 from kubette.etcd.peers import peer_http
@@ -136,5 +136,5 @@ async def ask(member: Member, context: ssl.SSLContext | None) -> str:
             if version.is_version(said):
                 return str(said)
         except (OSError, TimeoutError, ValueError, KeyError, TypeError) as error:
-            log.v(2, "failed to get version", remote_member_id=f"{member.id:x}", err=str(error) or type(error).__name__)
+            log.v(2, "failed to get version", remote_member_id=f"{member.id:x}", err=error_text.of_document(error))
     return ""

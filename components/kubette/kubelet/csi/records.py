@@ -11,7 +11,7 @@ import os
 from collections.abc import Iterator
 from pathlib import Path
 
-from kubette.component_base import logs
+from kubette.component_base import error_text, logs
 from kubette.kubelet.csi.volume import Identity
 from kubette.kubelet.volumes.persistent import CSI_DIRECTORY
 
@@ -113,7 +113,7 @@ def _read(path: Path) -> Identity | None:
             is_attachable=data.get("attachRequired") != "false",
         )
     except (OSError, ValueError, KeyError, TypeError) as error:
-        log.error("Failed to read the record of a CSI volume", path=str(path), err=error)
+        log.error("Failed to read the record of a CSI volume", path=str(path), err=error_text.of_document(error))
         return None
 
 

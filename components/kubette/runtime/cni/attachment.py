@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from kubette.apimachinery.objects import Object
-from kubette.component_base import logs
+from kubette.component_base import error_text, logs
 from kubette.cri import api_pb2
 from kubette.runtime.cni import invoke, protocol
 from kubette.runtime.cni.protocol import CniError, Network
@@ -52,7 +52,11 @@ class Attachment:
             network = protocol.parse_network(json.dumps(saved["network"]), is_list=True)
             values = protocol.capability_values(self.config)
         except (OSError, ValueError, LookupError, TypeError, CniError) as error:
-            log.warning("Could not read the record of a network attachment", path=str(self.record), err=error)
+            log.warning(
+                "Could not read the record of a network attachment",
+                path=str(self.record),
+                err=error_text.of_document(error),
+            )
             self.record.unlink(missing_ok=True)
             return
         must_succeed = saved.get("result") is not None and network == current

@@ -28,6 +28,7 @@ _OF_INTERPRETER = (
     "Unclosed client session",
     "Unclosed connect",
 )
+_PANIC_OF_DNS = "[ERROR] Recovered from panic"
 _QUOTED = r'"((?:[^"\\]|\\.)*)"'
 _KLOG = re.compile(rf"([IWE])\d{{4}} [\d:.]+ +\d+ \w+\.py\] {_QUOTED}(.*)")
 _PAIR = re.compile(rf" (\w+)=(?:{_QUOTED}|\S*)")
@@ -101,6 +102,8 @@ def _of_line(line: Line) -> Incident | None:
         return _of_signal(line, int(killed[1]))
     if line.text.startswith(_OF_INTERPRETER) or _WARNING.match(line.text):
         return Incident(Kind.WARNING, *line)
+    if line.text.startswith(_PANIC_OF_DNS):
+        return Incident(Kind.INTERNAL_ERROR, *line)
     if klog := _KLOG.fullmatch(line.text):
         keys = [pair[1] for pair in _PAIR.finditer(klog[3])]
         return _of_entry(line, f'"{klog[2]}"{klog[3]}', is_error=klog[1] == "E", is_internal="exception" in keys)

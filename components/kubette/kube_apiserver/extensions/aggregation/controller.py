@@ -12,7 +12,7 @@ from functools import partial
 import orjson
 
 from kubette.apimachinery import meta, status
-from kubette.component_base import logs
+from kubette.component_base import error_text, logs
 from kubette.kube_apiserver.catalogue import openapi_protobuf
 from kubette.kube_apiserver.catalogue.remote import RemoteAPI
 from kubette.kube_apiserver.connections import Unreachable
@@ -172,7 +172,7 @@ def _can_be_merged(openapi_v2: bytes) -> bool:
         openapi_protobuf.document(theirs)
         return all(isinstance(theirs.get(section, {}), dict) for section in ("paths", "definitions", "parameters"))
     except (AttributeError, LookupError, TypeError, ValueError) as error:
-        log.error("Failed to read the OpenAPI document of an aggregated API", err=repr(error))
+        log.error("Failed to read the OpenAPI document of an aggregated API", err=error_text.of_document(error))
         return False
 
 

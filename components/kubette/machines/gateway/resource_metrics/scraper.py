@@ -8,7 +8,7 @@ from dataclasses import dataclass, field
 
 from kubette.client import resources
 from kubette.client.rest import FAILURES, Client
-from kubette.component_base import logs
+from kubette.component_base import error_text, logs
 from kubette.machines.gateway.resource_metrics import usage
 from kubette.machines.gateway.resource_metrics.usage import Reading, Usage
 from kubette.stdx import cluster_time
@@ -55,7 +55,7 @@ class Scraper:
                 try:
                     node.usage = await self._measure(name, node)
                 except (*FAILURES, TimeoutError, KeyError) as error:
-                    log.error("Failed to scrape node", err=repr(error), node=name)
+                    log.error("Failed to scrape node", err=error_text.of_document(error), node=name)
                     node.reading = node.usage = None
                 node.fresh_until = self._clock.monotonic() + FRESH_S
             return node.usage
