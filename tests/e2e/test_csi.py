@@ -1,51 +1,28 @@
 """A small CSI driver of our own on one node. The test does the work of the driver's attacher and resizer."""
 
 import json
-import sys
 from collections.abc import Iterator
-from pathlib import Path
 
 import pytest
 
-import kubette
 from harness.cluster import Cluster
 from harness.eventually import eventually
 from harness.kubectl import Kubectl
+from harness.node_plugins import CSI_DRIVER as DRIVER
+from harness.node_plugins import csi_driver_pod
 from kubette.api import csi
 from kubette.apimachinery.objects import Object
 
 pytestmark = pytest.mark.any_style
 
-DRIVER = "small.csi.example.com"
 NODE = "node02"
 SOCKET = f"/var/lib/kubelet/plugins_registry/{DRIVER}.sock"
-SOURCE = Path(__file__).parent.parent / "harness" / "csi_driver.py"
 FAULTS = ("error", "lie", "hang")
 
 
 def made(kind: str, name: str, **fields: object) -> Object:
     version = "storage.k8s.io/v1" if kind == "CSIDriver" else "v1"
     return {"apiVersion": version, "kind": kind, "metadata": {"name": name}, **fields}
-
-
-def driver_pod() -> Object:
-    """It runs the tests' own Python, which has gRPC and which every machine sees."""
-    python = {sys.prefix, sys.base_prefix, str(Path(kubette.__path__[0]).parent)} - {"/usr"}
-    paths = {"kubelet": "/var/lib/kubelet", "volumes": "/volumes"}
-    paths |= {f"python-{number}": path for number, path in enumerate(sorted(python))}
-    mounts = [{"name": name, "mountPath": path} for name, path in paths.items()]
-    mounts[0]["mountPropagation"] = "Bidirectional"
-    paths["volumes"] = "/var/lib/small-csi"
-    container = {
-        "name": "driver",
-        "image": "python",
-        "command": [sys.executable, "-c", SOURCE.read_text(), DRIVER],
-        "securityContext": {"privileged": True},
-        "volumeMounts": mounts,
-    }
-    volumes = [{"name": name, "hostPath": {"path": path, "type": "DirectoryOrCreate"}} for name, path in paths.items()]
-    spec = {"nodeName": NODE, "terminationGracePeriodSeconds": 0, "containers": [container], "volumes": volumes}
-    return made("Pod", "driver", spec=spec)
 
 
 def pod(name: str, **sources: Object) -> Object:
@@ -96,7 +73,7 @@ def driver(cluster: Cluster, kubectl: Kubectl) -> Iterator[None]:
         "tokenRequests": [{"audience": "vault"}],
     }
     secrets = [made("Secret", f"for-{use}", stringData={"key": use}) for use in ("stage", "inline")]
-    kubectl.apply(made("CSIDriver", DRIVER, spec=spec), driver_pod(), *secrets)
+    kubectl.apply(made("CSIDriver", DRIVER, spec=spec), csi_driver_pod(NODE), *secrets)
     yield
     kubectl("delete", "pods", "--field-selector=metadata.name!=driver", timeout_s=120)
     kubectl("delete", "pod/driver", f"csidriver/{DRIVER}", "pv/csi-one", "pv/csi-two", "--wait=false")

@@ -1,42 +1,26 @@
 """A DRA driver and a device plugin of our own give devices to pods on node01."""
 
 import json
-import subprocess
-import sys
-from collections.abc import Callable, Iterator
-from pathlib import Path
-from typing import Any
+from collections.abc import Iterator
 
 import pytest
 
-from harness import device_driver
 from harness.cluster import Cluster
 from harness.device_driver import DRIVER, RESOURCE
 from harness.eventually import eventually
 from harness.kubectl import Kubectl
+from harness.node_plugins import Ask, device_drivers
 from kubette.apimachinery.objects import Object
 
 pytestmark = pytest.mark.style("kubeadm")
 
 NODE = "node01"
-Ask = Callable[[str], Any]
 
 
 @pytest.fixture
 def ask(cluster: Cluster, kubectl: Kubectl) -> Iterator[Ask]:
     """Sends a command to the driver."""
-    source = Path(device_driver.__file__).read_text()
-    command = cluster.command("ssh", NODE, "--", sys.executable, "-c", source)
-    with subprocess.Popen(
-        command, env=cluster.environment, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True
-    ) as process:
-
-        def send(line: str) -> Any:
-            assert process.stdin is not None
-            assert process.stdout is not None
-            print(line, file=process.stdin, flush=True)
-            return json.loads(process.stdout.readline())
-
+    with device_drivers(cluster, NODE) as send:
         try:
             yield send
         finally:
