@@ -11,6 +11,7 @@ import pytest
 
 from harness import api_in_process
 from harness.api_in_process import Answer, Api
+from kubette.apimachinery import timestamps
 from kubette.apimachinery.objects import Object
 
 MAPS = "/api/v1/namespaces/default/configmaps"
@@ -281,3 +282,16 @@ async def test_a_forced_deletion_stores_its_grace_period_before_the_pod_goes(api
     assert last["deletionGracePeriodSeconds"] == 0
     assert int(last["resourceVersion"]) == int(version) + 2  # Watchers see the mark and then the removal.
     assert (await api("GET", f"{pods}/a")).status == 404
+
+
+async def test_a_shorter_grace_period_never_ends_in_the_past(api: Api, monkeypatch: pytest.MonkeyPatch) -> None:
+    pods = "/api/v1/namespaces/default/pods"
+    spec = {"nodeName": "a", "containers": [{"name": "c", "image": "i"}]}
+    await api("POST", pods, {"metadata": {"name": "a"}, "spec": spec})
+    first = (await api("DELETE", f"{pods}/a", {"gracePeriodSeconds": 600})).body["metadata"]
+    began = timestamps.parse_time(first["deletionTimestamp"]) - 600
+    monkeypatch.setattr(type(api.app.core.clock), "wall", lambda _: began + 100)
+    for asked_s, stored_s, end_s in ((300, 300, 300), (30, 1, 100)):
+        marked = (await api("DELETE", f"{pods}/a", {"gracePeriodSeconds": asked_s})).body["metadata"]
+        assert marked["deletionGracePeriodSeconds"] == stored_s
+        assert timestamps.parse_time(marked["deletionTimestamp"]) == began + end_s

@@ -268,8 +268,10 @@ def plan_delete(call: Call, old: Object, opts: DeleteOptions) -> Object | Remove
     elif grace < (metadata.get("deletionGracePeriodSeconds") or 0):
         # A second delete may only shorten the wait.
         began = timestamps.parse_time(metadata["deletionTimestamp"]) - metadata["deletionGracePeriodSeconds"]
-        metadata["deletionTimestamp"] = timestamps.format_time(began + grace)
-        metadata["deletionGracePeriodSeconds"] = grace
+        is_over = began + grace < now
+        metadata["deletionTimestamp"] = timestamps.format_time(now if is_over else began + grace)
+        # A period that is over already leaves one second, so that the kubelet still confirms the end.
+        metadata["deletionGracePeriodSeconds"] = min(grace, 1) if is_over else grace
     if is_namespace:
         old.setdefault("status", {})["phase"] = "Terminating"
     return old
