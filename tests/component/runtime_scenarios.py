@@ -261,19 +261,26 @@ def the_runtime_may_be_killed_and_nothing_is_lost(node: Node) -> None:
         "while [ ! -e /stop/it ]; do sleep 0.05; done; exit 9",
         mounts=[_volume()],
     )
+    wait = "while [ ! -e /stop/it ]; do sleep 0.05; done"
+    done = node.container(node.sandbox("done"), "busybox", "sh", "-c", wait, mounts=[_volume()])
     pid = _pid(node, container)
     begun = node.container(node.sandbox("begun"), "busybox", "sleep", "1000")
     node.process.kill()
     node.process.wait()
-    # As if it had been killed between the start of this one and writing that down.
-    written = Path("/var/lib/containerd/io.containerd.grpc.v1.cri/containers", begun, "status")
-    written.write_text(json.dumps({**json.loads(written.read_text()), "started_at": 0, "pid": 0}))
+    # As if it had been killed between the start of these and writing that down.
+    for unwritten in (begun, done):
+        written = Path("/var/lib/containerd/io.containerd.grpc.v1.cri/containers", unwritten, "status")
+        written.write_text(json.dumps({**json.loads(written.read_text()), "started_at": 0, "pid": 0}))
+    # As if it had been killed while it wrote a file. `removal_leaves_nothing` has to remove this sandbox.
+    (BUNDLES / sandbox[0] / ".config.json.draft").touch()
     Path("/tmp/volume/it").touch()
+    eventually(lambda: not _processes(wait))
     node.process = node.start()
     eventually(node.network_ready)
     assert _pid(node, container) == pid
     eventually(lambda: node.status(gone).state == cri.CONTAINER_EXITED)
     assert node.status(gone).exit_code == 9
+    eventually(lambda: node.status(done).reason == "Completed")
     assert node.status(begun).state == cri.CONTAINER_RUNNING
     assert node.exec(begun, "hostname").stdout == b"begun\n"
     assert node.exec(container, "hostname").stdout == b"survivor\n"

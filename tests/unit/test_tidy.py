@@ -236,6 +236,7 @@ def test_the_package_installs_no_program_that_a_host_may_have_itself() -> None:
 HOST_LAYERS = ("cli/", "cluster/", "library/", "machines/", "testing/", "tools/")
 MAY_DELETE_TREES = {
     "machines/ownership.py",
+    "machines/tree_deletion.py",
     # These delete only on a machine's disk, or in a copy of one.
     "machines/gateway/local_path/folders.py",
     "machines/tree_copy.py",
@@ -248,7 +249,7 @@ def host_sources() -> dict[str, str]:
 
 
 def test_trees_on_the_host_are_deleted_only_with_proof_of_ownership() -> None:
-    banned = re.compile(r'\brmtree\b(?!`)|\bremovedirs\b|shutil\.move\b|\btree_deletion\b|"rm", "-f?r')
+    banned = re.compile(r'\brmtree\b(?!`)|\bremovedirs\b|shutil\.move\b|\btree_(deletion|removal)\b|"rm", "-f?r')
     found = {name for name, text in host_sources().items() if banned.search(text)}
     assert found - MAY_DELETE_TREES == set(), "use ownership.remove or ownership.publish"
 

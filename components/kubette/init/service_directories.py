@@ -2,13 +2,14 @@
 "Sandboxing").
 """
 
+import contextlib
 import os
-import shutil
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 
 from kubette.init import accounts
 from kubette.init.service_spec import ServiceSpec
+from kubette.stdx import tree_removal
 
 _BASES = {
     "RuntimeDirectory": "/run",
@@ -62,7 +63,8 @@ def remove(spec: ServiceSpec, will_run_again: bool) -> None:
     if spec.preserve_runtime_directory == "yes" or (spec.preserve_runtime_directory == "restart" and will_run_again):
         return
     for name in spec.directories.get("RuntimeDirectory", ()):
-        shutil.rmtree(Path(_BASES["RuntimeDirectory"], name), ignore_errors=True)
+        with contextlib.suppress(OSError):
+            tree_removal.remove(Path(_BASES["RuntimeDirectory"], name))
 
 
 def clean(spec: ServiceSpec, what: Sequence[str]) -> bool:
@@ -76,5 +78,5 @@ def clean(spec: ServiceSpec, what: Sequence[str]) -> bool:
     named = [(Path(_BASES[kind]), name) for kind in kinds for name in spec.directories.get(kind, ())]
     for base, name in named:
         if (base / name).is_dir() and base.resolve() in (base / name).resolve().parents:
-            shutil.rmtree(base / name)
+            tree_removal.remove(base / name)
     return bool(named)

@@ -6,9 +6,9 @@ decision.
 
 import asyncio
 import collections
+import contextlib
 import json
 import os
-import shutil
 import signal
 import uuid
 from collections.abc import Callable, Collection, Mapping
@@ -35,7 +35,7 @@ from kubette.init.loader import LoadedUnit
 from kubette.init.service_spec import ServiceSpec
 from kubette.init.unit_events import ALL, CONTROL, MAIN
 from kubette.init.unit_state import SubState
-from kubette.stdx import control_groups, saved_text
+from kubette.stdx import control_groups, saved_text, tree_removal
 from kubette.stdx.clock import Clock
 
 NOTIFY_SOCKET = "/run/systemd/notify"
@@ -611,9 +611,8 @@ class ServiceRunner:
         self.main_pid = self.control_pid = 0
         if self.spec.sandbox.private_tmp and self.invocation_id:
             for parent in sandbox.TEMPORARY:
-                shutil.rmtree(
-                    Path(parent, sandbox.private_directory(self.name, self.invocation_id)), ignore_errors=True
-                )
+                with contextlib.suppress(OSError):
+                    tree_removal.remove(Path(parent, sandbox.private_directory(self.name, self.invocation_id)))
         service_directories.remove(
             self.spec, self.machine.state is SubState.AUTO_RESTART or self._host.will_start_again(self.name)
         )

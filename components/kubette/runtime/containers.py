@@ -6,13 +6,13 @@ restarted at any moment without a container noticing.
 """
 
 import asyncio
+import contextlib
 import dataclasses
 import json
 import os
 import re
 import resource
 import secrets
-import shutil
 import signal
 import stat
 import sys
@@ -40,7 +40,7 @@ from kubette.runtime import config as settings_module
 from kubette.runtime.errors import CriError
 from kubette.runtime.one_id import interception
 from kubette.runtime.user_namespaces import requests as user_namespaces
-from kubette.stdx import clock, control_groups, files, id_maps
+from kubette.stdx import clock, control_groups, files, id_maps, tree_removal
 
 log = logs.logger(__name__)
 
@@ -372,10 +372,13 @@ class Containers:
                 ),
             )
         await self.stop(container, 0)
-        await self._init.forget(container.unit)
+        if container.status.state == api_pb2.CONTAINER_CREATED:
+            await self._init.end(container.unit)  # init may still be starting it for a runtime that was killed.
+        else:
+            await self._init.forget(container.unit)
         self._cgroups.remove(self._group(container))
         for directory in (self._settings.task(container.id), self._settings.layer(container.id)):
-            await asyncio.to_thread(_remove_tree, directory)
+            await asyncio.to_thread(tree_removal.remove, directory)
         self._settings.agent_socket(container.id).unlink(missing_ok=True)
         self.store.remove(container.id)
         self._tell_images_in_use()
@@ -423,10 +426,8 @@ class Containers:
         if container.id in self._starting:
             self._starting[container.id] = unit
             return False
-        if status.state == api_pb2.CONTAINER_CREATED and unit.get("ActiveState") == "active":
-            # The runtime that started it was killed before it had written that down.
-            status.started_at, status.pid = self._now_ns(), int(unit["MainPID"])
-            self.store.save_observed(container)
+        if status.state == api_pb2.CONTAINER_CREATED and unit.get("ActiveState") != "activating":
+            self._notice_start(container)
         if status.state != api_pb2.CONTAINER_RUNNING or unit.get("ActiveState") not in ("inactive", "failed"):
             return False
         code = int(unit.get("ExecMainStatus") or 0)
@@ -441,6 +442,17 @@ class Containers:
         self._cgroups.kill(self._group(container))
         self._cgroups.remove(self._group(container))
         return True
+
+    def _notice_start(self, container: records.Container) -> None:
+        """The runtime that started a container may have been killed before it had written that down.
+
+        The container may also have ended since. If it still counted as created, the kubelet would run it again.
+        """
+        pid_file = self._settings.task(container.id) / "pid_file"
+        with contextlib.suppress(OSError, ValueError):
+            container.status.pid = int(pid_file.read_text())
+            container.status.started_at = self._now_ns()
+            self.store.save_observed(container)
 
     def unit_missing(self, container: records.Container) -> bool:
         """No unit of a running container is left (a reboot): nobody saw its end."""
@@ -549,24 +561,6 @@ def repair_directory_modes(settings: settings_module.Settings) -> None:
     for directory in (settings.tasks, settings.layers):
         if directory.is_dir() and stat.S_IMODE(directory.stat().st_mode) == stat.S_IRWXU:
             directory.chmod(0o711)
-
-
-def _remove_tree(directory: Path) -> None:
-    """Remove a tree even where overlayfs left directories without permissions."""
-
-    def allow(function: Any, path: str, _: Any) -> None:
-        try:
-            if Path(path) != directory:  # The directory above the tree belongs to all containers.
-                os.chmod(os.path.dirname(path), stat.S_IRWXU)
-            if os.path.isdir(path) and not os.path.islink(path):
-                os.chmod(path, stat.S_IRWXU)
-                shutil.rmtree(path, ignore_errors=True)
-            else:
-                os.unlink(path)
-        except OSError:
-            pass
-
-    shutil.rmtree(directory, onerror=allow)
 
 
 def _catches(pid: int, number: int) -> bool:

@@ -21,7 +21,7 @@ from kubette.runtime.errors import CriError
 from kubette.runtime.network_choice import Networks
 from kubette.runtime.pod_network import PodNetwork
 from kubette.runtime.user_namespaces import requests as user_namespaces
-from kubette.stdx import clock, files
+from kubette.stdx import clock, files, tree_removal
 
 log = logs.logger(__name__)
 
@@ -147,7 +147,6 @@ class Sandboxes:
         users = user_namespace(sandbox)
         await self._make_namespaces(sandbox)
         if options.network != api_pb2.NODE:
-            self.store.save(sandbox)  # A plugin may take long, and the runtime may be killed meanwhile.
             try:
                 status.ip = await self.networks.attach(sandbox)
             except (CriError, OSError) as error:
@@ -191,14 +190,15 @@ class Sandboxes:
         """Create the namespaces that must exist before the pause process does."""
         status = sandbox.status
         own_network = sandbox.config.linux.security_context.namespace_options.network != api_pb2.NODE
+        if own_network:
+            status.network_namespace = self._network.namespace_path(sandbox.id)
+            self.store.save(sandbox)  # If the runtime is killed from now on, its successor must find the namespace.
         if users := user_namespace(sandbox):
             from kubette.runtime.user_namespaces import creation
 
-            status.network_namespace = self._network.namespace_path(sandbox.id) if own_network else ""
-            self.store.save(sandbox)  # If the runtime is killed now, its successor must find the namespace.
             await creation.create(users, self.user_namespace_path(sandbox), status.network_namespace)
         elif own_network:
-            status.network_namespace = self._network.make_namespace(sandbox.id)
+            self._network.make_namespace(sandbox.id)
 
     async def stop(self, sandbox: records.Sandbox) -> None:
         """Kill the pause process and give the network back; doing it again is no error.
@@ -227,7 +227,7 @@ class Sandboxes:
         if user_namespace(sandbox):
             with contextlib.suppress(OSError):  # It was never mounted, or a reboot took it.
                 syscalls.umount(str(self.user_namespace_path(sandbox)))
-        _remove_bundle(self._settings.task(sandbox.id))
+        tree_removal.remove(self._settings.task(sandbox.id))
 
     async def remove(self, sandbox: records.Sandbox) -> None:
         """Stop it and forget it. Its containers are gone already."""
@@ -307,13 +307,6 @@ async def launch(init: units.Units, unit: str, description: str, bundle: Path, s
     if failure:
         text = f"unable to start container process: error during container init: {failure}"
         raise CriError("UNKNOWN", f"{_CREATE_FAILED}: {text}: unknown")
-
-
-def _remove_bundle(bundle: Path) -> None:
-    for name in ("pause", "pid_file", "error_file", "config.json", "userns"):
-        (bundle / name).unlink(missing_ok=True)
-    if bundle.is_dir():
-        bundle.rmdir()
 
 
 def _name(meta: api_pb2.PodSandboxMetadata) -> str:

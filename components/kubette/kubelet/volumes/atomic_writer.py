@@ -32,6 +32,7 @@ def write(directory: Path, payload: Mapping[str, File], group: int | None = None
     link = directory / DATA
     old = os.readlink(link) if link.is_symlink() else ""
     if old and _read(directory / old) == dict(payload):
+        _finish(directory, payload, old)  # The kubelet may have been killed right after it had replaced the link.
         return False
     stamp = time.strftime("..%Y_%m_%d_%H_%M_%S.", time.gmtime()) + str(time.time_ns() % 10**10)
     fresh = directory / stamp
@@ -51,7 +52,12 @@ def write(directory: Path, payload: Mapping[str, File], group: int | None = None
     temporary.unlink(missing_ok=True)
     temporary.symlink_to(stamp)
     os.replace(temporary, link)
-    # The visible names: links for the new ones, none for those that went.
+    _finish(directory, payload, stamp)
+    return True
+
+
+def _finish(directory: Path, payload: Mapping[str, File], stamp: str) -> None:
+    """Give each name of the payload its visible link, and remove the other links and the older files."""
     wanted = {path.split("/")[0] for path in payload}
     for name in wanted:
         visible = directory / name
@@ -64,7 +70,6 @@ def write(directory: Path, payload: Mapping[str, File], group: int | None = None
     for entry in os.listdir(directory):
         if entry.startswith("..") and entry not in (DATA, stamp):
             shutil.rmtree(directory / entry, ignore_errors=True)
-    return True
 
 
 def _as_stored(file: File, group: int | None) -> File:

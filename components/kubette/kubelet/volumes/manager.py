@@ -9,7 +9,6 @@ import contextlib
 import functools
 import itertools
 import os
-import shutil
 import stat
 from collections.abc import Awaitable, Callable
 from pathlib import Path
@@ -46,7 +45,7 @@ from kubette.kubelet.volumes.payloads import VolumeError
 from kubette.kubelet.volumes.persistent import Claimed
 from kubette.kubelet.volumes.stats import Usage
 from kubette.kubelet.volumes.tokens import TokenManager
-from kubette.stdx import id_maps
+from kubette.stdx import id_maps, tasks
 from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.stdx.mappings import get_in
 
@@ -139,7 +138,8 @@ class VolumeManager:
             self._open_to_pod(pod, path)
         for mount_point in nested.mount_points(pod, name):
             (path / mount_point).mkdir(mode=0o755, parents=True, exist_ok=True)
-        await asyncio.to_thread(atomic_writer.write, path, payload, self._group(pod))
+        # A thread cannot be cancelled, and must not write on while a deleted pod's directory is removed.
+        await tasks.uninterrupted(asyncio.to_thread(atomic_writer.write, path, payload, self._group(pod)))
         return path
 
     def _path(self, pod: Object, kind: str, name: str) -> Path:
@@ -366,13 +366,7 @@ class VolumeManager:
             for record in leftover.glob("*vol_data.json"):
                 record.unlink()
             leftover.rmdir()
-        volumes = directory / "volumes"
-        if volumes.exists():
-            for plugin in volumes.iterdir():
-                for path in plugin.iterdir():
-                    if mounts.is_mount_point(path):
-                        mounts.unmount(path)
-        shutil.rmtree(directory, ignore_errors=True)
+        mounts.remove_tree(directory)
 
     def known_uids(self) -> list[str]:
         """The pods that have a directory here, running or left over."""

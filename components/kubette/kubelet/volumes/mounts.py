@@ -1,11 +1,11 @@
-"""mount(2) and umount(2) for memory-backed volumes, and whether a path is a mount point; nothing else of the kernel's
-mount world.
-"""
+"""Mounts the memory of volumes, and detaches the mounts in a pod's directory."""
 
 import ctypes
 import errno
 import os
 from pathlib import Path
+
+from kubette.stdx import tree_removal
 
 MS_NOSUID = 0x2
 MS_NODEV = 0x4
@@ -29,10 +29,26 @@ def mount_tmpfs(path: Path, options: str) -> bool:
     raise OSError(code, os.strerror(code), str(path))
 
 
-def unmount(path: Path) -> None:
-    """Detach a mount: what still uses it keeps it until it is done."""
+def unmount(path: Path) -> bool:
+    """Detach a mount, and return whether there was one. What still uses it keeps it until it is done."""
     libc = ctypes.CDLL(None, use_errno=True)
     if libc.umount2(os.fsencode(path), MNT_DETACH) != 0:
         code = ctypes.get_errno()
         if code not in (errno.EINVAL, errno.ENOENT):
             raise OSError(code, os.strerror(code), str(path))
+        return False
+    return True
+
+
+def remove_tree(directory: Path) -> None:
+    """Remove a directory, and detach what is mounted in it without deleting anything there. Raises OSError.
+
+    Besides the kubelet's own mounts, there may be those of a container with bidirectional propagation.
+    """
+    while True:
+        try:
+            tree_removal.remove(directory)
+            return
+        except OSError as error:
+            if error.errno != errno.EBUSY or not unmount(Path(error.filename)):
+                raise
