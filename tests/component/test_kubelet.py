@@ -369,9 +369,35 @@ def test_a_deleted_pod_leaves_nothing_behind(node: Node) -> None:
     node.create(pod("gone", "trap '' TERM; while :; do sleep 0.1; done"))
     eventually(lambda: status_of(node, "gone")["phase"] == "Running")
     uid = node.get("pod", "gone")["metadata"]["uid"]
+    logs = node.directory / "log"
+    (link,) = eventually(lambda: list(logs.glob("containers/gone_default_main-*.log")))
+    assert link.readlink() == logs / f"pods/default_gone_{uid}/main/0.log"
+    # The runtime knows nothing of a pod whose sandbox failed, or whose removal was cut short.
+    (logs / "pods/default_gone_an-earlier-uid/main").mkdir(parents=True)
+    (logs / "containers/gone_default_main-0.log").symlink_to(logs / "pods/default_gone_an-earlier-uid/main/0.log")
     node.kubectl("delete", "pod", "gone", "--timeout=20s")
     eventually(lambda: not (node.directory / "root" / "pods" / uid).exists())
-    eventually(lambda: not list((node.directory / "log" / "pods").glob("*_gone_*")))
+    eventually(lambda: not list(logs.glob("pods/*_gone_*")))
+    assert not [name for name in os.listdir(logs / "containers") if name.startswith("gone_")]
+
+
+def test_a_container_that_was_created_but_never_started_is_replaced(node: Node) -> None:
+    node.create(pod("unstarted", "exec sleep 1000"))
+    (entry,) = wait_ready(node, "unstarted")["containerStatuses"]
+    first = node.in_runtime(entry)
+    selected = api_pb2.ListContainersRequest(filter=api_pb2.ContainerFilter(label_selector=first.labels))
+    (listed,) = node.cri("ListContainers", selected).containers
+    # This is what a kubelet leaves that is killed between the two calls.
+    node.stop(signal.SIGKILL)
+    node.cri("RemoveContainer", api_pb2.RemoveContainerRequest(container_id=first.id))
+    config = api_pb2.ContainerConfig(metadata=first.metadata, labels=first.labels, annotations=first.annotations)
+    node.cri("CreateContainer", api_pb2.CreateContainerRequest(pod_sandbox_id=listed.pod_sandbox_id, config=config))
+    node.start()
+    eventually(
+        lambda: [one.state for one in node.cri("ListContainers", selected).containers] == [api_pb2.CONTAINER_RUNNING]
+    )
+    eventually(lambda: "unstarted" in node.ask("/pods")[1])
+    node.delete("unstarted", 0)
 
 
 def test_a_static_pod_has_a_mirror_that_comes_back_and_goes_with_its_file(node: Node) -> None:

@@ -18,7 +18,7 @@ systemctl list-units --all 'cri-*'
 grep -r '' /var/lib/cni/networks
 find /var/lib/kubelet/pods /var/log/pods /var/log/containers /run/netns /run/cdi -maxdepth 1
 find /var/lib/kubelet/plugins /run/containerd /var/lib/containerd -maxdepth 4 -not -path '*/snapshots/*/*'
-grep -rhoE '[0-9a-f-]{36}' /var/lib/kubelet/device-plugins /var/lib/kubelet/*state* | sed 's/^/checkpoint /'
+grep -rhoE '[0-9a-f-]{36}' /var/lib/kubelet/*.json | sed 's/^/checkpoint /'
 true
 """
 _POD_UID = re.compile(r"[0-9a-f]{8}(?:[-_][0-9a-f]{4}){3}[-_][0-9a-f]{12}")

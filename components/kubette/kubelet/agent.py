@@ -13,7 +13,6 @@ from kubette.apimachinery import timestamps
 from kubette.client.rest import Client
 from kubette.component_base import logs
 from kubette.component_base.feature_gates import FeatureGates
-from kubette.kubelet.containers import container_config
 from kubette.kubelet.containers.container_inputs import ContainerInputs
 from kubette.kubelet.containers.object_cache import ObjectCache
 from kubette.kubelet.containers.pod_groups import PodGroups
@@ -533,6 +532,9 @@ class Agent:
         orphans = [uid for uid in owners if uid and self._pods.get(uid) is None and not self.workers.knows(uid)]
         self._orphans = set(orphans)
         await asyncio.gather(*(self._remove_orphan(uid, *owners[uid]) for uid in orphans))
+        known_uids = {*map(pod_spec.uid, self._pods.pods()), *self.workers.uids()}
+        self._groups.remove_orphans(known_uids)
+        self._runner.remove_orphaned_logs(known_uids)
         for uid in self._volumes.known_uids():
             if uid not in owners and self._pods.get(uid) is None and not self.workers.knows(uid):
                 await self._volumes.tear_down_orphan(uid)
@@ -545,8 +547,7 @@ class Agent:
             runtime = await self._cri.pod(uid)
         if self._pods.get(uid) is not None or self.workers.knows(uid):
             return
-        pod = {"metadata": {"name": name, "namespace": namespace, "uid": uid}, "spec": {}}
-        await self._runner.remove_pod(runtime, container_config.pod_log_directory(pod, self._runner.node.pod_logs_dir))
+        await self._runner.remove_pod(runtime)
         self._runtime.pop(uid, None)
 
 

@@ -219,6 +219,14 @@ class Tree:
                 with contextlib.suppress(OSError):
                     os.rmdir(folder)
 
+    def children(self, group: str) -> set[str]:
+        """Return the names of the cgroups directly inside this one, in any hierarchy."""
+        names: set[str] = set()
+        for hierarchy in self._hierarchies():
+            with contextlib.suppress(FileNotFoundError), os.scandir(hierarchy / _relative(group)) as entries:
+                names.update(entry.name for entry in entries if entry.is_dir())
+        return names
+
     def group_of(self, pid: int) -> str:
         """Nothing for a process that is gone."""
         wanted = "" if self.version == 2 else "memory"

@@ -99,13 +99,14 @@ def pod_log_directory(pod: Pod, root: str) -> str:
 
 def cgroup_parent(pod: Pod, driver: str, root: str = "") -> str:
     """`/kubepods/burstable/pod<uid>` or systemd's slice of the same meaning."""
-    if not driver:
-        return ""
-    cls = qos.qos_class(pod)
-    levels = ["kubepods"] + ([cls.lower()] if cls != qos.GUARANTEED else [])
+    return pod_cgroup(pod_spec.uid(pod), qos.qos_class(pod), driver, root) if driver else ""
+
+
+def pod_cgroup(uid: str, qos_class: str, driver: str, root: str) -> str:
+    levels = ["kubepods"] + ([qos_class.lower()] if qos_class != qos.GUARANTEED else [])
     if driver == "cgroupfs":
-        return f"{root.rstrip('/')}/" + "/".join([*levels, f"pod{pod_spec.uid(pod)}"])
-    return "-".join([*levels, f"pod{pod_spec.uid(pod).replace('-', '_')}"]) + ".slice"
+        return f"{root.rstrip('/')}/" + "/".join([*levels, f"pod{uid}"])
+    return "-".join([*levels, f"pod{uid.replace('-', '_')}"]) + ".slice"
 
 
 def sandbox_config(pod: Pod, attempt: int, dns: network_files.Dns, node: NodeFacts) -> api_pb2.PodSandboxConfig:

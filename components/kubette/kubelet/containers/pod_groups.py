@@ -5,7 +5,9 @@ weigh as much as their pods request together (upstream's QoS container manager).
 """
 
 import dataclasses
+import fnmatch
 import posixpath
+from collections.abc import Collection
 
 from kubette.api import qos
 from kubette.apimachinery import quantity
@@ -38,9 +40,11 @@ class PodGroups:
         self._class_members: dict[str, dict[str, int]] = {}
 
     def _path(self, pod: Pod) -> str:
-        return control_groups.path_of(
-            container_config.cgroup_parent(pod, self._node.cgroup_driver, self._node.cgroup_root)
-        )
+        return self._path_of(pod_spec.uid(pod), qos.qos_class(pod))
+
+    def _path_of(self, uid: str, qos_class: str) -> str:
+        name = container_config.pod_cgroup(uid, qos_class, self._node.cgroup_driver, self._node.cgroup_root)
+        return control_groups.path_of(name)
 
     def _limits(self, pod: Pod) -> control_groups.Limits:
         period_us = int(self._node.cpu_quota_period_s * 1_000_000)
@@ -101,6 +105,16 @@ class PodGroups:
             with self._measures.managing_groups("destroy"):
                 self._tree.remove(self._path(pod))
             self._weigh_class(pod)
+
+    def remove_orphans(self, known_uids: Collection[str]) -> None:
+        """Remove the cgroups of all other pods. Those were deleted while no kubelet ran, or were still busy then."""
+        if not self._is_used:
+            return
+        for qos_class in (qos.GUARANTEED, qos.BURSTABLE, qos.BEST_EFFORT):
+            parent, pattern = posixpath.split(self._path_of("*", qos_class))
+            kept = {posixpath.basename(self._path_of(uid, qos_class)) for uid in known_uids}
+            for name in fnmatch.filter(self._tree.children(parent) - kept, pattern):
+                self._tree.remove(f"{parent}/{name}")
 
 
 def _may_outgrow_limits(pod: Pod) -> bool:

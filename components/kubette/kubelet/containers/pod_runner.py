@@ -8,7 +8,7 @@ import contextlib
 import json
 import os
 import shutil
-from collections.abc import Awaitable, Callable, Iterable
+from collections.abc import Awaitable, Callable, Collection, Iterable
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
@@ -261,6 +261,7 @@ class PodRunner:
             self._recorder.pod(pod, WARNING, "Failed", f"Error: {error.reason}", name)
             raise
         try:
+            await self._remove_unstarted(runtime.latest(name))
             config = await self._configure(pod, container, runtime, sandbox, image, volume_images)
             with self._uninterrupted(pod_spec.uid(pod)):
                 container_id = await self._create_and_start(pod, config, sandbox)
@@ -271,6 +272,19 @@ class PodRunner:
         self._warn(pod, name, shortfalls.of_container(pod, container, self._cri.abilities))
         if hook := get_in(container, "lifecycle", "postStart"):
             await self._post_start(pod, container, container_id, hook, sandbox)
+
+    async def _remove_unstarted(self, latest: Container | None) -> None:
+        """Remove an attempt whose start was cut short by a restart. Raises StartError.
+
+        Its start may still be under way, and it must not come to run beside the next attempt.
+        """
+        if latest is None or latest.state is not ContainerState.CREATED:
+            return
+        try:
+            await self._cri.remove_container(latest.id)
+        except CriError as error:
+            if error.code != "NotFound":
+                raise StartError("CreateContainerError", error.message) from error
 
     def _warn(self, pod: pod_spec.Pod, container: str, found: Iterable[shortfalls.Shortfall]) -> None:
         """Tell each once for a pod: repeated at every restart, they would use up its share of events."""
@@ -448,15 +462,26 @@ class PodRunner:
         for link in (Path(self.node.pod_logs_dir).parent / "containers").glob(f"*-{container.id}.log"):
             link.unlink(missing_ok=True)
 
-    async def remove_pod(self, runtime: PodRuntime, log_directory: str) -> None:
-        """Everything the runtime and the log directory keep of a pod that is gone."""
+    async def remove_pod(self, runtime: PodRuntime) -> None:
+        """Remove everything that the runtime keeps of a pod that is gone."""
         for container in runtime.containers:
             await self.remove_container(container)
         for sandbox in runtime.sandboxes:
             await self._ignore_missing(self._cri.stop_sandbox(sandbox.id))
             await self._ignore_missing(self._cri.remove_sandbox(sandbox.id))
-        if log_directory:
-            shutil.rmtree(log_directory, ignore_errors=True)
+
+    def remove_orphaned_logs(self, known_uids: Collection[str]) -> None:
+        """Remove the logs of all other pods. A pod whose sandbox never started has a directory too."""
+        root = Path(self.node.pod_logs_dir)
+        for directory in root.glob("*_*_*"):
+            namespace, name, uid = directory.name.split("_", 2)
+            if uid in known_uids:
+                continue
+            # The links go first, because the directory is the only reminder of them.
+            for link in (root.parent / "containers").glob(f"{name}_{namespace}_*.log"):
+                if link.is_symlink() and link.readlink().is_relative_to(directory):
+                    link.unlink()
+            shutil.rmtree(directory, ignore_errors=True)
 
     async def _ignore_missing(self, call: Awaitable[None]) -> None:
         try:
