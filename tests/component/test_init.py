@@ -319,7 +319,8 @@ def test_notify_conditions_and_dependencies(box: Box) -> None:
     box.unit(
         "needs.service", "[Unit]\nRequires=broken.service\nAfter=broken.service\n[Service]\nExecStart=/bin/sleep 100\n"
     )
-    box.unit("broken.service", "[Service]\nType=oneshot\nExecStart=/bin/false\n")
+    box.unit("broken.service", "[Unit]\nOnFailure=alarm.service\n[Service]\nType=oneshot\nExecStart=/bin/false\n")
+    box.unit("alarm.service", "[Service]\nExecStart=/bin/sleep 100\n")
     box.unit("absent.service", "[Unit]\nConditionPathExists=/nowhere\n[Service]\nExecStart=/bin/sleep 100\n")
     box.boot()
     assert box.run("systemctl", "start", "said").returncode == 0
@@ -332,6 +333,7 @@ def test_notify_conditions_and_dependencies(box: Box) -> None:
         1,
         "A dependency job for needs.service failed. See 'journalctl -xe' for details.\n",
     )
+    eventually(lambda: box.get("alarm.service")["ActiveState"] == "active")
     assert box.run("systemctl", "start", "absent").returncode == 0
     assert box.get("absent.service")["ActiveState"] == "inactive"
     assert (

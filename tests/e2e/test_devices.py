@@ -114,7 +114,10 @@ def test_pods_get_devices_keep_them_over_a_restart_of_the_kubelet_and_give_them_
     kubectl.apply(pod("second", "large", dongles=1))
     wait_event(kubectl, "second", "cannot allocate all claims")
 
+    stale = {"driver": "gone.test", "nodeName": NODE, "pool": gpus()["spec"]["pool"]}
+    kubectl.apply(named("ResourceSlice", "stale", stale))
     cluster.on(NODE, "systemctl", "restart", "kubelet")
+    kubectl.wait("delete", "resourceslice/stale")
     wait_dongles(kubectl, 3, 0)
     ask("register")
     wait_dongles(kubectl, 3, 3)
@@ -124,8 +127,9 @@ def test_pods_get_devices_keep_them_over_a_restart_of_the_kubelet_and_give_them_
 
     ask("break b")
     wait_dongles(kubectl, 3, 2)
-    shown = "{.status.containerStatuses[0].allocatedResourcesStatus[0].resources[*].health}"
-    eventually(lambda: kubectl.jsonpath(shown, "pod/first"), lambda health: health == "Unhealthy Healthy")
+    shown = "{.status.containerStatuses[0].allocatedResourcesStatus[*].resources[*].health}"
+    # The two dongles come first, and then the claim's device.
+    eventually(lambda: kubectl.jsonpath(shown, "pod/first"), lambda health: health == "Unhealthy Healthy Healthy")
     assert kubectl.jsonpath("{.status.phase} {..restartCount}", "pod/first") == "Running 0"
 
     kubectl("delete", "pod/first")

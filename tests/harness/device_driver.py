@@ -88,6 +88,16 @@ class Driver:
             response.claims[claim.uid].error = ""
         return response
 
+    def watch_health(self, request: Any, context: Any) -> Iterator[Any]:
+        ended = threading.Event()
+        context.add_callback(ended.set)
+        response = dra_pb2.WatchResponse()
+        report = response.devices.add(health=1, health_check_timeout_seconds=3600)
+        report.device.pool_name = "pool"
+        report.device.device_name = "gpu"
+        yield response
+        ended.wait()
+
     def serve(self) -> Any:
         registration = {
             "GetInfo": unary(self.info, registration_pb2.InfoRequest),
@@ -97,7 +107,12 @@ class Driver:
             "NodePrepareResources": unary(self.prepare, dra_pb2.ClaimsRequest),
             "NodeUnprepareResources": unary(self.unprepare, dra_pb2.ClaimsRequest),
         }
-        services = {"pluginregistration.Registration": registration, "k8s.io.kubelet.pkg.apis.dra.v1.DRAPlugin": work}
+        health = {"NodeWatchResources": grpc.unary_stream_rpc_method_handler(self.watch_health, None, serialize)}
+        services = {
+            "pluginregistration.Registration": registration,
+            "k8s.io.kubelet.pkg.apis.dra.v1.DRAPlugin": work,
+            "v1alpha1.DRAResourceHealth": health,
+        }
         return start(DRIVER_SOCKET, services)
 
 

@@ -4,6 +4,7 @@ from typing import Any
 
 from kubette.cri import api_pb2
 from kubette.kubelet.configuration import config
+from kubette.kubelet.cri.cri_client import CriError
 from kubette.kubelet.upkeep.garbage_collection import GarbageCollector
 
 
@@ -18,6 +19,8 @@ class Runtime:
         return [api_pb2.Container(id="c", image_ref="used")]
 
     async def remove_image(self, reference: str) -> None:
+        if reference == "stuck":
+            raise CriError("Unknown", "the image is locked")
         self.tags.remove(reference)
 
 
@@ -32,9 +35,9 @@ async def test_unused_images_go_when_old_but_never_the_pause_image() -> None:
     options = config.flag_set((1, 34)).parse(["--pod-infra-container-image=pause", "--hostname-override=n"])
     settings = config.load(options)
     settings.image_maximum_age_s, settings.root_dir = 3600.0, "/"
-    runtime, clock = Runtime("used", "unused", "pinned", "pause"), Clock()
+    runtime, clock = Runtime("used", "stuck", "unused", "pinned", "pause"), Clock()
     collector: Any = GarbageCollector(settings, runtime, None, clock)  # type: ignore[arg-type]
     await collector._collect()
     clock.now = 3601.0
     await collector._collect()
-    assert runtime.tags == ["used", "pinned", "pause"]
+    assert runtime.tags == ["used", "stuck", "pinned", "pause"]

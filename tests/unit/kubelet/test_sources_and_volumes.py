@@ -3,12 +3,17 @@
 import base64
 import os
 import re
+import subprocess
+import sys
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
 
+from kubette.cri import api_pb2
 from kubette.kubelet.containers.container_inputs import sub_path_of
+from kubette.kubelet.cri.cri_client import CriError
 from kubette.kubelet.decisions import admission
 from kubette.kubelet.pods import pod_spec
 from kubette.kubelet.pods.start_error import StartError
@@ -275,6 +280,24 @@ def test_files_are_replaced_together_through_one_link(tmp_path: Path) -> None:
     assert os.readlink(volume / "..data") != first
 
 
+def test_a_write_that_was_cut_short_before_the_visible_links_is_finished(tmp_path: Path) -> None:
+    atomic_writer.write(tmp_path, {"a": File(b"1")})
+    (tmp_path / "a").unlink()
+    atomic_writer.write(tmp_path, {"a": File(b"1")})
+    assert (tmp_path / "a").read_bytes() == b"1"
+
+
+@pytest.mark.root
+def test_what_a_pod_has_mounted_in_its_directory_is_detached_and_not_emptied(tmp_path: Path) -> None:
+    (tmp_path / "pod/volumes/inner").mkdir(parents=True)
+    (tmp_path / "data").mkdir()
+    (tmp_path / "data/kept").touch()
+    program = "from kubette.kubelet.volumes.mounts import *; remove_tree(Path('pod').absolute())"
+    script = 'mount --bind data pod/volumes/inner && mount --bind data pod/volumes/inner && "$0" -c "$1"'
+    subprocess.run(["unshare", "--mount", "sh", "-c", script, sys.executable, program], cwd=tmp_path, check=True)
+    assert sorted(tmp_path.rglob("*")) == [tmp_path / "data", tmp_path / "data/kept"]
+
+
 @pytest.mark.parametrize("path", ["../x", "/x", "a/../../x", "..x", ""])
 def test_a_volume_writes_nothing_outside_itself(tmp_path: Path, path: str) -> None:
     with pytest.raises(ValueError, match="invalid path"):
@@ -388,6 +411,37 @@ def test_rotation_keeps_the_configured_number_of_files(tmp_path: Path) -> None:
         log_file(tmp_path / f"0.log.2026010{stamp}-000000", 1)
     log_rotation.prune(path, 5)
     assert sorted(os.listdir(tmp_path)) == ["0.log", *(f"0.log.2026010{s}-000000.gz" for s in (3, 4, 5))]
+
+
+class LogWriters:
+    """A runtime whose containers are named for their directories."""
+
+    def __init__(self, root: Path) -> None:
+        self._root = root
+
+    async def list_containers(self) -> list[api_pb2.Container]:
+        names = sorted(os.listdir(self._root))
+        return [api_pb2.Container(id=name, state=api_pb2.CONTAINER_RUNNING) for name in names]
+
+    async def container_status(self, name: str) -> api_pb2.ContainerStatus:
+        return api_pb2.ContainerStatus(log_path=str(self._root / name / "0.log"))
+
+    async def reopen_log(self, name: str) -> None:
+        if name == "exited":
+            raise CriError("Unknown", "container is not running")
+        (self._root / name / "0.log").touch()
+
+
+async def test_a_rotation_that_failed_or_was_cut_short_holds_up_no_other(tmp_path: Path) -> None:
+    for name in ("broken/0.log", "cut-short/0.log.20260101-000000", "exited/0.log", "large/0.log"):
+        (tmp_path / "pod" / name).parent.mkdir(parents=True)
+        (tmp_path / "pod" / name).write_text("a line\n")
+    (tmp_path / "pod/broken/0.log.20260101-000000").mkdir()
+    settings: Any = SimpleNamespace(pod_logs_dir=str(tmp_path), log_bytes_max=5, log_files_max=5)
+    runtime: Any = LogWriters(tmp_path / "pod")
+    await log_rotation.LogRotation(settings, runtime).rotate()
+    live = {path.parent.name: path.read_text() for path in tmp_path.glob("pod/*/0.log")}
+    assert live == {"broken": "a line\n", "cut-short": "", "exited": "a line\n", "large": ""}
 
 
 def test_for_a_group_that_the_machine_cannot_have_the_nearest_gets_the_files(

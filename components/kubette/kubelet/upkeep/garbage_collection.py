@@ -95,5 +95,9 @@ class GarbageCollector:
         return 100 - disk.f_bavail * 100 // disk.f_blocks if disk.f_blocks else 0
 
     async def _remove(self, image: api_pb2.Image) -> None:
+        """An image that cannot be removed is the first in line every time, so it must not save the others."""
         log.info("Removing image to free bytes", imageID=image.id, size=int(image.size))
-        await self._cri.remove_image(image.id)
+        try:
+            await self._cri.remove_image(image.id)
+        except CriError as error:
+            log.error("Failed to remove image", imageID=image.id, err=error)

@@ -29,32 +29,48 @@ class LogRotation:
     async def run(self) -> None:
         while self._config.log_bytes_max >= 0:
             await asyncio.sleep(self._config.log_check_s)
-            large = await asyncio.to_thread(self._too_large)
-            if not large:
-                # Usually nothing is large enough: the runtime is not even asked.
-                continue
-            try:
-                for container in await self._cri.list_containers():
-                    if container.state == api_pb2.CONTAINER_RUNNING:
-                        await self._rotate_one(container.id, large)
-            except CriError as error:
-                log.error("Failed to rotate container logs", err=error)
+            await self.rotate()
 
-    def _too_large(self) -> set[str]:
-        found = set()
-        for path in self._root.glob("*/*/*.log"):
+    async def rotate(self) -> None:
+        """Rotate the logs that are due. A failure, such as a full disk, affects only its own container."""
+        due = await asyncio.to_thread(self._due)
+        if not due:
+            # Usually nothing is large enough: the runtime is not even asked.
+            return
+        try:
+            containers = await self._cri.list_containers()
+        except CriError as error:
+            log.error("Failed to rotate container logs", err=error)
+            return
+        for container in containers:
             try:
-                if path.stat().st_size >= self._config.log_bytes_max:
-                    found.add(str(path))
-            except OSError:
-                continue
+                if container.state == api_pb2.CONTAINER_RUNNING:
+                    await self._rotate_one(container.id, due)
+            except (CriError, OSError) as error:
+                log.error("Failed to rotate log for container", containerID=container.id, err=error)
+
+    def _due(self) -> set[str]:
+        """Return the logs that are too large, and those of which only rotated files are left."""
+        found = set()
+        for directory, _, names in os.walk(self._root):
+            for stem in {name.partition(".log")[0] for name in names if ".log" in name}:
+                path = f"{directory}/{stem}.log"
+                try:
+                    if os.stat(path).st_size >= self._config.log_bytes_max:
+                        found.add(path)
+                except OSError:
+                    found.add(path)
         return found
 
-    async def _rotate_one(self, container_id: str, large: set[str]) -> None:
+    async def _rotate_one(self, container_id: str, due: set[str]) -> None:
         status = await self._cri.container_status(container_id)
-        if status.log_path not in large:
+        if status.log_path not in due:
             return
         path = Path(status.log_path)
+        if not path.exists():
+            # An earlier kubelet ended between renaming the log and having it reopened.
+            await self._cri.reopen_log(container_id)
+            return
         await asyncio.to_thread(prune, path, self._config.log_files_max)
         rotated = path.with_name(f"{path.name}.{time.strftime('%Y%m%d-%H%M%S', time.gmtime())}")
         os.rename(path, rotated)
