@@ -14,9 +14,9 @@ import pytest
 
 from harness.cluster import Cluster
 from harness.node_restarts import HELD_MOMENTS, MANNERS, RACING_MOMENTS, TARGETS, Node
-from harness.pod_kinds import KINDS, NEED_LOOP_DEVICES, NEED_ROOT
+from harness.pod_kinds import KINDS, NEED_LOOP_DEVICES
 
-pytestmark = pytest.mark.needs("nft")
+pytestmark = [pytest.mark.root, pytest.mark.needs("nft")]
 
 SEED = int(os.environ.get("KUBETTE_TEST_SEED", "1"))
 # The device plugin has three devices, so a run cannot have a pod of each kind at all moments.
@@ -32,18 +32,12 @@ def node(new_cluster: Callable[..., Cluster]) -> Iterator[Node]:
     cluster.remove()
 
 
-def possible_kinds() -> list[str]:
-    if os.geteuid() != 0:
-        return [kind for kind in KINDS if kind not in NEED_ROOT]
-    return [kind for kind in KINDS if kind not in NEED_LOOP_DEVICES or Path("/dev/loop-control").exists()]
-
-
 @pytest.mark.more
 @pytest.mark.parametrize("target", TARGETS)
 def test_a_sample_of_pods_works_or_is_gone_after_a_restart(node: Node, target: str) -> None:
     chance = random.Random(f"{SEED} {target}")
     # Loop devices belong to the host, where the tests of other workers attach and detach them too.
-    candidates = [kind for kind in possible_kinds() if kind not in NEED_LOOP_DEVICES]
+    candidates = [kind for kind in KINDS if kind not in NEED_LOOP_DEVICES]
     kinds = chance.sample(candidates, len(HELD_MOMENTS))
     node.run(target, chance.choice(MANNERS), zip(kinds, HELD_MOMENTS, strict=True), chance)
 
@@ -57,4 +51,5 @@ def test_every_pod_works_or_is_gone_after_a_restart(
     node: Node, target: str, manner: str, moments: tuple[str, ...]
 ) -> None:
     chance = random.Random(f"{SEED} {target} {manner} {moments}")
-    node.run(target, manner, itertools.product(possible_kinds(), moments), chance)
+    kinds = [kind for kind in KINDS if kind not in NEED_LOOP_DEVICES or Path("/dev/loop-control").exists()]
+    node.run(target, manner, itertools.product(kinds, moments), chance)

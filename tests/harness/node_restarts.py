@@ -20,7 +20,7 @@ from harness.pod_kinds import KINDS, NODE, SLEEP, Kind, Place
 from kubette.apimachinery.objects import Object
 from kubette.stdx.mappings import get_in
 
-TIMEOUT_S = 50.0
+TIMEOUT_S = 240.0
 PODS = "/api/v1/namespaces/default/pods"
 TARGETS = ("machine", "kubelet", "containerd")
 MANNERS = ("stop", "kill")

@@ -159,4 +159,3 @@ KINDS: dict[str, Callable[[Place], Kind]] = {
     "resource-claim": _resource_claim,
 }
 NEED_LOOP_DEVICES = ("local-disk", "raw-disk")
-NEED_ROOT = ("user-namespace", *NEED_LOOP_DEVICES)
