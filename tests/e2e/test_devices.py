@@ -1,42 +1,26 @@
 """A DRA driver and a device plugin of our own give devices to pods on node01."""
 
 import json
-import subprocess
-import sys
-from collections.abc import Callable, Iterator
-from pathlib import Path
-from typing import Any
+from collections.abc import Iterator
 
 import pytest
 
-from harness import device_driver
 from harness.cluster import Cluster
 from harness.device_driver import DRIVER, RESOURCE
 from harness.eventually import eventually
 from harness.kubectl import Kubectl
+from harness.node_plugins import Ask, device_drivers
 from kubette.apimachinery.objects import Object
 
 pytestmark = pytest.mark.style("kubeadm")
 
 NODE = "node01"
-Ask = Callable[[str], Any]
 
 
 @pytest.fixture
 def ask(cluster: Cluster, kubectl: Kubectl) -> Iterator[Ask]:
     """Sends a command to the driver."""
-    source = Path(device_driver.__file__).read_text()
-    command = cluster.command("ssh", NODE, "--", sys.executable, "-c", source)
-    with subprocess.Popen(
-        command, env=cluster.environment, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True
-    ) as process:
-
-        def send(line: str) -> Any:
-            assert process.stdin is not None
-            assert process.stdout is not None
-            print(line, file=process.stdin, flush=True)
-            return json.loads(process.stdout.readline())
-
+    with device_drivers(cluster, NODE) as send:
         try:
             yield send
         finally:
@@ -130,7 +114,10 @@ def test_pods_get_devices_keep_them_over_a_restart_of_the_kubelet_and_give_them_
     kubectl.apply(pod("second", "large", dongles=1))
     wait_event(kubectl, "second", "cannot allocate all claims")
 
+    stale = {"driver": "gone.test", "nodeName": NODE, "pool": gpus()["spec"]["pool"]}
+    kubectl.apply(named("ResourceSlice", "stale", stale))
     cluster.on(NODE, "systemctl", "restart", "kubelet")
+    kubectl.wait("delete", "resourceslice/stale")
     wait_dongles(kubectl, 3, 0)
     ask("register")
     wait_dongles(kubectl, 3, 3)
@@ -140,8 +127,9 @@ def test_pods_get_devices_keep_them_over_a_restart_of_the_kubelet_and_give_them_
 
     ask("break b")
     wait_dongles(kubectl, 3, 2)
-    shown = "{.status.containerStatuses[0].allocatedResourcesStatus[0].resources[*].health}"
-    eventually(lambda: kubectl.jsonpath(shown, "pod/first"), lambda health: health == "Unhealthy Healthy")
+    shown = "{.status.containerStatuses[0].allocatedResourcesStatus[*].resources[*].health}"
+    # The two dongles come first, and then the claim's device.
+    eventually(lambda: kubectl.jsonpath(shown, "pod/first"), lambda health: health == "Unhealthy Healthy Healthy")
     assert kubectl.jsonpath("{.status.phase} {..restartCount}", "pod/first") == "Running 0"
 
     kubectl("delete", "pod/first")
