@@ -37,6 +37,9 @@ def pytest_addoption(parser: pytest.Parser) -> None:
 
 def pytest_configure(config: pytest.Config) -> None:
     config.pluginmanager.register(Table())
+    # pytest would parse all of kubette again, because it has a plugin. That is slow, and before Python 3.11.5 it can
+    # end in a SystemError when the garbage collector runs meanwhile (CPython's gh-106905).
+    getattr(config.pluginmanager.rewrite_hook, "_must_rewrite", set()).discard("kubette")
     # However a test starts a cluster, it has no egress unless it asks for one (inside `isolation.sealed`).
     os.environ["KUBETTE_OFFLINE"] = "true"
     if hasattr(config, "workerinput"):

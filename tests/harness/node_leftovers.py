@@ -2,6 +2,9 @@
 
 Nearly everything that the kubelet and the runtime create is named for a pod's UID, or for the ID of a sandbox or a
 container. So anything with such a name must have a living owner.
+
+This search runs programs on the node. It takes too long to follow every test, as `leftover_check.py` does, but it also
+finds records, units, addresses, logs and checkpoints.
 """
 
 import json

@@ -453,9 +453,9 @@ class Agent:
             raise
         runtime = await self._look(uid)
         if runtime.running():
-            raise RuntimeError(
-                "detected running containers after a successful KillPod, CRI violation: "
-                f"{[c.name for c in runtime.running()]}"
+            names = " ".join(container.name for container in runtime.running())
+            raise CriError(
+                "Unknown", f"detected running containers after a successful KillPod, CRI violation: [{names}]"
             )
         self.prober.remove_pod(uid)
         if self._devices is not None:
