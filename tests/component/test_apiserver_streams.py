@@ -194,3 +194,17 @@ async def test_a_browser_watches_with_its_token_as_a_subprotocol(server: Server)
             assert watch.protocol == "binary.k8s.io"
             event = json.loads((await watch.receive(timeout=20)).data)
             assert (event["type"], event["object"]["kind"]) == ("ADDED", "Namespace")
+
+
+async def test_a_watch_over_a_websocket_responds_to_a_ping_and_to_a_close(server: Server) -> None:
+    headers = {"Authorization": f"Bearer {server.token}"}
+    url = f"{server.url}/api/v1/namespaces/default/limitranges?watch=1"
+    async with aiohttp.ClientSession(connector=aiohttp.TCPConnector(ssl=False), headers=headers) as session:
+        async with session.ws_connect(url, autoping=False) as watch:
+            await watch.ping(b"still there?")
+            reply = await watch.receive(timeout=60)
+            assert (reply.type, reply.data) == (aiohttp.WSMsgType.PONG, b"still there?")
+        assert watch.close_code == aiohttp.WSCloseCode.OK
+        async with session.ws_connect(f"{url}&timeoutSeconds=1") as watch:
+            reply = await watch.receive(timeout=60)
+            assert (reply.type, reply.data) == (aiohttp.WSMsgType.CLOSE, aiohttp.WSCloseCode.OK)

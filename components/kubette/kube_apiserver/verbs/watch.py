@@ -29,6 +29,7 @@ from kubette.kube_apiserver.storage.record import Record
 from kubette.kube_apiserver.verbs import list as list_verb
 from kubette.kube_apiserver.verbs import options, render
 from kubette.kube_apiserver.verbs.selection import Selection
+from kubette.stdx.tasks import Scope
 
 BOOKMARK_S = 60.0  # "about every minute" (API concepts)
 CHUNK_BYTES = 256 * 1024  # written at once, but for the last frame: what a watcher that does not read can hold
@@ -120,7 +121,9 @@ async def handle(call: Call) -> Answer | web.StreamResponse:
         socket = web.WebSocketResponse(heartbeat=None, autoping=True, protocols=offered[:1])
         await socket.prepare(request)
         audit.started(request, 101)
-        await watcher.run(_Messages(request, socket, call.form.is_protobuf))
+        async with Scope() as scope:
+            scope.start(_discard_input(socket), "websocket-watch")
+            await watcher.run(_Messages(request, socket, call.form.is_protobuf))
         await socket.close()
         return socket
     content_type = f"{call.form.media_type};stream=watch" if call.form.is_protobuf else "application/json"
@@ -137,6 +140,12 @@ async def handle(call: Call) -> Answer | web.StreamResponse:
     await watcher.run(_Chunks(request))
     await response.write_eof()
     return response
+
+
+async def _discard_input(socket: web.WebSocketResponse) -> None:
+    """Only reading responds to the client's pings and to its close."""
+    async for _ in socket:
+        pass
 
 
 class Watcher:

@@ -17,6 +17,7 @@ from aiohttp import web
 
 from kubette.apimachinery import status
 from kubette.client.transport import TransportError
+from kubette.component_base import http_server
 from kubette.kubeadm import kubeconfigs, pki
 from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.tools.at import paths
@@ -50,7 +51,8 @@ async def serving(past: Past, folder: Path) -> AsyncIterator[dict[str, Any]]:
         except status.ApiError as error:
             return web.json_response(error.to_status(), status=error.code)
 
-    runner = web.ServerRunner(web.Server(handle, access_log=None, handler_cancellation=True), shutdown_timeout=0.1)
+    server = web.Server(handle, access_log=None, logger=http_server.LOGGER, handler_cancellation=True)
+    runner = web.ServerRunner(server, shutdown_timeout=0.1)
     await runner.setup()
     try:
         await web.TCPSite(runner, HOST, 0, ssl_context=context).start()
@@ -102,10 +104,13 @@ async def _pass_on(
 ) -> web.StreamResponse:
     async with await past.api.open_stream("GET", path, params, accept=accept) as theirs:
         ours = web.StreamResponse(headers={"Content-Type": theirs.headers.get("Content-Type", "application/json")})
-        # Whichever side hangs up, the other is told by the end of the stream.
-        with contextlib.suppress(aiohttp.ClientError, ConnectionError):
+        try:
             await ours.prepare(request)
             await ours.write(first)
             async for chunk in theirs.content.iter_any():
                 await ours.write(chunk)
+        except (aiohttp.ClientError, ConnectionError):
+            # Without its last chunk, a response that broke off does not look whole.
+            if request.transport is not None:
+                request.transport.close()
         return ours

@@ -2,6 +2,7 @@
 own directories.
 """
 
+import subprocess
 from pathlib import Path
 from typing import Any
 
@@ -181,6 +182,7 @@ def test_folders_are_made_open_and_removed_whole(tmp_path: Path) -> None:
     (made / "rows").write_text("1")
     folders.make(tmp_path, plan.BASE, ("shop", "data"))
     assert (made / "rows").exists()
+    subprocess.run(["mkdir", "-p", "deep/" + "a/" * 1100], cwd=made, check=True)
     folders.remove(tmp_path, plan.BASE, ("shop", "data"))
     assert not made.exists()
     folders.remove(tmp_path, plan.BASE, ("shop", "data"))

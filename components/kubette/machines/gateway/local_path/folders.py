@@ -5,9 +5,10 @@ The machine's root may put links anywhere, also to what is the host's: no part o
 
 import contextlib
 import os
-import shutil
 from collections.abc import Sequence
 from pathlib import Path
+
+from kubette.stdx import tree_removal
 
 MODE = 0o777  # whatever user a pod runs as
 
@@ -36,11 +37,13 @@ def remove(root: Path, base: str, parts: Sequence[str]) -> None:
     except FileNotFoundError:
         return
     try:
-        os.close(_open(last, fd))  # a link is refused here with its reason, which rmtree of Python 3.14 leaves out
-        # With a descriptor rmtree follows no link, not even one that is put there meanwhile.
-        shutil.rmtree(last, dir_fd=fd)
+        os.close(_open(last, fd))  # A link is refused here.
+        # Below the descriptor, the removal follows no link, not even one that is put there meanwhile.
+        tree_removal.remove(Path(f"/proc/self/fd/{fd}", last))
     except FileNotFoundError:
         return
+    except OSError as error:
+        raise OSError(error.errno, error.strerror, "/".join(["", *above, last])) from None
     finally:
         os.close(fd)
 
