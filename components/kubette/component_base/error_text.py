@@ -82,9 +82,11 @@ def _of_http(error: BaseException) -> str:
         return "unexpected EOF"
     if isinstance(error, aiohttp.ServerTimeoutError):
         return "i/o timeout"
-    if isinstance(error, aiohttp.ClientConnectionResetError):
-        return "use of closed network connection"
-    return ""
+    if not isinstance(error, aiohttp.ClientConnectionError):
+        return ""
+    if isinstance(error.__cause__, OSError):
+        return describe(error.__cause__)
+    return "" if getattr(error, "errno", None) else "use of closed network connection"
 
 
 def _of_dial(error: OSError, host: str, port: int | None) -> str:

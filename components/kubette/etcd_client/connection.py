@@ -13,6 +13,7 @@ from urllib.parse import unquote
 
 import hpack
 
+from kubette.component_base import error_text
 from kubette.etcd_api.errors import Code
 from kubette.etcd_client import header_blocks
 from kubette.etcd_client.errors import EtcdError, from_status
@@ -122,7 +123,7 @@ class Connection(asyncio.Protocol):
         self._keepalive = self._loop.call_later(KEEPALIVE_S, self._check_silence, False)
 
     def connection_lost(self, exc: Exception | None) -> None:
-        self.close(f"error reading from server: {exc or 'EOF'}")
+        self.close(f"error reading from server: {error_text.describe(exc) if exc else 'EOF'}")
 
     def close(self, why: str) -> None:
         self._refuse(why)
