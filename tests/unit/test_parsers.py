@@ -20,6 +20,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
+from harness import canned_http
 from harness.mangling import mangled
 from kubette.api import releases
 from kubette.api.cel import syntax
@@ -99,10 +100,7 @@ def json_patched(text: str) -> Any:
 
 def answer_of(sent: bytes) -> bytes:
     async def read() -> bytes:
-        reader = asyncio.StreamReader()
-        reader.feed_data(sent)
-        reader.feed_eof()
-        backend = http1.Asking(reader, io.BytesIO())  # type: ignore[arg-type]
+        backend = canned_http.asking(sent)
         await backend.get("/", "pod")
         return await backend.read_beginning(100)
 

@@ -1,25 +1,9 @@
 """What a probe or a proxy makes of the answers that programs really give."""
 
-import asyncio
-import io
-
 import pytest
 
+from harness.canned_http import asking
 from kubette.component_base import http1
-
-
-class Writer(io.BytesIO):
-    transport = asyncio.Transport()
-
-    def is_closing(self):
-        return False
-
-
-def asking(answer):
-    reader = asyncio.StreamReader()
-    reader.feed_data(answer)
-    reader.feed_eof()
-    return http1.Asking(reader, Writer())
 
 
 @pytest.mark.parametrize(

@@ -104,6 +104,7 @@ def test_an_error_line_passes_only_where_upstream_logs_one_too(logged, message, 
         ('W1229 01:46:04.3 4 supervisor.py] "Gateway ended and was started again" status=-13', ["gateway"]),
         ('W1229 01:46:04.3 4 supervisor.py] "Gateway ended and was started again" status=1', ["gateway"]),
         ('W1229 01:46:04.3 4 supervisor.py] "Gateway ended and was started again" status=-9', []),
+        ('W1229 01:46:04.3 4 supervisor.py] "Gateway ended and was started again" status=0', []),
     ],
 )
 def test_a_death_is_a_crash_unless_somebody_killed_the_program(line, crashes):

@@ -95,9 +95,7 @@ def _continued(traceback: Incident, text: str) -> Incident:
 
 def _of_line(line: Line) -> Incident | None:
     if ended := _GATEWAY_ENDED.match(line.text):
-        code = int(ended[1])
-        gateway = line._replace(program="gateway")
-        return _of_signal(gateway, -code) if code < 0 else Incident(Kind.CRASH, *gateway[:3], f"exit code {code}")
+        return _of_gateways_end(line._replace(program="gateway"), int(ended[1]))
     if killed := _KILLED.match(line.text):
         return _of_signal(line, int(killed[1]))
     if line.text.startswith(_OF_INTERPRETER) or _WARNING.match(line.text):
@@ -110,6 +108,13 @@ def _of_line(line: Line) -> Incident | None:
     if line.text.startswith("{") and ".py" in line.text:
         return _of_json(line)
     return None
+
+
+def _of_gateways_end(line: Line, status: int) -> Incident | None:
+    """The gateway has no configuration to refuse, so any exit code but 0 is a fault."""
+    if status <= 0:
+        return _of_signal(line, -status)
+    return Incident(Kind.CRASH, *line._replace(text=f"exit code {status}"))
 
 
 def _of_signal(line: Line, number: int) -> Incident | None:
