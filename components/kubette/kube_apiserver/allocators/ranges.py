@@ -17,8 +17,8 @@ DEFAULT_NAME = "kubernetes"
 
 
 class ServiceRanges:
-    def __init__(self, of_flag: Network, lister: Lister | None = None) -> None:
-        self._of_flag = of_flag
+    def __init__(self, first: Network | str, lister: Lister | None = None) -> None:
+        self.first: Network = ipaddress.ip_network(first)  # The flag's range.
         self._lister = lister
 
     async def usable(self) -> list[Network]:
@@ -26,7 +26,9 @@ class ServiceRanges:
         stored = await self._stored()
         ready = sorted(filter(_is_usable, stored), key=_rank)
         networks = self._stand_in(stored) + _networks(ready)
-        return list(dict.fromkeys(network for network in networks if network.version == self._of_flag.version))
+        return list(dict.fromkeys(network for network in networks if network.version == self.first.version))
+
+    all = usable  # the former name
 
     async def known(self) -> list[Network]:
         """Return all ranges, including those that give no more addresses."""
@@ -37,13 +39,13 @@ class ServiceRanges:
         """Say that no usable range holds the address. Upstream's words changed when it got ServiceCIDRs."""
         if await self._stored():
             return "the provided network does not match the current range"
-        return f"the provided IP ({address}) is not in the valid range. The range of valid IPs is {self._of_flag}"
+        return f"the provided IP ({address}) is not in the valid range. The range of valid IPs is {self.first}"
 
     async def _stored(self) -> list[Object]:
         return await self._lister.list(GROUP, RESOURCE) if self._lister is not None else []
 
     def _stand_in(self, stored: list[Object]) -> list[Network]:
-        return [] if any(meta.name(one) == DEFAULT_NAME for one in stored) else [self._of_flag]
+        return [] if any(meta.name(one) == DEFAULT_NAME for one in stored) else [self.first]
 
 
 def _is_usable(service_cidr: Object) -> bool:

@@ -462,13 +462,15 @@ class PodRunner:
         for link in (Path(self.node.pod_logs_dir).parent / "containers").glob(f"*-{container.id}.log"):
             link.unlink(missing_ok=True)
 
-    async def remove_pod(self, runtime: PodRuntime) -> None:
-        """Remove everything that the runtime keeps of a pod that is gone."""
+    async def remove_pod(self, runtime: PodRuntime, log_directory: str = "") -> None:
+        """Remove everything that the runtime keeps of a pod that is gone, and its log directory if one is given."""
         for container in runtime.containers:
             await self.remove_container(container)
         for sandbox in runtime.sandboxes:
             await self._ignore_missing(self._cri.stop_sandbox(sandbox.id))
             await self._ignore_missing(self._cri.remove_sandbox(sandbox.id))
+        if log_directory:
+            shutil.rmtree(log_directory, ignore_errors=True)
 
     def remove_orphaned_logs(self, known_uids: Collection[str]) -> None:
         """Remove the logs of all other pods. A pod whose sandbox never started has a directory too."""
