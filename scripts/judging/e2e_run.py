@@ -9,7 +9,7 @@ import signal
 import subprocess
 import sys
 import tempfile
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -17,7 +17,7 @@ import psutil
 
 from harness import isolation, leftover_check
 from harness.cluster import Cluster
-from judging import e2e_results
+from judging import e2e_results, ssh_bastion
 from judging.e2e_results import Result, SuiteError
 
 EXPECTED_FAILURES = Path(__file__).with_name("expected_failures.yaml")
@@ -28,17 +28,18 @@ _NOT_DEFAULT = r"\[(Serial|Disruptive|Slow|Flaky)\]|\[(Feature|Driver):"
 
 @dataclass(frozen=True)
 class Selection:
-    """Regular expressions on the names of tests."""
+    """Regular expressions on the names of tests, and the provider by which tests decide whether to skip themselves."""
 
     focus: str
     skips: tuple[str, ...]
+    provider: str
 
 
-def select(focus: str | None, skip: str | None, others: bool) -> Selection:
+def select(focus: str | None, skip: str | None, others: bool, provider: str) -> Selection:
     skips = (skip,) if skip else ()
     if others:
-        return Selection(focus or ".", (*skips, _CONFORMANCE, _NOT_DEFAULT))
-    return Selection(focus or _CONFORMANCE, skips)
+        return Selection(focus or ".", (*skips, _CONFORMANCE, _NOT_DEFAULT), provider)
+    return Selection(focus or _CONFORMANCE, skips, provider)
 
 
 @dataclass(frozen=True)
@@ -88,12 +89,13 @@ def run(
         _say(f"There is no ginkgo in {suite.program.parent} or on the PATH, so the tests run one at a time.")
     # Some tests dial public addresses. For root, a network namespace keeps that traffic on this computer.
     isolation.own_network()
-    with _cluster(suite, up_flags, output) as cluster:
+    with _cluster(suite, up_flags, output) as cluster, _bastion(cluster) as ssh_variables:
+        environment = cluster.environment | ssh_variables
         for archive in images:
             _say(_kubette(cluster, "load", str(archive)))
-        results = _run_phase(suite, cluster, selection, "parallel", procs, output)
+        results = _run_phase(suite, cluster, environment, selection, "parallel", procs, output)
         if not any(result.state == "interrupted" for result in results):
-            results += _run_phase(suite, cluster, selection, "serial", 1, output)
+            results += _run_phase(suite, cluster, environment, selection, "serial", 1, output)
         surprises = [*leftover_check.lasting(cluster), *cluster.surprises()]
     if not results:
         raise SuiteError(f"no test matches {selection.focus}")
@@ -121,6 +123,15 @@ def _cluster(suite: Suite, up_flags: Sequence[str], output: Path) -> Iterator[Cl
             cluster.remove()
 
 
+def _bastion(cluster: Cluster) -> contextlib.AbstractContextManager[dict[str, str]]:
+    logins = {}
+    for machine in cluster.status()["machines"]:
+        login = cluster.command("ssh", machine["name"], "--")
+        logins[machine["name"]] = login
+        logins[machine["address"]] = login
+    return ssh_bastion.serving(logins, cluster.environment, cluster.directory)
+
+
 def _kubette(cluster: Cluster, verb: str, *args: str) -> str:
     done = subprocess.run(
         cluster.command(verb, *args), env=cluster.environment, capture_output=True, text=True, check=False
@@ -138,7 +149,13 @@ def _keep_logs(cluster: Cluster, target: Path) -> None:
 
 
 def _run_phase(
-    suite: Suite, cluster: Cluster, selection: Selection, phase: str, procs: int, output: Path
+    suite: Suite,
+    cluster: Cluster,
+    environment: Mapping[str, str],
+    selection: Selection,
+    phase: str,
+    procs: int,
+    output: Path,
 ) -> list[Result]:
     report = output / f"{phase}.json"
     log = output / f"{phase}.log"
@@ -151,14 +168,18 @@ def _run_phase(
         "timeout=24h",
         "no-color",
     ]
-    suite_flags = [f"--kubeconfig={cluster.kubeconfig}", f"--kubectl-path={suite.kubectl}", "--provider=skeleton"]
-    # Without it, the tests that need two nodes skip themselves.
-    suite_flags.append(f"--num-nodes={_schedulable_nodes(cluster)}")
+    suite_flags = [
+        f"--kubeconfig={cluster.kubeconfig}",
+        f"--kubectl-path={suite.kubectl}",
+        f"--provider={selection.provider}",
+        # Without it, the tests that need two nodes skip themselves.
+        f"--num-nodes={_schedulable_nodes(cluster)}",
+    ]
     _say(f"Running the {phase} tests. Their output goes to {log}.")
     with log.open("w") as sink:
         command = _command(suite, procs, ginkgo_flags, suite_flags)
         process = subprocess.Popen(
-            command, stdin=subprocess.DEVNULL, stdout=sink, stderr=sink, cwd=output, env=cluster.environment
+            command, stdin=subprocess.DEVNULL, stdout=sink, stderr=sink, cwd=output, env=environment
         )
     try:
         _wait(process, log)

@@ -12,9 +12,9 @@ from harness import judges
 ROOT = Path(__file__).parents[2]
 SCRIPT = ROOT / "scripts/conformance"
 
-# It asks the cluster for its release, and writes a report in Ginkgo's format.
+# It asks the cluster for its release, logs in to a machine as upstream's suite does, and writes a report in Ginkgo's format.
 SUITE = """#!{python}
-import json, subprocess, sys
+import asyncio, json, os, subprocess, sys
 if sys.argv[1:] == ["--version"]:
     print("v1.35.1")
     sys.exit()
@@ -22,11 +22,24 @@ flags = dict(flag.partition("=")[::2] for flag in sys.argv[1:])
 version = subprocess.check_output([flags["--kubectl-path"], "--kubeconfig", flags["--kubeconfig"], "get", \
 "--raw=/version"])
 
+async def ssh(host, line):
+    import asyncssh
+    login = dict(username=os.environ["KUBE_SSH_USER"], client_keys=[os.environ["KUBE_SSH_KEY_PATH"]], known_hosts=None)
+    address, port = os.environ["KUBE_SSH_BASTION"].split(":")
+    try:
+        async with asyncssh.connect(address, int(port), **login) as bastion, bastion.connect_ssh(host, **login) as node:
+            done = await node.run(line)
+            return done.stdout, done.stderr, done.exit_status
+    except asyncssh.ChannelOpenError as error:
+        return error.reason
+
 def spec(name, state, attempts=1):
     return dict(LeafNodeType="It", LeafNodeText=name, State=state, NumAttempts=attempts, \
 Failure=dict(Message="it broke"))
 
 if flags["--ginkgo.label-filter"] == "Serial":
+    print(asyncio.run(ssh("controlplane", "sudo systemctl is-active kubelet; hostname >&2; exit 7")))
+    print(asyncio.run(ssh("127.0.0.1", "true")))
     specs = [spec("[sig-apps] fails", "failed"), spec("[sig-apps] skips itself", "skipped"), spec("[sig-apps] is left \
 out", "skipped", 0)]
 else:
@@ -55,6 +68,10 @@ def test_it_runs_both_phases_on_the_suites_release_and_reports_each_surprise(tmp
     assert listed[0] not in done.stdout
     assert done.stdout.splitlines()[-2].split() == ["total", "1", "1", "1", "1", "1"]
     assert (tmp_path / "output/machines/controlplane/pods").is_dir()
+    assert (tmp_path / "output/serial.log").read_text().splitlines() == [
+        str(("active\n", "controlplane\n", 7)),
+        "127.0.0.1:22 is not the SSH port of a machine",
+    ]
 
 
 @pytest.mark.parametrize(
