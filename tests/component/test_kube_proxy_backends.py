@@ -110,7 +110,8 @@ Nftables("10.244.0.0/16", False)}
         await backend.apply([])
         await backend.cleanup()
         if sys.argv[1] == "iptables":
-            print(subprocess.run(["iptables-save"], capture_output=True, text=True).stdout.count("KUBE-"))
+            saved = subprocess.run(["iptables-save"], capture_output=True, text=True).stdout
+            print(saved.count("KUBE-") - saved.count("KUBE-FIREWALL"))  # That chain is the kubelet's too.
         else:
             print(subprocess.run(["ip", "addr"], capture_output=True, text=True).stdout.count("10.96."))
 

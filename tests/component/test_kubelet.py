@@ -57,6 +57,7 @@ class Node:
             "readOnlyPort": self.open_port,
             "clusterDNS": ["10.96.0.10"],
             "seccompDefault": True,
+            "makeIPTablesUtilChains": False,  # This kubelet may share the network of the computer.
             "userNamespaces": {"idsPerPod": 131072},
         }
         (directory / "config.yaml").write_text(json.dumps(config))

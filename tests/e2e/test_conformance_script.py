@@ -12,7 +12,7 @@ from harness import judges
 ROOT = Path(__file__).parents[2]
 SCRIPT = ROOT / "scripts/conformance"
 
-# It asks the cluster for its release, logs in to a machine as upstream's suite does, and writes a report in Ginkgo's format.
+# It asks the cluster for its release, logs in to a machine through the bastion, and writes a report in Ginkgo's format.
 SUITE = """#!{python}
 import asyncio, json, os, subprocess, sys
 if sys.argv[1:] == ["--version"]:

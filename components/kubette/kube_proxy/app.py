@@ -11,6 +11,7 @@ from kubette.client import kubeconfig
 from kubette.client.request_metrics import RequestMetrics
 from kubette.client.rest import Client
 from kubette.component_base import health, http_server, logs, metrics, process_metrics, version
+from kubette.component_base.iptables import IptablesError, monitor
 from kubette.component_base.run import StartupError
 from kubette.component_base.slis import Slis
 from kubette.kube_proxy import config, conntrack, iptables
@@ -60,6 +61,8 @@ async def serve(options: config.Options) -> None:
             scope.start(_serve(app, *http_server.split_host_port(address), failure, settings.hard_fail))
         log.info("Using proxier", mode=mode, node=settings.node)
         scope.start(proxier.run(), "proxier")
+        if isinstance(backend, Iptables):
+            scope.start(monitor(iptables.CANARY, settings.sync_s, proxier.force_sync), "iptables canary")
         scope.start(PolicyAgent(client, settings.node, PolicyFilter()).run(), "network policies")
         await scope.wait()
 
@@ -101,7 +104,7 @@ async def _backend(settings: Config, scope: Scope, registry: metrics.Registry) -
     # What another mode has left would come first.
     for other in (with_iptables, with_nftables):
         if settings.cleanup or other is not chosen:
-            with contextlib.suppress(OSError):
+            with contextlib.suppress(OSError, IptablesError):
                 await other.cleanup()
     return chosen
 

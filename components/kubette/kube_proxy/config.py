@@ -135,7 +135,7 @@ class Options(ComponentOptions):
     masquerade_all: bool = option.boolean(help="SNAT all traffic sent via Service cluster IPs.")
     iptables_min_sync_period: float = option.duration(1.0, "The minimum period between iptables rule resyncs.")
     iptables_sync_period: float = option.duration(
-        30.0, "How often a failed or waiting sync is reported as unhealthy (twice this)."
+        30.0, "How often to check whether iptables was flushed. A sync that waits twice as long is unhealthy."
     )
     iptables_localhost_nodeports: bool = option.boolean(
         True, "Whether node ports respond on localhost in iptables mode."

@@ -3,42 +3,19 @@ endpoint is gone.
 """
 
 import asyncio
-import os
 import shutil
 from collections.abc import Sequence
 
+from kubette.component_base import iptables
 from kubette.component_base.metrics import Registry
 from kubette.component_base.run import StartupError
 from kubette.kube_proxy import localhost_node_ports, rules
 from kubette.kube_proxy.change_tracker import ServicePort
 from kubette.kube_proxy.node_port_addresses import EVERY
 from kubette.kube_proxy.udp_flows import UdpFlows
-from kubette.stdx import descriptors
 
-_TIMEOUT_S = 30.0
-_LOCK_WAIT = ("-w", "5")  # another process may hold the xtables lock
-
-
-class RestoreError(RuntimeError):
-    """iptables-restore has failed. A plain RuntimeError would be logged as a bug of ours."""
-
-
-async def _run(*command: str, text: str = "") -> tuple[int, str, str]:
-    """(exit code, output, errors).
-
-    The input is a file in memory: a program that ends without reading it breaks no pipe.
-    """
-    pipe = asyncio.subprocess.PIPE
-    fd = descriptors.memory_file("rules")
-    try:
-        os.write(fd, text.encode())
-        os.lseek(fd, 0, os.SEEK_SET)
-        process = await asyncio.create_subprocess_exec(*command, stdin=fd, stdout=pipe, stderr=pipe)
-    finally:
-        os.close(fd)
-    async with asyncio.timeout(_TIMEOUT_S):
-        out, err = await process.communicate()
-    return process.returncode or 0, out.decode(errors="replace"), err.decode(errors="replace")
+RestoreError = iptables.IptablesError
+CANARY = "KUBE-PROXY-CANARY"
 
 
 async def refusal() -> str:
@@ -51,11 +28,9 @@ async def refusal() -> str:
         return f"{missing[0]} is not on this machine"
     try:
         for text in rules.CANARY:
-            code, _, err = await _run("iptables-restore", *_LOCK_WAIT, "--noflush", text=text)
-            if code:
-                return f"iptables-restore: exit status {code}: {' '.join(err.split())}"
-    except (OSError, TimeoutError) as error:
-        return f"iptables-restore: {str(error) or 'no answer'}"
+            await iptables.restore(text)
+    except iptables.IptablesError as error:
+        return str(error)
     return ""
 
 
@@ -69,6 +44,7 @@ class Iptables:
         self._masquerade_all = masquerade_all
         self._localhost_node_ports = localhost_node_ports
         self._written = ""
+        self._has_jumps = False
         self._flows = UdpFlows()
         self._rules = registry.gauge(
             "kubeproxy_sync_proxy_rules_iptables_total",
@@ -81,17 +57,28 @@ class Iptables:
 
     async def prepare(self) -> None:
         """Make the chains and the jumps into them; existing rules of an earlier run keep working meanwhile."""
-        _, saved, _ = await _run("iptables-save")
-        code, _, err = await _run("iptables-restore", *_LOCK_WAIT, "--noflush", text=rules.missing_jumps(saved))
-        if code:
-            raise StartupError(f"failed to ensure that the built-in chains jump to those of Kubernetes: {err.strip()}")
+        try:
+            await self._add_jumps()
+        except iptables.IptablesError as error:
+            reason = f"failed to ensure that the built-in chains jump to those of Kubernetes: {error}"
+            raise StartupError(reason) from error
         if self._localhost_node_ports:
             localhost_node_ports.allow()
+
+    def forget_written(self) -> None:
+        self._written = ""
+        self._has_jumps = False
+
+    async def _add_jumps(self) -> None:
+        await iptables.restore(rules.missing_jumps(await iptables.save()))
+        self._has_jumps = True
 
     async def apply(
         self, ports: Sequence[ServicePort], pod_network: str = "", node_port_ips: tuple[str, ...] = EVERY
     ) -> None:
-        """Raises RestoreError with the program's words; the caller tries again."""
+        """Raises IptablesError with the program's words; the caller tries again."""
+        if not self._has_jumps:
+            await self._add_jumps()
         await self._write(ports, node_port_ips)
         # A terminating endpoint has flows but no rule, so flows can become stale while the rules stay the same.
         await asyncio.to_thread(self._flows.forget_stale, ports)
@@ -104,33 +91,27 @@ class Iptables:
         text_now = rules.render(
             ports, self._cluster_cidr, stale, masquerade_all=self._masquerade_all, node_port_ips=node_port_ips
         )
-        code, _, err = await _run("iptables-restore", *_LOCK_WAIT, "--noflush", text=text_now)
-        if code:
+        try:
+            await iptables.restore(text_now)
+        except iptables.IptablesError:
             self._failures.inc()
-            raise RestoreError(f"failed to execute iptables-restore: exit status {code}: {err.strip()}")
+            raise
         self._written = text
         for table in ("filter", "nat"):
             self._rules.set(text.partition(f"*{table}\n")[2].partition("COMMIT")[0].count("\n-A "), "IPv4", table)
 
     async def _our_chains(self) -> list[str]:
-        _, saved, _ = await _run("iptables-save", "-t", "nat")
+        saved = await iptables.save("nat")
         names = (line[1:].split()[0] for line in saved.splitlines() if line.startswith(":KUBE-"))
         return [
             name for name in names if name.startswith(("KUBE-SVC-", "KUBE-SVL-", "KUBE-EXT-", "KUBE-SEP-", "KUBE-FW-"))
         ]
 
     async def cleanup(self) -> None:
-        """Take every rule and chain of ours away."""
-        if not shutil.which("iptables-save"):
-            return
-        _, saved, _ = await _run("iptables-save")
-        if "KUBE-" not in saved:
-            return
-        await _run("iptables-restore", *_LOCK_WAIT, "--noflush", text=rules.without_jumps(saved))
-        for table in ("filter", "nat"):
-            _, saved, _ = await _run("iptables-save", "-t", table)
-            chains = [line[1:].split()[0] for line in saved.splitlines() if line.startswith(":KUBE-")]
-            text = "\n".join(
-                [f"*{table}", *(f":{c} - [0:0]" for c in chains), *(f"-X {c}" for c in chains), "COMMIT", ""]
-            )
-            await _run("iptables-restore", *_LOCK_WAIT, "--noflush", text=text)
+        """Delete kube-proxy's rules and chains. Those of the kubelet stay."""
+        try:
+            saved = await iptables.save()
+        except iptables.IptablesError:
+            return  # Where iptables does not work, it has no rules either.
+        if text := rules.without_chains(saved):
+            await iptables.restore(rules.without_jumps(saved) + text)

@@ -44,6 +44,9 @@ class Nftables:
     async def prepare(self) -> None:
         localhost_node_ports.allow()
 
+    def forget_written(self) -> None:
+        self._written = None
+
     async def apply(
         self, ports: Sequence[ServicePort], pod_network: str = "", node_port_ips: tuple[str, ...] = EVERY
     ) -> None:

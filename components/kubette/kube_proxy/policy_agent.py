@@ -23,7 +23,7 @@ log = logs.logger(__name__)
 
 NETWORK_POLICIES = Resource("networking.k8s.io", "v1", "networkpolicies", "NetworkPolicy")
 _PAUSE_S = 0.05  # changes that come together are one pass
-_RETRY_S = 30.0  # after the kernel refused
+_RETRY_S = 30.0  # The kernel may have refused the rules, or a firewall manager may have deleted them.
 
 
 class PolicyAgent:
@@ -89,7 +89,7 @@ class PolicyAgent:
                     event.set()
                 await asyncio.sleep(_PAUSE_S)
                 with contextlib.suppress(TimeoutError):
-                    async with asyncio.timeout(_RETRY_S if self._refused else None):
+                    async with asyncio.timeout(_RETRY_S):
                         await self._dirty.wait()
 
     async def _pod_starts(self, pods: Informer, pod: str, address: str) -> None:

@@ -23,7 +23,7 @@ class PolicyFilter:
 
     def apply(self, rules: Rules) -> None:
         """Raises OSError; what was written before stays in force then."""
-        if rules != self._written:
+        if rules != self._written or not nftables.has_table(TABLE):
             _table(rules).commit()
             self._written = rules
 

@@ -27,6 +27,7 @@ log = logs.logger(__name__)
 _NOT_HEADLESS = "!service.kubernetes.io/headless,!service.kubernetes.io/service-proxy-name"
 _RETRY_S = 1.0
 _HEALTH_TIMEOUT_S = 60.0
+FULL_SYNC_PERIOD_S = 3600.0
 
 
 class Backend(Protocol):
@@ -35,6 +36,9 @@ class Backend(Protocol):
     async def prepare(self) -> None: ...
 
     async def apply(self, ports: Sequence[ServicePort], pod_network: str, node_port_ips: tuple[str, ...]) -> None: ...
+
+    def forget_written(self) -> None:
+        """Let the next `apply` write everything, because somebody else may have changed the rules."""
 
     async def cleanup(self) -> None: ...
 
@@ -56,6 +60,7 @@ class Proxier:
         self._here = (node if is_node_preferred else "", "")  # whose hints count: the node's and its zone's
         self._known_network: tuple[str, tuple[str, ...]] = ("", ())
         self._dirty = asyncio.Event()
+        self._needs_full_sync = False
         self._nodes.on_change(self._node_changed)
         for informer in (self._services, self._slices):
             informer.on_change(lambda _: self._dirty.set())
@@ -109,7 +114,18 @@ class Proxier:
             await self._slices.wait_synced()
             self._dirty.set()
             scope.start(self._sync_for_ever(), "sync")
+            scope.start(self._sync_fully_for_ever(), "full sync")
             await scope.wait()
+
+    async def force_sync(self) -> None:
+        """Ask for a pass that writes all rules, although no Service may have changed."""
+        self._needs_full_sync = True
+        self._dirty.set()
+
+    async def _sync_fully_for_ever(self) -> None:
+        while True:
+            await asyncio.sleep(FULL_SYNC_PERIOD_S)
+            await self.force_sync()
 
     async def _sync_for_ever(self) -> None:
         while True:
@@ -121,13 +137,16 @@ class Proxier:
                 await self._sync()
             except (RuntimeError, OSError, TimeoutError) as error:
                 log.error("Failed to sync proxy rules", err=error)
-                self._dirty.set()
+                await self.force_sync()
                 await asyncio.sleep(_RETRY_S)
                 continue
             await asyncio.sleep(self._min_sync_s)
 
     async def _sync(self) -> None:
         started = self._clock.monotonic()
+        if self._needs_full_sync:
+            self._needs_full_sync = False
+            self._backend.forget_written()
         ports = service_ports(self._services.list(), self._slices.list(), self._node, self._here)
         node_port_ips = self._node_port_ips()
         await self._backend.apply(ports, self.pod_network(), node_port_ips)

@@ -47,6 +47,7 @@ JUMPS = (
     ("nat", "KUBE-SERVICES", "PREROUTING", "kubernetes service portals", ()),
     ("nat", "KUBE-POSTROUTING", "POSTROUTING", "kubernetes postrouting rules", ()),
 )
+_KUBELETS = ("KUBE-FIREWALL", "KUBE-KUBELET-CANARY", "KUBE-IPTABLES-HINT")
 
 # What a kernel may lack, in a chain that nothing jumps to; then that chain is taken away.
 CANARY = (
@@ -97,7 +98,7 @@ def missing_jumps(saved: str) -> str:
 def without_jumps(saved: str) -> str:
     """The input of `iptables-restore` that takes every jump into our chains away."""
     text = []
-    ours = {f"-j {chain}" for _, chain, *_ in JUMPS}
+    ours = {f"-j {chain}" for _, chain, *_ in JUMPS if chain not in _KUBELETS}
     for table in ("filter", "nat"):
         gone = [
             "-D" + line[2:]
@@ -106,6 +107,16 @@ def without_jumps(saved: str) -> str:
         ]
         text += [f"*{table}", *gone, "COMMIT"]
     return "\n".join([*text, ""])
+
+
+def without_chains(saved: str) -> str:
+    """Return the input of `iptables-restore` that deletes kube-proxy's chains, or nothing if there are none."""
+    text = []
+    for table in ("filter", "nat", "mangle"):
+        names = [line[1:].split()[0] for line in _table_lines(saved, table) if line.startswith(":KUBE-")]
+        if ours := [name for name in names if name not in _KUBELETS]:
+            text += [f"*{table}", *(f":{name} - [0:0]" for name in ours), *(f"-X {name}" for name in ours), "COMMIT"]
+    return "".join(f"{line}\n" for line in text)
 
 
 def _hash(text: str) -> str:

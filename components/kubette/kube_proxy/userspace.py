@@ -252,6 +252,9 @@ class Userspace:
             relays[f"{protocol} {shown_address}:{port}"] = [f"{e.address}:{e.port}" for e in target.wanted.endpoints]
         return relays
 
+    def forget_written(self) -> None:
+        """The relays are sockets of this process, so nobody else can have deleted them."""
+
     async def prepare(self) -> None:
         try:
             await asyncio.to_thread(in_name_of.prepare)

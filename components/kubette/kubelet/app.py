@@ -29,6 +29,7 @@ from kubette.kubelet.csi.support import CsiSupport
 from kubette.kubelet.devices.manager import DeviceManager
 from kubette.kubelet.devices.node_services import NodeServices
 from kubette.kubelet.measures import Measures
+from kubette.kubelet.node import iptables_chains
 from kubette.kubelet.node.node_agent import NodeAgent
 from kubette.kubelet.node.node_state import NodeState
 from kubette.kubelet.plugins.handler import Handler
@@ -69,6 +70,8 @@ async def serve(options: config.Options) -> None:
         client = await _client(settings, stack)
         cri = await stack.enter_async_context(CriClient(settings.runtime_endpoint, settings.runtime_timeout_s))
         scope = await stack.enter_async_context(Scope())
+        if settings.make_iptables_util_chains:
+            scope.start(iptables_chains.keep(), name="iptables chains")
         await _run(settings, client, cri, scope, stack)
 
 

@@ -32,6 +32,7 @@ _NEWSET = 9
 _DELSET = 11
 _NEWSETELEM = 12
 _DELSETELEM = 14
+_GETTABLE = 1
 _GETCHAIN = 4
 _GETRULE = 7
 _GETSETELEM = 13
@@ -495,6 +496,11 @@ class Leads(NamedTuple):
     chains: set[str]
     maps: set[str]
     destinations: set[tuple[str, int]]  # of `lead_to`
+
+
+def has_table(table: str) -> bool:
+    """Raises OSError."""
+    return any(_name(each[1]) == table for each in map(dict, _dump(_GETTABLE, b"")))
 
 
 def read_chains(table: str) -> dict[str, Leads]:

@@ -204,6 +204,7 @@ CS    leader-elect-retry-period duration
 C     legacy-service-account-token-clean-up-period duration
 K     local-storage-capacity-isolation bool
 ACSKP logging-format string
+K     make-iptables-util-chains bool
 K     manifest-url string
 K     manifest-url-header colonSeparatedMultimapStringString
 P     masquerade-all bool
@@ -416,7 +417,6 @@ K     kube-api-content-type string
 K     kube-api-qps int32
 K     kube-reserved-cgroup string
 K     kubelet-cgroups string
-K     make-iptables-util-chains bool
 K     max-open-files int
 K     memory-manager-policy string
 K     oom-score-adj int32

@@ -51,6 +51,7 @@ class Config:
     node_labels: dict[str, str] = field(default_factory=dict)
     taints: list[Object] = field(default_factory=list)
     register_node: bool = True
+    make_iptables_util_chains: bool = True
     runtime_endpoint: str = DEFAULT_RUNTIME_ENDPOINT
     sandbox_image: str = ""  # never collected, whatever the runtime says of it
     static_pod_path: str = ""
@@ -453,6 +454,7 @@ _PLAIN = {
     "node_images_max": "nodeStatusMaxImages",
     "provider_id": "providerID",
     "register_node": "registerNode",
+    "make_iptables_util_chains": "makeIPTablesUtilChains",
     "debugging_handlers": "enableDebuggingHandlers",
     "system_log_handler": "enableSystemLogHandler",
     "runtime_endpoint": "containerRuntimeEndpoint",

@@ -50,7 +50,7 @@ _NO_CREDENTIALS = "all images are those of one user of the host, and every pod m
 _ASKED = "it is computed when somebody asks"
 _PROFILE = "there is no Go runtime to profile"
 _CLIENT = "the client of the API is not limited"
-_IPTABLES = "kube-proxy keeps its own chains"
+_IPTABLES = "the kubelet's iptables rules mark no packets"
 
 FIELDS: dict[str, Field] = {
     "apiVersion": Field(TEXT),
@@ -170,7 +170,7 @@ FIELDS: dict[str, Field] = {
     ),
     # This kubelet never changes the kernel's tunables and depends on none of them, which is what `true` asks for.
     "protectKernelDefaults": Field(BOOL, "protect-kernel-defaults"),
-    "makeIPTablesUtilChains": Field(BOOL, "make-iptables-util-chains", idle=_IPTABLES, default=True),
+    "makeIPTablesUtilChains": Field(BOOL, "make-iptables-util-chains"),
     "iptablesMasqueradeBit": Field(INT32, idle=_IPTABLES, default=14),
     "iptablesDropBit": Field(INT32, idle=_IPTABLES, default=15),
     "featureGates": Field(GATES, "feature-gates"),
