@@ -24,6 +24,8 @@ EXPECTED_FAILURES = Path(__file__).with_name("expected_failures.yaml")
 STALL_TIMEOUT_S = 15 * 60
 _CONFORMANCE = r"\[Conformance\]"
 _NOT_DEFAULT = r"\[(Serial|Disruptive|Slow|Flaky)\]|\[(Feature|Driver):"
+# A Disruptive test restarts components, so it must run alone even if it is not marked Serial.
+_LABELS = {"parallel": "!Serial && !Disruptive", "serial": "Serial || Disruptive"}
 
 
 @dataclass(frozen=True)
@@ -163,7 +165,7 @@ def _run_phase(
     ginkgo_flags = [
         f"focus={selection.focus}",
         *(f"skip={skip}" for skip in selection.skips),
-        f"label-filter={'Serial' if phase == 'serial' else '!Serial'}",
+        f"label-filter={_LABELS[phase]}",
         f"json-report={report}",
         "timeout=24h",
         "no-color",

@@ -37,7 +37,7 @@ def spec(name, state, attempts=1):
     return dict(LeafNodeType="It", LeafNodeText=name, State=state, NumAttempts=attempts, \
 Failure=dict(Message="it broke"))
 
-if flags["--ginkgo.label-filter"] == "Serial":
+if flags["--ginkgo.label-filter"] == "Serial || Disruptive":
     print(asyncio.run(ssh("controlplane", "sudo systemctl is-active kubelet; hostname >&2; exit 7")))
     print(asyncio.run(ssh("127.0.0.1", "true")))
     specs = [spec("[sig-apps] fails", "failed"), spec("[sig-apps] skips itself", "skipped"), spec("[sig-apps] is left \
