@@ -82,7 +82,9 @@ def parse(wire: bytes) -> Response:
             if response.is_truncated and not buffer.remaining():
                 break
             record = parse_record(buffer)
-            if record.rtype != QTYPE.OPT:
+            if record.rtype == QTYPE.OPT:
+                response.rcode |= record.edns_rcode << 4
+            else:
                 section.append(record)
     return response
 
@@ -90,6 +92,10 @@ def parse(wire: bytes) -> Response:
 def parse_record(buffer: dnslib.DNSBuffer) -> dnslib.RR:
     name = buffer.decode_name()
     kind, record_class, ttl_s, length = buffer.unpack("!HHIH")
+    if kind == QTYPE.OPT:
+        # Its options concern one hop only (RFC 6891 §6.2.6), so they are passed over.
+        buffer.get(length)
+        return dnslib.RR(name, kind, record_class, ttl_s, [])
     type_name = QTYPE.get(kind)
     parser = dnslib.RDMAP[type_name] if type_name in (*_TYPES_WITH_NAMES, "A", "AAAA") else dnslib.RD
     return dnslib.RR(name, kind, record_class, ttl_s, parser.parse(buffer, length))

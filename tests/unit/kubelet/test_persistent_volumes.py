@@ -114,3 +114,10 @@ def test_a_claim_is_named_where_its_volume_is_measured() -> None:
         [(claimed, one)]
     )
     assert stats.metrics([]) == ""
+
+
+def test_fs_group_reaches_a_volume_whose_path_is_a_link(tmp_path: Path) -> None:
+    (tmp_path / "disk").mkdir(mode=0o700)
+    (tmp_path / "link").symlink_to("disk")
+    ownership.give_tree(tmp_path / "link", os.getgid(), "Always")
+    assert ownership.is_right((tmp_path / "disk").stat(), os.getgid())

@@ -24,6 +24,8 @@ def give_tree(root: Path, group: int, policy: str) -> None:
 
     `OnRootMismatch` leaves a tree whose root is right already.
     """
+    # The path of a local volume may be a link. Links inside the volume are never followed.
+    root = root.resolve()
     if policy == "OnRootMismatch" and is_right(root.stat(), group):
         return
     # The root last: one that was interrupted is not taken for done.
