@@ -3,13 +3,15 @@ endpoint is gone.
 """
 
 import asyncio
+import errno
+import os
 import shutil
 from collections.abc import Sequence
 
 from kubette.component_base import iptables
 from kubette.component_base.metrics import Registry
 from kubette.component_base.run import StartupError
-from kubette.kube_proxy import localhost_node_ports, rules
+from kubette.kube_proxy import localhost_node_ports, rules, small_transactions
 from kubette.kube_proxy.change_tracker import ServicePort
 from kubette.kube_proxy.node_port_addresses import EVERY
 from kubette.kube_proxy.udp_flows import UdpFlows
@@ -32,6 +34,16 @@ async def refusal() -> str:
     except iptables.IptablesError as error:
         return str(error)
     return ""
+
+
+async def _restore(text: str) -> None:
+    """Replace chains in one transaction if the kernel takes it, and otherwise in several."""
+    try:
+        await iptables.restore(text)
+    except iptables.IptablesError as error:
+        if os.strerror(errno.EMSGSIZE) not in str(error):
+            raise
+        await iptables.restore(small_transactions.split(text, await iptables.save()))
 
 
 class Iptables:
@@ -92,7 +104,7 @@ class Iptables:
             ports, self._cluster_cidr, stale, masquerade_all=self._masquerade_all, node_port_ips=node_port_ips
         )
         try:
-            await iptables.restore(text_now)
+            await _restore(text_now)
         except iptables.IptablesError:
             self._failures.inc()
             raise
@@ -114,4 +126,5 @@ class Iptables:
         except iptables.IptablesError:
             return  # Where iptables does not work, it has no rules either.
         if text := rules.without_chains(saved):
-            await iptables.restore(rules.without_jumps(saved) + text)
+            await iptables.restore(rules.without_jumps(saved))
+            await _restore(text)

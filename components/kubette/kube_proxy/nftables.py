@@ -3,7 +3,7 @@ needed (upstream: pkg/proxy/nftables).
 
 A packet's destination is looked up in a map, however many Services there are. The decisions are those of the iptables
 back-end (`rules.py`), in upstream's table and with chains named like its own. Rules are replaced as a whole, in one
-transaction; the sets that remember clients for session affinity stay.
+transaction where they fit into one; the sets that remember clients for session affinity stay.
 """
 
 import asyncio
@@ -50,7 +50,7 @@ class Nftables:
     async def apply(
         self, ports: Sequence[ServicePort], pod_network: str = "", node_port_ips: tuple[str, ...] = EVERY
     ) -> None:
-        """Raises OSError; what was written before stays in force then."""
+        """Raises OSError; the caller tries again."""
         if (ports, node_port_ips) != self._written:
             await asyncio.to_thread(self._write, ports, node_port_ips)
             self._written = (list(ports), node_port_ips)
@@ -66,7 +66,7 @@ class Nftables:
                 rules.batch.delete_chain(chain)
             for name in before.affinities - rules.affinities:
                 rules.batch.delete_set(name)
-        rules.batch.commit()
+        rules.batch.commit_in_parts()
         self._made = rules
 
     async def cleanup(self) -> None:

@@ -63,6 +63,7 @@ _INPUT_DEVICE = 6
 _OUTPUT_DEVICE = 7
 _PROTOCOL = 16
 _ELEMENTS_MAX = 1000  # a message: an attribute ends at 64 KB
+_SO_SNDBUFFORCE = 32
 _SEND_BYTES = 8 << 20  # asked for; the kernel grants an ordinary user some 400 KB
 _TIMEOUT_S = 10.0
 _RENEWED = ("counter", "lookup")
@@ -445,16 +446,35 @@ class Batch:
 
     def commit(self) -> None:
         """In the network namespace of the calling thread. Raises OSError; nothing has changed then."""
+        self._commit(self._messages)
+
+    def commit_in_parts(self) -> None:
+        """Like `commit`, but a batch that is too long for the socket becomes several transactions.
+
+        Packets see the states between them, and an error leaves such a state.
+        """
+        waiting = [self._messages]
+        while waiting:
+            messages = waiting.pop()
+            try:
+                self._commit(messages)
+            except OSError as error:
+                if error.errno != errno.EMSGSIZE or len(messages) == 1:
+                    raise
+                half = len(messages) // 2
+                waiting += [messages[half:], messages[:half]]
+
+    def _commit(self, messages: Sequence[tuple[int, int, bytes]]) -> None:
         parts = [_message(_BATCH_BEGIN, _REQUEST, 0, b"", resource=_NFNL_SUBSYS_NFTABLES)]
-        for number, (kind, flags, body) in enumerate(self._messages, 1):
-            acknowledge = _ACK if number == len(self._messages) else 0
+        for number, (kind, flags, body) in enumerate(messages, 1):
+            acknowledge = _ACK if number == len(messages) else 0
             parts.append(
                 _message(
                     _NFNL_SUBSYS_NFTABLES << 8 | kind, _REQUEST | flags | acknowledge, number, body, family=self._family
                 )
             )
         parts.append(_message(_BATCH_END, _REQUEST, len(parts), b"", resource=_NFNL_SUBSYS_NFTABLES))
-        _exchange(b"".join(parts), len(self._messages), f"write the packet filter's table {self._table}")
+        _exchange(b"".join(parts), len(messages), f"write the packet filter's table {self._table}")
 
 
 def _message(
@@ -471,7 +491,10 @@ def _exchange(data: bytes, last: int, what: str) -> None:
     """Send, and wait until the last message is answered or any is refused."""
     with socket.socket(socket.AF_NETLINK, socket.SOCK_RAW | socket.SOCK_CLOEXEC, _NETLINK_NETFILTER) as netlink:
         netlink.settimeout(_TIMEOUT_S)
-        netlink.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, _SEND_BYTES)
+        try:
+            netlink.setsockopt(socket.SOL_SOCKET, _SO_SNDBUFFORCE, _SEND_BYTES)
+        except PermissionError:  # Only the host's root may exceed net.core.wmem_max.
+            netlink.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, _SEND_BYTES)
         try:
             netlink.send(data)
             while True:
