@@ -290,6 +290,19 @@ async def test_what_is_too_old_is_expired_and_what_is_too_new_is_told_to_wait(
         break
 
 
+async def test_a_continue_token_expires_although_its_resource_has_not_changed(
+    apis: tuple[Api, Api], servers: tuple[Server, Server]
+) -> None:
+    _, page = await apis[0]("GET", "/api/v1/namespaces?limit=1")
+    rest = f"/api/v1/namespaces?continue={page['metadata']['continue']}"
+    _, made = await apis[0]("POST", MAPS, config_map("unrelated"))
+    await apis[0]("GET", MAPS)  # A consistent read makes the caches catch up.
+    assert (await apis[0]("GET", rest))[0] == 200
+    await asyncio.to_thread(compact, servers[0].etcd, int(made["metadata"]["resourceVersion"]))
+    code, answer = await apis[0]("GET", rest)
+    assert (code, answer["reason"]) == (410, "Expired")
+
+
 async def test_a_dry_run_writes_nothing(apis: tuple[Api, Api]) -> None:
     code, answer = await apis[0]("POST", f"{MAPS}?dryRun=All", config_map("dry"))
     assert (code, answer["metadata"]["name"]) == (201, "dry")

@@ -240,6 +240,13 @@ class Store:
             raise translate(error) from error
         return True
 
+    async def check_not_compacted(self, revision: int) -> None:
+        """Raise 410 if etcd no longer has this revision."""
+        try:
+            await self._values.range(self._prefix.encode(), revision=revision)
+        except EtcdError as error:
+            raise translate(error) from error
+
     async def list_at(self, namespace: str, revision: int, start: str, limit: int) -> tuple[list[Record], bool, int]:
         """A page of the objects as they were at a revision, from etcd: (records, whether there are more, how many there
         are from `start` on).

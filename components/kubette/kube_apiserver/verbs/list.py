@@ -164,6 +164,9 @@ async def _exact(call: Call, store: Store, selection: Selection, revision: int, 
     if cacher.changed <= revision <= cacher.revision and cacher.ready:
         page = await _cached(call, store, selection, start, limit)
         page.revision = revision
+        # The cache could serve a quiet resource for ever, but clients must meet the expiry that upstream has.
+        if revision < call.core.feed.revision:
+            await store.check_not_compacted(revision)
         return page
     records: list[Record] = []
     size = limit if selection.everything else SCAN_PAGE
