@@ -1,11 +1,13 @@
 """Volumes, attachments and quotas, through their real controllers and the API server."""
 
+import asyncio
 from pathlib import Path
 from typing import Any
 
 import pytest
 
 from harness.controllers_in_process import Cluster, running
+from harness.eventually import eventually
 from kubette.apimachinery import meta
 from kubette.apimachinery.objects import Object
 from kubette.apimachinery.status import ApiError
@@ -206,3 +208,34 @@ async def test_a_pod_is_charged_when_it_enters_a_scope_and_for_what_it_still_hol
         not_yet_shrunk = {"name": "c", "image": "x", "resources": {"requests": {"cpu": "3"}}}
         await cluster.patch(PODS, "first", {"status": {"containerStatuses": [not_yet_shrunk]}}, "status")
         await until_used(cluster, "batch", {"requests.cpu": "3"})
+
+
+async def test_the_binder_counts_volumes_and_claims_and_times_a_provisioner(tmp_path: Path) -> None:
+    async with running(tmp_path, "persistentvolume-binder", "pvc-protection", "pv-protection") as cluster:
+
+        async def until_shown(*lines: str) -> None:
+            # No object changes after the last measurement, so there is no event to wait for.
+            await asyncio.to_thread(eventually, cluster.metrics.render, lambda text: all(one in text for one in lines))
+
+        of_claims = '{namespace="default",storage_class="fast",volume_attributes_class=""}'
+        await cluster.create(STORAGECLASSES, named("fast", provisioner="disks.example.com"))
+        for name in ("a", "b"):
+            await cluster.create(PERSISTENTVOLUMECLAIMS, claim(name, storageClassName="fast"))
+        await cluster.until(lambda: sum(map(bool, map(meta.annotations, cluster.all(PERSISTENTVOLUMECLAIMS)))) == 2)
+        await until_shown(f"pv_collector_unbound_pvc_count{of_claims} 2")
+        disk = volume("disk", "1Gi", storageClassName="fast", persistentVolumeReclaimPolicy="Delete")
+        await cluster.create(PERSISTENTVOLUMES, disk)
+        await cluster.create(PERSISTENTVOLUMES, volume("spare", "1Gi"))
+        await until_shown(
+            f"pv_collector_unbound_pvc_count{of_claims} 1",
+            f"pv_collector_bound_pvc_count{of_claims} 1",
+            'pv_collector_bound_pv_count{storage_class="fast"} 1',
+            'pv_collector_unbound_pv_count{storage_class=""} 1',
+            'pv_collector_total_pv_count{plugin_name="N/A",volume_mode="Filesystem"} 2',
+            'volume_operation_total_seconds_count{operation_name="provision",plugin_name="disks.example.com"} 1',
+        )
+        for name in ("a", "b"):
+            await cluster.client.delete(PERSISTENTVOLUMECLAIMS, "default", name)
+        await cluster.until(lambda: cluster.status(PERSISTENTVOLUMES, "disk").get("phase") == "Failed")
+        await cluster.client.delete(PERSISTENTVOLUMES, "", "disk")
+        await until_shown('volume_operation_total_seconds_count{operation_name="delete",plugin_name="N/A"} 1')

@@ -14,7 +14,7 @@ from kubette.client.informer import Handler
 from kubette.component_base import logs
 from kubette.kube_controller_manager import objects
 from kubette.kube_controller_manager.context import Context
-from kubette.kube_controller_manager.persistent_volumes import plan, recycler
+from kubette.kube_controller_manager.persistent_volumes import measures, plan, recycler
 from kubette.stdx.mappings import get_in
 
 log = logs.logger(__name__)
@@ -48,6 +48,10 @@ class PersistentVolumeBinder:
         self._volumes.on_change(self._volume_changed)
         self._classes.on_change(lambda _: self._ask_pending())
         self._pods.add_handler(Handler(self._pod_added))
+        measures.register_counts(context.registry, self._volumes, self._claims)
+        self._operations = measures.Operations(context.registry, context.clock.monotonic)
+        self._claims.add_handler(Handler(on_delete=self._operations.abandon))
+        self._volumes.add_handler(Handler(on_delete=self._operations.finish))
 
     def _claim_changed(self, claim: Object) -> None:
         self._controller.enqueue_key(_CLAIM + meta.key(claim))
@@ -95,6 +99,7 @@ class PersistentVolumeBinder:
         step = plan.for_claim(claim, world)
         if step.phase == "Bound" and step.volume is not None:
             await self._bind(claim, step.volume)
+            self._operations.finish(claim)
             return DONE
         if step.storage_class:
             changed = {**claim, "spec": {**claim["spec"], "storageClassName": step.storage_class}}
@@ -103,6 +108,7 @@ class PersistentVolumeBinder:
         if step.told is not None and not (step.phase == "Lost" and objects.status(claim).get("phase") == "Lost"):
             self._tell(claim, "PersistentVolumeClaim", step.told)
         if step.provisioner:
+            self._operations.begin(claim, "provision", step.provisioner)
             claim = await self._call(claim, step.provisioner)
         await self._set_claim_status(claim, plan.unbound_status(claim, step.phase))
         # What is wanted in vain is said again from time to time, as a person who asks later sees no old events.
@@ -179,6 +185,9 @@ class PersistentVolumeBinder:
 
     async def _reclaim(self, volume: Object) -> None:
         policy = volume["spec"].get("persistentVolumeReclaimPolicy")
+        # A provisioner may have deleted the volume while its phase was being written.
+        if policy == "Delete" and self._volumes.get(meta.name(volume)) is not None:
+            self._operations.begin(volume, "delete", self._deleter_of(volume))
         if meta.is_being_deleted(volume) or volumes.PROVISIONED_BY in meta.annotations(volume):
             return  # Its provisioner deletes it.
         if policy == "Delete":
@@ -190,6 +199,12 @@ class PersistentVolumeBinder:
             await self._client.delete(resources.PERSISTENTVOLUMES, "", meta.name(volume), uid=meta.uid(volume))
         elif policy == "Recycle":
             await self._recycle(volume)
+
+    def _deleter_of(self, volume: Object) -> str:
+        if volumes.PROVISIONED_BY not in meta.annotations(volume):
+            return measures.plugin_of(volume)
+        storage_class = self._classes.get(volumes.class_of(volume)) or {}
+        return str(storage_class.get("provisioner", measures.NO_PLUGIN))
 
     async def _recycle(self, volume: Object) -> None:
         outcome = await recycler.step(self._client, volume)
