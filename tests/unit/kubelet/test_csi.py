@@ -16,6 +16,7 @@ import pytest
 
 from harness import csi_driver
 from harness.controllers_in_process import Cluster, running
+from harness.eventually import eventually
 from kubette.api import csi as csi_api
 from kubette.apimachinery import meta
 from kubette.apimachinery.objects import Object
@@ -172,6 +173,41 @@ async def test_a_device_stays_staged_until_its_last_pod_is_gone_even_across_a_re
             assert len(world.driver.called("NodeUnpublishVolume")) == 2
             assert len(world.driver.called("NodeUnstageVolume")) == 1
             assert volumes.known_uids() == []
+
+
+@pytest.mark.parametrize(
+    ("slow", "fails", "undone"),
+    [
+        ("NodeStageVolume", True, []),
+        ("NodeStageVolume", False, ["NodeUnstageVolume"]),
+        ("NodePublishVolume", True, ["NodeUnstageVolume"]),
+        ("NodePublishVolume", False, ["NodeUnpublishVolume", "NodeUnstageVolume"]),
+    ],
+)
+async def test_a_pod_that_is_deleted_during_a_call_has_only_what_succeeded_undone(tmp_path, root, slow, fails, undone):
+    has_begun = threading.Event()
+    may_end = threading.Event()
+
+    def slow_call(self, request, context):
+        has_begun.set()
+        may_end.wait(60)
+        if fails:
+            context.abort(grpc.StatusCode.INVALID_ARGUMENT, "refused")
+        getattr(Driver, slow)(self, request, context)
+
+    async with world_of(tmp_path, root, type("Slow", (Driver,), {slow: slow_call})) as world:
+        await world.claim()
+        async with world.kubelet() as volumes:
+            setting_up = asyncio.create_task(volumes.set_up(pod("a")))
+            await asyncio.to_thread(has_begun.wait, 60)
+            setting_up.cancel()
+            await asyncio.wait([setting_up])
+            await volumes.tear_down_orphan("a")
+            may_end.set()
+            await volumes.tear_down("a")
+            (stage,) = world.driver.called("NodeStageVolume")
+            await asyncio.to_thread(eventually, lambda: not Path(stage["staging_target_path"]).exists())
+        assert [call["call"] for call in world.driver.calls if call["call"].startswith("NodeUn")] == undone
 
 
 async def test_a_faulty_driver_is_named_and_loses_no_data(

@@ -162,22 +162,26 @@ class Mounter:
         if use.published is None:
             self._records.add_publication(uid, use.identity)
         use.may_be_published = True
-        try:
-            await client.publish(
-                volume,
-                self._records.target_path(uid, use.identity),
-                self._stages.path(use.identity),
-                publish_context=publish_context,
-                volume_context=context,
-                secrets=secrets,
-            )
-        except PluginError as error:
-            if is_first and csi_client.is_final(error):
-                # If the driver has left something behind, the record stays and the volume is unpublished later.
-                with contextlib.suppress(OSError):
-                    self._records.remove_publication(uid, use.identity)
-                    use.may_be_published = False
-            raise
+
+        async def call() -> None:
+            try:
+                await client.publish(
+                    volume,
+                    self._records.target_path(uid, use.identity),
+                    self._stages.path(use.identity),
+                    publish_context=publish_context,
+                    volume_context=context,
+                    secrets=secrets,
+                )
+            except PluginError as error:
+                if is_first and csi_client.is_final(error):
+                    # If the driver has left something behind, the record stays for a later unpublish.
+                    with contextlib.suppress(OSError):
+                        self._records.remove_publication(uid, use.identity)
+                        use.may_be_published = False
+                raise
+
+        await self._stages.operations.run(use.identity, call)
 
     async def _hand_over(self, client: NodeClient, use: _Use, volume: Volume) -> None:
         """Make a volume that was just published ready for the pod's containers."""
@@ -272,6 +276,8 @@ class Mounter:
         if not use.may_be_published:
             return
         async with self._stages.lock(use.identity):
+            if not use.may_be_published:
+                return  # The call that this one has waited for has failed for good.
             client = self._drivers.client(use.identity.driver)
             await client.unpublish(use.identity, self._records.target_path(uid, use.identity))
             self._records.remove_publication(uid, use.identity)

@@ -4,8 +4,8 @@ Unstaging goes on in the background, because a pod may be deleted as soon as its
 """
 
 import asyncio
+import contextlib
 import itertools
-import weakref
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from pathlib import Path
@@ -15,6 +15,7 @@ from kubette.kubelet.csi import client as csi_client
 from kubette.kubelet.csi.client import NodeClient
 from kubette.kubelet.csi.credentials import Credentials
 from kubette.kubelet.csi.drivers import Drivers
+from kubette.kubelet.csi.operations import PendingOperations
 from kubette.kubelet.csi.records import Records
 from kubette.kubelet.csi.volume import Identity, Volume
 from kubette.kubelet.plugins.handler import PluginError
@@ -54,11 +55,11 @@ class Stages:
         self._is_needed = is_needed
         self._changed = changed
         self._stages = {records.staging_path(volume): _Stage(volume) for volume in records.stages()}
-        self._locks: weakref.WeakValueDictionary[str, asyncio.Lock] = weakref.WeakValueDictionary()
+        self.operations = PendingOperations(scope)
 
-    def lock(self, volume: Identity) -> asyncio.Lock:
+    def lock(self, volume: Identity) -> contextlib.AbstractAsyncContextManager[None]:
         """CSI allows one call at a time for each volume."""
-        return self._locks.setdefault(volume.unique_name, asyncio.Lock())
+        return self.operations.lock(volume)
 
     def volumes(self) -> list[Identity]:
         return [stage.volume for stage in self._stages.values()]
@@ -77,13 +78,17 @@ class Stages:
         secrets = await self._credentials.secret(volume, "nodeStageSecretRef")
         self._records.add_stage(volume.identity)
         stage = self._stages.setdefault(path, _Stage(volume.identity))
-        try:
-            await client.stage(volume, path, publish_context, secrets)
-        except PluginError as error:
-            if is_new and csi_client.is_final(error):
-                self._forget(stage)
-            raise
-        stage.is_certain = True
+
+        async def call() -> None:
+            try:
+                await client.stage(volume, path, publish_context, secrets)
+            except PluginError as error:
+                if is_new and csi_client.is_final(error):
+                    self._forget(stage)
+                raise
+            stage.is_certain = True
+
+        await self.operations.run(volume.identity, call)
 
     def release_unneeded(self) -> None:
         """Begin to unstage every volume that no pod needs."""
@@ -96,7 +101,9 @@ class Stages:
         for failures in itertools.count():
             try:
                 async with self.lock(volume):
-                    if not self._is_needed(volume):
+                    # The call that this one has waited for may have failed for good.
+                    is_known = self._stages.get(self._records.staging_path(volume)) is stage
+                    if is_known and not self._is_needed(volume):
                         await self._unstage(stage)
                 return
             except (PluginError, OSError) as error:
