@@ -99,6 +99,28 @@ async def test_a_mounted_volume_is_detached_only_from_a_node_that_is_out_of_serv
         await cluster.until(lambda: not cluster.all(VOLUMEATTACHMENTS))
 
 
+async def test_a_driver_that_no_longer_attaches_loses_its_used_attachments_only_after_a_delay(tmp_path, monkeypatch):
+    monkeypatch.setattr(attach_detach, "RETRY_S", 0.1)
+    async with running(tmp_path, "serviceaccount", "attachdetach", "persistentvolume-binder") as cluster:
+        await cluster.create(NODES, named("n"))
+        await cluster.until(lambda: cluster.get(SERVICEACCOUNTS, "default"))
+        for name in ("a", "b"):
+            await cluster.create(PERSISTENTVOLUMES, volume(name, "1Gi"))
+            await cluster.create(PERSISTENTVOLUMECLAIMS, claim(name, volumeName=name))
+            mounted = [{"name": "v", "persistentVolumeClaim": {"claimName": name}}]
+            await cluster.create(PODS, pod(name, nodeName="n", volumes=mounted))
+        await cluster.until(lambda: len(cluster.all(VOLUMEATTACHMENTS)) == 2)
+        await cluster.create(CSIDRIVERS, named("disks.example.com", spec={"attachRequired": False}))
+        await cluster.until(lambda: cluster.all(CSIDRIVERS))
+        await cluster.delete(PODS, "b", grace_period_s=0)
+        await cluster.until(lambda: len(cluster.all(VOLUMEATTACHMENTS)) < 2)
+        (left,) = (await cluster.client.request("GET", VOLUMEATTACHMENTS.path()))["items"]
+        assert left["spec"]["source"] == {"persistentVolumeName": "a"}
+
+        monkeypatch.setattr(attach_detach, "DRIVER_CHANGE_DELAY_S", 0)
+        await cluster.until(lambda: not cluster.all(VOLUMEATTACHMENTS))
+
+
 async def test_a_volume_is_provisioned_only_where_its_driver_has_capacity(tmp_path: Path) -> None:
     async with running(tmp_path, "serviceaccount") as cluster:
         cluster.start_scheduler()

@@ -317,6 +317,25 @@ async def test_a_driver_may_apply_the_fs_group_itself_and_ask_to_be_called_at_ev
         assert [call["volume_capability"]["mount"] for call in calls] == [{"volume_mount_group": "2000"}] * 4
 
 
+async def test_a_mounted_volume_is_no_longer_reported_when_its_driver_stops_attaching(tmp_path, root):
+    async with world_of(tmp_path, root, attachRequired=True) as world, world.kubelet() as volumes:
+        cluster = world.cluster
+        await world.claim()
+        name = csi_api.attachment_name(NAME, "h", "n")
+        attachment = {"attacher": NAME, "nodeName": "n", "source": {"persistentVolumeName": "disk"}}
+        await cluster.create(resources.VOLUMEATTACHMENTS, named(name, spec=attachment))
+        await cluster.patch(resources.VOLUMEATTACHMENTS, name, {"status": {"attached": True}}, "status")
+        attached = [{"name": csi_api.unique_name(NAME, "h"), "devicePath": ""}]
+        await cluster.patch(resources.NODES, "n", {"status": {"volumesAttached": attached}}, "status")
+        assert (await volumes.set_up(pod("a")))[1] == []
+        await cluster.until(lambda: cluster.status(resources.NODES, "n").get("volumesInUse"))
+
+        await cluster.delete(resources.CSIDRIVERS, NAME)
+        await cluster.create(resources.CSIDRIVERS, named(NAME, spec={"attachRequired": False}))
+        while get_in(await cluster.client.get(resources.NODES, "", "n"), "status", "volumesInUse"):
+            await volumes.set_up(pod("a"))  # This is the pod's periodic sync.
+
+
 async def test_waiting_for_an_attachment_ends_when_the_node_is_full_or_none_is_needed(
     tmp_path: Path, root: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -15,6 +15,8 @@ from kubette.stdx.mappings import get_in
 
 RETRY_S = 10.0  # for a volume that another node still has, is still mounted, or is not attached yet
 ATTACH_TIMEOUT_S = 120.0  # upstream's csiTimeout
+# Upstream looks once a minute for drivers that no longer attach. Meanwhile a starting pod can still stage its volume.
+DRIVER_CHANGE_DELAY_S = 60.0
 
 
 class AttachDetachController:
@@ -141,7 +143,7 @@ class AttachDetachController:
             self._unwanted_since.pop(name, None)
         for name in unwanted:
             self._unwanted_since.setdefault(name, self._clock.monotonic())
-        leaving = self._detachable(unwanted, self._nodes.get(node))
+        leaving = self._detachable(unwanted - self._spared(node, unwanted), self._nodes.get(node))
         # The kubelet hears first that a volume can no longer be mounted. It may just have begun to mount it, so the
         # decision is made again on the node as it is after that.
         await self._report(node, [held[name] for name in live - leaving], wanted)
@@ -150,6 +152,15 @@ class AttachDetachController:
         for name in leaving:
             await self._client.delete(resources.VOLUMEATTACHMENTS, "", name)
         return leaving != unwanted
+
+    def _spared(self, node: str, unwanted: set[str]) -> set[str]:
+        """Return the attachments that pods would still need, had their CSIDriver not changed a moment ago."""
+        now = self._clock.monotonic()
+        recent = {name for name in unwanted if now - self._unwanted_since[name] < DRIVER_CHANGE_DELAY_S}
+        if not recent:
+            return recent
+        on_node = self._pods.store.by_index("node", node)
+        return recent & plan.wanted(node, on_node, self._claims.get, self._volumes.get, lambda _: None).keys()
 
     def _detachable(self, names: set[str], node: Object | None) -> set[str]:
         if node is None:

@@ -94,7 +94,9 @@ class Mounter:
                 yield use.identity
 
     def _in_use(self) -> set[str]:
-        return {one.unique_name for one in (*self._used(), *self._stages.volumes()) if one.is_attachable}
+        # A pod's use comes last, because it knows the newer CSIDriver.
+        known = {one.unique_name: one for one in (*self._stages.volumes(), *self._used())}
+        return {name for name, one in known.items() if one.is_attachable}
 
     def _is_needed(self, volume: Identity) -> bool:
         return any(one.unique_name == volume.unique_name for one in self._used())
@@ -126,6 +128,9 @@ class Mounter:
             use.identity = volume.identity
             self._attachments.changed()
             await self._mount(use, volume)
+        elif use.identity.is_attachable and not identity.is_attachable:
+            use.identity = identity
+            self._attachments.changed()
         return self._records.target_path(uid, identity)
 
     async def _describe(self, pod: Object, entry: Object, held: Claimed | None) -> Volume:
