@@ -16,8 +16,8 @@ import pytest
 from harness import judges, placeholder_init
 from harness.eventually import eventually
 from kubette.cluster import lifecycle
+from kubette.kernel import descriptors
 from kubette.machines import cgroups, client, key_stock, layout, namespaces, network, processes, spec
-from kubette.stdx import descriptors
 
 pytestmark = pytest.mark.slow
 

@@ -4,7 +4,6 @@ A volume is a directory below /volumes, which is bound to the staging path and f
 printed as a line of JSON. The volume attribute `fault` makes publishing go wrong.
 """
 
-import ctypes
 import json
 import os
 import sys
@@ -17,11 +16,9 @@ from typing import Any
 import grpc
 from google.protobuf import json_format, message_factory
 
+from kubette.kernel import syscalls
 from kubette.kubelet.csi import csi_pb2
 from kubette.kubelet.plugins import registration_pb2
-
-MS_BIND = 0x1000
-LIBC = ctypes.CDLL(None, use_errno=True)
 
 
 def is_mounted(path: str) -> bool:
@@ -31,13 +28,13 @@ def is_mounted(path: str) -> bool:
 def bind(source: str, target: str) -> None:
     os.makedirs(source, exist_ok=True)
     os.makedirs(target, exist_ok=True)
-    if not is_mounted(target) and LIBC.mount(source.encode(), target.encode(), None, MS_BIND, None):
-        raise OSError(ctypes.get_errno(), f"cannot mount {target}")
+    if not is_mounted(target):
+        syscalls.bind(source, target, recursive=False)
 
 
 def unbind(target: str) -> None:
-    if is_mounted(target) and LIBC.umount(target.encode()):
-        raise OSError(ctypes.get_errno(), f"cannot unmount {target}")
+    if is_mounted(target):
+        syscalls.umount(target, flags=0)
 
 
 class Driver:

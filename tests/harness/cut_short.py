@@ -5,7 +5,6 @@ the journal has for the operation.
 """
 
 import contextlib
-import ctypes
 import dataclasses
 import json
 import os
@@ -17,10 +16,10 @@ from pathlib import Path
 from harness import warm_programs
 from kubette.cli import __main__ as cli
 from kubette.cluster.operations import journal, session
+from kubette.kernel import syscalls
 
 STRUCK = "cut short; the journal's steps: "
 FILLER = "filler"
-_PR_SET_DUMPABLE = 4
 
 
 @dataclasses.dataclass(frozen=True)
@@ -100,7 +99,7 @@ def _become(name):
     os.initgroups(name, user.pw_gid)
     os.setgid(user.pw_gid)
     os.setuid(user.pw_uid)
-    ctypes.CDLL(None).prctl(_PR_SET_DUMPABLE, 1, 0, 0, 0)  # An exec would do this. Without it, /proc/self is root's.
+    syscalls.prctl(syscalls.PR_SET_DUMPABLE, 1)  # An exec would do this. Without it, /proc/self is root's.
     os.environ.update(HOME=user.pw_dir, USER=name, LOGNAME=name)
 
 

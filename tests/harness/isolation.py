@@ -1,7 +1,6 @@
 """A network of its own for each worker of a parallel run, so that the fixed ports of clusters do not meet."""
 
 import contextlib
-import ctypes
 import os
 import shlex
 import subprocess
@@ -12,7 +11,8 @@ from pathlib import Path
 import execnet
 import pytest
 
-CLONE_NEWNET = 0x40000000
+from kubette.kernel import syscalls
+
 NETWORK = "/proc/thread-self/ns/net"
 # An ordinary user cannot leave a user namespace. So this worker of such a user stays in the computer's own network.
 CONNECTED_WORKER = "gw0"
@@ -37,11 +37,14 @@ def own_network() -> None:
 
     Without the right to that nothing changes.
     """
-    if ctypes.CDLL(None, use_errno=True).unshare(CLONE_NEWNET) == 0:
-        from pyroute2 import IPRoute
+    try:
+        syscalls.unshare(syscalls.CLONE_NEWNET)
+    except OSError:
+        return
+    from pyroute2 import IPRoute
 
-        with IPRoute() as network:
-            network.link("set", index=1, state="up")
+    with IPRoute() as network:
+        network.link("set", index=1, state="up")
 
 
 @contextlib.contextmanager
@@ -60,7 +63,7 @@ def sealed() -> Iterator[None]:
             yield
         finally:
             _sealed.remove(name)
-            assert ctypes.CDLL(None).setns(before.fileno(), CLONE_NEWNET) == 0
+            syscalls.setns(before.fileno(), syscalls.CLONE_NEWNET)
 
 
 def is_sealed() -> bool:

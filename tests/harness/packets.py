@@ -13,9 +13,9 @@ import struct
 import sys
 from pathlib import Path
 
+from kubette.kernel import syscalls
 from kubette.kube_proxy.network_policy import ANYONE, Allowance, Allowances, Rules
 from kubette.kube_proxy.policy_filter import PolicyFilter
-from kubette.runtime import syscalls
 from kubette.stdx.netlink import Netlink
 
 LEFT, RIGHT = [f"10.244.1.{n}" for n in range(2, 8)], [f"10.244.2.{n}" for n in range(2, 8)]

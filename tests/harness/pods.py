@@ -11,7 +11,7 @@ import urllib.request
 from pathlib import Path
 from typing import Any
 
-from kubette.runtime import syscalls
+from kubette.kernel import syscalls
 from kubette.runtime.pod_network import PodNetwork
 from kubette.stdx.netlink import Netlink
 

@@ -8,7 +8,6 @@ the set-user-ID bit of `newuidmap`, every process inherits the two capabilities 
 only the user's own subordinate IDs.
 """
 
-import ctypes
 import os
 import subprocess
 import sys
@@ -16,11 +15,11 @@ from pathlib import Path
 
 from pyroute2 import IPRoute
 
+from kubette.kernel import syscalls
 from kubette.machines import namespaces
 
 _CAP_SETGID = 6
 _CAP_SETUID = 7
-_CAPABILITY_VERSION_3 = 0x20080522
 _PR_CAP_AMBIENT = 47
 _PR_CAP_AMBIENT_RAISE = 2
 
@@ -52,15 +51,11 @@ def _mapping(program: str, own: int, start: int, count: int) -> str:
 
 def _keep_over_exec(*capabilities: int) -> None:
     """Make capabilities ambient, for which they must first be inheritable (capabilities(7))."""
-    libc = ctypes.CDLL(None, use_errno=True)
-    header = (ctypes.c_uint32 * 2)(_CAPABILITY_VERSION_3, 0)
-    sets = (ctypes.c_uint32 * 6)()  # effective, permitted and inheritable, for each half of 64 bits
-    assert libc.capget(header, sets) == 0, os.strerror(ctypes.get_errno())
-    sets[2] = sum(1 << capability for capability in capabilities)
-    assert libc.capset(header, sets) == 0, os.strerror(ctypes.get_errno())
+    status = Path("/proc/self/status").read_text()
+    held = int(status.partition("CapPrm:")[2].split()[0], 16)
+    syscalls.set_capabilities(held, held, inheritable=sum(1 << capability for capability in capabilities))
     for capability in capabilities:
-        raised = libc.prctl(_PR_CAP_AMBIENT, _PR_CAP_AMBIENT_RAISE, capability, 0, 0)
-        assert raised == 0, os.strerror(ctypes.get_errno())
+        syscalls.prctl(_PR_CAP_AMBIENT, _PR_CAP_AMBIENT_RAISE, capability)
 
 
 if __name__ == "__main__":

@@ -28,7 +28,7 @@ from typing import IO, Any
 
 import setproctitle
 
-from kubette.stdx import descriptors
+from kubette.kernel import descriptors
 
 REQUEST_BYTES_MAX = 1 << 20
 KUBETTE = "kubette.cli.__main__"

@@ -21,7 +21,8 @@ from kubette.client.kubeconfig import ClientConfig
 from kubette.client.outage import Outage
 from kubette.client.request_metrics import NO_ANSWER, RequestMetrics
 from kubette.component_base import error_text, tls, tls_resumption, version
-from kubette.stdx import descriptors, saved_text
+from kubette.kernel import descriptors
+from kubette.stdx import saved_text
 from kubette.stdx.clock import SYSTEM_CLOCK
 
 # A dead peer (machine without power) is noticed after 15 + 3 * 5 s, as by upstream's HTTP/2 pings.

@@ -11,8 +11,8 @@ from kubette.cluster import kind_config, machine_config, release_setting, settin
 from kubette.cluster.config import ClusterConfig
 from kubette.cluster.errors import ConfigError
 from kubette.cluster.upstream import source as upstream_source
+from kubette.kernel import descriptors
 from kubette.machines import spec
-from kubette.stdx import descriptors
 
 API_VERSION = "kubette.io/v1alpha1"
 KIND = "Cluster"

@@ -11,8 +11,8 @@ from kubette.cluster import causes, fault_journal
 from kubette.cluster.access import polling
 from kubette.cluster.errors import ClusterError, CommandError
 from kubette.cluster.operations.operation import Operation, Steps
+from kubette.kernel import descriptors
 from kubette.machines import cgroups, client, clocks, cluster_contents, layout, ownership, power
-from kubette.stdx import descriptors
 
 END_TIMEOUT_S = 10.0
 

@@ -29,7 +29,7 @@ class StartupError(Exception):
 
 def set_title(program: str, argv: Sequence[str]) -> None:
     """Make `ps` show upstream's command line instead of the interpreter's."""
-    from kubette.component_base import process_title
+    from kubette.kernel import process_title
 
     shown = process_title.command_line()
     if os.path.basename(shown[0]) == program and shown[1:] == list(argv):

@@ -15,7 +15,7 @@ from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 
 from kubette.component_base import tls
-from kubette.stdx import descriptors
+from kubette.kernel import descriptors
 from kubette.stdx.clock import utc_now
 
 YEAR = datetime.timedelta(days=365)

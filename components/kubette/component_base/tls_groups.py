@@ -19,6 +19,6 @@ def prefer_as_go_does(context: ssl.SSLContext) -> None:
         with contextlib.suppress(ssl.SSLError):
             set_groups(groups)
     else:
-        from kubette.component_base import openssl_library
+        from kubette.kernel import openssl_library
 
         openssl_library.set_groups(context, groups)

@@ -1,6 +1,5 @@
 """`journalctl`: reads the journal's files, and follows them by inotify (journalctl(1))."""
 
-import ctypes
 import dataclasses
 import datetime
 import os
@@ -15,6 +14,7 @@ from pathlib import Path
 from kubette.init import bus, catalog, journal, journal_text, unit_file
 from kubette.init.journal_text import Filter, Record
 from kubette.init.systemctl_options import mangle
+from kubette.kernel import syscalls
 from kubette.stdx.clock import SYSTEM_CLOCK, utc_now
 
 _DEFAULT_FOLLOW_LINES = 10
@@ -411,20 +411,16 @@ _IN_MOVED_TO = 0x80
 
 
 class Follower:
-    """New records as they are written: inotify on the journal's directory, made before the first reading so that
-    nothing is missed.
-    """
+    """Yields new records as they are written. Create it before the first reading, so that none is missed."""
 
     def __init__(self, directory: str) -> None:
         self._directory = directory
         Path(directory).mkdir(parents=True, exist_ok=True)
-        libc = ctypes.CDLL(None, use_errno=True)
-        self._fd = libc.inotify_init1(os.O_CLOEXEC)
-        watch = libc.inotify_add_watch(
-            self._fd, os.fsencode(directory), _IN_MODIFY | _IN_CREATE | _IN_MOVED_TO | _IN_MOVED_FROM
-        )
-        if self._fd < 0 or watch < 0:
-            raise UsageError(f"Failed to watch {directory}: {os.strerror(ctypes.get_errno())}")
+        try:
+            self._fd = syscalls.inotify_init()
+            syscalls.inotify_add_watch(self._fd, directory, _IN_MODIFY | _IN_CREATE | _IN_MOVED_TO | _IN_MOVED_FROM)
+        except OSError as error:
+            raise UsageError(f"Failed to watch {directory}: {error.strerror}") from error
 
     def records(self, accept: Filter, last: Record | None) -> Iterable[Record]:
         """For ever: the wanted records after `last`."""

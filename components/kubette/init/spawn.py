@@ -10,7 +10,6 @@ What goes wrong before the program runs is reported through a close-on-exec pipe
 by systemd's exit statuses 200-242; an end of file without a report means that the program is running.
 """
 
-import ctypes
 import gc
 import io
 import json
@@ -21,14 +20,13 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import NoReturn
 
-from kubette.component_base import process_title
 from kubette.init import accounts, sandbox, sandbox_settings
 from kubette.init.sandbox_settings import Sandbox
+from kubette.kernel import process_title, syscalls
 from kubette.stdx import interpreter_signals
 
 DEFAULT_PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 _TIOCSCTTY = 0x540E
-_PR_SET_DUMPABLE = 4
 
 
 @dataclass(frozen=True, slots=True)
@@ -228,7 +226,7 @@ def _become_user(request: Request) -> None:
         raise _StepFailed("USER", 217, f"Failed to change to user {request.user}: {error.strerror}") from None
     # As an exec would. A program that is started warm would else be closed, in /proc and to debuggers, even to root of
     # an ordinary user's machines.
-    ctypes.CDLL(None).prctl(_PR_SET_DUMPABLE, 1, 0, 0, 0)
+    syscalls.prctl(syscalls.PR_SET_DUMPABLE, 1)
 
 
 def _execute(request: Request) -> NoReturn:

@@ -15,10 +15,11 @@ from aiohttp import web
 
 from kubette.api import kinds
 from kubette.apimachinery.schema import Schemas
-from kubette.component_base import http_server, logs, metrics, openssl_library, process_metrics, tls, version
+from kubette.component_base import http_server, logs, metrics, process_metrics, tls, version
 from kubette.component_base.feature_gates import FeatureGates
 from kubette.component_base.run import StartupError
 from kubette.etcd_client import Client, EtcdError
+from kubette.kernel import openssl_library
 from kubette.kube_apiserver import admission_plugins, compactor, config, identity, request_metrics, serving_cert
 from kubette.kube_apiserver.allocators.addresses import Addresses
 from kubette.kube_apiserver.allocators.node_ports import NodePorts

@@ -9,11 +9,11 @@ from collections.abc import Sequence
 
 from kubette.component_base.metrics import Registry
 from kubette.component_base.run import StartupError
+from kubette.kernel import descriptors
 from kubette.kube_proxy import localhost_node_ports, rules
 from kubette.kube_proxy.change_tracker import ServicePort
 from kubette.kube_proxy.node_port_addresses import EVERY
 from kubette.kube_proxy.udp_flows import UdpFlows
-from kubette.stdx import descriptors
 
 _TIMEOUT_S = 30.0
 _LOCK_WAIT = ("-w", "5")  # another process may hold the xtables lock

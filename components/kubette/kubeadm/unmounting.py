@@ -1,18 +1,15 @@
-"""What is mounted below the kubelet's directory goes before its files do (upstream:
-cmd/phases/reset/unmount_linux.go).
-"""
+"""Unmounts what is below the kubelet's directory before a reset (upstream: cmd/phases/reset/unmount_linux.go)."""
 
-import ctypes
-import os
 import re
 from collections.abc import Sequence
 from pathlib import Path
 
+from kubette.kernel import syscalls
 from kubette.kubeadm.schemas import UNMOUNT_FLAGS
 
 
 def below(directory: str, mounts: str) -> list[str]:
-    """The mount points of a `/proc/mounts` below the directory, the innermost first.
+    """Return the mount points of a `/proc/mounts` below the directory, the innermost first.
 
     They are written with octal escapes there.
     """
@@ -25,12 +22,13 @@ def _unescaped(field: str) -> str:
 
 
 def unmount_below(directory: str, flags: Sequence[str]) -> None:
-    """Detaches unless told otherwise. Raises OSError: what is still mounted must not be deleted."""
-    libc = ctypes.CDLL(None, use_errno=True)
+    """Remove the mounts, lazily by default. Raises OSError, because what is still mounted must not be deleted."""
     how = sum(UNMOUNT_FLAGS[flag] for flag in set(flags)) or UNMOUNT_FLAGS["MNT_DETACH"]
     for path in below(directory, Path("/proc/mounts").read_text()):
-        if libc.umount2(os.fsencode(path), how) != 0:
-            code = ctypes.get_errno()
+        try:
+            with syscalls.errors_about(path):
+                syscalls.umount(path, how)
+        except OSError:
             # A mount may have gone together with another one of its peer group.
             if path in below(directory, Path("/proc/mounts").read_text()):
-                raise OSError(code, os.strerror(code), path)
+                raise

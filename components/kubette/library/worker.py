@@ -22,8 +22,8 @@ from typing import IO, Any, TextIO, TypeVar, cast
 from kubette.cluster import causes
 from kubette.cluster.errors import ClusterError, PhaseError
 from kubette.cluster.progress import Progress
+from kubette.kernel import descriptors
 from kubette.machines import layout, namespaces, os_errors
-from kubette.stdx import descriptors
 
 T = TypeVar("T")
 _OUTPUT = "output"

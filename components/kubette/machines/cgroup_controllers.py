@@ -10,12 +10,13 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
+from kubette.kernel import syscalls
 from kubette.machines import namespaces
 from kubette.stdx import control_groups
 
 NEEDED = ("cpu", "memory", "pids")
 CPU_SHARES = 4 * 1024  # a cluster is many processes; on a busy host its group would count as one
-_QUIET = namespaces.MS_NOSUID | namespaces.MS_NODEV | namespaces.MS_NOEXEC
+_QUIET = syscalls.MS_NOSUID | syscalls.MS_NODEV | syscalls.MS_NOEXEC
 
 
 @dataclass(frozen=True, slots=True)

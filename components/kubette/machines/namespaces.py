@@ -1,132 +1,83 @@
-"""The system calls behind namespaces and mounts, and why a host may forbid them.
+"""Sets up the namespaces and mounts of machines, and explains why a host may forbid them.
 
-A thin layer over libc (the standard library has `unshare` and `setns` only from Python 3.12 on, and never `mount`).
-Every failure is an `OSError` that names the call; `explain_refusal` turns the one failure users meet, a host without
-user namespaces, into its cause and remedy.
+The failure that users meet most is a host without user namespaces. `explain_refusal` gives its cause and remedy.
 """
 
 import contextlib
-import ctypes
-import functools
 import os
-import platform
 import pwd
 import re
 import shutil
 import socket
 import subprocess
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from pathlib import Path
 
 from kubette.component_base import interpreter
+from kubette.kernel import syscalls
+from kubette.kernel.syscalls import CLONE_NEWCGROUP as CLONE_NEWCGROUP
+from kubette.kernel.syscalls import CLONE_NEWIPC as CLONE_NEWIPC
+from kubette.kernel.syscalls import CLONE_NEWNET as CLONE_NEWNET
+from kubette.kernel.syscalls import CLONE_NEWNS as CLONE_NEWNS
+from kubette.kernel.syscalls import CLONE_NEWPID as CLONE_NEWPID
+from kubette.kernel.syscalls import CLONE_NEWUSER as CLONE_NEWUSER
+from kubette.kernel.syscalls import CLONE_NEWUTS as CLONE_NEWUTS
 from kubette.machines import apparmor
-from kubette.stdx import forking
+from kubette.stdx import forking, moved
 
-CLONE_NEWTIME = 0x80
-CLONE_NEWNS = 0x20000
-CLONE_NEWCGROUP = 0x02000000
-CLONE_NEWUTS = 0x04000000
-CLONE_NEWIPC = 0x08000000
-CLONE_NEWUSER = 0x10000000
-CLONE_NEWPID = 0x20000000
-CLONE_NEWNET = 0x40000000
-
-MS_RDONLY = 1
-MS_NOSUID = 2
-MS_NODEV = 4
-MS_NOEXEC = 8
-MS_REMOUNT = 32
-MS_BIND = 4096
-MS_REC = 16384
-MS_PRIVATE = 1 << 18
-MS_SLAVE = 1 << 19
-MS_SHARED = 1 << 20
-MNT_DETACH = 2
-
-_PR_SET_PDEATHSIG = 1
-_PR_CAPBSET_DROP = 24
-_PR_SET_CHILD_SUBREAPER = 36
-_AT_FDCWD = -100
-_AT_RECURSIVE = 0x8000
-_MOUNT_ATTR_RDONLY = 1
-_SYS_MOUNT_SETATTR = 442  # the same number on every architecture
-_SYS_PIVOT_ROOT = {"x86_64": 155, "aarch64": 41, "riscv64": 41, "ppc64le": 203, "s390x": 217, "armv7l": 218}
+__getattr__ = moved.names(__name__)
 
 SUBORDINATE_IDS_MIN = 65536  # a range worth mapping holds every id up to `nobody`
 
 
-@functools.cache
-def _libc() -> ctypes.CDLL:
-    libc = ctypes.CDLL(None, use_errno=True)
-    libc.mount.argtypes = [ctypes.c_char_p, ctypes.c_char_p, ctypes.c_char_p, ctypes.c_ulong, ctypes.c_char_p]
-    libc.umount2.argtypes = [ctypes.c_char_p, ctypes.c_int]
-    libc.prctl.argtypes = [ctypes.c_int, ctypes.c_ulong, ctypes.c_ulong, ctypes.c_ulong, ctypes.c_ulong]
-    return libc
-
-
-def _check(result: int, what: str) -> None:
-    if result != 0:
-        error = ctypes.get_errno()
-        raise OSError(error, f"{what}: {os.strerror(error)}")
+@contextlib.contextmanager
+def _errors_of(call: str) -> Iterator[None]:
+    """Word a failure as the host's own tools do, and not as runc does. Users search for that text."""
+    try:
+        yield
+    except OSError as error:
+        raise OSError(error.errno, f"{call}: {os.strerror(error.errno or 0)}") from None
 
 
 def unshare(flags: int) -> None:
     """Move the calling thread into new namespaces (CLONE_NEWPID: its next children)."""
-    _check(_libc().unshare(flags), "unshare")
+    with _errors_of("unshare"):
+        syscalls.unshare(flags)
 
 
 def setns(fd: int, kind: int) -> None:
     """Move the calling thread into the namespace that `fd` refers to."""
-    _check(_libc().setns(fd, kind), "setns")
+    with _errors_of("setns"):
+        syscalls.setns(fd, kind)
 
 
 def mount(source: str | Path, target: str | Path, fstype: str = "", flags: int = 0, data: str = "") -> None:
-    _check(
-        _libc().mount(
-            str(source).encode(), str(target).encode(), fstype.encode() or None, flags, data.encode() or None
-        ),
-        f"mount {fstype or 'bind'} on {target}",
-    )
-
-
-def umount(target: str | Path, flags: int = MNT_DETACH) -> None:
-    _check(_libc().umount2(str(target).encode(), flags), f"umount {target}")
+    with _errors_of(f"mount {fstype or 'bind'} on {target}"):
+        syscalls.mount(source, target, fstype, flags, data)
 
 
 def bind(source: str | Path, target: str | Path, read_only: bool = False) -> None:
     """Show `source` with all below it at `target`."""
     # Recursive always: inside a user namespace the kernel refuses to uncover what lies under a submount.
-    mount(source, target, flags=MS_BIND | MS_REC)
+    mount(source, target, flags=syscalls.MS_BIND | syscalls.MS_REC)
     if read_only:
         make_read_only(target)
 
 
 def make_read_only(target: str | Path) -> None:
     """Make a mount, and those below it where the kernel can (5.12 and later), read-only."""
-    attributes = (ctypes.c_uint64 * 4)(_MOUNT_ATTR_RDONLY, 0, 0, 0)
-    libc = _libc()
-    if (
-        libc.syscall(
-            _SYS_MOUNT_SETATTR, _AT_FDCWD, str(target).encode(), _AT_RECURSIVE, attributes, ctypes.sizeof(attributes)
-        )
-        == 0
-    ):
+    with contextlib.suppress(OSError):
+        syscalls.set_tree_readonly(target)
         return
     # A remount has to repeat the flags the mount already has: they are locked in a user namespace.
-    kept = os.statvfs(target).f_flag & (MS_NOSUID | MS_NODEV | MS_NOEXEC)
-    mount("none", target, flags=MS_REMOUNT | MS_BIND | MS_RDONLY | kept)
+    kept = os.statvfs(target).f_flag & (syscalls.MS_NOSUID | syscalls.MS_NODEV | syscalls.MS_NOEXEC)
+    mount("none", target, flags=syscalls.MS_REMOUNT | syscalls.MS_BIND | syscalls.MS_RDONLY | kept)
 
 
 def pivot_root(new_root: str | Path) -> None:
     """Make `new_root` (a mount point) the root, and let go of the old one."""
-    number = _SYS_PIVOT_ROOT.get(platform.machine())
-    if number is None:
-        raise OSError(f"pivot_root: unknown architecture {platform.machine()}")
-    os.chdir(new_root)
-    # pivot_root(".", ".") stacks the old root on the new one: no directory for the old root is needed (pivot_root(2)).
-    _check(_libc().syscall(number, b".", b"."), "pivot_root")
-    umount(".")
-    os.chdir("/")
+    with _errors_of("pivot_root"):
+        syscalls.pivot_root(new_root)
 
 
 def set_hostname(name: str) -> None:
@@ -135,23 +86,23 @@ def set_hostname(name: str) -> None:
 
 def die_with_parent(signal_number: int) -> None:
     """Have the kernel send this signal to the calling process when its parent is gone."""
-    _check(_libc().prctl(_PR_SET_PDEATHSIG, signal_number, 0, 0, 0), "prctl PR_SET_PDEATHSIG")
+    syscalls.prctl(syscalls.PR_SET_PDEATHSIG, signal_number)
 
 
 def adopt_orphans() -> None:
     """Become the parent of descendants whose own parent ends."""
-    _check(_libc().prctl(_PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0), "prctl PR_SET_CHILD_SUBREAPER")
+    syscalls.prctl(syscalls.PR_SET_CHILD_SUBREAPER, 1)
 
 
 def drop_capability_bound(capability: int) -> None:
-    """No program executed from here on can have this capability."""
+    """Deny this capability to every program that is executed from now on."""
     with contextlib.suppress(OSError):
-        _check(_libc().prctl(_PR_CAPBSET_DROP, capability, 0, 0, 0), "prctl PR_CAPBSET_DROP")
+        syscalls.prctl(syscalls.PR_CAPBSET_DROP, capability)
 
 
 def make_mounts_private() -> None:
-    """What is mounted from here on is not seen outside (nor the reverse)."""
-    mount("none", "/", flags=MS_REC | MS_PRIVATE)
+    """Stop new mounts from spreading between this mount namespace and others."""
+    mount("none", "/", flags=syscalls.MS_REC | syscalls.MS_PRIVATE)
 
 
 def enter_user_namespace() -> None:
@@ -173,7 +124,7 @@ def enter_user_namespace() -> None:
 
 
 def subordinate_ranges(uid: int) -> tuple[tuple[int, int], tuple[int, int]] | None:
-    """The user's (start, count) in /etc/subuid and /etc/subgid, when there are programs to map them."""
+    """Return the user's (start, count) in /etc/subuid and /etc/subgid, when there are programs to map them."""
     if shutil.which("newuidmap") is None or shutil.which("newgidmap") is None:
         return None
     found = []
@@ -269,7 +220,7 @@ SWITCHES = (
 
 
 def read_switches() -> dict[str, str]:
-    """The kernel's switches that forbid user namespaces, those that exist here."""
+    """Return those settings of this kernel that can forbid user namespaces."""
     found = {}
     for name in SWITCHES:
         with contextlib.suppress(OSError):
@@ -285,7 +236,7 @@ def _is_confined_on_host(profile: str) -> bool:
 
 
 def explain_refusal(refusal: str, switches: dict[str, str], is_root: bool, program: str = "kubette") -> str:
-    """What forbids machines on this host, and how to allow them. `refusal` is the failed call."""
+    """Say what forbids machines on this host, and how to allow them. `refusal` is the failed call."""
     if is_root:
         cause = "root here lacks capabilities (this looks like a container)"
         remedy = "start the container with --privileged, or run kubette on the host as an ordinary user"

@@ -15,8 +15,9 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from kubette.component_base import interpreter, machine_size, replacement, shipped_files
+from kubette.kernel import syscalls
+from kubette.kernel.syscalls import MS_NODEV, MS_NOEXEC, MS_NOSUID, MS_RDONLY
 from kubette.machines import containerd_files, etc_files, layout, namespaces, real_node, spec, system_directories
-from kubette.machines.namespaces import MS_NODEV, MS_NOEXEC, MS_NOSUID, MS_RDONLY
 from kubette.machines.packages import new_machine
 from kubette.oci import layers
 from kubette.stdx import boot_id, clock, files, host_paths
@@ -234,7 +235,7 @@ def assemble(
     _protect_host()
     # As systemd has it: mounts on the machine reach its containers (mountPropagation).
     with contextlib.suppress(OSError):
-        namespaces.mount("none", "/", flags=namespaces.MS_REC | namespaces.MS_SHARED)
+        namespaces.mount("none", "/", flags=syscalls.MS_REC | syscalls.MS_SHARED)
 
 
 def _bind_replacements(root: Path, source: Path) -> None:
@@ -359,4 +360,4 @@ def drop_capabilities(but: str = "") -> None:
 def _read_only_alone(path: str) -> None:
     """Read-only without the mounts below (net's settings belong to the machine's own network namespace)."""
     kept = os.statvfs(path).f_flag & (MS_NOSUID | MS_NODEV | MS_NOEXEC)
-    namespaces.mount("none", path, flags=namespaces.MS_REMOUNT | namespaces.MS_BIND | MS_RDONLY | kept)
+    namespaces.mount("none", path, flags=syscalls.MS_REMOUNT | syscalls.MS_BIND | MS_RDONLY | kept)

@@ -14,8 +14,8 @@ import signal
 import socket
 from collections.abc import Callable
 
+from kubette.kernel import descriptors
 from kubette.machines import enter, machine, namespaces, root_tree
-from kubette.stdx import descriptors
 
 REQUEST_BYTES_MAX = 1 << 17
 STREAMS = 3

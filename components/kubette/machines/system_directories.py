@@ -9,6 +9,7 @@ import shutil
 from pathlib import Path
 
 from kubette.component_base import interpreter
+from kubette.kernel import syscalls
 from kubette.machines import namespaces
 from kubette.stdx import host_paths
 
@@ -62,7 +63,7 @@ def _add_mount_point(root: Path, layer: Path, directory: str) -> None:
 def _mount_overlay(target: Path, upper: Path, lower: Path) -> None:
     # A colon or a comma in a path is part of the overlay's own syntax.
     quoted = [str(path).replace("\\", "\\\\").replace(":", "\\:").replace(",", "\\,") for path in (upper, lower)]
-    namespaces.mount("overlay", target, "overlay", namespaces.MS_RDONLY, f"lowerdir={':'.join(quoted)}")
+    namespaces.mount("overlay", target, "overlay", syscalls.MS_RDONLY, f"lowerdir={':'.join(quoted)}")
 
 
 def _lay_programs(root: Path, layer: Path, own_programs: Path) -> None:

@@ -1,7 +1,7 @@
 """The warm parent's memory: modules imported once, shared by every process forked from it.
 
 Importing asyncio, aiohttp, grpc and cryptography costs half a second and 60 MB in every process. `kubette up` imports
-them and all of our programs before it forks the supervisor, which forks the machines. `stdx/shared_heap.py` keeps the
+them and all of our programs before it forks the supervisor, which forks the machines. `kernel/shared_heap.py` keeps the
 children from copying more of those pages than they must.
 """
 
@@ -18,8 +18,9 @@ from pathlib import Path
 
 import kubette
 from kubette.component_base import logs, programs
+from kubette.kernel import shared_heap
 from kubette.machines import fresh_randomness
-from kubette.stdx import dataclass_cache, shared_heap
+from kubette.stdx import dataclass_cache
 
 log = logs.logger(__name__)
 

@@ -18,9 +18,10 @@ import urllib.parse
 import urllib.request
 from collections.abc import Callable
 
+from kubette.kernel import descriptors
 from kubette.oci import errors, hosts, network
 from kubette.oci.errors import ImageError, Silent, Unreachable
-from kubette.stdx import descriptors, system_trust
+from kubette.stdx import system_trust
 
 CONNECT_TIMEOUT_S = 30.0
 READ_TIMEOUT_S = 60.0

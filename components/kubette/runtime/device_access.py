@@ -5,7 +5,6 @@ privileged can create any device node, but it can open only the devices listed h
 that its configuration grants it.
 """
 
-import ctypes
 import os
 import stat
 import struct
@@ -14,6 +13,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from kubette.cri import api_pb2
+from kubette.kernel import bpf
 from kubette.runtime.errors import CriError
 
 
@@ -48,12 +48,6 @@ ALLOWED = (
 )
 
 # From linux/bpf.h.
-_BPF_CALL = {"x86_64": 321, "aarch64": 280, "riscv64": 280, "ppc64le": 361, "s390x": 351}
-_PROG_LOAD = 5
-_PROG_ATTACH = 8
-_PROG_TYPE_CGROUP_DEVICE = 15
-_ATTACH_CGROUP_DEVICE = 6
-_ALLOW_MULTI = 2
 _ACCESS_MKNOD = 1
 _ACCESS_BITS = {"m": _ACCESS_MKNOD, "r": 2, "w": 4}
 _TYPE_BLOCK = 1
@@ -117,19 +111,11 @@ def _write_rules(directory: Path, granted: Sequence[Granted]) -> None:
 
 def _attach_filter(directory: Path, granted: Sequence[Granted]) -> None:
     """cgroup v2 takes the rules as a BPF program."""
-    instructions = _filter(granted)
-    code = ctypes.create_string_buffer(b"".join(instructions))
-    licence = ctypes.create_string_buffer(b"")
-    addresses = (ctypes.addressof(code), ctypes.addressof(licence))
-    program = _bpf(_PROG_LOAD, struct.pack("IIQQ", _PROG_TYPE_CGROUP_DEVICE, len(instructions), *addresses))
+    group = os.open(directory, os.O_RDONLY | os.O_DIRECTORY)
     try:
-        group = os.open(directory, os.O_RDONLY | os.O_DIRECTORY)
-        try:
-            _bpf(_PROG_ATTACH, struct.pack("IIII", group, program, _ATTACH_CGROUP_DEVICE, _ALLOW_MULTI))
-        finally:
-            os.close(group)
+        bpf.filter_devices(group, _filter(granted))
     finally:
-        os.close(program)
+        os.close(group)
 
 
 def _filter(granted: Sequence[Granted]) -> list[bytes]:
@@ -168,13 +154,3 @@ def _only_if(registers: dict[int, int], block: list[bytes]) -> list[bytes]:
 
 def _instruction(operation: int, target: int, source: int = 0, offset: int = 0, value: int = 0) -> bytes:
     return struct.pack("BBhi", operation, source << 4 | target, offset, value)
-
-
-def _bpf(command: int, attributes: bytes) -> int:
-    # The kernel refuses -1 as an unknown call, which suits an unknown architecture.
-    number = _BPF_CALL.get(os.uname().machine, -1)
-    result: int = ctypes.CDLL(None, use_errno=True).syscall(number, command, attributes, len(attributes))
-    if result < 0:
-        error = ctypes.get_errno()
-        raise OSError(error, f"bpf: {os.strerror(error).lower()}")
-    return result

@@ -23,11 +23,10 @@ import socket
 import termios
 from typing import Any, NamedTuple, NoReturn
 
-from kubette.component_base import process_title
-from kubette.runtime import launcher, syscalls
+from kubette.kernel import descriptors, process_title, syscalls
+from kubette.runtime import launcher
 from kubette.runtime.one_id import interception
 from kubette.runtime.user_namespaces import membership
-from kubette.stdx import descriptors
 
 TERMINAL = b"t"
 FAILURE = b"E"

@@ -14,10 +14,10 @@ from collections.abc import AsyncIterator, Collection
 from pathlib import Path
 from typing import Any
 
+from kubette.kernel import descriptors
 from kubette.runtime import exec_helper
 from kubette.runtime.errors import CriError
 from kubette.runtime.sessions import Command
-from kubette.stdx import descriptors
 
 CHUNK_BYTES = 32 << 10
 # containerd truncates what ExecSync returns at 16 MiB.

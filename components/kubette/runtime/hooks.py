@@ -19,8 +19,8 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any, BinaryIO
 
+from kubette.kernel import descriptors
 from kubette.runtime import namespaces
-from kubette.stdx import descriptors
 
 POINTS = ("prestart", "createRuntime", "createContainer", "startContainer", "poststart", "poststop")
 TIMEOUT_S = 60  # For a hook that names no timeout.

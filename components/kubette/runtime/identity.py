@@ -5,7 +5,8 @@ import os
 import stat
 from typing import Any
 
-from kubette.runtime import capabilities, syscalls
+from kubette.kernel import syscalls
+from kubette.runtime import capabilities
 from kubette.stdx import id_maps
 
 PAUSE_ID = 65535

@@ -10,8 +10,8 @@ import stat
 from collections.abc import Collection
 from typing import Any
 
+from kubette.kernel import syscalls
 from kubette.oci import layers
-from kubette.runtime import syscalls
 from kubette.runtime.user_namespaces import idmapped
 from kubette.runtime.user_namespaces.membership import UserNamespace
 from kubette.stdx import id_maps

@@ -8,7 +8,7 @@ import os
 import stat
 from typing import Any
 
-from kubette.runtime import syscalls
+from kubette.kernel import syscalls
 from kubette.runtime.user_namespaces import membership
 from kubette.runtime.user_namespaces.membership import UserNamespace
 

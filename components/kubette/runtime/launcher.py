@@ -20,8 +20,8 @@ import sys
 from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING, Any, NoReturn
 
-from kubette.component_base import process_title
-from kubette.runtime import identity, namespaces, seccomp, syscalls, sysctls
+from kubette.kernel import process_title, syscalls
+from kubette.runtime import identity, namespaces, seccomp, sysctls
 from kubette.runtime.one_id import interception
 from kubette.runtime.user_namespaces import membership
 from kubette.stdx import interpreter_signals

@@ -2,7 +2,7 @@
 
 import os
 
-from kubette.runtime import syscalls
+from kubette.kernel import syscalls
 
 _KINDS = {
     "net": syscalls.CLONE_NEWNET,

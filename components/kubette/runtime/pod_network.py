@@ -14,7 +14,8 @@ from pathlib import Path
 from typing import Any
 
 from kubette.component_base import load_balancer_network, logs
-from kubette.runtime import host_ports, ipam, syscalls
+from kubette.kernel import syscalls
+from kubette.runtime import host_ports, ipam
 from kubette.runtime.errors import CriError
 from kubette.stdx import files, netlink
 

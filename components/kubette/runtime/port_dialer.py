@@ -5,7 +5,7 @@ import contextlib
 import os
 import socket
 
-from kubette.runtime import syscalls
+from kubette.kernel import syscalls
 
 DIAL_TIMEOUT_S = 10.0
 

@@ -16,8 +16,9 @@ import sys
 from collections.abc import Callable, Iterable
 from typing import Any
 
+from kubette.kernel import syscalls
 from kubette.oci.layers import inside
-from kubette.runtime import image_tree, kernel_mounts, syscalls
+from kubette.runtime import image_tree, kernel_mounts
 from kubette.runtime.user_namespaces import idmapped, membership
 from kubette.runtime.user_namespaces.membership import UserNamespace
 from kubette.stdx import beneath, host_paths

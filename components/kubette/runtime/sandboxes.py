@@ -15,8 +15,9 @@ from pathlib import Path
 
 from kubette.component_base import logs, pod_announcement
 from kubette.cri import api_pb2
+from kubette.kernel import syscalls
 from kubette.runtime import config as settings_module
-from kubette.runtime import launch_spec, pause_executable, records, syscalls, sysctls, units
+from kubette.runtime import launch_spec, pause_executable, records, sysctls, units
 from kubette.runtime.errors import CriError
 from kubette.runtime.network_choice import Networks
 from kubette.runtime.pod_network import PodNetwork

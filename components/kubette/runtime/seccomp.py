@@ -4,7 +4,6 @@ containerd lists what is allowed. Here the shorter list of what is restricted is
 and every call that is newer than that list fails with ENOSYS, as it does under runc.
 """
 
-import ctypes
 import errno
 import functools
 import os
@@ -12,8 +11,7 @@ import struct
 from collections.abc import Collection, Mapping
 from typing import Any, NamedTuple
 
-from kubette.runtime import syscalls
-from kubette.runtime.one_id import interception
+from kubette.kernel import syscalls
 from kubette.stdx import id_maps
 
 _NEWEST_CALL = 466  # removexattrat, of Linux 6.13
@@ -29,9 +27,6 @@ _JUMP_IF_EQUAL = 0x15
 _JUMP_IF_GREATER = 0x25
 _JUMP_IF_ANY_BIT = 0x45
 _RETURN = 0x06
-_SET_MODE_FILTER = 1
-_LOG = 2
-_SPEC_ALLOW = 4  # Without it, older kernels switch on a mitigation that slows the process down.
 
 
 class _Step(NamedTuple):
@@ -115,12 +110,7 @@ def _packed(program: list[_Step]) -> bytes:
 
 def install(program: bytes, logs_refusals: bool = False) -> None:
     """Filter this process and its descendants. It needs no_new_privs or CAP_SYS_ADMIN. Raises OSError."""
-    code = ctypes.create_string_buffer(program)
-    header = struct.pack("HP", len(program) // 8, ctypes.addressof(code))
-    number = interception.CALLS[os.uname().machine].seccomp
-    flags = _SPEC_ALLOW | (_LOG if logs_refusals else 0)
-    if ctypes.CDLL(None, use_errno=True).syscall(number, _SET_MODE_FILTER, flags, header) < 0:
-        raise OSError(ctypes.get_errno(), os.strerror(ctypes.get_errno()))
+    syscalls.filter_calls(program, syscalls.SECCOMP_LOG if logs_refusals else 0)
 
 
 def _rules(abi: _Abi, numbers: dict[str, int], may_enter_user_namespace: bool) -> list[_Step]:

@@ -4,7 +4,7 @@ import contextlib
 import os
 from collections.abc import Iterator
 
-from kubette.runtime import syscalls
+from kubette.kernel import syscalls
 from kubette.stdx import id_maps
 
 _PING_GROUPS = "sys/net/ipv4/ping_group_range"

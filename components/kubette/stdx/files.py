@@ -21,12 +21,12 @@ def fsync_directory(path: Path) -> None:
 
 def sync_file_system(path: Path) -> None:
     """Wait until everything on the file system of `path` is on the disk. For a tree, that is quicker than fsync."""
-    import ctypes
+    from kubette.kernel import syscalls  # Most importers of this module never need ctypes.
 
     fd = os.open(path, os.O_RDONLY | os.O_CLOEXEC)
     try:
-        if ctypes.CDLL(None, use_errno=True).syncfs(fd):
-            raise OSError(ctypes.get_errno(), os.strerror(ctypes.get_errno()), str(path))
+        with syscalls.errors_about(path):
+            syscalls.syncfs(fd)
     finally:
         os.close(fd)
 

@@ -1,4 +1,4 @@
-"""Being told of changed files by the kernel (Linux inotify), as an awaitable.
+"""Lets a task wait until the kernel reports a changed file (inotify).
 
 One `Watcher` watches any number of paths; `wait` returns when something happened since the last `wait`. What happened
 is not told: whoever waits reads the files again (level-triggered), so that a lost or doubled event does no harm.
@@ -6,8 +6,9 @@ is not told: whoever waits reads the files again (level-triggered), so that a lo
 
 import asyncio
 import contextlib
-import ctypes
 import os
+
+from kubette.kernel import syscalls
 
 IN_MODIFY = 0x2
 IN_ATTRIB = 0x4
@@ -27,14 +28,14 @@ class Watcher:
     """Use as a context manager inside a running loop. Raises OSError where inotify is exhausted or forbidden."""
 
     def __init__(self) -> None:
-        self._libc = ctypes.CDLL(None, use_errno=True)
         self._fd = -1
         self._changed = asyncio.Event()
 
     def __enter__(self) -> "Watcher":
-        self._fd = self._libc.inotify_init1(os.O_NONBLOCK | os.O_CLOEXEC)
-        if self._fd < 0:
-            raise OSError(ctypes.get_errno(), "inotify_init1")
+        try:
+            self._fd = syscalls.inotify_init(os.O_NONBLOCK)
+        except OSError as error:
+            raise OSError(error.errno, "inotify_init1") from error
         asyncio.get_running_loop().add_reader(self._fd, self._readable)
         return self
 
@@ -44,14 +45,10 @@ class Watcher:
 
     def add(self, path: str, mask: int) -> int:
         """Watch a path; returns the watch's number. Raises OSError."""
-        number = int(self._libc.inotify_add_watch(self._fd, os.fsencode(path), mask))
-        if number < 0:
-            code = ctypes.get_errno()
-            raise OSError(code, os.strerror(code), path)
-        return number
+        return syscalls.inotify_add_watch(self._fd, path, mask)
 
     def remove(self, number: int) -> None:
-        self._libc.inotify_rm_watch(self._fd, number)
+        syscalls.inotify_remove_watch(self._fd, number)
 
     def _readable(self) -> None:
         with contextlib.suppress(BlockingIOError):

@@ -13,8 +13,8 @@ from kubette.cluster import host_checks
 from kubette.cluster.access.machine_commands import tail
 from kubette.cluster.config import ClusterConfig
 from kubette.cluster.errors import ClusterError, CommandError
+from kubette.kernel import descriptors
 from kubette.machines import layout, own_python
-from kubette.stdx import descriptors
 from kubette.testing import runs
 
 

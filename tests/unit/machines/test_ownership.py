@@ -9,9 +9,9 @@ from pathlib import Path
 
 import pytest
 
+from kubette.kernel import syscalls
 from kubette.machines import cgroups, layout, ownership, spec
 from kubette.machines.errors import OwnershipError
-from kubette.stdx import renaming
 
 DISK = {"machines/node01/etc/fstab": "# made by kubette at each boot"}
 
@@ -127,14 +127,15 @@ def test_a_full_disk_is_emptied_and_a_bind_mount_is_not_entered(tmp_path, ours):
     assert (ours / ownership.MARK).exists()
 
 
-@pytest.mark.parametrize("missing", [(), ("_with_flag",), ("_with_flag", "_with_link")])
+@pytest.mark.parametrize("ways_missing", [0, 1, 2])
 @pytest.mark.parametrize("make", [Path.touch, Path.mkdir])
-def test_publishing_replaces_nothing(tmp_path, monkeypatch, missing, make):
+def test_publishing_replaces_nothing(tmp_path, monkeypatch, ways_missing, make):
     def unsupported(*_):
         raise OSError(errno.EINVAL, "unsupported")
 
-    for name in missing:
-        monkeypatch.setattr(renaming, name, unsupported)
+    ways = [(syscalls, "rename_without_replacing"), (os, "link")]
+    for module, name in ways[:ways_missing]:
+        monkeypatch.setattr(module, name, unsupported)
     make(tmp_path / "draft")
     make(tmp_path / "taken")
     with pytest.raises(OwnershipError, match="taken"):

@@ -5,7 +5,8 @@ import struct
 
 import pytest
 
-from kubette.runtime import capabilities, seccomp, syscalls
+from kubette.kernel import syscalls
+from kubette.runtime import capabilities, seccomp
 
 ALLOWED = 0
 # The machine, the ABI's audit number, and its numbers for read, mount, unshare, clone and socket.

@@ -8,7 +8,8 @@ import pytest
 SYS_TIME = 25
 # Like a machine, this process has taken the capability out of its bounding set and still holds it.
 LAUNCHER = f"""
-from kubette.runtime import launcher, syscalls
+from kubette.kernel import syscalls
+from kubette.runtime import launcher
 
 def report(arguments):
     for name in ("cmdline", "status"):

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from kubette.stdx import descriptors
+from kubette.kernel import descriptors
 
 
 @pytest.fixture(params=["new", "old"], autouse=True)

@@ -15,10 +15,10 @@ import pytest
 
 from kubette.cluster.config import ClusterConfig
 from kubette.cluster.errors import ClusterError
+from kubette.kernel import descriptors
 from kubette.library import api
 from kubette.library.events import Events
 from kubette.machines import spec
-from kubette.stdx import descriptors
 from kubette.testing import prepared, runs, shape
 
 # Clusters that are names only; what is done to them is written down.

@@ -10,7 +10,8 @@ import subprocess
 import sys
 from collections.abc import Mapping, Sequence
 
-from kubette.component_base import process_title, programs
+from kubette.component_base import programs
+from kubette.kernel import process_title
 from kubette.machines import enter
 
 

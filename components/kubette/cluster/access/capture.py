@@ -9,8 +9,8 @@ from collections.abc import Sequence
 from typing import IO
 
 from kubette.cluster.access import on_machines
+from kubette.kernel import descriptors
 from kubette.machines import enter
-from kubette.stdx import descriptors
 
 
 def run(

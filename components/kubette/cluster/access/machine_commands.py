@@ -10,8 +10,8 @@ from pathlib import Path
 from kubette.cluster import causes
 from kubette.cluster.access.calls import Programs
 from kubette.cluster.errors import PhaseError
+from kubette.kernel import descriptors
 from kubette.machines import enter, machine
-from kubette.stdx import descriptors
 
 TAIL_LINES = 20
 

@@ -11,8 +11,8 @@ from dataclasses import dataclass
 
 from kubette.cluster import causes
 from kubette.cluster.errors import CommandError
+from kubette.kernel import descriptors
 from kubette.machines import client, enter, layout, spec
-from kubette.stdx import descriptors
 from kubette.stdx.clock import SYSTEM_CLOCK
 
 OUTPUT_BYTES_MAX = 16 << 20  # of one command; more is cut off

@@ -6,8 +6,8 @@ import sys
 import traceback
 from urllib.parse import parse_qs
 
-from kubette.component_base import process_title
 from kubette.etcd.serving.http1 import Request, Response
+from kubette.kernel import process_title
 
 _ROOT = "/debug/pprof"
 _TEXT = {"Content-Type": "text/plain; charset=utf-8", "X-Content-Type-Options": "nosniff"}

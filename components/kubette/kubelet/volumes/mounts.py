@@ -1,15 +1,14 @@
 """Mounts the memory of volumes, and detaches the mounts in a pod's directory."""
 
-import ctypes
+import contextlib
 import errno
 import os
 from pathlib import Path
 
-from kubette.stdx import tree_removal
+from kubette.kernel import syscalls
+from kubette.stdx import moved, tree_removal
 
-MS_NOSUID = 0x2
-MS_NODEV = 0x4
-MNT_DETACH = 0x2
+__getattr__ = moved.names(__name__)
 
 
 def is_mount_point(path: Path) -> bool:
@@ -18,24 +17,24 @@ def is_mount_point(path: Path) -> bool:
 
 def mount_tmpfs(path: Path, options: str) -> bool:
     """Mount a tmpfs; False where this user may not (an unprivileged test run). Raises OSError for anything else."""
-    libc = ctypes.CDLL(None, use_errno=True)
     # Secrets should not reach the disk by way of swap. Kernels before 6.4 and user namespaces refuse the option.
-    for tried in (f"{options},noswap", options):
-        if libc.mount(b"tmpfs", os.fsencode(path), b"tmpfs", 0, tried.encode()) == 0:
-            return True
-    code = ctypes.get_errno()
-    if code in (errno.EPERM, errno.EACCES):
-        return False
-    raise OSError(code, os.strerror(code), str(path))
+    with contextlib.suppress(OSError):
+        syscalls.mount("tmpfs", path, "tmpfs", data=f"{options},noswap")
+        return True
+    with contextlib.suppress(PermissionError), syscalls.errors_about(path):
+        syscalls.mount("tmpfs", path, "tmpfs", data=options)
+        return True
+    return False
 
 
 def unmount(path: Path) -> bool:
     """Detach a mount, and return whether there was one. What still uses it keeps it until it is done."""
-    libc = ctypes.CDLL(None, use_errno=True)
-    if libc.umount2(os.fsencode(path), MNT_DETACH) != 0:
-        code = ctypes.get_errno()
-        if code not in (errno.EINVAL, errno.ENOENT):
-            raise OSError(code, os.strerror(code), str(path))
+    try:
+        with syscalls.errors_about(path):
+            syscalls.umount(path)
+    except OSError as error:
+        if error.errno not in (errno.EINVAL, errno.ENOENT):
+            raise
         return False
     return True
 

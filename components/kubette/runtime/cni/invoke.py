@@ -7,9 +7,9 @@ import signal
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 
+from kubette.kernel import descriptors
 from kubette.runtime.cni import protocol
 from kubette.runtime.cni.protocol import CniError
-from kubette.stdx import descriptors
 
 TIMEOUT_S = 60.0  # An ADD and the DEL after it must both end before the kubelet stops waiting, so that it hears why.
 _OUTPUT_BYTES_MAX = 1 << 20

@@ -11,9 +11,10 @@ import select
 import socket
 from dataclasses import dataclass
 
+from kubette.kernel import ptrace, syscalls
 from kubette.oci import layers
-from kubette.runtime import accounts, syscalls
-from kubette.runtime.one_id import injection, interception
+from kubette.runtime import accounts
+from kubette.runtime.one_id import interception
 
 WISHES_MAX = 1024
 _UNCHANGED = 0xFFFFFFFF
@@ -114,7 +115,7 @@ class _Agent:
             call.answer()
         else:
             wish.uid = call.argument
-            with injection.Tracee(call.thread) as tracee:
+            with ptrace.Tracee(call.thread) as tracee:
                 tracee.stop()
                 self._move(tracee, key)  # the interrupted call comes again
 
@@ -123,13 +124,13 @@ class _Agent:
         if key is None or not self._wishes.get(key, _Wish()).uid:
             call.let_pass()
             return
-        with injection.Tracee(call.thread) as tracee:
+        with ptrace.Tracee(call.thread) as tracee:
             call.let_pass()
             tracee.stop()
             if _process(tracee.pid)[1] == 1:
                 self._move(tracee, key)
 
-    def _move(self, tracee: injection.Tracee, key: tuple[int, bytes]) -> None:
+    def _move(self, tracee: ptrace.Tracee, key: tuple[int, bytes]) -> None:
         wish = self._wishes.pop(key)
         if not tracee.call(self._calls.unshare, syscalls.CLONE_NEWUSER):
             self._wishes[key] = _Wish(is_refused=True)

@@ -1,12 +1,13 @@
 """The seccomp filter, and the notifications that it sends (seccomp_unotify(2), Linux 5.8)."""
 
 import array
-import ctypes
 import fcntl
 import os
 import socket
 import struct
 from typing import NamedTuple
+
+from kubette.kernel import syscalls
 
 
 class Calls(NamedTuple):
@@ -33,15 +34,12 @@ _RETURN = 0x06
 _ALLOW = 0x7FFF0000
 _NOTIFY = 0x7FC00000
 _SUCCEED = 0x00050000
-_SET_MODE_FILTER = 1
-_SPEC_ALLOW = 4
-_NEW_LISTENER = 8
 _RECEIVE = 0xC0502100
 _SEND = 0xC0182101
 
 
 def connect(path: str) -> socket.socket | None:
-    """The way to a container's agent, if it has one; to be opened while the machine's files are in sight."""
+    """Connect to a container's agent, if it has one. Call this while the machine's files are still visible."""
     if not path:
         return None
     link = socket.socket(socket.AF_UNIX)
@@ -62,13 +60,14 @@ def install(link: socket.socket, capabilities: list[str]) -> None:
         for number, verdict in verdicts.get(capability, {}).items():
             program += [(_JUMP_IF_EQUAL, 0, 1, number), (_RETURN, 0, 0, verdict)]
     program.append((_RETURN, 0, 0, _ALLOW))
-    code = ctypes.create_string_buffer(b"".join(struct.pack("HBBI", *step) for step in program))
-    header = struct.pack("HP", len(program), ctypes.addressof(code))
-    listener = ctypes.CDLL(None).syscall(calls.seccomp, _SET_MODE_FILTER, _SPEC_ALLOW | _NEW_LISTENER, header)
+    code = b"".join(struct.pack("HBBI", *step) for step in program)
     with link:
-        if listener >= 0:  # where the kernel refuses, programs that stay root still run
-            link.sendmsg([b"l"], [(socket.SOL_SOCKET, socket.SCM_RIGHTS, array.array("i", [listener]))])
-            os.close(listener)
+        try:
+            listener = syscalls.filter_calls(code, syscalls.SECCOMP_NEW_LISTENER)
+        except OSError:
+            return  # Where the kernel refuses, programs that stay root still run.
+        link.sendmsg([b"l"], [(socket.SOL_SOCKET, socket.SCM_RIGHTS, array.array("i", [listener]))])
+        os.close(listener)
 
 
 class Notification:

@@ -23,7 +23,7 @@ import urllib.parse
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 
-from kubette.component_base import process_title
+from kubette.kernel import process_title
 
 HEAD_BYTES_MAX = 32 << 10
 IDLE_S = 75.0

@@ -7,7 +7,7 @@ from collections.abc import AsyncIterator
 from pathlib import Path
 
 from kubette.cri import api_pb2
-from kubette.runtime import syscalls
+from kubette.kernel import syscalls
 from kubette.runtime.errors import CriError
 from kubette.stdx import netlink
 

@@ -7,7 +7,7 @@ The output is one line: empty on success, and otherwise the error.
 import os
 import sys
 
-from kubette.runtime import syscalls
+from kubette.kernel import syscalls
 
 
 def main() -> None:

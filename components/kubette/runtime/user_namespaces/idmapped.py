@@ -2,7 +2,7 @@
 
 import os
 
-from kubette.runtime import syscalls
+from kubette.kernel import syscalls
 from kubette.runtime.user_namespaces.membership import UserNamespace
 from kubette.stdx import id_maps
 

@@ -11,7 +11,8 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any, NoReturn
 
-from kubette.runtime import identity, namespaces, rootfs, syscalls, sysctls
+from kubette.kernel import syscalls
+from kubette.runtime import identity, namespaces, rootfs, sysctls
 from kubette.runtime.user_namespaces import membership
 from kubette.runtime.user_namespaces.membership import UserNamespace
 

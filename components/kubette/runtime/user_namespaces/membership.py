@@ -5,7 +5,7 @@ import os
 import stat
 from typing import Any, NamedTuple
 
-from kubette.runtime import syscalls
+from kubette.kernel import syscalls
 from kubette.stdx import id_maps
 
 

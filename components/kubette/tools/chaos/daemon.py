@@ -24,10 +24,9 @@ from typing import Any
 from kubette.cluster import causes, fault_journal
 from kubette.cluster.errors import CommandError
 from kubette.cluster.fault_journal import Record
-from kubette.component_base import process_title
 from kubette.component_base.flags import FlagError
+from kubette.kernel import descriptors, process_title
 from kubette.machines import client, daemon_log, layout, namespaces, os_errors, spec
-from kubette.stdx import descriptors
 from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.tools.chaos import (
     aiming,

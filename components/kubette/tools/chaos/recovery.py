@@ -169,8 +169,8 @@ def _hasten(post: Post, init_pid: int) -> None:
 
 def _remove_ended(arguments: Sequence[str]) -> int:
     from kubette.cluster.access.calls import Programs
+    from kubette.kernel import descriptors
     from kubette.machines import enter
-    from kubette.stdx import descriptors
 
     init_pid, pod_uid, container = arguments
 

@@ -8,7 +8,6 @@ of JSON: what a probe met, and at the end whose calls were hit.
 
 import collections
 import contextlib
-import ctypes
 import fcntl
 import json
 import os
@@ -22,10 +21,10 @@ import struct
 import sys
 from pathlib import Path
 
-from kubette.component_base import process_title
+from kubette.kernel import process_title, ptrace
 from kubette.machines import enter, machine, processes
 from kubette.stdx.clock import SYSTEM_CLOCK
-from kubette.tools.chaos import disk_calls, ptrace
+from kubette.tools.chaos import disk_calls
 from kubette.tools.chaos.disk_calls import Does
 
 STOPS_AT_ONCE = 256  # then the listener and the held calls have their turn
@@ -147,8 +146,8 @@ def _mounts_of(task: int) -> dict[int, disk_calls.Mount]:
 
 
 def _named(task: int, call: disk_calls.Call, arguments: list[int]) -> str:
-    """The file of a call, by a way through /proc."""
-    fd = _AT_FDCWD if call.fd is None else ctypes.c_int(arguments[call.fd]).value
+    """Return a path in /proc that leads to the file of a call."""
+    fd = _AT_FDCWD if call.fd is None else ptrace.as_int(arguments[call.fd])
     start = f"/proc/{task}/cwd" if fd == _AT_FDCWD else f"/proc/{task}/fd/{fd}"
     if call.path is None or not arguments[call.path]:
         return start

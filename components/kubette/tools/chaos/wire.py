@@ -7,16 +7,15 @@ see each other's true addresses.
 """
 
 import collections
-import ctypes
 import heapq
 import itertools
 import random
 import select
 import socket
-import struct
 import threading
 from collections.abc import Sequence
 
+from kubette.kernel import bpf
 from kubette.machines import network, spec
 from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.tools.chaos import frames, sides
@@ -28,11 +27,9 @@ FRAME_BYTES_MAX = 1 << 17
 SOCKET_BYTES = 8 << 20  # asked for
 IDLE_S = 0.1
 GATEWAY_ADDRESSES = sides.ranges([spec.SWITCH_ADDRESS, spec.LOAD_BALANCER_ADDRESS])
-_ETH_P_ALL = 3
 _ETH_P_IP = 0x0800
 _SOL_PACKET = 263
 _PACKET_VNET_HDR = 15
-_SO_ATTACH_FILTER = 26
 # Classic BPF: operation, lines to skip if true, if false, operand.
 _LOAD = 0x20
 _LOAD_HALF = 0x28
@@ -87,12 +84,11 @@ def _packet_socket() -> socket.socket:
 def _tap(directions: Sequence[sides.Direction]) -> socket.socket:
     tap = _packet_socket()
     lines = _program(directions, socket.if_nametoindex(network.BRIDGE))
-    program = ctypes.create_string_buffer(b"".join(struct.pack("=HBBI", *line) for line in lines))
-    tap.setsockopt(socket.SOL_SOCKET, _SO_ATTACH_FILTER, struct.pack("HP", len(lines), ctypes.addressof(program)))
-    # To all devices, so that a machine may reboot; Python binds to a named one only.
-    address = struct.pack("=H", socket.AF_PACKET) + _ETH_P_ALL.to_bytes(2) + bytes(16)
-    if ctypes.CDLL(None, use_errno=True).bind(tap.fileno(), address, len(address)):
-        raise OSError(ctypes.get_errno(), "cannot listen on the switch")
+    bpf.filter_packets(tap, lines)
+    try:
+        bpf.bind_to_all_devices(tap)  # A machine that reboots gets a new device.
+    except OSError as error:
+        raise OSError(error.errno, "cannot listen on the switch") from error
     return tap
 
 

@@ -6,7 +6,7 @@ import signal
 from collections.abc import Collection, Iterable, Mapping
 from typing import NamedTuple
 
-from kubette.stdx import descriptors
+from kubette.kernel import descriptors
 from kubette.tools.chaos import targets
 from kubette.tools.checkpoints import facts
 

@@ -8,9 +8,9 @@ import signal
 import tempfile
 from pathlib import Path
 
+from kubette.kernel import ptrace
 from kubette.machines import cgroup_controllers, cgroups, layout, namespaces, network
 from kubette.stdx import id_maps, nftables
-from kubette.tools.chaos import ptrace
 
 
 def machines() -> str:

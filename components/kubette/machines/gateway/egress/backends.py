@@ -10,9 +10,9 @@ import subprocess
 from collections.abc import Callable
 
 from kubette.component_base import logs
+from kubette.kernel import descriptors
 from kubette.machines import namespaces, spec
 from kubette.machines.gateway.egress import relay, sockets, uplink
-from kubette.stdx import descriptors
 
 log = logs.logger(__name__)
 

@@ -8,11 +8,10 @@ that is closed, or silent, is so for a pod too.
 
 import asyncio
 import contextlib
-import ctypes
 import socket
-import struct
 from collections.abc import Callable
 
+from kubette.kernel import bpf
 from kubette.machines import network
 from kubette.machines.gateway.egress import sockets, uplink
 from kubette.machines.gateway.egress.packets import Address, Syn
@@ -28,7 +27,6 @@ CONNECT_TIMEOUT_S = 30.0  # a client that waits longer repeats its packet, and a
 HANDSHAKE_TIMEOUT_S = 10.0
 CONNECTING_MAX = 1024  # further first packets are lost
 _ETH_P_IP = 0x0800
-_SO_ATTACH_FILTER = 26
 _IP_ORIGDSTADDR = 20
 _RULE_PRIORITY = 32000  # before the kernel's rule for the main table
 _SYN = 0x02
@@ -86,10 +84,7 @@ def _lay_cable() -> None:
 
 def _first_packets() -> socket.socket:
     sock = socket.socket(socket.AF_PACKET, socket.SOCK_DGRAM | socket.SOCK_NONBLOCK)
-    program = ctypes.create_string_buffer(b"".join(struct.pack("HBBI", *line) for line in _UNMARKED_SYNS))
-    sock.setsockopt(
-        socket.SOL_SOCKET, _SO_ATTACH_FILTER, struct.pack("HP", len(_UNMARKED_SYNS), ctypes.addressof(program))
-    )
+    bpf.filter_packets(sock, _UNMARKED_SYNS)
     sock.bind((FAR_END, _ETH_P_IP))
     return sock
 

@@ -4,9 +4,10 @@ A child gets its own copy of each 4 KB page that it writes to, even if it change
 parent removes whatever would make its children write to scattered places.
 """
 
-import ctypes
 import gc
 import sys
+
+from kubette.kernel import libc
 
 _PAGE_BYTES = 4096
 # glibc keeps a separate list of free blocks for each size up to 1,032 bytes. Large blocks come first, so that a large
@@ -30,18 +31,14 @@ def _fill_holes() -> None:
 
     Imports leave thousands of small holes. A child would put its own data into them and copy a page for each.
     """
-    libc = ctypes.CDLL(None)
-    if not hasattr(libc, "malloc_trim"):  # The C library is not glibc.
+    library = libc.library()
+    if not hasattr(library, "malloc_trim"):  # The C library is not glibc.
         return
-    libc.malloc.argtypes = [ctypes.c_size_t]
-    libc.malloc.restype = ctypes.c_size_t
-    libc.sbrk.argtypes = [ctypes.c_ssize_t]
-    libc.sbrk.restype = ctypes.c_size_t
     # After trimming, the unused end of the heap begins within its last two pages.
-    libc.malloc_trim(0)
-    end = libc.sbrk(0) - 2 * _PAGE_BYTES
+    library.malloc_trim(0)
+    end = library.sbrk(0) - 2 * _PAGE_BYTES
     filled_bytes = 0
     for size in _BLOCK_SIZES:
         # malloc takes a block from the end only when no hole fits.
-        while filled_bytes < _FILLED_BYTES_MAX and libc.malloc(size) < end:
+        while filled_bytes < _FILLED_BYTES_MAX and library.malloc(size) < end:
             filled_bytes += size
