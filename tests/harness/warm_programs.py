@@ -29,6 +29,7 @@ from typing import IO, Any
 import setproctitle
 
 from kubette.kernel import descriptors
+from kubette.stdx import forking
 
 REQUEST_BYTES_MAX = 1 << 20
 KUBETTE = "kubette.cli.__main__"
@@ -260,7 +261,7 @@ def _start(connection: socket.socket, listener: socket.socket, running: Mapping[
     text, descriptors, _, _ = socket.recv_fds(connection, REQUEST_BYTES_MAX, 3)
     while not text.endswith(b"\n"):
         text += connection.recv(REQUEST_BYTES_MAX)
-    pid = os.fork()
+    pid = forking.fork()
     if pid == 0:
         code = 70
         try:

@@ -10,32 +10,33 @@ from kubette.stdx import forking
 
 
 def call(work: Callable[[], object], describe: Callable[[Exception], str] = str) -> str:
-    """The caller must have a single thread. A failure of `work` becomes a CommandError with the text of `describe`.
+    """Call `work` in a child. Its failure becomes a CommandError with the text of `describe`.
 
+    The caller must have a single thread.
     The child has a session of its own. However the caller ends, `work` gets one KeyboardInterrupt and can clean up.
     If `work` returns a text, this returns it too.
     """
     reading, writing = os.pipe()
     parent = os.getpid()
     wait, go = os.pipe()  # The child begins only when a Ctrl-C would make the caller end it.
-    child = forking.fork()
-    if child == 0:
-        code = 1
+
+    def run() -> int:
         try:
             os.close(reading)
             os.close(go)
             if not os.read(wait, 1):
-                return ""
+                return 1
             os.setsid()
             signal.signal(signal.SIGTERM, _interrupt_once)
             follow(parent)
             if isinstance(result := work(), str):
                 os.write(writing, result.encode(errors="replace"))
-            code = 0
+            return 0
         except Exception as error:
             os.write(writing, describe(error).encode(errors="replace"))
-        finally:
-            os._exit(code)
+            return 1
+
+    child = forking.start(run)
     os.close(writing)
     try:
         os.write(go, b"!")

@@ -1,5 +1,4 @@
-"""Making a process of a unit: fork, then either exec or, for one of our own programs, a call of its `main` (a warm
-start).
+"""Starts a process of a unit. It forks, and then executes the program or calls the `main` of one of ours.
 
 init forks out of its running event loop. The child never returns into it: it leaves the loop's descriptors closed and
 its objects untouched (`gc.freeze`), puts signals, session, descriptors, limits, user and directories in order, and ends
@@ -23,7 +22,7 @@ from typing import NoReturn
 from kubette.init import accounts, sandbox, sandbox_settings
 from kubette.init.sandbox_settings import Sandbox
 from kubette.kernel import process_title, syscalls
-from kubette.stdx import interpreter_signals
+from kubette.stdx import forking, interpreter_signals
 
 DEFAULT_PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 _TIOCSCTTY = 0x540E
@@ -75,12 +74,9 @@ def spawn(request: Request) -> tuple[int, int]:
     os.set_blocking(report_write, True)
     sys.stdout.flush()
     sys.stderr.flush()
-    everything = signal.valid_signals()
-    before = signal.pthread_sigmask(signal.SIG_BLOCK, everything)
+    before = signal.pthread_sigmask(signal.SIG_BLOCK, forking.SIGNALS)
     try:
-        pid = os.fork()
-        if pid == 0:
-            _child(request, report_write)
+        pid = forking.fork() or _child(request, report_write)
     except BaseException:
         os.close(report_read)
         raise
@@ -114,12 +110,7 @@ def _child(request: Request, report: int) -> NoReturn:
 
 
 def _prepare(request: Request, report: int) -> None:
-    signal.set_wakeup_fd(-1)
-    for number in signal.valid_signals() - {signal.SIGKILL, signal.SIGSTOP}:
-        try:
-            signal.signal(number, signal.SIG_DFL)
-        except (OSError, ValueError):
-            continue  # reserved by the C library
+    forking.reset_handlers()
     signal.signal(signal.SIGPIPE, signal.SIG_IGN if request.ignore_sigpipe else signal.SIG_DFL)
     os.setsid()
     for procs_file in request.cgroup_procs:
@@ -134,8 +125,7 @@ def _prepare(request: Request, report: int) -> None:
         import fcntl
 
         fcntl.ioctl(0, _TIOCSCTTY, 0)
-    os.closerange(3, report)
-    os.closerange(report + 1, os.sysconf("SC_OPEN_MAX"))
+    forking.close_all_but({0, 1, 2, report})
     signal.pthread_sigmask(signal.SIG_SETMASK, set())
     os.umask(request.umask)
     _set_limits(request)
@@ -239,13 +229,11 @@ def _execute(request: Request) -> NoReturn:
 
 
 def _run_warm(request: Request, report: int) -> int:
-    """Be the program: what an interpreter started afresh would see, then its `main`."""
-    import asyncio
+    """Set up what a new interpreter would see, call the program's `main`, and return its exit status."""
     import atexit
     import importlib
 
-    asyncio._set_running_loop(None)
-    asyncio.set_event_loop(None)
+    forking.forget_event_loop()
     atexit._clear()
     signal.signal(signal.SIGINT, signal.default_int_handler)
     interpreter_signals.ignore()

@@ -81,7 +81,7 @@ def _join_cgroup(pid: int) -> None:
 
 
 def _meet_tracer() -> None:
-    """A bad disk is bad for newcomers too: whoever makes it so hangs up when he has this process."""
+    """Let a disk fault affect this process too. Its tracer closes the connection once it traces us."""
     with contextlib.suppress(OSError), socket.socket(socket.AF_UNIX, socket.SOCK_STREAM) as tracer:
         tracer.settimeout(TRACER_TIMEOUT_S)
         tracer.connect(TRACER_SOCKET)
@@ -127,11 +127,7 @@ def _exec(command: Command, extra: Mapping[str, str]) -> None:
     """Become the program. Never returns."""
     code = 127
     try:
-        for number in signal.valid_signals() - {signal.SIGKILL, signal.SIGSTOP}:
-            try:
-                signal.signal(number, signal.SIG_DFL)
-            except (OSError, ValueError):
-                continue
+        forking.reset_handlers()
         variables = environment(os.environ.get("TERM", "dumb")) | dict(extra)
         os.chdir("/root")
         os.umask(0o022)
@@ -195,7 +191,7 @@ def run(pid: int, command: Command, extra_environment: Mapping[str, str] | None 
     extra = extra_environment or {}
     if terminal and os.isatty(0) and os.isatty(1):
         return _run_on_terminal(command, extra)
-    child = os.fork()
+    child = forking.fork()
     if child == 0:
         namespaces.die_with_parent(signal.SIGHUP)
         _exec(command, extra)
@@ -206,29 +202,28 @@ def run(pid: int, command: Command, extra_environment: Mapping[str, str] | None 
 
 def spawn(pid: int, command: Command, stdin: int, stdout: int, stderr: int) -> int:
     """Start `command` in the machine and return the pid of a child of ours whose exit status will be the command's."""
-    child = forking.fork()
-    if child:
-        return child
-    code = NOT_ENTERED
+    return forking.start(lambda: _run_detached(pid, command, (stdin, stdout, stderr)), NOT_ENTERED)
+
+
+def _run_detached(pid: int, command: Command, streams: Sequence[int]) -> int:
     try:
-        for source, target in ((stdin, 0), (stdout, 1), (stderr, 2)):
+        for target, source in enumerate(streams):
             os.dup2(source, target)
         forking.close_all_but({0, 1, 2})
         os.setsid()  # a Ctrl-C at the terminal is for the caller to act on
         namespaces.die_with_parent(signal.SIGTERM)
-        code = run(pid, command)
+        return run(pid, command)
     except EnterError as error:
         os.write(2, f"error: {error}\n".encode())
     except OSError as error:
         os.write(2, f"error: cannot run a program on the machine: {error.strerror or error}\n".encode())
-    finally:
-        os._exit(code)
+    return NOT_ENTERED
 
 
 def _run_on_terminal(command: Command, extra: Mapping[str, str]) -> int:
     # The machine's own /dev/ptmx (we are inside its mount namespace): so `tty` and job control work in there.
     master, slave = os.openpty()
-    child = os.fork()
+    child = forking.fork()
     if child == 0:
         os.setsid()
         fcntl.ioctl(slave, termios.TIOCSCTTY, 0)

@@ -6,22 +6,32 @@ can have the ID of the ancestor that seeded the generator. Two such children wou
 
 import os
 
+from kubette.machines.errors import ClusterError
+from kubette.stdx import forking
+
 _SEED_BYTES = 48
 
 
 def after_every_fork() -> None:
-    """From now on, a descendant of this process seeds OpenSSL again if one of its ancestors had its process ID."""
+    """From now on, a descendant of this process seeds OpenSSL again if one of its ancestors had its process ID.
+
+    A descendant that fails to do so ends. Raises ClusterError if none could do it.
+    """
     import ssl
 
-    # The package cryptography has its own copy of OpenSSL.
-    from cryptography.hazmat.bindings.openssl.binding import Binding
+    try:
+        # The package cryptography has its own copy of OpenSSL, and no public way to seed it.
+        from cryptography.hazmat.bindings.openssl.binding import Binding
 
+        add_seed = Binding.lib.RAND_add
+    except (ImportError, AttributeError) as error:
+        raise ClusterError(f"cannot generate keys safely with this release of cryptography: {error}") from error
     ancestors = {os.getpid()}
 
     def in_child() -> None:
         if os.getpid() in ancestors:
             ssl.RAND_add(os.urandom(_SEED_BYTES), _SEED_BYTES)
-            Binding.lib.RAND_add(os.urandom(_SEED_BYTES), _SEED_BYTES, _SEED_BYTES)
+            add_seed(os.urandom(_SEED_BYTES), _SEED_BYTES, _SEED_BYTES)
         ancestors.add(os.getpid())
 
-    os.register_at_fork(after_in_child=in_child)
+    forking.require_in_children(in_child, "seed OpenSSL")

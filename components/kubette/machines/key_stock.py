@@ -17,9 +17,9 @@ import stat
 from collections.abc import Iterator
 from pathlib import Path
 
-from kubette.machines import machine, namespaces, ownership
+from kubette.machines import namespaces, ownership
 from kubette.machines.errors import OwnershipError
-from kubette.stdx import boot_id
+from kubette.stdx import boot_id, forking
 
 SIZE = 36  # This is enough for a cluster with three control planes.
 KEY_BITS = 2048
@@ -77,17 +77,15 @@ def start_refill(directory: Path) -> int:
     """Fork a child that refills the stock at a low priority and ends with its parent. Return its process ID."""
     import setproctitle
 
-    if pid := os.fork():
-        return pid
-    try:
-        machine.reset_after_fork(set())
+    def work() -> None:
+        forking.reset(set())
         namespaces.die_with_parent(signal.SIGKILL)
         setproctitle.setproctitle("kubette: spare keys")
         with contextlib.suppress(OSError):
             os.nice(_NICENESS)
         refill(directory)
-    finally:
-        os._exit(0)
+
+    return forking.start(work)
 
 
 def _make(directory: Path) -> None:

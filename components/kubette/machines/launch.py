@@ -10,6 +10,7 @@ import socket
 
 from kubette.machines import layout, machine, namespaces, spec, supervisor, warm
 from kubette.machines.errors import ClusterError
+from kubette.stdx import forking
 
 
 class LaunchError(ClusterError):
@@ -33,17 +34,16 @@ def start(cluster_dir: layout.Layout, cluster: spec.Cluster, api_socket: socket.
 
 
 def _fork_daemon(cluster_dir: layout.Layout, cluster: spec.Cluster, api_socket: socket.socket | None, init: str) -> str:
-    """Returns what the daemon says of itself: `ok`, or why not."""
+    """Start the daemon, and return its report: `ok`, or why it cannot run."""
     ready_read, ready_write = os.pipe()
-    child = os.fork()
-    if child == 0:
-        try:
-            os.close(ready_read)
-            os.setsid()
-            if os.fork() == 0:
-                _daemon(cluster_dir, cluster, api_socket, ready_write, init)
-        finally:
-            os._exit(0)
+
+    def detach() -> None:
+        os.close(ready_read)
+        os.setsid()
+        # After a second fork the daemon is not the caller's child, and can never gain a controlling terminal.
+        forking.start(lambda: _daemon(cluster_dir, cluster, api_socket, ready_write, init))
+
+    child = forking.start(detach)
     os.close(ready_write)
     os.waitpid(child, 0)
     with os.fdopen(ready_read) as answers:
@@ -52,17 +52,15 @@ def _fork_daemon(cluster_dir: layout.Layout, cluster: spec.Cluster, api_socket: 
 
 def _daemon(
     cluster_dir: layout.Layout, cluster: spec.Cluster, api_socket: socket.socket | None, ready_fd: int, init: str
-) -> None:
-    """The daemon's whole life."""
+) -> int:
+    """Run the supervisor until the cluster stops, and return the exit code."""
     import setproctitle
 
-    code = 1
     try:
         setproctitle.setproctitle(f"kubette: cluster {cluster.name}")
         setproctitle.setthreadtitle("kubette")
         keep = {ready_fd} if api_socket is None else {ready_fd, api_socket.fileno()}
-        machine.reset_after_fork(keep)
-        signal.signal(signal.SIGPIPE, signal.SIG_IGN)
+        forking.reset(keep)
         os.chdir("/")
         os.umask(0o022)
         machine.redirect_output(machine.open_log(cluster_dir.supervisor_log))
@@ -71,7 +69,7 @@ def _daemon(
             fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
         except BlockingIOError:
             os.write(ready_fd, f'cluster "{cluster.name}" is already running'.encode())
-            return
+            return 1
         if os.geteuid() != 0:
             namespaces.enter_user_namespace()
 
@@ -81,7 +79,7 @@ def _daemon(
             os.close(ready_fd)
 
         supervisor.Supervisor(cluster_dir, cluster, api_socket, init).run(ready)
-        code = 0
+        return 0
     except BaseException as error:
         import traceback
 
@@ -91,5 +89,4 @@ def _daemon(
             os.write(2, f"error: {error}\n".encode())
         else:
             traceback.print_exception(error)
-    finally:
-        os._exit(code)
+        return 1

@@ -9,6 +9,7 @@ own child (it adopts orphans). Both report over one socket, a line each: `pid N`
 then is the supervisor the parent whose death is to be PID 1's.
 """
 
+import functools
 import importlib
 import os
 import signal
@@ -33,8 +34,9 @@ from kubette.machines import (
     ssh,
 )
 from kubette.oci import store_protocol
-from kubette.stdx import files, interpreter_signals, netlink, saved_text
-from kubette.stdx.forking import close_all_but as close_all_but
+from kubette.stdx import files, forking, moved, netlink, saved_text
+
+__getattr__ = moved.names(__name__)
 
 CONSOLE_LOG_BYTES_MAX = 1 << 20  # the console starts anew at a boot that finds it larger
 OPEN_FILES = 1048576  # what systemd gives its services
@@ -55,33 +57,19 @@ class Boot:
 def fork_builder(boot: Boot) -> tuple[int, socket.socket]:
     """Start a machine. Returns the builder's pid and the socket of its reports."""
     ours, theirs = socket.socketpair()
-    builder = os.fork()
-    if builder:
-        theirs.close()
-        ours.setblocking(False)
-        return builder, ours
-    code = 1
-    try:
-        reset_after_fork({theirs.fileno(), boot.switch_fd})
-        _build(boot, theirs)
-        code = 0
-    except BaseException as error:
-        _report_error(theirs, error)
-    finally:
-        os._exit(code)
 
-
-def reset_after_fork(keep: set[int]) -> None:
-    """Make a fork of the supervisor a clean process: no signal handlers, no descriptors of the supervisor's."""
-    signal.set_wakeup_fd(-1)
-    for number in signal.valid_signals() - {signal.SIGKILL, signal.SIGSTOP}:
+    def build() -> None:
         try:
-            signal.signal(number, signal.SIG_DFL)
-        except (OSError, ValueError):
-            continue
-    interpreter_signals.ignore()
-    signal.pthread_sigmask(signal.SIG_SETMASK, set())
-    close_all_but({0, 1, 2, *keep})
+            forking.reset({theirs.fileno(), boot.switch_fd})
+            _build(boot, theirs)
+        except BaseException as error:
+            _report_error(theirs, error)
+            raise
+
+    builder = forking.start(build)
+    theirs.close()
+    ours.setblocking(False)
+    return builder, ours
 
 
 def _report_error(channel: socket.socket, error: BaseException) -> None:
@@ -90,7 +78,7 @@ def _report_error(channel: socket.socket, error: BaseException) -> None:
 
 
 def _build(boot: Boot, channel: socket.socket) -> None:
-    """The builder. Returns in the builder only; PID 1 never returns."""
+    """Make the machine's namespaces, connect it to the switch and fork its PID 1."""
     namespaces.setns(boot.switch_fd, namespaces.CLONE_NEWNET)
     switch = netlink.Netlink()  # stays in the switch when this process moves on
     kinds = (
@@ -109,15 +97,16 @@ def _build(boot: Boot, channel: socket.socket) -> None:
     namespaces.unshare(kinds)
     network.connect(switch, boot.machine, os.getpid())
     switch.close()
-    pid = os.fork()
-    if pid:
-        channel.sendall(f"pid {pid}\n".encode())
-        return
-    code = 1
+    mount_groups = functools.partial(
+        cgroup_controllers.mount_own, hierarchies, bool(kinds & namespaces.CLONE_NEWCGROUP)
+    )
+    pid = forking.start(lambda: _run_pid_1(boot, channel, mount_groups))
+    channel.sendall(f"pid {pid}\n".encode())
+
+
+def _run_pid_1(boot: Boot, channel: socket.socket, mount_groups: Callable[[], None]) -> int:
     try:
-        code = _pid_1(
-            boot, channel, lambda: cgroup_controllers.mount_own(hierarchies, bool(kinds & namespaces.CLONE_NEWCGROUP))
-        )
+        return _pid_1(boot, channel, mount_groups)
     except BaseException as error:
         # After `up` the socket is closed and the console is where PID 1 complains.
         try:
@@ -127,8 +116,7 @@ def _build(boot: Boot, channel: socket.socket) -> None:
 
             if not files.is_unwritable_disk(error):
                 traceback.print_exception(error)
-    finally:
-        os._exit(code)
+        return 1
 
 
 def _pid_1(boot: Boot, channel: socket.socket, mount_groups: Callable[[], None]) -> int:
@@ -155,7 +143,7 @@ def _pid_1(boot: Boot, channel: socket.socket, mount_groups: Callable[[], None])
     network.configure(boot.cluster, boot.machine)
     _become_init()
     redirect_output(console)
-    close_all_but({0, 1, 2, channel.fileno()})
+    forking.close_all_but({0, 1, 2, channel.fileno()})
 
     def ready() -> None:
         channel.sendall(b"up\n")
@@ -166,7 +154,7 @@ def _pid_1(boot: Boot, channel: socket.socket, mount_groups: Callable[[], None])
 
 
 def _become_init() -> None:
-    """The environment, limits and title of a PID 1."""
+    """Set the environment, limits and title of a PID 1."""
     import resource
 
     import setproctitle

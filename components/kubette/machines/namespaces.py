@@ -146,26 +146,24 @@ def subordinate_ranges(uid: int) -> tuple[tuple[int, int], tuple[int, int]] | No
     return found[0], found[1]
 
 
-def _start_id_mapper(pid: int, uid: int, gid: int, uids: tuple[int, int], gids: tuple[int, int]):  # type: ignore[no-untyped-def]
-    """Fork a child outside the new user namespace that will map the ranges into it; returns a function: go, and did it
-    work.
+def _start_id_mapper(pid: int, uid: int, gid: int, uids: tuple[int, int], gids: tuple[int, int]) -> Callable[[], bool]:
+    """Fork a child that stays outside the new user namespace, because only there may it map several IDs.
+
+    Return a function that lets the child do so, and returns whether it succeeded.
     """
     go_read, go_write = os.pipe()
-    child = forking.fork()
-    if child == 0:
-        code = 1
-        try:
-            os.close(go_write)
-            os.read(go_read, 1)
-            for program, own, (start, count) in (("newuidmap", uid, uids), ("newgidmap", gid, gids)):
-                subprocess.run(
-                    [program, str(pid), "0", str(own), "1", "1", str(start), str(count)],
-                    check=True,
-                    stderr=subprocess.DEVNULL,
-                )
-            code = 0
-        finally:
-            os._exit(code)
+
+    def map_ranges() -> None:
+        os.close(go_write)
+        os.read(go_read, 1)
+        for program, own, (start, count) in (("newuidmap", uid, uids), ("newgidmap", gid, gids)):
+            subprocess.run(
+                [program, str(pid), "0", str(own), "1", "1", str(start), str(count)],
+                check=True,
+                stderr=subprocess.DEVNULL,
+            )
+
+    child = forking.start(map_ranges)
     os.close(go_read)
 
     def go() -> bool:
@@ -179,8 +177,8 @@ def _start_id_mapper(pid: int, uid: int, gid: int, uids: tuple[int, int], gids: 
 def try_inside(work: Callable[[], str]) -> str:
     """Call `work` in a child that has namespaces like a machine's. Return its result, or the error that it met."""
     read, write = os.pipe()
-    child = forking.fork()
-    if child == 0:
+
+    def attempt() -> None:
         try:
             if os.geteuid() != 0:
                 enter_user_namespace()
@@ -189,8 +187,8 @@ def try_inside(work: Callable[[], str]) -> str:
             os.write(write, work().encode())
         except Exception as error:
             os.write(write, str(getattr(error, "strerror", None) or error).encode())
-        finally:
-            os._exit(0)
+
+    child = forking.start(attempt)
     os.close(write)
     with os.fdopen(read) as results:
         result = results.read()

@@ -15,7 +15,8 @@ import socket
 from collections.abc import Callable
 
 from kubette.kernel import descriptors
-from kubette.machines import enter, machine, namespaces, root_tree
+from kubette.machines import enter, namespaces, root_tree
+from kubette.stdx import forking
 
 REQUEST_BYTES_MAX = 1 << 17
 STREAMS = 3
@@ -39,9 +40,8 @@ def answer(connection: socket.socket, init_pid: Callable[[str], int]) -> None:
     if not pid:
         _say(connection, error="route")
         return
-    child = os.fork()
-    if child == 0:
-        _enter(descriptors, pid, command, term, bool(request["terminal"]))
+    terminal = bool(request["terminal"])
+    child = forking.start(lambda: _enter(descriptors, pid, command, term, terminal), HUNG_UP)
     for descriptor in descriptors:
         os.close(descriptor)
     connection.settimeout(None)
@@ -53,23 +53,21 @@ def _say(connection: socket.socket, **answer: object) -> None:
         connection.sendall(json.dumps(answer).encode() + b"\n")
 
 
-def _enter(descriptors: list[int], pid: int, command: list[str], term: str, terminal: bool) -> None:
-    """The child with the client's streams. Never returns."""
-    code = HUNG_UP
+def _enter(descriptors: list[int], pid: int, command: list[str], term: str, terminal: bool) -> int:
+    """Run the command on the machine with the client's streams, and return its exit code."""
     try:
         os.setsid()
         namespaces.die_with_parent(signal.SIGKILL)
         for target, descriptor in enumerate(descriptors):
             os.dup2(descriptor, target)
-        machine.close_all_but({0, 1, 2})
+        forking.close_all_but({0, 1, 2})
         os.environ["TERM"] = term
         # Whoever came through another machine has the same rights as there.
         root_tree.drop_capabilities(but="CAP_MKNOD")
-        code = enter.run(pid, command, terminal=terminal)
+        return enter.run(pid, command, terminal=terminal)
     except enter.EnterError as error:
         os.write(2, f"ssh: {error}\n".encode())
-    finally:
-        os._exit(code & 0xFF)
+        return HUNG_UP
 
 
 def _watch(child: int, connection: socket.socket) -> int:

@@ -43,6 +43,7 @@ from kubette.machines import (
 from kubette.machines.event_loop import EventLoop, Timer
 from kubette.machines.gateway import app as gateway
 from kubette.machines.power import State
+from kubette.stdx import forking
 from kubette.stdx.clock import SYSTEM_CLOCK
 
 log = logs.logger(__name__)
@@ -549,21 +550,18 @@ class Supervisor:
     def _start_gateway(self) -> None:
         ours, theirs = socket.socketpair()
         ours.setblocking(False)
-        pid = os.fork()
-        if pid == 0:
-            code = 1
-            try:
-                keep = {theirs.fileno(), self._switch_fd}
-                if self._api_socket is not None:
-                    keep.add(self._api_socket.fileno())
-                machine.reset_after_fork(keep)
-                namespaces.die_with_parent(signal.SIGKILL)
-                daemon_log.redirect(self._layout.gateway_log)
-                code = gateway.main(self._layout, self._cluster, self._switch_fd, self._api_socket, theirs)
-            finally:
-                os._exit(code)
+
+        def serve() -> int:
+            keep = {theirs.fileno(), self._switch_fd}
+            if self._api_socket is not None:
+                keep.add(self._api_socket.fileno())
+            forking.reset(keep)
+            namespaces.die_with_parent(signal.SIGKILL)
+            daemon_log.redirect(self._layout.gateway_log)
+            return gateway.main(self._layout, self._cluster, self._switch_fd, self._api_socket, theirs)
+
+        self._gateway_pid = forking.start(serve)
         theirs.close()
-        self._gateway_pid = pid
         self._gateway_channel = ours
         self._gateway_reports = b""
         self._loop.on_readable(ours.fileno(), self._read_gateway)
@@ -634,12 +632,11 @@ class Supervisor:
 
 
 def _make_switch(cluster: spec.Cluster) -> int:
-    """The switch's network namespace, built by a child that is gone afterwards; the descriptor keeps it alive."""
+    """Let a child build the switch's network namespace, and return the descriptor that keeps it alive."""
     ready_read, ready_write = os.pipe()
     done_read, done_write = os.pipe()
-    child = os.fork()
-    if child == 0:
-        code = 1
+
+    def build() -> None:
         try:
             os.close(ready_read)
             os.close(done_write)
@@ -647,11 +644,10 @@ def _make_switch(cluster: spec.Cluster) -> int:
             network.build_switch(cluster)
             os.write(ready_write, b"ok")
             os.read(done_read, 1)
-            code = 0
         except BaseException as error:
             os.write(ready_write, f"cannot build the switch: {error}".encode())
-        finally:
-            os._exit(code)
+
+    child = forking.start(build)
     os.close(ready_write)
     os.close(done_read)
     try:

@@ -6,34 +6,29 @@ connects.
 
 import contextlib
 import json
-import os
 import signal
 import socket
 from collections.abc import Callable, Mapping
 from typing import Any
 
-from kubette.machines import machine, namespaces
+from kubette.machines import namespaces
+from kubette.stdx import forking
 
 REQUEST_TIMEOUT_S = 5.0
 SEND_TIMEOUT_S = 2.0
 
 
 def serve(connection: socket.socket, answer: Callable[[socket.socket], None]) -> None:
-    """Fork a child that answers one client."""
-    if os.fork():
-        connection.close()
-        return
-    code = 1
-    try:
-        machine.reset_after_fork({connection.fileno()})
+    """Fork a child that answers one client. It ends silently if the client sends nonsense or goes away."""
+
+    def work() -> None:
+        forking.reset({connection.fileno()})
         namespaces.die_with_parent(signal.SIGKILL)
         connection.settimeout(REQUEST_TIMEOUT_S)
         answer(connection)
-        code = 0
-    except (OSError, ValueError, KeyError):
-        pass  # a client that speaks something else, or went away
-    finally:
-        os._exit(code)
+
+    forking.start(work)
+    connection.close()
 
 
 def send_line(sock: socket.socket, message: Mapping[str, Any]) -> None:

@@ -37,20 +37,19 @@ def _delete_in_user_namespace(path: Path, denial: PermissionError) -> None:
     from kubette.machines import namespaces
 
     reading, writing = os.pipe()
-    child = forking.fork()
-    if child == 0:
+
+    def delete() -> None:
+        outcome: Exception | None = None
+        with contextlib.suppress(OSError):  # Without a namespace, the walk reports the file that is in the way.
+            namespaces.enter_user_namespace()
+        namespaces.die_with_parent(signal.SIGKILL)
         try:
-            outcome: Exception | None = None
-            with contextlib.suppress(OSError):  # Without a namespace, the walk reports the file that is in the way.
-                namespaces.enter_user_namespace()
-            namespaces.die_with_parent(signal.SIGKILL)
-            try:
-                _remove(path)
-            except (OSError, ClusterError) as error:
-                outcome = error
-            os.write(writing, pickle.dumps(outcome))
-        finally:
-            os._exit(0)
+            _remove(path)
+        except (OSError, ClusterError) as error:
+            outcome = error
+        os.write(writing, pickle.dumps(outcome))
+
+    child = forking.start(delete)
     os.close(writing)
     try:
         with open(reading, "rb") as pipe:

@@ -27,6 +27,7 @@ from kubette.kernel import descriptors, process_title, syscalls
 from kubette.runtime import launcher
 from kubette.runtime.one_id import interception
 from kubette.runtime.user_namespaces import membership
+from kubette.stdx import forking
 
 TERMINAL = b"t"
 FAILURE = b"E"
@@ -119,7 +120,7 @@ def _fork(order: Order, own_pids: int) -> int:
     request = json.loads(os.pread(order.request, os.fstat(order.request).st_size, 0))
     _join(request["pid"], "pid")  # it holds for children alone
     try:
-        return os.fork() or _further_process(order, request)
+        return forking.fork() or _further_process(order, request)
     finally:
         syscalls.setns(own_pids)
 
@@ -166,7 +167,7 @@ def _further_process(order: Order, request: dict[str, Any]) -> NoReturn:
         for stream, fd in enumerate((order.stdin, order.stdout, order.stderr)):
             os.dup2(fd, stream)
         os.set_inheritable(order.start, False)
-        launcher.close_others(order.start)
+        forking.close_others(order.start)
         os.setsid()
         _join_cgroups(request["cgroups"], request["pid"])
         agent = interception.connect(process.get("agent", ""))
@@ -206,7 +207,7 @@ if __name__ == "__main__":
     process_title.set_command_line(
         ["/usr/bin/containerd-shim-runc-v2", "-namespace", "k8s.io"], os.environ, "containerd-shim"
     )
-    launcher.reset_signals()
+    forking.reset_signals()
     signal.signal(signal.SIGPIPE, lambda *_: None)  # unlike SIG_IGN, it does not outlast an exec
     gc.freeze()
     serve(socket.socket(fileno=0))

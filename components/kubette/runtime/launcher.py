@@ -24,14 +24,17 @@ from kubette.kernel import process_title, syscalls
 from kubette.runtime import identity, namespaces, seccomp, sysctls
 from kubette.runtime.one_id import interception
 from kubette.runtime.user_namespaces import membership
-from kubette.stdx import interpreter_signals
+from kubette.stdx import forking, interpreter_signals
 
 if TYPE_CHECKING:
     from kubette.runtime.hooks import Launch
 
 EXEC_FAILED = 128  # what containerd reports for a container whose first process could not be executed
 EXEC_REFUSED = 255
-SIGNALS = [s for s in signal.Signals if s not in (signal.SIGKILL, signal.SIGSTOP)]
+# These names have moved. `stdx.moved` would import too much into the exec helper.
+SIGNALS = forking.SIGNALS
+reset_signals = forking.reset_signals
+close_others = forking.close_others
 
 
 class LaunchError(Exception):
@@ -104,14 +107,6 @@ def _find(program: str, path: str) -> str:
     raise LaunchError(f'exec: "{program}": executable file not found in $PATH')
 
 
-def reset_signals() -> None:
-    for which in SIGNALS:
-        with contextlib.suppress(OSError, ValueError):
-            signal.signal(which, signal.SIG_DFL)
-    signal.set_wakeup_fd(-1)
-    signal.pthread_sigmask(signal.SIG_SETMASK, [])
-
-
 def run(process: dict[str, Any], programs: dict[str, str], ready: Callable[[], None]) -> NoReturn:
     """Become the program: our own without exec (their imports are shared pages already), any other by exec."""
     environment: dict[str, str] = process["env"]
@@ -155,8 +150,7 @@ def _run_warm(target: str, argv: list[str], environment: dict[str, str]) -> NoRe
     sys.argv = argv
     process_title.set_command_line(argv, environment, os.path.basename(argv[0]))
     sys.stdout.reconfigure(line_buffering=True)  # type: ignore[union-attr]
-    if "asyncio" in sys.modules:  # the parent's running loop is not ours
-        sys.modules["asyncio"].events._set_running_loop(None)
+    forking.forget_event_loop()
     code: Any = 1
     try:
         module, _, function = target.partition(":")
@@ -239,7 +233,7 @@ def _failure_text(error: Exception) -> bytes:
 def _run_sandbox(spec: dict[str, Any], report: int, proc: int | None = None) -> NoReturn:
     """In the forked child: become the pause process. Whatever fails is written to `report`."""
     try:
-        reset_signals()
+        forking.reset_signals()
         os.setsid()
         if spec["hostname"]:
             socket.sethostname(spec["hostname"])
@@ -259,7 +253,7 @@ def _run_container(
 ) -> NoReturn:
     """In the forked child: become the container's first process. Whatever fails is written to `report`."""
     try:
-        reset_signals()
+        forking.reset_signals()
         os.setsid()
         process = spec["process"]
         if process["tty"]:
@@ -269,7 +263,7 @@ def _run_container(
         if hooks is not None:
             hooks.about_to_start()
         os.set_inheritable(report, False)
-        close_others(report)
+        forking.close_others(report)
         run(process, spec["programs"], lambda: os.close(report))
     except ExecError as error:
         error.exit()
@@ -305,7 +299,7 @@ def _fork_first_process(spec: dict[str, Any], report: int, agent: socket.socket 
         return start.container(lambda enter_root: _run_container(spec, report, agent, enter_root))
     namespaces.join(spec["namespaces"])
     namespaces.create(spec["namespaces"])
-    pid = os.fork()
+    pid = forking.fork()
     if pid:
         if hooks is not None:
             hooks.attend(pid)
@@ -329,7 +323,7 @@ def _pause(spec: dict[str, Any], report: int) -> NoReturn:
         program = _confine_pause(program)
     for stream in (0, 1, 2):
         os.dup2(null, stream)
-    close_others(report)
+    forking.close_others(report)
     os.set_inheritable(report, False)
     os.chdir("/")
     os.execve(program, ["/pause"], {"PATH": spec["process"]["env"]["PATH"]})
@@ -347,11 +341,6 @@ def _confine_pause(program: str) -> str:
     rootfs.build_for_pause(program)
     identity.become_pause(user)
     return "/pause"
-
-
-def close_others(keep: int, first: int = 3) -> None:
-    os.closerange(first, keep)
-    os.closerange(max(first, keep + 1), 1 << 16)
 
 
 def _release_terminal() -> None:

@@ -23,7 +23,8 @@ import setproctitle
 from kubette.cluster import images, lifecycle
 from kubette.cluster.config import ClusterConfig
 from kubette.cluster.errors import ClusterError, PhaseError
-from kubette.machines import layout, machine, namespaces, warm
+from kubette.machines import layout, namespaces, warm
+from kubette.stdx import forking
 from kubette.testing import booting, prepared, runs
 
 ORDER_BYTES_MAX = 1 << 16
@@ -58,7 +59,7 @@ class Daemon:
 
     def _take(self, order: dict[str, Any], answer_fd: int) -> None:
         def work() -> None:
-            machine.close_all_but({0, 1, 2, answer_fd})
+            forking.close_all_but({0, 1, 2, answer_fd})
             outcome = self._outcome(order)
             with contextlib.suppress(BrokenPipeError):
                 os.write(answer_fd, json.dumps(outcome).encode() + b"\n")
@@ -93,15 +94,13 @@ class Daemon:
         return None
 
     def _fork(self, work: Callable[[], None]) -> None:
-        if child := os.fork():
-            self._children.add(child)
-            return
-        try:
-            work()
-        except Exception:  # who waits for an answer is shown this
-            traceback.print_exc()
-        finally:
-            os._exit(0)
+        def logged() -> None:
+            try:
+                work()
+            except Exception:  # The test that waits for an answer shows this output.
+                traceback.print_exc()
+
+        self._children.add(forking.start(logged))
 
     def _reap(self) -> None:
         with contextlib.suppress(ChildProcessError):

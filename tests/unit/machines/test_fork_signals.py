@@ -20,13 +20,14 @@ def main(argv):
 """
 STARTS = {
     "supervisor": """
-from kubette.machines import machine
-machine.reset_after_fork(set())
+from kubette.stdx import forking
+forking.reset(set())
 main([])
 """,
     "container": """
 from kubette.runtime import launcher
-launcher.reset_signals()
+from kubette.stdx import forking
+forking.reset_signals()
 launcher.run({"argv": ["/bin/true"], "env": {}}, {"/bin/true": "__main__:main"}, lambda: None)
 """,
     "unit": """

@@ -11,6 +11,7 @@ from pathlib import Path
 import pytest
 
 from kubette.runtime import launcher
+from kubette.stdx import forking
 
 PATH = {"PATH": "/usr/bin:/bin"}
 
@@ -48,7 +49,7 @@ def test_what_no_process_can_be_given_is_a_failure_to_start(
     argv: list[str], environment: dict[str, str], is_ours: bool, words: str
 ) -> None:
     # In a child: should one of them be executed after all, it is not pytest that it replaces.
-    child = os.fork()
+    child = forking.fork()
     if not child:
         try:
             launcher.run(

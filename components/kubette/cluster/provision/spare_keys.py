@@ -10,7 +10,7 @@ import os
 import signal
 
 from kubette.kubeadm import pki
-from kubette.machines import client, key_stock, layout, machine, namespaces
+from kubette.machines import client, key_stock, layout, namespaces
 from kubette.stdx import forking
 
 FOR_INIT = 16
@@ -71,20 +71,14 @@ def restock(cluster_dir: layout.Layout) -> None:
 
 
 def _start(count: int, pipe: int) -> int:
-    pid = forking.fork()
-    if pid == 0:
-        _generate(count, pipe)
-    return pid
+    """Fork a child that writes keys to the pipe. A failure only means that kubeadm has more keys to generate."""
 
-
-def _generate(count: int, pipe: int) -> None:
-    """Never returns. A failure only means that kubeadm has more keys to generate."""
-    try:
-        machine.reset_after_fork({pipe})
+    def generate() -> None:
+        forking.reset({pipe})
         namespaces.die_with_parent(signal.SIGKILL)
         with contextlib.suppress(OSError):
             os.nice(_LOWEST_PRIORITY)
         for _ in range(count):
             os.write(pipe, pki.key_pem(pki.new_key()).ljust(_RECORD_BYTES, b"\0"))
-    finally:
-        os._exit(0)
+
+    return forking.start(generate)

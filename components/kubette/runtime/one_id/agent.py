@@ -15,6 +15,7 @@ from kubette.kernel import ptrace, syscalls
 from kubette.oci import layers
 from kubette.runtime import accounts
 from kubette.runtime.one_id import interception
+from kubette.stdx import forking
 
 WISHES_MAX = 1024
 _UNCHANGED = 0xFFFFFFFF
@@ -35,22 +36,19 @@ def start(path: str) -> None:
     """
     import setproctitle
 
+    def serve(server: socket.socket) -> None:
+        gc.freeze()
+        setproctitle.setproctitle("kubette-runc users")
+        for stream in range(3):  # These are the container's streams, and init must see them end.
+            os.dup2(os.open(os.devnull, os.O_RDWR), stream)
+        forking.close_others(server.fileno())
+        _Agent().serve(server)
+
     os.makedirs(os.path.dirname(path), mode=0o700, exist_ok=True)
     with socket.socket(socket.AF_UNIX) as server:
         server.bind(path)
         server.listen()
-        if os.fork():
-            return
-        try:
-            gc.freeze()
-            setproctitle.setproctitle("kubette-runc users")
-            for stream in range(3):  # the container's, whose end must be seen
-                os.dup2(os.open(os.devnull, os.O_RDWR), stream)
-            os.closerange(3, server.fileno())
-            os.closerange(server.fileno() + 1, 1 << 16)
-            _Agent().serve(server)
-        finally:
-            os._exit(0)
+        forking.start(lambda: serve(server))
 
 
 class _Agent:

@@ -19,6 +19,7 @@ from typing import NoReturn
 
 from kubette.apimachinery import quantity
 from kubette.component_base import flags
+from kubette.stdx import forking
 
 _BYTES = {"": 1, "b": 1, "k": 1 << 10, "m": 1 << 20, "g": 1 << 30}
 _SECONDS = {"": 1, "s": 1, "m": 60, "h": 3600, "d": 86400}
@@ -56,17 +57,17 @@ def _use_memory(size: int, hang_s: int | None, keep: bool) -> NoReturn:
             time.sleep(hang_s or 0)
 
 
-def _start_worker(work: Callable[[], NoReturn]) -> int:
-    """A worker is a process, since Python's threads would share one core."""
-    pid = os.fork()
-    if pid:
-        return pid
+def _run_worker(work: Callable[[], NoReturn]) -> int:
     try:
         work()
     except (OSError, ValueError, OverflowError) as error:
         print(f"stress: FAIL: [{os.getpid()}] cannot allocate memory: {error}", file=sys.stderr, flush=True)
-    finally:
-        os._exit(1)
+    return 1
+
+
+def _start_worker(work: Callable[[], NoReturn]) -> int:
+    """Start a worker as a process, since Python's threads would share one core."""
+    return forking.start(lambda: _run_worker(work))
 
 
 def _wait_for_failure(timeout_s: int) -> bool:

@@ -15,6 +15,7 @@ from kubette.kernel import syscalls
 from kubette.runtime import identity, namespaces, rootfs, sysctls
 from kubette.runtime.user_namespaces import membership
 from kubette.runtime.user_namespaces.membership import UserNamespace
+from kubette.stdx import forking
 
 _READY = b"r"
 _OWN_CGROUP_NAMESPACE = b"c"
@@ -53,22 +54,22 @@ class Start:
         """Fork the first process through a go-between, which enters the namespaces and leaves its child to us."""
         syscalls.prctl(syscalls.PR_SET_CHILD_SUBREAPER, 1)
         reading, writing = os.pipe()
-        go_between = os.fork()
-        if go_between == 0:
+
+        def enter_and_fork() -> None:
             try:
                 namespace = self.users.open()
                 namespaces.join(self.spec["namespaces"])
                 membership.enter(namespace)
                 namespaces.create(self.spec["namespaces"])
-                pid = os.fork()
+                pid = forking.fork()
                 if pid == 0:
                     os.close(writing)
                     first_process()
                 os.write(writing, str(pid).encode())
             except OSError as error:
                 os.write(writing, self.failure_text(error))
-            finally:
-                os._exit(0)
+
+        go_between = forking.start(enter_and_fork)
         os.close(writing)
         with open(reading) as pipe:
             result = pipe.read()
@@ -83,15 +84,14 @@ class Start:
             return  # The first process has failed, and its error is reported.
         # /proc, /sys and /dev/mqueue show the namespaces of the process that mounts them.
         namespaces.join({**self.spec["namespaces"], "pid": f"/proc/self/fd/{fds[0]}"})
-        builder = os.fork()
-        if builder == 0:
+
+        def build() -> None:
             try:
                 _build_tree(self.spec, self.users, first_process)
             except Exception as error:
                 os.write(self.report, self.failure_text(error))
-                os._exit(1)
-            os._exit(0)
-        _, status = os.waitpid(builder, 0)
+
+        _, status = os.waitpid(forking.start(build), 0)
         if os.WIFSIGNALED(status):
             os.write(self.report, f"signal {os.WTERMSIG(status)} ended the mounting of the root file system".encode())
 

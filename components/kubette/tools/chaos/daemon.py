@@ -27,6 +27,7 @@ from kubette.cluster.fault_journal import Record
 from kubette.component_base.flags import FlagError
 from kubette.kernel import descriptors, process_title
 from kubette.machines import client, daemon_log, layout, namespaces, os_errors, spec
+from kubette.stdx import forking
 from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.tools.chaos import (
     aiming,
@@ -328,7 +329,7 @@ def main(cluster_dir: layout.Layout) -> int:
     with layout.in_directory_of(fault_journal.daemon_socket(cluster_dir)) as name:
         listener.bind(name)
     listener.listen()
-    if os.fork():
+    if forking.fork():
         return 0
     os.chdir("/")
     daemon_log.redirect(log_of(cluster_dir))

@@ -22,7 +22,8 @@ import sys
 from pathlib import Path
 
 from kubette.kernel import process_title, ptrace
-from kubette.machines import enter, machine, processes
+from kubette.machines import enter, processes
+from kubette.stdx import forking
 from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.tools.chaos import disk_calls
 from kubette.tools.chaos.disk_calls import Does
@@ -232,12 +233,12 @@ def main(init_pid: int, mode: str, folder: str, delay_s: float) -> None:
             fcntl.fcntl(fd, fcntl.F_SETOWN, os.getpid())
             fcntl.fcntl(fd, fcntl.F_SETFL, os.O_ASYNC | os.O_NONBLOCK)
         tracer.seize_machine()
-        if os.fork() == 0:
-            try:
-                machine.reset_after_fork(set())
-                enter.run(init_pid, lambda: _probe(folder), terminal=False)
-            finally:
-                os._exit(0)
+
+        def probe() -> None:
+            forking.reset(set())
+            enter.run(init_pid, lambda: _probe(folder), terminal=False)
+
+        forking.start(probe)
         with contextlib.suppress(ChildProcessError):
             tracer.serve(listener)
     with contextlib.suppress(OSError):

@@ -19,6 +19,7 @@ from kubette.cluster.access import admin_kubeconfig
 from kubette.cluster.errors import CommandError
 from kubette.component_base.run import StartupError
 from kubette.machines import client, layout, namespaces, spec
+from kubette.stdx import forking
 from kubette.stdx.mappings import get_in
 from kubette.tools.check.etcd_server import Access
 from kubette.tools.doctor import machine_files, manifests
@@ -129,7 +130,7 @@ def at_switch(cluster_dir: layout.Layout, work: Work) -> Iterator[Errand]:
     if not gateway:
         raise CommandError(f'the gateway of cluster "{cluster_dir.root.name}" is not running')
     ours, theirs = socket.socketpair()
-    child = os.fork()
+    child = forking.fork()
     if child == 0:
         ours.close()
         os._exit(_child(gateway, work, theirs))

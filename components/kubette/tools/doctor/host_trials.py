@@ -10,7 +10,7 @@ from pathlib import Path
 
 from kubette.kernel import ptrace
 from kubette.machines import cgroup_controllers, cgroups, layout, namespaces, network
-from kubette.stdx import id_maps, nftables
+from kubette.stdx import forking, id_maps, nftables
 
 
 def machines() -> str:
@@ -90,10 +90,7 @@ def tracing() -> str:
 
 
 def _trace_child() -> str:
-    child = os.fork()
-    if child == 0:
-        signal.pause()
-        os._exit(0)
+    child = forking.start(signal.pause)
     try:
         ptrace.seize(child)
     finally:

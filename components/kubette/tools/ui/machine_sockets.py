@@ -11,6 +11,7 @@ import signal
 import socket
 
 from kubette.machines import namespaces
+from kubette.stdx import forking
 
 ANSWER_TIMEOUT_S = 5.0
 
@@ -18,13 +19,7 @@ ANSWER_TIMEOUT_S = 5.0
 class MachineSockets:
     def __enter__(self) -> "MachineSockets":
         self._channel, theirs = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
-        self._helper = os.fork()
-        if self._helper == 0:
-            try:
-                self._channel.close()
-                _serve(theirs)
-            finally:
-                os._exit(0)
+        self._helper = forking.start(lambda: _serve(theirs, self._channel))
         theirs.close()
         self._channel.settimeout(ANSWER_TIMEOUT_S)
         return self
@@ -47,17 +42,19 @@ class MachineSockets:
                 os.close(fd)
 
 
-def _serve(channel: socket.socket) -> None:
+def _serve(channel: socket.socket, parents_end: socket.socket) -> None:
+    parents_end.close()
     signal.signal(signal.SIGINT, signal.SIG_IGN)  # Ctrl-C is for the server; this ends with its channel
     while question := channel.recv(32):
-        child = os.fork()
-        if child == 0:
-            fds = []
-            with contextlib.suppress(OSError):
-                fds.append(_socket_of(int(question)))
-            socket.send_fds(channel, [question], fds)
-            return
-        os.waitpid(child, 0)
+        # A process cannot leave a user namespace again, so each question gets its own.
+        os.waitpid(forking.start(lambda: _send_socket(channel, question)), 0)
+
+
+def _send_socket(channel: socket.socket, question: bytes) -> None:
+    fds = []
+    with contextlib.suppress(OSError):
+        fds.append(_socket_of(int(question)))
+    socket.send_fds(channel, [question], fds)
 
 
 def _socket_of(pid: int) -> int:
