@@ -3,7 +3,8 @@
 import re
 from collections.abc import Sequence
 
-_ESCAPES = {7: "\\a", 8: "\\b", 9: "\\t", 10: "\\n", 11: "\\v", 12: "\\f", 13: "\\r", 34: '\\"', 92: "\\\\"}
+from kubette.apimachinery import go_values
+
 _UNESCAPES = {"a": 7, "b": 8, "t": 9, "n": 10, "v": 11, "f": 12, "r": 13, '"': 34, "\\": 92, "'": 39}
 _ARGUMENT = re.compile(r""""(?:[^"\\]|\\.)*"|'[^']*'|[^'"\s]\S*[^'"\s]?""")
 _DIGITS = re.compile(r"[+-]?[0-9]+")
@@ -11,22 +12,9 @@ _HEX_DIGITS = re.compile(r"[+-]?[0-9a-fA-F]+")
 
 
 def quote(value: str | bytes) -> str:
-    """`%q`."""
+    """Quote a text, or bytes that need not be UTF-8, as Go's `%q` does."""
     data = value.encode("utf-8", "surrogateescape") if isinstance(value, str) else value
-    parts = ['"']
-    for char in data.decode("utf-8", "surrogateescape"):
-        code = ord(char)
-        if code in _ESCAPES:
-            parts.append(_ESCAPES[code])
-        elif 0xDC80 <= code <= 0xDCFF:  # a byte that is no UTF-8
-            parts.append(f"\\x{code - 0xDC00:02x}")
-        elif code < 0x20 or code == 0x7F:
-            parts.append(f"\\x{code:02x}")
-        elif char.isprintable():
-            parts.append(char)
-        else:
-            parts.append(f"\\u{code:04x}" if code < 0x10000 else f"\\U{code:08x}")
-    return "".join([*parts, '"'])
+    return go_values.quoted(data.decode("utf-8", "surrogateescape"))
 
 
 def unquote(text: str) -> bytes:

@@ -10,11 +10,12 @@ from decimal import Decimal
 from typing import Any, ClassVar
 
 from kubette.api.cel.types import OPTIONAL, Type
+from kubette.apimachinery.go_values import ESCAPES as ESCAPES
+from kubette.apimachinery.go_values import quoted as quoted
 
 INT_MIN = -(2**63)
 INT_MAX = 2**63 - 1
 UINT_MAX = 2**64 - 1
-ESCAPES = str.maketrans({letter: f"\\{name}" for letter, name in zip('\a\b\f\n\r\t\v\\"', 'abfnrtv\\"', strict=True)})
 NO_SUCH_OVERLOAD = "no such overload"
 
 
@@ -153,25 +154,6 @@ def checked_uint(value: int) -> Uint:
     if not 0 <= value <= UINT_MAX:
         raise EvaluationError("unsigned integer overflow")
     return Uint(value)
-
-
-def quoted(text: str) -> str:
-    """Go's `%q`."""
-    escaped = text.translate(ESCAPES)
-    return f'"{escaped if escaped.isprintable() else "".join(map(_printable, escaped))}"'
-
-
-def _printable(letter: str) -> str:
-    code = ord(letter)
-    return (
-        letter
-        if letter.isprintable()
-        else f"\\x{code:02x}"
-        if code < 0x80
-        else f"\\u{code:04x}"
-        if code < 0x10000
-        else f"\\U{code:08x}"
-    )
 
 
 def double_text(value: float) -> str:
