@@ -17,6 +17,7 @@ import orjson
 
 from kubette.apimachinery import timestamps
 from kubette.apimachinery.objects import Object
+from kubette.stdx import varints
 
 MEDIA_TYPE = "application/vnd.kubernetes.protobuf"
 MAGIC = b"k8s\0"
@@ -35,16 +36,13 @@ class ProtobufError(ValueError):
 
 
 def varint(data: bytes, at: int) -> tuple[int, int]:
-    value = shift = 0
-    while True:
-        if at >= len(data) or shift > 63:
-            raise ProtobufError("unexpected EOF")
-        byte = data[at]
-        at += 1
-        value |= (byte & 0x7F) << shift
-        if byte < 0x80:
-            return value, at
-        shift += 7
+    """Return the number at an offset, and the offset after it. Raises ProtobufError."""
+    try:
+        if data[at] < 0x80:  # Most tags and lengths have one byte, and save a call here.
+            return data[at], at + 1
+        return varints.decode(data, at)
+    except (IndexError, OverflowError):
+        raise ProtobufError("unexpected EOF") from None
 
 
 def fields_of(data: bytes) -> Iterator[tuple[int, int | bytes]]:

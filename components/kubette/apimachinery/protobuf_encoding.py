@@ -16,6 +16,7 @@ import orjson
 
 from kubette.apimachinery import protobuf, timestamps
 from kubette.apimachinery.objects import Object
+from kubette.stdx import varints
 
 Writer = Callable[[Any], bytes]
 
@@ -23,7 +24,6 @@ Writer = Callable[[Any], bytes]
 _VARINT = 0
 _FIXED64 = 1
 _SIZED = 2
-_ONE_BYTE = tuple(bytes([value]) for value in range(0x80))
 _GO_ESCAPES = tuple((char.encode(), b"\\u%04x" % ord(char)) for char in "<>&\u2028\u2029")
 
 
@@ -49,7 +49,7 @@ def list_of(api_version: str, kind: str, metadata: Object, items: Iterable[bytes
     parts = [_sized(numbers["metadata"], _message("meta/v1.ListMeta", metadata))]
     tag = _tag(numbers["items"], _SIZED)
     for item in items:
-        parts += (tag, _varint(len(item)), item)
+        parts += (tag, varints.encode(len(item)), item)
     return envelope(api_version, kind, b"".join(parts))
 
 
@@ -64,28 +64,16 @@ def unframed(framed: bytes) -> bytes:
     return framed[4:]
 
 
-def _varint(value: int) -> bytes:
-    if 0 <= value < 0x80:
-        return _ONE_BYTE[value]
-    value &= (1 << 64) - 1
-    out = bytearray()
-    while value >= 0x80:
-        out.append(value & 0x7F | 0x80)
-        value >>= 7
-    out.append(value)
-    return bytes(out)
-
-
 def _tag(number: int, wire: int) -> bytes:
-    return _varint(number << 3 | wire)
+    return varints.encode(number << 3 | wire)
 
 
 def _sized(number: int, content: bytes) -> bytes:
-    return _tag(number, _SIZED) + _varint(len(content)) + content
+    return _tag(number, _SIZED) + varints.encode(len(content)) + content
 
 
 def _integer(number: int, value: int) -> bytes:
-    return _tag(number, _VARINT) + _varint(value)
+    return _tag(number, _VARINT) + varints.encode(value)
 
 
 def _message(name: str, obj: Object) -> bytes:
@@ -138,7 +126,7 @@ def _single(number: int, code: str, reference: str) -> Writer:
     def write(value: Any) -> bytes:
         content = content_of(value)
         size = len(content)
-        return tag + (_ONE_BYTE[size] if size < 0x80 else _varint(size)) + content
+        return tag + (varints.ONE_BYTE[size] if size < 0x80 else varints.encode(size)) + content
 
     return write
 

@@ -3,24 +3,9 @@
 Answers are put together out of records that are already encoded: a key-value pair is encoded once, when it is written.
 """
 
-from functools import lru_cache
+from kubette.stdx import varints
 
-
-def varint(value: int) -> bytes:
-    """An unsigned varint; negative int64s are sent as their two's complement."""
-    if value >= 0x80:
-        return _FIRST_BYTE[value & 0x7F] + _rest(value >> 7)
-    return _ONE_BYTE[value] if value >= 0 else varint(value + (1 << 64))
-
-
-@lru_cache(maxsize=256)
-def _rest(value: int) -> bytes:
-    """Revisions, indexes and requests' numbers go up by one: all but their first byte is mostly the same."""
-    return varint(value)
-
-
-_ONE_BYTE = [bytes([value]) for value in range(0x80)]
-_FIRST_BYTE = [bytes([value | 0x80]) for value in range(0x80)]
+varint = varints.encode
 
 
 def int_field(number: int, value: int) -> bytes:

@@ -7,6 +7,8 @@ from collections import deque
 
 from hpack.huffman_table import decode_huffman
 
+from kubette.stdx import varints
+
 Header = tuple[bytes, bytes]
 
 _STATIC_TEXT = """:authority|
@@ -98,13 +100,7 @@ def _encode_int(value: int, prefix: int) -> bytes:
     limit = (1 << prefix) - 1
     if value < limit:
         return bytes([value])
-    out = bytearray([limit])
-    value -= limit
-    while value > 0x7F:
-        out.append(value & 0x7F | 0x80)
-        value >>= 7
-    out.append(value)
-    return bytes(out)
+    return bytes([limit]) + varints.encode(value - limit)
 
 
 class Decoder:
@@ -193,16 +189,11 @@ def _decode_int(block: bytes, at: int, prefix: int) -> tuple[int, int]:
     at += 1
     if value < limit:
         return value, at
-    shift = 0
-    while True:
-        byte = block[at]
-        at += 1
-        value += (byte & 0x7F) << shift
-        shift += 7
-        if not byte & 0x80:
-            return value, at
-        if shift > 28:
-            raise HpackError("integer is too large")
+    try:
+        rest, at = varints.decode(block, at, bytes_max=5)
+    except OverflowError as error:
+        raise HpackError(str(error)) from None
+    return value + rest, at
 
 
 def _decode_string(block: bytes, at: int) -> tuple[bytes, int]:

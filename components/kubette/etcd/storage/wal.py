@@ -34,6 +34,7 @@ from kubette.etcd_api.raft_pb2 import Entry as EntryMessage
 from kubette.etcd_api.raft_pb2 import HardState as HardStateMessage
 from kubette.etcd_api.wal_pb2 import Record, Snapshot
 from kubette.raft.messages import Entry, HardState
+from kubette.stdx import varints
 
 log = logs.logger(__name__)
 SEGMENT_BYTES = 64 * 1024 * 1024
@@ -162,16 +163,10 @@ def _says_length(content: bytes | mmap.mmap, start: int, size: int, length: int)
             return True
         if head[at] != tag:
             return not any(head[at:])
-        at += 1
-        value = shift = 0
-        while True:
-            if at >= len(head):
-                return True
-            value |= (head[at] & 0x7F) << shift
-            shift += 7
-            at += 1
-            if not head[at - 1] & 0x80:
-                break
+        try:
+            value, at = varints.decode(head, at + 1, bytes_max=len(head))
+        except IndexError:
+            return True
         if tag == 0x1A:
             # A sector may end right before the length, or inside of it: no length but 0 ends in a zero byte.
             return at + value == length or not any(head[at - 1 :])

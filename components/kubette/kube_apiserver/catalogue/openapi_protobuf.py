@@ -12,6 +12,8 @@ from typing import Any
 
 import orjson
 
+from kubette.stdx import varints
+
 Object = Mapping[str, Any]
 Encoder = Callable[[Any], bytes]
 Fields = Mapping[str, tuple[int, Callable[[int, Any], bytes]]]
@@ -27,18 +29,8 @@ def document(spec: Object) -> bytes:
     return _message(spec, _DOCUMENT, 16)
 
 
-def _varint(value: int) -> bytes:
-    value &= (1 << 64) - 1
-    out = bytearray()
-    while value > 0x7F:
-        out.append(value & 0x7F | 0x80)
-        value >>= 7
-    out.append(value)
-    return bytes(out)
-
-
 def _bytes(number: int, value: bytes) -> bytes:
-    return _varint(number << 3 | 2) + _varint(len(value)) + value
+    return varints.encode(number << 3 | 2) + varints.encode(len(value)) + value
 
 
 def _string(number: int, value: Any) -> bytes:
@@ -50,15 +42,15 @@ def _strings(number: int, values: Iterable[Any]) -> bytes:
 
 
 def _bool(number: int, value: Any) -> bytes:
-    return _varint(number << 3) + b"\1" if value else b""
+    return varints.encode(number << 3) + b"\1" if value else b""
 
 
 def _int(number: int, value: Any) -> bytes:
-    return _varint(number << 3) + _varint(int(value))
+    return varints.encode(number << 3) + varints.encode(int(value))
 
 
 def _double(number: int, value: Any) -> bytes:
-    return _varint(number << 3 | 1) + struct.pack("<d", float(value))
+    return varints.encode(number << 3 | 1) + struct.pack("<d", float(value))
 
 
 def _any(number: int, value: Any) -> bytes:
