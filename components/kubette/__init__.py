@@ -10,8 +10,6 @@ Every process of a cluster imports this package, so the public names are importe
 
 import sys
 
-__version__ = "0.1.0"
-
 _EXPORTS = {
     "Cluster": "kubette.library.cluster",
     "ClusterConfig": "kubette.cluster.config",
@@ -57,9 +55,15 @@ if TYPE_CHECKING:
     from kubette.library.machine import Machine
     from kubette.tools.chaos.api import Chaos, Fault
     from kubette.tools.chaos.names import ChaosError
+
+    __version__: str
 else:
 
     def __getattr__(name: str) -> object:
+        if name == "__version__":
+            from kubette.stdx import package
+
+            return package.VERSION
         if name not in _EXPORTS:
             raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
         import importlib
@@ -67,7 +71,7 @@ else:
         return getattr(importlib.import_module(_EXPORTS[name]), name)
 
     def __dir__() -> list[str]:
-        return sorted([*globals(), *_EXPORTS])
+        return sorted([*globals(), *_EXPORTS, "__version__"])
 
 
 class _MovedModules:

@@ -66,6 +66,7 @@ BANS = {
     r"(?<![*\w])options: Any\b": ("the program's class of options (component_base.option)", r"^$"),
     # The accessors of meta.py are called so often that they do without a second call.
     r"\.get\([^(),]*\) or \{\}\)\.get\(": ("stdx.mappings.get_in", r"apimachinery/meta\.py"),
+    r"\bkubette\.__(version|file)__": ("stdx.package", r"^$"),
     r"\bFIXME\b|\bXXX\b": ("an issue, and its number", r"^$"),
     r"^\s*except Exception:\s*(pass|\.\.\.)": ("handle it, or say why not", r"^$"),
 }

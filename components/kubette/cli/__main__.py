@@ -8,11 +8,10 @@ import sys
 from collections.abc import Sequence
 from typing import NoReturn
 
-import kubette
 from kubette.cluster.errors import PhaseError
 from kubette.component_base import version
 from kubette.component_base.flags import FlagError, HelpRequested, VersionRequested
-from kubette.stdx import linux_only
+from kubette.stdx import linux_only, package
 
 # Name to what `--help` says. The module of the same name has `flags()` and `run(options) -> int`; it is imported when
 # it is called.
@@ -65,7 +64,7 @@ def main(argv: Sequence[str] | None = None) -> int:
         print(_help())
         return 0
     if words[0] in ("--version", "version"):
-        print(f"kubette {kubette.__version__} (Kubernetes {version.DEFAULT_VERSION})")
+        print(f"kubette {package.VERSION} (Kubernetes {version.DEFAULT_VERSION})")
         return 0
     name = words[0]
     if name not in COMMANDS:

@@ -11,8 +11,8 @@ import sys
 import sysconfig
 from pathlib import Path
 
-import kubette
 from kubette.component_base import shipped_files
+from kubette.stdx import package
 
 # Names directories beside this environment's own packages (`machines/own_python.py` writes it).
 PATH_FILE = "kubette.pth"
@@ -50,7 +50,7 @@ def source_trees() -> list[Path]:
     named = Path(sysconfig.get_path("purelib"), PATH_FILE)
     more = [Path(line) for line in named.read_text().splitlines()] if named.exists() else []
     return [
-        Path(kubette.__file__).resolve().parent.parent,
+        Path(package.real_directory()).parent,
         shipped_files.MANIFESTS.resolve(),
         shipped_files.UNITS.resolve(),
         *more,

@@ -6,8 +6,8 @@ beside this package lead there, and a wheel has the files themselves in the plac
 
 from pathlib import Path
 
-import kubette
+from kubette.stdx import package
 
-_PACKAGE = Path(kubette.__file__).resolve().parent
+_PACKAGE = Path(package.real_directory())
 MANIFESTS = _PACKAGE / "manifests"
 UNITS = _PACKAGE / "systemd"

@@ -13,8 +13,8 @@ import sysconfig
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 
-import kubette
 from kubette.component_base import interpreter
+from kubette.stdx import package
 
 _ENTERED = "KUBETTE_OWN_PYTHON"
 
@@ -28,9 +28,7 @@ def personal_folders(path: Sequence[str], environ: Mapping[str, str], user_site:
 
 def folders() -> list[str]:
     """What an environment of the cluster's has to name; empty when the one that runs will do."""
-    found = personal_folders(
-        sys.path, os.environ, site.getusersitepackages(), str(Path(kubette.__file__).parent.parent)
-    )
+    found = personal_folders(sys.path, os.environ, site.getusersitepackages(), str(Path(package.DIRECTORY).parent))
     strange = [hop for hop in interpreter.python_hops()[1:] if not interpreter.is_shown(hop)]
     of_prefix = [folder for folder in sys.path if Path(folder).is_relative_to(sys.prefix)]
     if found and sys.prefix != sys.base_prefix:

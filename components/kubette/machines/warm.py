@@ -16,11 +16,10 @@ import sys
 from collections.abc import Iterator
 from pathlib import Path
 
-import kubette
 from kubette.component_base import logs, programs
 from kubette.kernel import shared_heap
 from kubette.machines import fresh_randomness
-from kubette.stdx import dataclass_cache
+from kubette.stdx import dataclass_cache, package
 
 log = logs.logger(__name__)
 
@@ -78,15 +77,15 @@ def compile_sources() -> None:
 
     Machines see the source read-only, so that each process there would compile anew what is not compiled now.
     """
-    package = Path(kubette.__file__).parent
+    source = Path(package.DIRECTORY)
     if (
         sys.dont_write_bytecode
-        or Path(importlib.util.cache_from_source(str(package / _LATE_MODULE))).exists()
-        or not os.access(package, os.W_OK)
+        or Path(importlib.util.cache_from_source(str(source / _LATE_MODULE))).exists()
+        or not os.access(source, os.W_OK)
     ):
         return
     done = subprocess.run(
-        [sys.executable, "-m", "compileall", "-q", "-j0", str(package)], capture_output=True, text=True, check=False
+        [sys.executable, "-m", "compileall", "-q", "-j0", str(source)], capture_output=True, text=True, check=False
     )
     if done.returncode:
         log.warning("Compiling failed", output=done.stdout or done.stderr)

@@ -12,11 +12,11 @@ import time
 import urllib.parse
 from collections.abc import Callable
 
-import kubette
 from kubette.oci import errors, hosts, manifests, streams, transport
 from kubette.oci.credentials import Credentials
 from kubette.oci.errors import Denied, ImageError, NotFound
 from kubette.oci.reference import Reference
+from kubette.stdx import package
 from kubette.stdx.clock import SYSTEM_CLOCK
 
 REDIRECTS_MAX = 10
@@ -157,7 +157,7 @@ class Repository:
         first = _origin(url)
         for _ in range(REDIRECTS_MAX):
             origin = _origin(url)
-            sent = {"User-Agent": f"kubette/{kubette.__version__}", **headers, **private.get(origin, {})}
+            sent = {"User-Agent": f"kubette/{package.VERSION}", **headers, **private.get(origin, {})}
             response = self._transport.send(self.host, method, url, sent, body if origin == first else None)
             if response.status not in _REDIRECTS or "Location" not in response.headers:
                 return response, origin

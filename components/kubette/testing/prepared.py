@@ -12,9 +12,9 @@ import sys
 from collections.abc import Iterator
 from pathlib import Path
 
-import kubette
 from kubette.cluster.errors import ClusterError
 from kubette.machines import layout, ownership, spec
+from kubette.stdx import package
 from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.testing import runs
 
@@ -55,10 +55,10 @@ def discard(state: layout.Layout) -> None:
 
 
 def _source_digest() -> str:
-    """Of all that decides what a new cluster is like: this package, and the Python that its machines see."""
-    package = Path(kubette.__file__).parent
-    total = hashlib.sha256(f"{sys.version} {sys.base_prefix} {package} {os.geteuid()}".encode())
-    for folder, inner, names in os.walk(package, followlinks=True):
+    """Hash all that decides what a new cluster is like: this package, and the Python that its machines see."""
+    source = Path(package.DIRECTORY)
+    total = hashlib.sha256(f"{sys.version} {sys.base_prefix} {source} {os.geteuid()}".encode())
+    for folder, inner, names in os.walk(source, followlinks=True):
         inner[:] = sorted(name for name in inner if name not in ("__pycache__", "examples"))
         for name in sorted(names):
             total.update(name.encode() + Path(folder, name).read_bytes())

@@ -1,8 +1,8 @@
 """`kind version`."""
 
-import kubette
 from kubette.cli.kind import options
 from kubette.component_base import version
+from kubette.stdx import package
 
 NUMBER = "0.32.0"  # the release of kind whose command line this follows; scripts compare it with their minimum
 
@@ -12,4 +12,4 @@ def show(given: options.Global) -> None:
         print(NUMBER)
     else:
         # kind prints its Go version as the third word.
-        print(f"kind v{NUMBER} kubette{kubette.__version__} {version.go_platform()}")
+        print(f"kind v{NUMBER} kubette{package.VERSION} {version.go_platform()}")

@@ -8,7 +8,6 @@ import hashlib
 from collections.abc import Callable
 from dataclasses import dataclass
 
-import kubette
 from kubette.api import hollow_nodes
 from kubette.client.controller import Controller, Result
 from kubette.client.events import Recorder
@@ -19,6 +18,7 @@ from kubette.kubelet.configuration.config import Config
 from kubette.kubelet.node import machine, node_status
 from kubette.kubelet.node.node_reporter import NodeReporter
 from kubette.kubelet.pods.recorder import WARNING, EventRecorder
+from kubette.stdx import package
 from kubette.stdx.backoff import Backoff
 from kubette.stdx.clock import Clock
 
@@ -70,7 +70,7 @@ class Nodes:
             dataclasses.replace(host, machine_id=identity, system_uuid=identity, swap_bytes=0),
             version.major_minor(),
             version.git_version(),
-            runtime_version=f"hollow://{kubette.__version__}",
+            runtime_version=f"hollow://{package.VERSION}",
             addresses=config.node_ips,
             port=config.port,
             declared=wanted.capacity,

@@ -14,7 +14,6 @@ import zlib
 from collections.abc import Iterable, Iterator, Sequence
 from pathlib import Path
 
-import kubette
 from kubette.cluster import status
 from kubette.cluster.access import journal
 from kubette.cluster.errors import ClusterError, CommandError
@@ -22,6 +21,7 @@ from kubette.component_base import interpreter
 from kubette.machines import layout, spec
 from kubette.machines.errors import OwnershipError
 from kubette.oci import layers
+from kubette.stdx import package
 from kubette.tools.doctor import conditions, finding, gather, report
 from kubette.tools.log_export import redaction
 from kubette.tools.log_export.target import Target
@@ -41,7 +41,7 @@ def export(cluster_dir: layout.Layout, target: Path) -> list[str]:
     if target.resolve().is_relative_to(cluster_dir.root.resolve()):
         raise CommandError(f"cannot export to {target}: it is inside the cluster's own directory")
     writer = _Writer(target)
-    writer.text("version.txt", f"kubette {kubette.__version__}, Kubernetes {cluster.kubernetes_version}")
+    writer.text("version.txt", f"kubette {package.VERSION}, Kubernetes {cluster.kubernetes_version}")
     for log in sorted(cluster_dir.supervisor_log.parent.glob("*.log")):
         writer.copy(f"host/{log.name}", log)
     for machine in cluster.machines:

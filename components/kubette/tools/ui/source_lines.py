@@ -7,7 +7,7 @@ import ast
 from pathlib import Path
 from typing import Any
 
-import kubette
+from kubette.stdx import package
 
 LINES_MAX = 40
 _CONTROLLERS = ("deployment", "replicaset", "statefulset", "daemonset", "job", "cronjob", "endpointslice")
@@ -36,7 +36,7 @@ TABLE = {
 def find(name: str) -> dict[str, Any]:
     """Raises KeyError for what is not in the table."""
     file, function = TABLE[name]
-    text = (Path(kubette.__file__).parent / file).read_text(encoding="utf-8")
+    text = (Path(package.DIRECTORY) / file).read_text(encoding="utf-8")
     found = [
         node
         for node in ast.walk(ast.parse(text))
