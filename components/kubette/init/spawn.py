@@ -119,8 +119,7 @@ def _prepare(request: Request, report: int) -> None:
                 file.write("0")
         except OSError as error:
             raise _StepFailed("CGROUP", 219, f"Failed to attach to cgroup: {error.strerror}") from None
-    for target, fd in enumerate((request.stdin, request.stdout, request.stderr)):
-        os.dup2(fd, target, inheritable=True)
+    forking.set_streams(request.stdin, request.stdout, request.stderr)
     if request.terminal:
         import fcntl
 

@@ -147,6 +147,12 @@ def setns(fd: int, kind: int = 0) -> None:
     libc.call("setns", fd, kind, doing="setns")
 
 
+def enter_namespace(path: str, kind: int = 0) -> None:
+    """Move this thread into the namespace at `path`."""
+    with open(path, "rb", buffering=0) as namespace:
+        setns(namespace.fileno(), kind)
+
+
 def pivot_root(new_root: AnyPath) -> None:
     """Make `new_root` (a mount point) the root of this mount namespace and let the old one go."""
     os.chdir(new_root)
@@ -216,18 +222,17 @@ def rename_without_replacing(source: AnyPath, target: AnyPath) -> None:
 
 
 @contextmanager
-def in_network_namespace(path: str) -> Iterator[None]:
-    """Run the block with this thread inside the network namespace at `path`; sockets made there stay there.
+def in_network_namespace(path: str | None) -> Iterator[None]:
+    """Run the block in the network namespace at `path`, or in a new one. Sockets that it makes stay there.
 
     Nothing in the block may await: the thread is the event loop's.
     """
     home = os.open("/proc/thread-self/ns/net", os.O_RDONLY | os.O_CLOEXEC)
     try:
-        there = os.open(path, os.O_RDONLY | os.O_CLOEXEC)
-        try:
-            setns(there, CLONE_NEWNET)
-        finally:
-            os.close(there)
+        if path is None:
+            unshare(CLONE_NEWNET)
+        else:
+            enter_namespace(path, CLONE_NEWNET)
         try:
             yield
         finally:

@@ -172,15 +172,6 @@ def _call(work: Callable[[], int], variables: Mapping[str, str]) -> int:
         sys.stderr.flush()
 
 
-def _wait(child: int) -> int:
-    while True:
-        try:
-            code = os.waitstatus_to_exitcode(os.waitpid(child, 0)[1])
-        except InterruptedError:
-            continue
-        return code if code >= 0 else SIGNALLED - code
-
-
 def run(pid: int, command: Command, extra_environment: Mapping[str, str] | None = None, terminal: bool = True) -> int:
     """Run `command` with this process's own standard streams and return its exit status.
 
@@ -197,7 +188,7 @@ def run(pid: int, command: Command, extra_environment: Mapping[str, str] | None 
         _exec(command, extra)
     for which in (signal.SIGTERM, signal.SIGINT, signal.SIGHUP):
         signal.signal(which, lambda number, _: os.kill(child, number))
-    return _wait(child)
+    return forking.wait(child)
 
 
 def spawn(pid: int, command: Command, stdin: int, stdout: int, stderr: int) -> int:
@@ -207,8 +198,7 @@ def spawn(pid: int, command: Command, stdin: int, stdout: int, stderr: int) -> i
 
 def _run_detached(pid: int, command: Command, streams: Sequence[int]) -> int:
     try:
-        for target, source in enumerate(streams):
-            os.dup2(source, target)
+        forking.set_streams(*streams)
         forking.close_all_but({0, 1, 2})
         os.setsid()  # a Ctrl-C at the terminal is for the caller to act on
         namespaces.die_with_parent(signal.SIGTERM)
@@ -227,8 +217,7 @@ def _run_on_terminal(command: Command, extra: Mapping[str, str]) -> int:
     if child == 0:
         os.setsid()
         fcntl.ioctl(slave, termios.TIOCSCTTY, 0)
-        for fd in (0, 1, 2):
-            os.dup2(slave, fd)
+        forking.set_streams(slave, slave, slave)
         forking.close_all_but({0, 1, 2})
         _exec(command, extra)
     os.close(slave)
@@ -241,7 +230,7 @@ def _run_on_terminal(command: Command, extra: Mapping[str, str]) -> int:
     finally:
         termios.tcsetattr(0, termios.TCSADRAIN, saved)
     os.close(master)
-    return _wait(child)
+    return forking.wait(child)
 
 
 def _copy_size(master: int) -> None:

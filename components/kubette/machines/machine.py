@@ -183,13 +183,11 @@ def open_log(path: Path) -> int:
 
 
 def redirect_output(fd: int) -> None:
-    """Standard input from /dev/null, output and error to `fd`."""
+    """Read standard input from /dev/null, and write output and errors to `fd`."""
     sys.stdout.flush()
     sys.stderr.flush()
     null = os.open("/dev/null", os.O_RDONLY)
-    os.dup2(null, 0)
-    os.dup2(fd, 1)
-    os.dup2(fd, 2)
+    forking.set_streams(null, fd, fd)
     for extra in (null, fd):
         if extra > 2:
             os.close(extra)

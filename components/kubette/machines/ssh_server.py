@@ -58,8 +58,7 @@ def _enter(descriptors: list[int], pid: int, command: list[str], term: str, term
     try:
         os.setsid()
         namespaces.die_with_parent(signal.SIGKILL)
-        for target, descriptor in enumerate(descriptors):
-            os.dup2(descriptor, target)
+        forking.set_streams(*descriptors)
         forking.close_all_but({0, 1, 2})
         os.environ["TERM"] = term
         # Whoever came through another machine has the same rights as there.

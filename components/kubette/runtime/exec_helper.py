@@ -63,16 +63,16 @@ class _Children:
             self._poll.register(fd, select.POLLIN)
 
     def attend(self, fd: int) -> None:
-        """One of their descriptors has become readable."""
+        """Reap the process whose descriptor has become readable, or kill it if the runtime has hung up."""
         self._poll.unregister(fd)
         if fd in self._wanted:
             os.kill(self._wanted.pop(fd), signal.SIGKILL)
             return
         pid, life = self._running.pop(fd)
-        code = os.waitstatus_to_exitcode(os.waitpid(pid, 0)[1])
+        code = forking.wait(pid)
         if self._wanted.pop(life, None):
             self._poll.unregister(life)
-        _tell(life, bytes([code if code >= 0 else 128 - code]))
+        _tell(life, bytes([code]))
         os.close(life)
         os.close(fd)
 
@@ -82,7 +82,7 @@ class _Children:
 
 
 def serve(orders: socket.socket) -> None:
-    """Until the runtime is gone."""
+    """Start a process for each order, until the runtime is gone."""
     poll = select.poll()
     poll.register(orders, select.POLLIN)
     children = _Children(poll)
@@ -126,11 +126,7 @@ def _fork(order: Order, own_pids: int) -> int:
 
 
 def _join(pid: int, namespace: str) -> None:
-    fd = os.open(f"/proc/{pid}/ns/{namespace}", os.O_RDONLY)
-    try:
-        syscalls.setns(fd)
-    finally:
-        os.close(fd)
+    syscalls.enter_namespace(f"/proc/{pid}/ns/{namespace}")
 
 
 def _join_cgroups(directories: list[str], pid: int) -> None:
@@ -161,11 +157,10 @@ def _join_cgroup_of(pid: int) -> None:
 
 
 def _further_process(order: Order, request: dict[str, Any]) -> NoReturn:
-    """In the forked child."""
+    """Enter the container and become the requested program. This runs in the forked child."""
     try:
         process = request["process"]
-        for stream, fd in enumerate((order.stdin, order.stdout, order.stderr)):
-            os.dup2(fd, stream)
+        forking.set_streams(order.stdin, order.stdout, order.stderr)
         os.set_inheritable(order.start, False)
         forking.close_others(order.start)
         os.setsid()
@@ -192,12 +187,11 @@ def _further_process(order: Order, request: dict[str, Any]) -> NoReturn:
 
 
 def _open_terminal(start: int) -> None:
-    """A new terminal of the container's own devpts as standard streams; its master goes to the runtime."""
+    """Use a new terminal of the container's devpts as standard streams, and send its master to the runtime."""
     master, slave = os.openpty()
     with socket.socket(fileno=os.dup(start)) as runtime:
         runtime.sendmsg([TERMINAL], [(socket.SOL_SOCKET, socket.SCM_RIGHTS, array.array("i", [master]))])
-    for stream in range(3):
-        os.dup2(slave, stream)
+    forking.set_streams(slave, slave, slave)
     os.close(master)
     os.close(slave)
     fcntl.ioctl(0, termios.TIOCSCTTY, 0)

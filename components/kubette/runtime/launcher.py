@@ -321,8 +321,7 @@ def _pause(spec: dict[str, Any], report: int) -> NoReturn:
     program = spec["pause"]
     if spec["namespaces"]["pid"]:
         program = _confine_pause(program)
-    for stream in (0, 1, 2):
-        os.dup2(null, stream)
+    forking.set_streams(null, null, null)
     forking.close_others(report)
     os.set_inheritable(report, False)
     os.chdir("/")

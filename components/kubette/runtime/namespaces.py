@@ -17,9 +17,7 @@ def join(namespaces: dict[str, str | None]) -> None:
     for name, kind in _KINDS.items():
         where = namespaces[name]
         if where is not None and where != "new":
-            fd = os.open(where, os.O_RDONLY | os.O_CLOEXEC)
-            syscalls.setns(fd, kind)
-            os.close(fd)
+            syscalls.enter_namespace(where, kind)
 
 
 def open_own() -> dict[str, str | None]:

@@ -8,7 +8,6 @@ the machine's own routing, where kube-proxy's rules see both, without the br_net
 """
 
 import json
-import os
 import socket
 from pathlib import Path
 from typing import Any
@@ -110,24 +109,16 @@ class PodNetwork:
         return str(self._namespaces / f"cni-{sandbox_id[:32]}")
 
     def make_namespace(self, sandbox_id: str) -> str:
-        """A new network namespace, pinned to a path by a bind mount; its loopback is up."""
+        """Make a network namespace whose loopback is up. Return the path of the bind mount that keeps it alive."""
         path = self.namespace_path(sandbox_id)
         self._namespaces.mkdir(parents=True, exist_ok=True)
         Path(path).touch(mode=0o444)
-        home = os.open("/proc/thread-self/ns/net", os.O_RDONLY | os.O_CLOEXEC)
-        try:
-            # This thread leaves its namespace for two system calls; no await lies between.
-            syscalls.unshare(syscalls.CLONE_NEWNET)
-            try:
-                syscalls.mount("/proc/thread-self/ns/net", path, "", syscalls.MS_BIND)
-                with netlink.Netlink() as link:
-                    index = link.index("lo")
-                    assert index is not None, "every network namespace has a loopback"
-                    link.set_up(index)
-            finally:
-                syscalls.setns(home, syscalls.CLONE_NEWNET)
-        finally:
-            os.close(home)
+        with syscalls.in_network_namespace(None):
+            syscalls.mount("/proc/thread-self/ns/net", path, "", syscalls.MS_BIND)
+            with netlink.Netlink() as link:
+                index = link.index("lo")
+                assert index is not None, "every network namespace has a loopback"
+                link.set_up(index)
         return path
 
     def remove_namespace(self, path: str) -> None:

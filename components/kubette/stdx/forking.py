@@ -58,6 +58,12 @@ def start(work: Callable[[], int | None], failure_code: int = 1) -> int:
         os._exit(code)
 
 
+def wait(pid: int) -> int:
+    """Reap a child, and return its exit code as a shell does: a signal counts as 128 plus its number."""
+    code = os.waitstatus_to_exitcode(os.waitpid(pid, 0)[1])
+    return code if code >= 0 else 128 - code
+
+
 def require_in_children(step: Callable[[], None], purpose: str) -> None:
     """Call `step` first in every later descendant, even one that a library forks. End the descendant if it fails."""
 
@@ -99,6 +105,12 @@ def forget_event_loop() -> None:
     if asyncio := sys.modules.get("asyncio"):
         asyncio._set_running_loop(None)
         asyncio.set_event_loop(None)
+
+
+def set_streams(*descriptors: int) -> None:
+    """Make these descriptors the standard input, output and error."""
+    for stream, fd in enumerate(descriptors):
+        os.dup2(fd, stream)
 
 
 def close_others(keep: int, first: int = 3) -> None:
