@@ -36,7 +36,7 @@ def _printable(char: str) -> str:
 
 
 def kind(value: Any) -> str:
-    """What encoding/json calls it: `cannot unmarshal string into …`."""
+    """Return what encoding/json calls the value: `cannot unmarshal string into …`."""
     if isinstance(value, bool):
         return "bool"
     if isinstance(value, str):
@@ -44,6 +44,11 @@ def kind(value: Any) -> str:
     if isinstance(value, int | float):
         return "number"
     return "null" if value is None else "array" if isinstance(value, list) else "object"
+
+
+def mismatch(value: Any, field: str, go_type: str) -> str:
+    """Return the error of encoding/json for a struct's field whose value has the wrong type."""
+    return f"json: cannot unmarshal {kind(value)} into Go struct field {field} of type {go_type}"
 
 
 def text(value: Any) -> str:

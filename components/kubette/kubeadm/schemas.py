@@ -5,6 +5,7 @@ app/apis/kubeadm).
 from collections.abc import Mapping
 from typing import Any, Final
 
+from kubette.apimachinery import go_values
 from kubette.stdx.mappings import get_in
 
 GROUP: Final = "kubeadm.k8s.io"
@@ -212,7 +213,7 @@ def _check(value: Any, schema: Any, path: str, kind: str, found: list[str]) -> N
     match schema:
         case dict():
             if not isinstance(value, dict):
-                found.append(_mismatch(value, kind, path, "struct"))
+                found.append(go_values.mismatch(value, f"{kind}.{path}", "struct"))
                 return
             for name, inner in value.items():
                 where = f"{path}.{name}" if path else str(name)
@@ -222,13 +223,13 @@ def _check(value: Any, schema: Any, path: str, kind: str, found: list[str]) -> N
                     found.append(f'unknown field "{where}"')
         case [element]:
             if not isinstance(value, list):
-                found.append(_mismatch(value, kind, path, "slice"))
+                found.append(go_values.mismatch(value, f"{kind}.{path}", "slice"))
                 return
             for index, inner in enumerate(value):
                 _check(inner, element, f"{path}[{index}]", kind, found)
         case word:
             if not _is(value, word):
-                found.append(_mismatch(value, kind, path, word))
+                found.append(go_values.mismatch(value, f"{kind}.{path}", word))
 
 
 def _is(value: Any, word: str) -> bool:
@@ -245,13 +246,6 @@ def _is(value: Any, word: str) -> bool:
             return isinstance(value, dict) and all(isinstance(item, bool) for item in value.values())
         case _:
             return isinstance(value, str)
-
-
-def _mismatch(value: Any, kind: str, path: str, wanted: str) -> str:
-    words = {bool: "bool", int: "number", float: "number", str: "string", list: "array", dict: "object"}
-    return (
-        f"json: cannot unmarshal {words.get(type(value), 'value')} into Go struct field {kind}.{path} of type {wanted}"
-    )
 
 
 def to_latest(document: dict[str, Any], version: str) -> dict[str, Any]:

@@ -5,6 +5,7 @@ complete it.
 from collections.abc import Callable, Mapping
 from typing import Any
 
+from kubette.apimachinery import go_values
 from kubette.component_base.flags import Flag, FlagError, FlagSet
 from kubette.etcd.options.flag_table import Options
 
@@ -109,33 +110,23 @@ def _take(flags: FlagSet, options: Options, name: str, value: Any, shown: str = 
 
 
 def _parsed(flag: Flag, value: Any) -> Any:
-    """A value of a YAML file, of the type that upstream's reader wants. Raises ValueError."""
+    """Read a YAML value, which must have the type that upstream's reader wants. Raises ValueError."""
+    field = f"configYAML.{flag.name}"
     if flag.kind == "bool":
         if not isinstance(value, bool):
-            raise ValueError(
-                f"json: cannot unmarshal {_kind(value)} into Go struct field configYAML.{flag.name} of type bool"
-            )
+            raise ValueError(go_values.mismatch(value, field, "bool"))
         return value
     if flag.kind in ("int", "uint"):
         if not isinstance(value, int) or isinstance(value, bool):
-            raise ValueError(
-                f"json: cannot unmarshal {_kind(value)} into Go struct field configYAML.{flag.name} of type {flag.kind}"
-            )
+            raise ValueError(go_values.mismatch(value, field, flag.kind))
         return flag.parse(str(value))
     if flag.kind == "duration":
         # A time.Duration of Go's, which its JSON reader takes as nanoseconds only.
         if not isinstance(value, int) or isinstance(value, bool):
-            raise ValueError(
-                f"json: cannot unmarshal {_kind(value)} into Go struct field configYAML.{flag.name} of "
-                "type time.Duration"
-            )
+            raise ValueError(go_values.mismatch(value, field, "time.Duration"))
         return value / 1e9
     if isinstance(value, list):
         return flag.parse(",".join(str(each) for each in value))
     if isinstance(value, bool):
         return flag.parse(str(value).lower())
     return flag.parse(str(value))
-
-
-def _kind(value: Any) -> str:
-    return {bool: "bool", str: "string", list: "array", dict: "object"}.get(type(value), "number")
