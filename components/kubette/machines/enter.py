@@ -37,7 +37,6 @@ _ORDER = (
 _COPY_BYTES = 1 << 16
 TRACER_SOCKET = "/run/kubette/tracer.sock"  # there only while `kubette chaos disk` lasts
 TRACER_TIMEOUT_S = 10.0
-SIGNALLED = 128  # the shell's convention: 128 + the number of the signal
 
 Command = Sequence[str] | Callable[[], int]  # a program, or what this one does itself once it is there
 
@@ -263,3 +262,4 @@ def _pump(master: int) -> None:
 
 
 TRACER_DOOR = TRACER_SOCKET  # its former name
+SIGNALLED = forking.SIGNALLED  # its former place

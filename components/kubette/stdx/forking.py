@@ -24,6 +24,7 @@ from collections.abc import Callable
 from kubette.stdx import interpreter_signals
 
 SIGNALS = sorted(signal.valid_signals() - {signal.SIGKILL, signal.SIGSTOP})
+SIGNALLED = 128  # A shell adds the number of the signal that ended a process to this.
 _INTERRUPTS = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)
 
 
@@ -38,7 +39,7 @@ def fork() -> int:
             signal.pthread_sigmask(signal.SIG_SETMASK, mask)
     except KeyboardInterrupt:
         if pid == 0:  # The child must not run its parent's clean-up.
-            os._exit(128 + signal.SIGINT)
+            os._exit(SIGNALLED + signal.SIGINT)
         raise
     return pid
 
@@ -59,9 +60,9 @@ def start(work: Callable[[], int | None], failure_code: int = 1) -> int:
 
 
 def wait(pid: int) -> int:
-    """Reap a child, and return its exit code as a shell does: a signal counts as 128 plus its number."""
+    """Reap a child, and return its exit code as a shell does."""
     code = os.waitstatus_to_exitcode(os.waitpid(pid, 0)[1])
-    return code if code >= 0 else 128 - code
+    return code if code >= 0 else SIGNALLED - code
 
 
 def require_in_children(step: Callable[[], None], purpose: str) -> None:
