@@ -15,19 +15,28 @@ TYPES: dict[type, str] = {
     type(None): "<nil>",
 }
 
-
-_ESCAPES = {code: f"\\x{code:02x}" for code in (*range(32), 127)} | {
-    ord(char): f"\\{name}" for char, name in zip('\a\b\f\n\r\t\v"\\', 'abfnrtv"\\', strict=True)
-}
+ESCAPES = {ord(char): f"\\{name}" for char, name in zip('\a\b\f\n\r\t\v"\\', 'abfnrtv"\\', strict=True)}
 
 
 def quoted(value: str) -> str:
-    """`%q`."""
-    return f'"{value.translate(_ESCAPES)}"'
+    """Quote a text as Go's `%q` does."""
+    escaped = value.translate(ESCAPES)
+    if not escaped.isprintable():
+        escaped = "".join(map(_printable, escaped))
+    return f'"{escaped}"'
+
+
+def _printable(char: str) -> str:
+    if char.isprintable():
+        return char
+    code = ord(char)
+    if code < 0x80 or 0xDC80 <= code <= 0xDCFF:  # These surrogates stand for bytes that are not UTF-8.
+        return f"\\x{code & 0xFF:02x}"
+    return f"\\u{code:04x}" if code < 0x10000 else f"\\U{code:08x}"
 
 
 def kind(value: Any) -> str:
-    """What encoding/json calls it: `cannot unmarshal string into …`."""
+    """Return what encoding/json calls the value: `cannot unmarshal string into …`."""
     if isinstance(value, bool):
         return "bool"
     if isinstance(value, str):
@@ -35,6 +44,11 @@ def kind(value: Any) -> str:
     if isinstance(value, int | float):
         return "number"
     return "null" if value is None else "array" if isinstance(value, list) else "object"
+
+
+def mismatch(value: Any, field: str, go_type: str) -> str:
+    """Return the error of encoding/json for a struct's field whose value has the wrong type."""
+    return f"json: cannot unmarshal {kind(value)} into Go struct field {field} of type {go_type}"
 
 
 def text(value: Any) -> str:

@@ -10,7 +10,7 @@ import os
 from collections.abc import Awaitable, Callable
 
 from kubette.component_base import logs
-from kubette.stdx import descriptors
+from kubette.kernel import descriptors
 
 log = logs.logger(__name__)
 

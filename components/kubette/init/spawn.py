@@ -1,5 +1,4 @@
-"""Making a process of a unit: fork, then either exec or, for one of our own programs, a call of its `main` (a warm
-start).
+"""Starts a process of a unit. It forks, and then executes the program or calls the `main` of one of ours.
 
 init forks out of its running event loop. The child never returns into it: it leaves the loop's descriptors closed and
 its objects untouched (`gc.freeze`), puts signals, session, descriptors, limits, user and directories in order, and ends
@@ -10,7 +9,6 @@ What goes wrong before the program runs is reported through a close-on-exec pipe
 by systemd's exit statuses 200-242; an end of file without a report means that the program is running.
 """
 
-import ctypes
 import gc
 import io
 import json
@@ -21,14 +19,13 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import NoReturn
 
-from kubette.component_base import process_title
 from kubette.init import accounts, sandbox, sandbox_settings
 from kubette.init.sandbox_settings import Sandbox
-from kubette.stdx import interpreter_signals
+from kubette.kernel import process_title, syscalls
+from kubette.stdx import forking, interpreter_signals
 
 DEFAULT_PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 _TIOCSCTTY = 0x540E
-_PR_SET_DUMPABLE = 4
 
 
 @dataclass(frozen=True, slots=True)
@@ -77,12 +74,9 @@ def spawn(request: Request) -> tuple[int, int]:
     os.set_blocking(report_write, True)
     sys.stdout.flush()
     sys.stderr.flush()
-    everything = signal.valid_signals()
-    before = signal.pthread_sigmask(signal.SIG_BLOCK, everything)
+    before = signal.pthread_sigmask(signal.SIG_BLOCK, forking.SIGNALS)
     try:
-        pid = os.fork()
-        if pid == 0:
-            _child(request, report_write)
+        pid = forking.fork() or _child(request, report_write)
     except BaseException:
         os.close(report_read)
         raise
@@ -116,12 +110,7 @@ def _child(request: Request, report: int) -> NoReturn:
 
 
 def _prepare(request: Request, report: int) -> None:
-    signal.set_wakeup_fd(-1)
-    for number in signal.valid_signals() - {signal.SIGKILL, signal.SIGSTOP}:
-        try:
-            signal.signal(number, signal.SIG_DFL)
-        except (OSError, ValueError):
-            continue  # reserved by the C library
+    forking.reset_handlers()
     signal.signal(signal.SIGPIPE, signal.SIG_IGN if request.ignore_sigpipe else signal.SIG_DFL)
     os.setsid()
     for procs_file in request.cgroup_procs:
@@ -130,14 +119,12 @@ def _prepare(request: Request, report: int) -> None:
                 file.write("0")
         except OSError as error:
             raise _StepFailed("CGROUP", 219, f"Failed to attach to cgroup: {error.strerror}") from None
-    for target, fd in enumerate((request.stdin, request.stdout, request.stderr)):
-        os.dup2(fd, target, inheritable=True)
+    forking.set_streams(request.stdin, request.stdout, request.stderr)
     if request.terminal:
         import fcntl
 
         fcntl.ioctl(0, _TIOCSCTTY, 0)
-    os.closerange(3, report)
-    os.closerange(report + 1, os.sysconf("SC_OPEN_MAX"))
+    forking.close_all_but({0, 1, 2, report})
     signal.pthread_sigmask(signal.SIG_SETMASK, set())
     os.umask(request.umask)
     _set_limits(request)
@@ -228,7 +215,7 @@ def _become_user(request: Request) -> None:
         raise _StepFailed("USER", 217, f"Failed to change to user {request.user}: {error.strerror}") from None
     # As an exec would. A program that is started warm would else be closed, in /proc and to debuggers, even to root of
     # an ordinary user's machines.
-    ctypes.CDLL(None).prctl(_PR_SET_DUMPABLE, 1, 0, 0, 0)
+    syscalls.prctl(syscalls.PR_SET_DUMPABLE, 1)
 
 
 def _execute(request: Request) -> NoReturn:
@@ -241,13 +228,11 @@ def _execute(request: Request) -> NoReturn:
 
 
 def _run_warm(request: Request, report: int) -> int:
-    """Be the program: what an interpreter started afresh would see, then its `main`."""
-    import asyncio
+    """Set up what a new interpreter would see, call the program's `main`, and return its exit status."""
     import atexit
     import importlib
 
-    asyncio._set_running_loop(None)
-    asyncio.set_event_loop(None)
+    forking.forget_event_loop()
     atexit._clear()
     signal.signal(signal.SIGINT, signal.default_int_handler)
     interpreter_signals.ignore()

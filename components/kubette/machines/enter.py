@@ -37,7 +37,6 @@ _ORDER = (
 _COPY_BYTES = 1 << 16
 TRACER_SOCKET = "/run/kubette/tracer.sock"  # there only while `kubette chaos disk` lasts
 TRACER_TIMEOUT_S = 10.0
-SIGNALLED = 128  # the shell's convention: 128 + the number of the signal
 
 Command = Sequence[str] | Callable[[], int]  # a program, or what this one does itself once it is there
 
@@ -81,7 +80,7 @@ def _join_cgroup(pid: int) -> None:
 
 
 def _meet_tracer() -> None:
-    """A bad disk is bad for newcomers too: whoever makes it so hangs up when he has this process."""
+    """Let a disk fault affect this process too. Its tracer closes the connection once it traces us."""
     with contextlib.suppress(OSError), socket.socket(socket.AF_UNIX, socket.SOCK_STREAM) as tracer:
         tracer.settimeout(TRACER_TIMEOUT_S)
         tracer.connect(TRACER_SOCKET)
@@ -127,11 +126,7 @@ def _exec(command: Command, extra: Mapping[str, str]) -> None:
     """Become the program. Never returns."""
     code = 127
     try:
-        for number in signal.valid_signals() - {signal.SIGKILL, signal.SIGSTOP}:
-            try:
-                signal.signal(number, signal.SIG_DFL)
-            except (OSError, ValueError):
-                continue
+        forking.reset_handlers()
         variables = environment(os.environ.get("TERM", "dumb")) | dict(extra)
         os.chdir("/root")
         os.umask(0o022)
@@ -176,15 +171,6 @@ def _call(work: Callable[[], int], variables: Mapping[str, str]) -> int:
         sys.stderr.flush()
 
 
-def _wait(child: int) -> int:
-    while True:
-        try:
-            code = os.waitstatus_to_exitcode(os.waitpid(child, 0)[1])
-        except InterruptedError:
-            continue
-        return code if code >= 0 else SIGNALLED - code
-
-
 def run(pid: int, command: Command, extra_environment: Mapping[str, str] | None = None, terminal: bool = True) -> int:
     """Run `command` with this process's own standard streams and return its exit status.
 
@@ -195,45 +181,42 @@ def run(pid: int, command: Command, extra_environment: Mapping[str, str] | None 
     extra = extra_environment or {}
     if terminal and os.isatty(0) and os.isatty(1):
         return _run_on_terminal(command, extra)
-    child = os.fork()
+    child = forking.fork()
     if child == 0:
         namespaces.die_with_parent(signal.SIGHUP)
         _exec(command, extra)
     for which in (signal.SIGTERM, signal.SIGINT, signal.SIGHUP):
         signal.signal(which, lambda number, _: os.kill(child, number))
-    return _wait(child)
+    return forking.wait(child)
 
 
 def spawn(pid: int, command: Command, stdin: int, stdout: int, stderr: int) -> int:
     """Start `command` in the machine and return the pid of a child of ours whose exit status will be the command's."""
-    child = forking.fork()
-    if child:
-        return child
-    code = NOT_ENTERED
+    return forking.start(lambda: _run_detached(pid, command, (stdin, stdout, stderr)), NOT_ENTERED)
+
+
+def _run_detached(pid: int, command: Command, streams: Sequence[int]) -> int:
     try:
-        for source, target in ((stdin, 0), (stdout, 1), (stderr, 2)):
-            os.dup2(source, target)
+        forking.set_streams(*streams)
         forking.close_all_but({0, 1, 2})
         os.setsid()  # a Ctrl-C at the terminal is for the caller to act on
         namespaces.die_with_parent(signal.SIGTERM)
-        code = run(pid, command)
+        return run(pid, command)
     except EnterError as error:
         os.write(2, f"error: {error}\n".encode())
     except OSError as error:
         os.write(2, f"error: cannot run a program on the machine: {error.strerror or error}\n".encode())
-    finally:
-        os._exit(code)
+    return NOT_ENTERED
 
 
 def _run_on_terminal(command: Command, extra: Mapping[str, str]) -> int:
     # The machine's own /dev/ptmx (we are inside its mount namespace): so `tty` and job control work in there.
     master, slave = os.openpty()
-    child = os.fork()
+    child = forking.fork()
     if child == 0:
         os.setsid()
         fcntl.ioctl(slave, termios.TIOCSCTTY, 0)
-        for fd in (0, 1, 2):
-            os.dup2(slave, fd)
+        forking.set_streams(slave, slave, slave)
         forking.close_all_but({0, 1, 2})
         _exec(command, extra)
     os.close(slave)
@@ -246,7 +229,7 @@ def _run_on_terminal(command: Command, extra: Mapping[str, str]) -> int:
     finally:
         termios.tcsetattr(0, termios.TCSADRAIN, saved)
     os.close(master)
-    return _wait(child)
+    return forking.wait(child)
 
 
 def _copy_size(master: int) -> None:
@@ -279,3 +262,4 @@ def _pump(master: int) -> None:
 
 
 TRACER_DOOR = TRACER_SOCKET  # its former name
+SIGNALLED = forking.SIGNALLED  # its former place

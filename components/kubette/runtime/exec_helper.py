@@ -23,11 +23,11 @@ import socket
 import termios
 from typing import Any, NamedTuple, NoReturn
 
-from kubette.component_base import process_title
-from kubette.runtime import launcher, syscalls
+from kubette.kernel import descriptors, process_title, syscalls
+from kubette.runtime import launcher
 from kubette.runtime.one_id import interception
 from kubette.runtime.user_namespaces import membership
-from kubette.stdx import descriptors
+from kubette.stdx import forking
 
 TERMINAL = b"t"
 FAILURE = b"E"
@@ -63,16 +63,16 @@ class _Children:
             self._poll.register(fd, select.POLLIN)
 
     def attend(self, fd: int) -> None:
-        """One of their descriptors has become readable."""
+        """Reap the process whose descriptor has become readable, or kill it if the runtime has hung up."""
         self._poll.unregister(fd)
         if fd in self._wanted:
             os.kill(self._wanted.pop(fd), signal.SIGKILL)
             return
         pid, life = self._running.pop(fd)
-        code = os.waitstatus_to_exitcode(os.waitpid(pid, 0)[1])
+        code = forking.wait(pid)
         if self._wanted.pop(life, None):
             self._poll.unregister(life)
-        _tell(life, bytes([code if code >= 0 else 128 - code]))
+        _tell(life, bytes([code]))
         os.close(life)
         os.close(fd)
 
@@ -82,7 +82,7 @@ class _Children:
 
 
 def serve(orders: socket.socket) -> None:
-    """Until the runtime is gone."""
+    """Start a process for each order, until the runtime is gone."""
     poll = select.poll()
     poll.register(orders, select.POLLIN)
     children = _Children(poll)
@@ -120,17 +120,13 @@ def _fork(order: Order, own_pids: int) -> int:
     request = json.loads(os.pread(order.request, os.fstat(order.request).st_size, 0))
     _join(request["pid"], "pid")  # it holds for children alone
     try:
-        return os.fork() or _further_process(order, request)
+        return forking.fork() or _further_process(order, request)
     finally:
         syscalls.setns(own_pids)
 
 
 def _join(pid: int, namespace: str) -> None:
-    fd = os.open(f"/proc/{pid}/ns/{namespace}", os.O_RDONLY)
-    try:
-        syscalls.setns(fd)
-    finally:
-        os.close(fd)
+    syscalls.enter_namespace(f"/proc/{pid}/ns/{namespace}")
 
 
 def _join_cgroups(directories: list[str], pid: int) -> None:
@@ -161,13 +157,12 @@ def _join_cgroup_of(pid: int) -> None:
 
 
 def _further_process(order: Order, request: dict[str, Any]) -> NoReturn:
-    """In the forked child."""
+    """Enter the container and become the requested program. This runs in the forked child."""
     try:
         process = request["process"]
-        for stream, fd in enumerate((order.stdin, order.stdout, order.stderr)):
-            os.dup2(fd, stream)
+        forking.set_streams(order.stdin, order.stdout, order.stderr)
         os.set_inheritable(order.start, False)
-        launcher.close_others(order.start)
+        forking.close_others(order.start)
         os.setsid()
         _join_cgroups(request["cgroups"], request["pid"])
         agent = interception.connect(process.get("agent", ""))
@@ -192,12 +187,11 @@ def _further_process(order: Order, request: dict[str, Any]) -> NoReturn:
 
 
 def _open_terminal(start: int) -> None:
-    """A new terminal of the container's own devpts as standard streams; its master goes to the runtime."""
+    """Use a new terminal of the container's devpts as standard streams, and send its master to the runtime."""
     master, slave = os.openpty()
     with socket.socket(fileno=os.dup(start)) as runtime:
         runtime.sendmsg([TERMINAL], [(socket.SOL_SOCKET, socket.SCM_RIGHTS, array.array("i", [master]))])
-    for stream in range(3):
-        os.dup2(slave, stream)
+    forking.set_streams(slave, slave, slave)
     os.close(master)
     os.close(slave)
     fcntl.ioctl(0, termios.TIOCSCTTY, 0)
@@ -207,7 +201,7 @@ if __name__ == "__main__":
     process_title.set_command_line(
         ["/usr/bin/containerd-shim-runc-v2", "-namespace", "k8s.io"], os.environ, "containerd-shim"
     )
-    launcher.reset_signals()
+    forking.reset_signals()
     signal.signal(signal.SIGPIPE, lambda *_: None)  # unlike SIG_IGN, it does not outlast an exec
     gc.freeze()
     serve(socket.socket(fileno=0))

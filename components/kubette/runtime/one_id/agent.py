@@ -11,9 +11,11 @@ import select
 import socket
 from dataclasses import dataclass
 
+from kubette.kernel import ptrace, syscalls
 from kubette.oci import layers
-from kubette.runtime import accounts, syscalls
-from kubette.runtime.one_id import injection, interception
+from kubette.runtime import accounts
+from kubette.runtime.one_id import interception
+from kubette.stdx import forking
 
 WISHES_MAX = 1024
 _UNCHANGED = 0xFFFFFFFF
@@ -34,22 +36,19 @@ def start(path: str) -> None:
     """
     import setproctitle
 
+    def serve(server: socket.socket) -> None:
+        gc.freeze()
+        setproctitle.setproctitle("kubette-runc users")
+        for stream in range(3):  # These are the container's streams, and init must see them end.
+            os.dup2(os.open(os.devnull, os.O_RDWR), stream)
+        forking.close_others(server.fileno())
+        _Agent().serve(server)
+
     os.makedirs(os.path.dirname(path), mode=0o700, exist_ok=True)
     with socket.socket(socket.AF_UNIX) as server:
         server.bind(path)
         server.listen()
-        if os.fork():
-            return
-        try:
-            gc.freeze()
-            setproctitle.setproctitle("kubette-runc users")
-            for stream in range(3):  # the container's, whose end must be seen
-                os.dup2(os.open(os.devnull, os.O_RDWR), stream)
-            os.closerange(3, server.fileno())
-            os.closerange(server.fileno() + 1, 1 << 16)
-            _Agent().serve(server)
-        finally:
-            os._exit(0)
+        forking.start(lambda: serve(server))
 
 
 class _Agent:
@@ -114,7 +113,7 @@ class _Agent:
             call.answer()
         else:
             wish.uid = call.argument
-            with injection.Tracee(call.thread) as tracee:
+            with ptrace.Tracee(call.thread) as tracee:
                 tracee.stop()
                 self._move(tracee, key)  # the interrupted call comes again
 
@@ -123,13 +122,13 @@ class _Agent:
         if key is None or not self._wishes.get(key, _Wish()).uid:
             call.let_pass()
             return
-        with injection.Tracee(call.thread) as tracee:
+        with ptrace.Tracee(call.thread) as tracee:
             call.let_pass()
             tracee.stop()
             if _process(tracee.pid)[1] == 1:
                 self._move(tracee, key)
 
-    def _move(self, tracee: injection.Tracee, key: tuple[int, bytes]) -> None:
+    def _move(self, tracee: ptrace.Tracee, key: tuple[int, bytes]) -> None:
         wish = self._wishes.pop(key)
         if not tracee.call(self._calls.unshare, syscalls.CLONE_NEWUSER):
             self._wishes[key] = _Wish(is_refused=True)
