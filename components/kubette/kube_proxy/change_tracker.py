@@ -140,7 +140,7 @@ def _service_port(
         port["port"],
         (port.get("nodePort") or 0) if external else 0,
         tuple(ip for ip in spec.get("externalIPs") or () if _is_ipv4(ip)),
-        tuple(i["ip"] for i in ingress if i.get("ip") and i.get("ipMode", "VIP") == "VIP"),
+        tuple(i["ip"] for i in ingress if _is_ipv4(i.get("ip", "")) and i.get("ipMode", "VIP") == "VIP"),
         spec.get("internalTrafficPolicy") == "Local",
         external and spec.get("externalTrafficPolicy") == "Local",
         affinity,

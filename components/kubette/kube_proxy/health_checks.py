@@ -24,7 +24,7 @@ class HealthChecks:
     def __init__(self, is_healthy: Callable[[], bool]) -> None:
         self._is_healthy = is_healthy
         self._servers: dict[tuple[Name, str, int], AsyncExitStack] = {}
-        self._endpoints: dict[Name, int] = {}
+        self._endpoints: dict[Name, set[str]] = {}
 
     async def apply(self, ports: Sequence[ServicePort], node_port_ips: tuple[str, ...] = EVERY) -> None:
         wanted = {
@@ -33,9 +33,10 @@ class HealthChecks:
             if port.health_port
             for address in node_port_ips
         }
-        self._endpoints = {
-            (port.namespace, port.name): len({e.address for e in port.local_endpoints if e.ready}) for port in ports
-        }
+        self._endpoints = {}
+        for port in ports:  # The ports of one Service may lead to different pods.
+            addresses = self._endpoints.setdefault((port.namespace, port.name), set())
+            addresses.update(endpoint.address for endpoint in port.local_endpoints if endpoint.ready)
         for gone in self._servers.keys() - wanted:
             await self._servers.pop(gone).aclose()
         for new in sorted(wanted - self._servers.keys()):
@@ -51,7 +52,7 @@ class HealthChecks:
 
     def _app(self, name: Name) -> web.Application:
         async def answer(_: web.Request) -> web.Response:
-            count = self._endpoints.get(name, 0)
+            count = len(self._endpoints.get(name, ()))
             is_healthy = self._is_healthy()
             body = {
                 "service": {"namespace": name[0], "name": name[1]},

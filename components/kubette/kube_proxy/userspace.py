@@ -166,13 +166,19 @@ async def _copy(reader: asyncio.StreamReader, source: asyncio.StreamWriter, targ
         transports.reset(target.transport)
 
 
+@dataclass(slots=True)
+class _Flow:
+    sock: socket.socket
+    endpoint: Endpoint
+    used_at: float = 0.0
+
+
 class _UdpListener(asyncio.DatagramProtocol):
     """One socket per flow towards its endpoint, forgotten when idle."""
 
-    def __init__(self, target: _Target, scope: Scope) -> None:
+    def __init__(self, target: _Target) -> None:
         self._target = target
-        self._scope = scope
-        self._flows: dict[Any, tuple[asyncio.DatagramTransport, float, Endpoint]] = {}
+        self._flows: dict[Any, _Flow] = {}
         self.transport: asyncio.DatagramTransport | None = None
 
     async def start(self, address: str, port: int) -> None:
@@ -183,47 +189,54 @@ class _UdpListener(asyncio.DatagramProtocol):
         self.transport = cast(asyncio.DatagramTransport, transport)  # uvloop's is no subclass
 
     def datagram_received(self, data: bytes, addr: Any) -> None:
-        flow = self._flows.get(addr)
-        if flow is not None and flow[2] in self._target.wanted.endpoints:
-            flow[0].sendto(data)
-            self._flows[addr] = (flow[0], SYSTEM_CLOCK.monotonic(), flow[2])
-            return
-        if flow is not None:
-            self._flows.pop(addr)[0].close()  # its endpoint is gone
-        self._scope.start(self._open(data, addr), "udp flow")
+        if addr in self._flows and self._flows[addr].endpoint not in self._target.wanted.endpoints:
+            self._forget(addr)
+        try:
+            if flow := self._flows.get(addr) or self._open(addr):
+                flow.used_at = SYSTEM_CLOCK.monotonic()
+                flow.sock.send(data)
+        except OSError as error:
+            log.v(2, "Could not reach an endpoint", err=error, client=addr[0])  # The client asks again.
 
-    async def _open(self, data: bytes, addr: Any) -> None:
+    def _open(self, addr: Any) -> _Flow | None:
+        """Open a flow without waiting, or the client's next datagram would open a second one. Raises OSError."""
         self._expire()
         candidates = self._target.candidates(addr[0])
-        if not candidates or self.transport is None:
-            return
-        back = self.transport
-
-        class Reply(asyncio.DatagramProtocol):
-            def datagram_received(self, data: bytes, _: Any) -> None:
-                back.sendto(data, addr)
-
-        loop = asyncio.get_running_loop()
+        if not candidates:
+            return None
+        endpoint = candidates[0]
+        sock = self._target.socket(socket.SOCK_DGRAM, addr[0], endpoint)
         try:
-            sock = self._target.socket(socket.SOCK_DGRAM, addr[0], candidates[0])
-            sock.connect((candidates[0].address, candidates[0].port))
-        except OSError as error:
-            log.v(2, "Could not reach an endpoint", err=error, endpoint=candidates[0].address)  # the client asks again
-            return
-        transport, _ = await loop.create_datagram_endpoint(Reply, sock=sock)
-        self._flows[addr] = (transport, SYSTEM_CLOCK.monotonic(), candidates[0])
-        transport.sendto(data)
+            sock.connect((endpoint.address, endpoint.port))
+        except OSError:
+            sock.close()
+            raise
+        asyncio.get_running_loop().add_reader(sock, self._pass_back, sock, addr)
+        self._flows[addr] = _Flow(sock, endpoint)
+        return self._flows[addr]
+
+    def _pass_back(self, sock: socket.socket, addr: Any) -> None:
+        assert self.transport is not None, "a flow begins with a datagram of the transport"
+        try:
+            self.transport.sendto(sock.recv(_CHUNK), addr)
+        except BlockingIOError:
+            pass
+        except OSError:  # Nothing listens at the endpoint. uvloop stops watching a socket after such an error.
+            self._forget(addr)
 
     def _expire(self) -> None:
         now = SYSTEM_CLOCK.monotonic()
-        for addr, (transport, used, _) in list(self._flows.items()):
-            if now - used > _UDP_IDLE_S or len(self._flows) > _UDP_FLOWS_MAX:
-                transport.close()
-                del self._flows[addr]
+        for addr, flow in list(self._flows.items()):
+            if now - flow.used_at > _UDP_IDLE_S or len(self._flows) > _UDP_FLOWS_MAX:
+                self._forget(addr)
+
+    def _forget(self, addr: Any) -> None:
+        with self._flows.pop(addr).sock as sock:
+            asyncio.get_running_loop().remove_reader(sock)
 
     def close(self) -> None:
-        for transport, *_ in self._flows.values():
-            transport.close()
+        for addr in list(self._flows):
+            self._forget(addr)
         if self.transport is not None:
             self.transport.close()
 
@@ -286,7 +299,7 @@ class Userspace:
 
     async def _listen(self, where: Where, target: _Target) -> None:
         protocol, address, port = where
-        listener = _TcpListener(target, self._scope) if protocol == "tcp" else _UdpListener(target, self._scope)
+        listener = _TcpListener(target, self._scope) if protocol == "tcp" else _UdpListener(target)
         try:
             await listener.start(address, port)
         except OSError as error:

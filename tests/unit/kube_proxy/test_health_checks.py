@@ -22,13 +22,13 @@ async def test_a_node_is_healthy_while_it_has_endpoints() -> None:
         "clusterIP": "10.96.0.5",
         "externalTrafficPolicy": "Local",
         "healthCheckNodePort": port,
-        "ports": [{"port": 80}],
+        "ports": [{"name": "http", "port": 80}, {"name": "without-endpoints", "port": 81}],
     }
     service = {"metadata": {"name": "web", "namespace": "default"}, "spec": spec}
     labels = {"kubernetes.io/service-name": "web"}
     slice_ = {
         "metadata": {"namespace": "default", "labels": labels},
-        "ports": [{"port": 80}],
+        "ports": [{"name": "http", "port": 80}],
         "endpoints": [{"addresses": ["10.244.1.2"], "nodeName": "n1"}],
     }
     checks = HealthChecks(lambda: True)

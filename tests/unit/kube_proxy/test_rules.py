@@ -155,3 +155,14 @@ def test_jumps_are_made_once_and_all_taken_away() -> None:
     other = "-A INPUT -j DOCKER"
     gone = rules.without_jumps(saved(first).replace("*filter", f"*filter\n{other}"))
     assert (gone.count("\n-D "), "DOCKER" in gone) == (len(rules.JUMPS), False)
+
+
+def test_an_ipv6_address_of_a_load_balancer_is_left_out() -> None:
+    """The kernel would refuse its rule, and with it the rules of all other Services."""
+    balanced = {
+        "metadata": {"name": "web", "namespace": "default"},
+        "spec": {"type": "LoadBalancer", "clusterIP": "10.96.0.5", "ports": [{"port": 80}]},
+        "status": {"loadBalancer": {"ingress": [{"ip": "2001:db8::1"}, {"ip": "192.0.2.1"}, {"hostname": "a.test"}]}},
+    }
+    (port,) = service_ports([balanced], [], "n1")
+    assert port.load_balancer_ips == ("192.0.2.1",)

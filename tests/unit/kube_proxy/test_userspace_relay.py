@@ -1,4 +1,4 @@
-"""How the userspace mode passes on the end of a TCP connection."""
+"""How the userspace mode passes on the end of a TCP connection, and the datagrams of a UDP flow."""
 
 import asyncio
 import socket
@@ -38,3 +38,27 @@ def test_a_reset_reaches_the_other_end_as_a_reset(breaker: int) -> None:
 
     with socket.create_server(("127.0.0.1", 0)) as endpoint:
         run_loop(story(endpoint))
+
+
+def test_datagrams_that_arrive_together_share_one_flow() -> None:
+    """A resolver sends its queries for A and AAAA like this."""
+    address = ("127.0.0.1", free_port())
+
+    async def story(client: socket.socket, endpoint: socket.socket) -> None:
+        target = userspace._Target(userspace._PodNetwork())
+        target.wanted = userspace._Wanted((Endpoint(*endpoint.getsockname()),))
+        listener = userspace._UdpListener(target)
+        await listener.start(*address)
+        client.sendto(b"A", address)
+        client.sendto(b"AAAA", address)
+        _, source = await asyncio.to_thread(endpoint.recvfrom, 9)
+        assert await asyncio.to_thread(endpoint.recvfrom, 9) == (b"AAAA", source)
+        endpoint.sendto(b"response", source)
+        assert await asyncio.to_thread(client.recvfrom, 9) == (b"response", address)
+        listener.close()
+
+    with socket.socket(type=socket.SOCK_DGRAM) as client, socket.socket(type=socket.SOCK_DGRAM) as endpoint:
+        endpoint.bind(("127.0.0.1", 0))
+        endpoint.settimeout(60)
+        client.settimeout(60)
+        run_loop(story(client, endpoint))

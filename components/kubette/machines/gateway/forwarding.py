@@ -13,6 +13,7 @@ from kubette.stdx import tasks, transports
 
 CONNECT_TIMEOUT_S = 1.0
 CONNECTIONS_MAX = 4096  # a forwarder; the next one is refused
+_UDP_FIRST_DATAGRAMS_MAX = 8
 UDP_SESSIONS_MAX = 1024  # a forwarder; the oldest session makes room
 UDP_IDLE_S = 60.0
 
@@ -216,14 +217,25 @@ class _Session(asyncio.DatagramProtocol):
         self.machine = machine
         self.transport: asyncio.DatagramTransport | None = None
         self.used = 0.0
-        # Until the machine responds: the client's first datagram, and the candidates that may get it next.
-        self.first_datagram = b""
+        # Until the machine responds: the client's first datagrams, and the candidates that may get them next.
+        self.first_datagrams: list[bytes] = []
         self.others: Sequence[Candidate] = ()
+
+    def send(self, data: bytes) -> None:
+        is_needed_later = self.transport is None or bool(self.others)
+        if is_needed_later and len(self.first_datagrams) < _UDP_FIRST_DATAGRAMS_MAX:
+            self.first_datagrams.append(data)
+        if self.transport is not None:
+            self.transport.sendto(data)
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         self.transport = cast(asyncio.DatagramTransport, transport)
+        for data in self.first_datagrams:
+            if not transport.is_closing():  # The machine may have refused an earlier one already.
+                self.transport.sendto(data)
 
     def datagram_received(self, data: bytes, addr: tuple[str, int]) -> None:
+        self.first_datagrams = []
         self.others = ()
         self._forwarder.answer(self, data)
 
@@ -250,19 +262,20 @@ class UdpForwarder(asyncio.DatagramProtocol):
 
     def datagram_received(self, data: bytes, addr: tuple[str, int]) -> None:
         session = self._sessions.get(addr)
-        if session is not None and session.transport is not None:
+        if session is not None:
             session.used = self._loop.time()
-            session.transport.sendto(data)
-            return
-        if session is None and self._admits(addr[0]):
-            self._scope.start(self._open(addr, data, self._candidates()))
+            session.send(data)
+        elif self._admits(addr[0]):
+            self._open(addr, [data], self._candidates())
 
     def fail_over(self, session: _Session) -> None:
-        """Give the first datagram to the next candidate. Without one, the client's next datagram chooses again."""
+        """Give the first datagrams to the next candidate. Without one, the client's next datagram chooses again."""
         self.drop(session)
-        self._scope.start(self._open(session.client, session.first_datagram, session.others))
+        if session.client not in self._sessions:
+            self._open(session.client, session.first_datagrams, session.others)
 
-    async def _open(self, client: tuple[str, int], data: bytes, candidates: Sequence[Candidate]) -> None:
+    def _open(self, client: tuple[str, int], datagrams: list[bytes], candidates: Sequence[Candidate]) -> None:
+        """List the session before it is connected, or the client's next datagram would open a second one."""
         if not candidates or self._transport is None:
             return
         now = self._loop.time()
@@ -273,16 +286,18 @@ class UdpForwarder(asyncio.DatagramProtocol):
         machine, address, port = candidates[0]
         session = _Session(self, client, machine)
         session.used = now
-        session.first_datagram = data
+        session.first_datagrams = datagrams
         session.others = candidates[1:]
         self._sessions[client] = session
+        self._scope.start(self._connect(session, address, port))
+
+    async def _connect(self, session: _Session, address: str, port: int) -> None:
         try:
             await self._loop.create_datagram_endpoint(lambda: session, remote_addr=(address, port))
         except OSError:
-            self._sessions.pop(client, None)
-            return
-        if session.transport is not None:
-            session.transport.sendto(data)
+            self.drop(session)
+        if self._sessions.get(session.client) is not session:  # It may have been dropped before it had a socket.
+            self.drop(session)
 
     def answer(self, session: _Session, data: bytes) -> None:
         session.used = self._loop.time()

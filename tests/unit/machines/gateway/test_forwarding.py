@@ -156,3 +156,26 @@ async def test_datagrams_are_answered_to_the_client_that_asked() -> None:
             client.close()
         await forwarder.close()
     server.close()
+
+
+@on_uvloop
+async def test_datagrams_that_arrive_together_share_one_session_also_behind_a_machine_that_refuses() -> None:
+    with (
+        socket.socket(type=socket.SOCK_DGRAM) as client,
+        socket.socket(type=socket.SOCK_DGRAM) as machine,
+    ):
+        machine.bind(("127.0.0.1", 0))
+        machine.settimeout(60)
+        port = machine.getsockname()[1]
+        entrance = socket.socket(type=socket.SOCK_DGRAM)
+        entrance.bind(("127.0.0.1", 0))
+        for text in (b"A", b"AAAA", b"MX"):
+            client.sendto(text, entrance.getsockname())
+        async with tasks.Scope() as scope:
+            candidates = [("refusing", "127.0.0.2", port), ("node01", "127.0.0.1", port)]
+            forwarder = forwarding.UdpForwarder(scope, lambda: candidates)
+            await forwarder.start(entrance)
+            _, source = await asyncio.to_thread(machine.recvfrom, 9)
+            for text in (b"AAAA", b"MX"):
+                assert await asyncio.to_thread(machine.recvfrom, 9) == (text, source)
+            await forwarder.close()
