@@ -8,7 +8,7 @@ from kubette.apimachinery import meta, status
 from kubette.apimachinery.objects import Object
 from kubette.client import resources
 from kubette.client.informer import wait_synced
-from kubette.client.transport import TransportError
+from kubette.client.rest import FAILURES
 from kubette.component_base import logs
 from kubette.kube_controller_manager.context import Context
 from kubette.kube_controller_manager.legacy_token_cleaner import plan
@@ -34,7 +34,7 @@ class LegacyTokenCleaner:
         while True:
             try:
                 await self._clean()
-            except (status.ApiError, TransportError) as error:
+            except FAILURES as error:
                 log.error("Failed to clean up service account tokens", err=error)
             await cluster_time.sleep(plan.DAY_S)
 
@@ -78,6 +78,6 @@ class LegacyTokenCleaner:
                 await self._client.patch(
                     resources.SECRETS, namespace, name, {"metadata": {"labels": {plan.INVALID_SINCE: today}}}
                 )
-        except status.ApiError as error:
+        except FAILURES as error:  # One token must not save the others until tomorrow.
             if not status.is_conflict(error) and not status.is_not_found(error):
-                raise
+                log.error("Failed to clean up a service account token", err=error, secret=meta.key(secret))

@@ -19,6 +19,7 @@ from kubette.kubeadm.phases.context import PhaseError
 from kubette.kubeadm.phases.workflow import Phase
 from kubette.stdx import go_yaml
 
+_REMOVAL_ATTEMPTS = 5
 _CONFIGS = (
     "admin.conf",
     "super-admin.conf",
@@ -170,15 +171,32 @@ async def _remove_containers(reset: Reset) -> None:
     from kubette.cri import api_pb2 as cri
     from kubette.cri import services
 
+    async def remove(runtime: services.Stub, sandbox_id: str) -> str:
+        """Return the last failure, or nothing when the pod is gone."""
+        failure = ""
+        for _ in range(_REMOVAL_ATTEMPTS):
+            step = "stop running"
+            try:
+                await runtime.StopPodSandbox(cri.StopPodSandboxRequest(pod_sandbox_id=sandbox_id), timeout=60)
+                step = "remove"
+                await runtime.RemovePodSandbox(cri.RemovePodSandboxRequest(pod_sandbox_id=sandbox_id), timeout=60)
+                return ""
+            except grpc.aio.AioRpcError as error:
+                failure = f"failed to {step} pod {sandbox_id}: {error.details()}"
+                if error.code() is grpc.StatusCode.DEADLINE_EXCEEDED:  # Each attempt would take another minute.
+                    break
+        return failure
+
     async with grpc.aio.insecure_channel(reset.cri_socket) as channel:
         runtime = services.Stub(channel, services.RUNTIME_SERVICE)
         try:
             found = await runtime.ListPodSandbox(cri.ListPodSandboxRequest(), timeout=10)
-            for sandbox in found.items:
-                await runtime.StopPodSandbox(cri.StopPodSandboxRequest(pod_sandbox_id=sandbox.id), timeout=60)
-                await runtime.RemovePodSandbox(cri.RemovePodSandboxRequest(pod_sandbox_id=sandbox.id), timeout=60)
         except grpc.aio.AioRpcError as error:
             log.line("W", f"[reset] Failed to remove containers: {error.details()}")
+            return
+        for sandbox in found.items:
+            if failure := await remove(runtime, sandbox.id):
+                log.line("W", f"[reset] Failed to remove containers: {failure}")
 
 
 def _empty(directory: Path) -> bool:
