@@ -8,14 +8,20 @@ import dnslib
 
 from kubette.cluster_dns import cache, names
 from kubette.cluster_dns.query_metrics import QueryMetrics
+from kubette.stdx import transports
 from kubette.stdx.clock import Clock
 
 _FORWARD_TIMEOUT_S = 2.0
+_ASKED_LAST_S = 10.0
 _FORWARDS_MAX = 1000
 
 
+class TooManyQueries(Exception):
+    """As many queries are under way as one forwarder allows."""
+
+
 class Forwarder:
-    """Asks its servers one after the other.
+    """Asks its servers one after the other. One that has just failed comes last, so that it delays few queries.
 
     `cache` is the cache of its server block. It starts as one that keeps responses for at most `cache_s`.
     """
@@ -23,18 +29,26 @@ class Forwarder:
     def __init__(self, servers: Sequence[tuple[str, int]], cache_s: float, clock: Clock, metrics: QueryMetrics) -> None:
         self._servers = tuple(servers)
         self._slots = asyncio.Semaphore(_FORWARDS_MAX)
+        self._clock = clock
+        self._asked_last_until: dict[tuple[str, int], float] = {}
         rule = cache.Rule(int(cache_s))
         self.cache = cache.Cache(cache.Settings(rule, rule), clock, metrics) if cache_s else None
 
     async def ask(self, query: dnslib.DNSRecord, wire: bytes, tcp: bool = False) -> bytes | None:
-        """The first response, or None. A client that asks by TCP wants all of it, so the servers are asked likewise."""
+        """The first response, or None. A client that asks by TCP wants all of it, so the servers are asked likewise.
+
+        Raises TooManyQueries.
+        """
+        if self._slots.locked():  # Waiting queries would pile up until the server drops those for the cluster's names.
+            raise TooManyQueries(f"concurrent queries exceeded maximum {_FORWARDS_MAX}")
         async with self._slots:
-            for server in self._servers:
+            now = self._clock.monotonic()
+            for server in sorted(self._servers, key=lambda one: now < self._asked_last_until.get(one, now)):
                 try:
                     async with asyncio.timeout(_FORWARD_TIMEOUT_S):
                         return await (_exchange_tcp if tcp else _exchange)(wire, server)
                 except (OSError, TimeoutError, asyncio.IncompleteReadError):
-                    continue
+                    self._asked_last_until[server] = self._clock.monotonic() + _ASKED_LAST_S
         return None
 
 
@@ -71,7 +85,7 @@ class Router(Forwarder):
 async def _exchange_tcp(wire: bytes, server: tuple[str, int]) -> bytes:
     reader, writer = await asyncio.open_connection(*server)
     try:
-        writer.write(len(wire).to_bytes(2, "big") + wire)
+        transports.write(writer, len(wire).to_bytes(2, "big") + wire)
         return await reader.readexactly(int.from_bytes(await reader.readexactly(2), "big"))
     finally:
         writer.close()

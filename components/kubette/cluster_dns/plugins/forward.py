@@ -8,7 +8,7 @@ from dnslib import RCODE
 from kubette.cluster_dns import chain, corefile, messages, names
 from kubette.cluster_dns.chain import Handler, Outcome, Plugin, Query
 from kubette.cluster_dns.corefile import Directive
-from kubette.cluster_dns.forwarder import Forwarder, Route
+from kubette.cluster_dns.forwarder import Forwarder, Route, TooManyQueries
 from kubette.cluster_dns.query_metrics import QueryMetrics
 from kubette.stdx.clock import SYSTEM_CLOCK
 
@@ -48,7 +48,10 @@ def forwarding(forwarder: Forwarder, forces_tcp: bool = False, prefers_udp: bool
 
 
 async def _ask(forwarder: Forwarder, query: Query, by_tcp: bool) -> Outcome:
-    wire = await forwarder.ask(query.message, query.wire, by_tcp)
+    try:
+        wire = await forwarder.ask(query.message, query.wire, by_tcp)
+    except TooManyQueries as error:
+        return chain.failure(RCODE.REFUSED, "forward", str(error))
     if wire is None:
         return chain.failure(RCODE.SERVFAIL, "forward", "no upstream server answered")
     try:

@@ -1,0 +1,56 @@
+"""What a server outside that stalls costs the other queries."""
+
+import asyncio
+import random
+from types import SimpleNamespace
+
+import dnslib
+
+from kubette.cluster_dns import forwarder
+from kubette.cluster_dns.query_metrics import QueryMetrics
+from kubette.cluster_dns.resolver import Resolver
+from kubette.cluster_dns.zone import Zone
+from kubette.component_base.metrics import Registry
+from kubette.stdx.clock import SYSTEM_CLOCK
+from kubette.stdx.tasks import Scope
+
+QUERY = dnslib.DNSRecord.question("example.com")
+FIRST = ("127.0.0.1", 1)
+SECOND = ("127.0.0.1", 2)
+
+
+async def test_a_server_that_failed_is_asked_last_for_a_while(monkeypatch):
+    stalling = {FIRST}
+
+    async def exchange(wire, server):
+        if server in stalling:
+            raise TimeoutError
+        return server
+
+    monkeypatch.setattr(forwarder, "_exchange", exchange)
+    clock = SimpleNamespace(monotonic=lambda: 0)
+    both = forwarder.Forwarder([FIRST, SECOND], 0, clock, QueryMetrics(Registry()))
+    assert await both.ask(QUERY, QUERY.pack()) == SECOND
+    stalling.clear()
+    assert await both.ask(QUERY, QUERY.pack()) == SECOND
+    clock.monotonic = lambda: 60
+    assert await both.ask(QUERY, QUERY.pack()) == FIRST
+
+
+async def test_a_query_beyond_the_limit_is_refused_at_once(monkeypatch):
+    is_asked = asyncio.Event()
+
+    async def stall(wire, server):
+        is_asked.set()
+        await asyncio.Event().wait()
+
+    monkeypatch.setattr(forwarder, "_exchange", stall)
+    monkeypatch.setattr(forwarder, "_FORWARDS_MAX", 1)
+    metrics = QueryMetrics(Registry())
+    stalled = forwarder.Forwarder([FIRST], 0, SYSTEM_CLOCK, metrics)
+    resolver = Resolver(Zone("cluster.local"), stalled, 30, metrics, random.Random(1))
+    async with Scope() as scope:
+        scope.start(resolver.resolve(QUERY.pack(), tcp=False))
+        await is_asked.wait()
+        response = await resolver.resolve(QUERY.pack(), tcp=False)
+    assert dnslib.DNSRecord.parse(response).header.rcode == dnslib.RCODE.REFUSED
