@@ -4,6 +4,7 @@ Runs as a unit of that machine: `runtime_scenarios.py RESULTS`. Each scenario is
 result.
 """
 
+import asyncio
 import contextlib
 import fcntl
 import functools
@@ -26,6 +27,7 @@ from typing import Any
 import grpc
 import psutil
 
+from kubette.component_base import init_client
 from kubette.cri import api_pb2 as cri
 from kubette.cri import services
 from kubette.runtime.config import Settings
@@ -285,6 +287,23 @@ def the_runtime_may_be_killed_and_nothing_is_lost(node: Node) -> None:
     assert node.exec(begun, "hostname").stdout == b"begun\n"
     assert node.exec(container, "hostname").stdout == b"survivor\n"
     assert node.address(sandbox[0]).startswith("10.244.7.")
+
+
+@scenario
+def a_start_that_init_still_carries_out_ends_when_its_container_is_removed(node: Node) -> None:
+    container = node.create(node.sandbox("overtaken"), "busybox", "true")
+
+    async def start_unit() -> None:
+        """Leave what a runtime leaves that is killed during a start: a launcher that has written no PID yet."""
+        async with init_client.connect(init_client.SOCKET_PATH) as init:
+            properties = {"ExecStart": ["/bin/sleep", "4713"]}
+            await init.call("StartTransientUnit", name=f"cri-{container}.scope", properties=properties)
+
+    asyncio.run(start_unit())
+    eventually(lambda: _processes("sleep 4713"))
+    assert node.status(container).state == cri.CONTAINER_CREATED
+    node.runtime.RemoveContainer(cri.RemoveContainerRequest(container_id=container))
+    assert not _processes("sleep 4713")
 
 
 @scenario

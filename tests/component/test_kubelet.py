@@ -400,6 +400,20 @@ def test_a_container_that_was_created_but_never_started_is_replaced(node: Node) 
     node.delete("unstarted", 0)
 
 
+def test_a_container_that_runs_after_its_pod_was_killed_is_stopped_again(node: Node) -> None:
+    """A start that a killed runtime has begun may finish after both the container and the sandbox were stopped."""
+    node.create(pod("late", "exec sleep 1000", annotations={"fake/missed-stops": "2"}))
+    wait_ready(node, "late")
+    node.delete("late", 30)
+    log = node.directory / "kubelet.log"
+    lines = eventually(lambda: [line for line in log.read_text().splitlines() if "CRI violation" in line])
+    assert "CRI violation: [main]" in lines[0]
+    assert "RuntimeError" not in lines[0]  # `kubette doctor` would take that for a bug of ours.
+    # A shorter grace period ends the back-off. The pod may be gone already, which is no error for a collection.
+    node.api("DELETE", f"{PODS}?fieldSelector=metadata.name=late&gracePeriodSeconds=1")
+    node.wait_gone("late")
+
+
 def test_a_static_pod_has_a_mirror_that_comes_back_and_goes_with_its_file(node: Node) -> None:
     manifest = node.manifests / "static.yaml"
     body = pod("static", "exec sleep 1002", hostNetwork=True)

@@ -7,7 +7,7 @@ program: `python fake_cri.py SOCKET`.
 
 A pod's annotations make it misbehave: `fake/start-takes` (seconds), `fake/clock-ahead` (seconds, for its first sandbox)
 and `fake/disk-bytes`. Every container uses 10Mi of memory, and shows its type of seccomp profile in the annotation
-`fake/seccomp`.
+`fake/seccomp`. With `fake/missed-stops`, a container survives that many attempts to stop it.
 """
 
 import asyncio
@@ -151,6 +151,7 @@ class FakeRuntime:
             "config": config,
             "sandbox": request.pod_sandbox_id,
             "exited": asyncio.Event(),
+            "missed_stops": int(request.sandbox_config.annotations.get("fake/missed-stops", 0)),
         }
         self._emit(container, api_pb2.CONTAINER_CREATED_EVENT)
         return api_pb2.CreateContainerResponse(container_id=status.id)
@@ -207,6 +208,9 @@ class FakeRuntime:
     async def _stop(self, container, timeout):
         process = self.processes.get(container["status"].id)
         if process is None or container["status"].state != api_pb2.CONTAINER_RUNNING:
+            return
+        if container["missed_stops"]:
+            container["missed_stops"] -= 1
             return
         if timeout > 0:
             os.killpg(process.pid, signal.SIGTERM)

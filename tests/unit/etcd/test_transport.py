@@ -13,7 +13,7 @@ from kubette.etcd.member import departure
 from kubette.etcd.member.limits import Limits
 from kubette.etcd.member.raft_loop import RaftLoop
 from kubette.etcd.member.server import Server
-from kubette.etcd.peers import peer_http, peer_snapshots
+from kubette.etcd.peers import peer_http, peer_snapshots, transport
 from kubette.etcd.peers.snapshot_transfer import Arrivals
 from kubette.etcd.peers.transport import PIPELINE_PATH, Transport
 from kubette.etcd.peers.version_monitor import VersionMonitor
@@ -106,6 +106,17 @@ def request(path: str, body: bytes = b"", reader: ClientReader | None = None, le
         "x-etcd-cluster-id": f"{CLUSTER:x}",
     }
     return Request("POST", path, "", headers, reader or ClientReader(), length, body)
+
+
+async def test_a_probe_measures_the_round_trip(server: Server, peers: Transport, other: Other, monkeypatch) -> None:
+    measured: asyncio.Queue[str] = asyncio.Queue()
+    monkeypatch.setattr(transport, "PROBE_S", 0)
+    monkeypatch.setattr(peers.round_trip, "observe", lambda _, member: measured.put_nowait(member))
+    other.answers = lambda path: TAKEN if path == transport.PROBING_PATH else NOT_FOUND
+    join(server, peers, other)
+    async with Scope() as scope:
+        scope.start(peers.probe())
+        assert await measured.get() == f"{OTHER:x}"
 
 
 # Messages without a stream

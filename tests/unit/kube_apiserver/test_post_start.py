@@ -12,6 +12,7 @@ from harness import api_in_process
 from harness.api_in_process import Api
 from kubette.kube_apiserver.bootstrap import hooks
 from kubette.stdx.tasks import Scope
+from unit.kube_apiserver.auth.test_tokens import ISSUER, key_files
 
 pytestmark = pytest.mark.slow
 
@@ -70,3 +71,18 @@ async def test_the_first_request_waits_for_the_default_objects(tmp_path: Path, m
         request = scope.start(api.app._handle(None))
         post_start.start(scope, 6443)
         assert await request == []
+
+
+async def test_the_use_of_a_legacy_token_is_written_on_its_secret(tmp_path: Path) -> None:
+    private, public = key_files(tmp_path)
+    flags = [
+        f"--service-account-key-file={public}",
+        f"--service-account-signing-key-file={private}",
+        f"--service-account-issuer={ISSUER}",
+    ]
+    secrets = "/api/v1/namespaces/default/secrets"
+    async with api_in_process.serving(tmp_path, flags) as api:
+        secret = (await api("POST", secrets, {"metadata": {"name": "held"}})).body
+        await api.app.core.identity.tokens.legacy._note_use(secret)
+        labels = (await api("GET", f"{secrets}/held")).body["metadata"]["labels"]
+    assert list(labels) == ["kubernetes.io/legacy-token-last-used"]
