@@ -1,7 +1,8 @@
 """Every kind of stream, broken by each of its ends in every way, before, during and after a transfer.
 
 In each case the other end must learn of it, the streams of bystanders must go on, and no process may hoard what a
-stalled reader does not take. The seed chooses the cases that run without `--long`.
+stalled reader does not take. The seed chooses the cases that run without `--long`. With it, all cases run for
+root and for an ordinary user.
 """
 
 import contextlib
@@ -10,18 +11,21 @@ import itertools
 import json
 import os
 import random
+import shutil
 import signal
 import socket
 import subprocess
+import tempfile
 import time
 from collections.abc import Iterable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
 
 import dns.message
 import dns.query
 import pytest
 
-from harness import isolation, oci_images, stream_ends
+from harness import isolation, oci_images, outside, stream_ends, users
 from harness.eventually import eventually
 from harness.extension_server import rule
 from harness.stream_ends import BROKEN, PATIENCE_S, CommandEnd, End, ResponseEnd, SocketEnd
@@ -29,6 +33,7 @@ from harness.stream_kinds import (
     BOTH,
     CLIENT,
     CLOSE,
+    EGRESS_BY_PROGRAM,
     FAULTS,
     HALF_CLOSE,
     KINDS,
@@ -37,6 +42,7 @@ from harness.stream_kinds import (
     STALL,
     TEMPLATES,
     WEBSOCKET,
+    Kind,
     Stream,
     ask_api,
     proxy_paths,
@@ -45,7 +51,7 @@ from harness.stream_kinds import (
 )
 from harness.stream_stage import HELD, MACHINE, PODS, TLS_PORT, HeldServer, Stage, request, response
 
-pytestmark = [pytest.mark.root, pytest.mark.needs("ip")]
+pytestmark = [pytest.mark.root, pytest.mark.needs("ip", "unshare", "setpriv")]
 
 SEED = int(os.environ.get("KUBETTE_TEST_SEED", "1"))
 BEFORE = "before"
@@ -96,6 +102,27 @@ def exchange(stream: Stream, senders: Sequence[str] = BOTH) -> None:
         getattr(stream, opposite(name)).catch_up(sender)
 
 
+class Bystanders:
+    """Streams that stay open from one test to the next."""
+
+    def __init__(self, stage: Stage) -> None:
+        self._stage = stage
+        self._stack = contextlib.ExitStack()
+        self._streams: dict[str, Stream] = {}
+        self.open(*BYSTANDERS)
+
+    def open(self, *names: str) -> None:
+        for name in names:
+            self._streams[name] = KINDS[name].open(self._stage, self._stack)
+
+    def check(self) -> None:
+        for stream in self._streams.values():
+            exchange(stream)
+
+    def close(self) -> None:
+        self._stack.close()
+
+
 def break_socket(sock: socket.socket, fault: str) -> None:
     getattr(SocketEnd(sock), fault)()
 
@@ -104,31 +131,35 @@ def wait_hung_up(sock: socket.socket) -> None:
     SocketEnd(sock).wait_ended(may_have_gaps=True)
 
 
-@pytest.fixture(scope="module")
-def shared_stage(new_cluster, tmp_path_factory):
+@pytest.fixture(scope="module", params=["root+relay", pytest.param("nobody+relay", marks=pytest.mark.long)])
+def shared_stage(request, new_cluster):
+    """The parameter names the cluster's user and its egress backend."""
+    user, egress = request.param.split("+")
     with isolation.sealed(), contextlib.ExitStack() as stack:
-        cluster = new_cluster("broken", as_user=("env", "-u", "KUBETTE_OFFLINE"))
+        directory = Path(stack.enter_context(tempfile.TemporaryDirectory()))
+        shutil.chown(directory, user)
+        resolv_conf = directory / "resolv.conf"
+        resolv_conf.write_text(f"nameserver {outside.RESOLVER}\n")
+        as_user = () if user == "root" else users.as_nobody()
+        prefix = (*outside.on_host(resolv_conf), *as_user, "env", "-u", "KUBETTE_OFFLINE")
+        cluster = new_cluster("broken", directory, as_user=prefix)
         stack.callback(cluster.remove)
-        stage = Stage(cluster, tmp_path_factory.mktemp("streams"), stack)
-        yield stage, [KINDS[name].open(stage, stack) for name in BYSTANDERS]
+        yield Stage(cluster, directory, stack, egress)
+
+
+@pytest.fixture(scope="module")
+def bystanders(shared_stage):
+    with contextlib.closing(Bystanders(shared_stage)) as opened:
+        yield opened
 
 
 @pytest.fixture
-def check_bystanders(shared_stage):
-    def check():
-        for stream in shared_stage[1]:
-            exchange(stream)
-
-    return check
-
-
-@pytest.fixture
-def stage(shared_stage, check_bystanders):
-    stage = shared_stage[0]
+def stage(shared_stage, bystanders):
+    stage = shared_stage
     yield stage
     for server in (stage.http_server, stage.machine_server, stage.tls_server):
         server.drop_held()
-    check_bystanders()
+    bystanders.check()
 
 
 @pytest.fixture
@@ -147,7 +178,10 @@ def bounded_memory(stage: Stage) -> Iterator[None]:
 
 @pytest.mark.parametrize(("name", "end", "fault", "moment"), sampled("breaks", stream_cases(BREAKS), 12))
 def test_the_other_end_learns_that_a_stream_broke(stage, stack, name, end, fault, moment):
-    kind = KINDS[name]
+    check_break(stage, stack, KINDS[name], end, fault, moment)
+
+
+def check_break(stage: Stage, stack: contextlib.ExitStack, kind: Kind, end: str, fault: str, moment: str) -> None:
     stream = kind.open(stage, stack)
     breaker: End = getattr(stream, end)
     other: End = getattr(stream, opposite(end))
@@ -186,9 +220,14 @@ def test_the_other_end_learns_that_a_stream_broke(stage, stack, name, end, fault
 
 
 @pytest.mark.parametrize(("name", "end", "fault", "moment"), sampled("stalls", stream_cases([STALL]), 2))
-def test_a_stalled_reader_holds_up_only_its_own_stream(stage, stack, check_bystanders, name, end, fault, moment):
+def test_a_stalled_reader_holds_up_only_its_own_stream(stage, stack, bystanders, name, end, fault, moment):
+    check_stall(stage, stack, bystanders, KINDS[name], end, moment)
+
+
+def check_stall(
+    stage: Stage, stack: contextlib.ExitStack, bystanders: Bystanders, kind: Kind, end: str, moment: str
+) -> None:
     """At the moment "after", the writer closes while the reader still stalls."""
-    kind = KINDS[name]
     stream = kind.open(stage, stack)
     reader: End = getattr(stream, end)
     writer: End = getattr(stream, opposite(end))
@@ -197,7 +236,7 @@ def test_a_stalled_reader_holds_up_only_its_own_stream(stage, stack, check_bysta
 
     with bounded_memory(stage):
         writer.flood(kind.flood_bytes, blocked_s=1)
-        check_bystanders()
+        bystanders.check()
 
     if kind.may_have_gaps:
         writer.close()
@@ -355,14 +394,14 @@ def webhook_cases() -> Iterator[tuple[str, str, str]]:
 
 
 @pytest.mark.parametrize(("end", "fault", "moment"), sampled("webhook", webhook_cases(), 1))
-def test_a_call_of_a_webhook_ends_with_either_side(stage, stack, check_bystanders, webhook, end, fault, moment):
+def test_a_call_of_a_webhook_ends_with_either_side(stage, stack, bystanders, webhook, end, fault, moment):
     client = stack.enter_context(stage.connect_to_api())
     client.sendall(webhook)
     server, allowed = take_review(stage, stack)
     send_part(server, allowed, moment)
 
     if fault == STALL:
-        check_bystanders()
+        bystanders.check()
     else:
         break_socket(client if end == CLIENT else server, fault)
 
@@ -376,21 +415,27 @@ def test_a_call_of_a_webhook_ends_with_either_side(stage, stack, check_bystander
         assert status in ((201, 500) if fault == RESET else (201,))  # A reset may overtake the response.
 
 
-@pytest.mark.parametrize(("fault", "moment"), sampled("dns", itertools.product(FAULTS, MOMENTS), 1))
-def test_a_client_of_the_cluster_dns_harms_no_other(stage, stack, fault, moment):
-    service = stage.api("GET", "/api/v1/namespaces/kube-system/services/kube-dns")
-    address = service["spec"]["clusterIP"]
-    query = dns.message.make_query("kubernetes.default.svc.cluster.local", "A")
-    framed = query.to_wire(prepend_length=True)
+OWN_NAME = dns.message.make_query("kubernetes.default.svc.cluster.local", "A")
+STUB_ZONE = "stub.test"
+SO_RCVBUFFORCE = 33
 
+
+def wait_resolving(stage: Stage) -> None:
     def is_resolved(ask) -> bool:
         with stage.in_pod(), contextlib.suppress(dns.exception.Timeout, EOFError):
-            return bool(ask(query, address, timeout=5).answer)
+            return bool(ask(OWN_NAME, stage.dns_address, timeout=5).answer)
         return False
 
-    eventually(lambda: is_resolved(dns.query.tcp), timeout_s=PATIENCE_S)
+    for ask in (dns.query.tcp, dns.query.udp):
+        eventually(lambda ask=ask: is_resolved(ask), timeout_s=PATIENCE_S)
+
+
+@pytest.mark.parametrize(("fault", "moment"), sampled("dns", itertools.product(FAULTS, MOMENTS), 1))
+def test_a_client_of_the_cluster_dns_harms_no_other(stage, stack, fault, moment):
+    framed = OWN_NAME.to_wire(prepend_length=True)
+    wait_resolving(stage)
     with stage.in_pod():
-        client = stack.enter_context(socket.create_connection((address, 53), PATIENCE_S))
+        client = stack.enter_context(socket.create_connection((stage.dns_address, 53), PATIENCE_S))
     send_part(client, 20 * framed, moment)
 
     with bounded_memory(stage):
@@ -401,12 +446,96 @@ def test_a_client_of_the_cluster_dns_harms_no_other(stage, stack, fault, moment)
                 client.sendall(1_000_000 * framed)
         else:
             break_socket(client, fault)
-        for ask in (dns.query.udp, dns.query.tcp):
-            eventually(lambda ask=ask: is_resolved(ask), timeout_s=PATIENCE_S)
+        wait_resolving(stage)
 
     if fault == HALF_CLOSE:
         with client.makefile("rb") as responses:
             assert responses.read().count(b"\x0akubernetes") >= {BEFORE: 0, DURING: 19, AFTER: 20}[moment]
+
+
+@pytest.fixture(scope="module")
+def stub_zone(shared_stage):
+    """The cluster's DNS forwards this zone to the pod "far", and all others through the gateway to the host."""
+    path = "/api/v1/namespaces/kube-system/configmaps/coredns"
+    config_map = shared_stage.api("GET", path)
+    config_map["data"]["Corefile"] += f"\n{STUB_ZONE}:53 {{\n    forward . {shared_stage.pod_address}\n}}\n"
+    shared_stage.api("PUT", path, config_map)
+    kubectl = shared_stage.cluster.kubectl.in_namespace("kube-system")
+    kubectl("delete", "pods", "--selector=k8s-app=kube-dns", timeout_s=PATIENCE_S)
+    wait_resolving(shared_stage)
+
+
+def bind_upstream(stage: Stage, stack: contextlib.ExitStack, zone: str, kind: socket.SocketKind) -> socket.socket:
+    with stage.in_pod() if zone == STUB_ZONE else contextlib.nullcontext():
+        sock = stack.enter_context(socket.socket(type=kind))
+    sock.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+    sock.bind((stage.pod_address if zone == STUB_ZONE else outside.RESOLVER, 53))
+    sock.settimeout(PATIENCE_S)
+    return sock
+
+
+@pytest.mark.long
+@pytest.mark.usefixtures("stub_zone")
+@pytest.mark.parametrize("moment", MOMENTS)
+@pytest.mark.parametrize("fault", FAULTS)
+@pytest.mark.parametrize("zone", [STUB_ZONE, outside.NAME])
+def test_a_dns_upstream_that_breaks_off_fails_only_its_query(stage, stack, zone, fault, moment):
+    listener = bind_upstream(stage, stack, zone, socket.SOCK_STREAM)
+    listener.listen()
+    with stage.in_pod():
+        client = stack.enter_context(socket.create_connection((stage.dns_address, 53), PATIENCE_S))
+
+    def resolve(fault: str, moment: str) -> str:
+        dns.query.send_tcp(client, dns.message.make_query(f"{stage.new_name()}.{zone}", "A"))
+        server = stack.enter_context(listener.accept()[0])
+        server.settimeout(PATIENCE_S)
+        query, _ = dns.query.receive_tcp(server)
+        send_part(server, dns.message.make_response(query).to_wire(prepend_length=True), moment)
+        if fault != STALL:
+            break_socket(server, fault)
+        if fault in (STALL, HALF_CLOSE):
+            wait_hung_up(server)
+        return dns.query.receive_tcp(client)[0].rcode().name
+
+    outcome = resolve(fault, moment)
+
+    if moment != AFTER:
+        assert outcome == "SERVFAIL"
+    else:
+        assert outcome in (("NOERROR", "SERVFAIL") if fault == RESET else ("NOERROR",))
+    assert resolve(CLOSE, AFTER) == "NOERROR"
+
+
+@pytest.mark.long
+@pytest.mark.usefixtures("stub_zone")
+@pytest.mark.parametrize("fault", [CLOSE, STALL])
+@pytest.mark.parametrize("zone", [STUB_ZONE, outside.NAME])
+def test_a_dns_upstream_that_takes_no_datagrams_holds_up_no_name_of_the_cluster(stage, stack, zone, fault):
+    if fault == STALL:
+        bind_upstream(stage, stack, zone, socket.SOCK_DGRAM)
+    with stage.in_pod():
+        client = stack.enter_context(socket.socket(type=socket.SOCK_DGRAM))
+    client.connect((stage.dns_address, 53))  # One flow reaches one replica.
+    client.settimeout(PATIENCE_S)
+    client.setsockopt(socket.SOL_SOCKET, SO_RCVBUFFORCE, 8 << 20)  # Many queries time out together.
+    outcomes: list[str] = []
+
+    def receive() -> dns.message.Message:
+        return dns.message.from_wire(client.recv(4096))
+
+    # The bursts fit into the sockets' buffers. Together they are more than the forwarder allows at once.
+    bursts = 60
+    burst_size = 20
+    with bounded_memory(stage):
+        for _ in range(bursts):
+            for _ in range(burst_size):
+                client.send(dns.message.make_query(f"{stage.new_name()}.{zone}", "A").to_wire())
+            client.send(OWN_NAME.to_wire())
+            while not (received := receive()).answer:
+                outcomes.append(received.rcode().name)
+    while "SERVFAIL" not in outcomes:
+        outcomes.append(receive().rcode().name)
+    assert set(outcomes) <= {"SERVFAIL", "REFUSED"}
 
 
 def copy_cases() -> Iterator[tuple[str, str, str]]:
@@ -417,7 +546,7 @@ def copy_cases() -> Iterator[tuple[str, str, str]]:
 
 
 @pytest.mark.parametrize(("direction", "end", "fault"), sampled("cp", copy_cases(), 1))
-def test_a_copy_that_breaks_off_does_not_look_whole(stage, stack, check_bystanders, direction, end, fault):
+def test_a_copy_that_breaks_off_does_not_look_whole(stage, stack, bystanders, direction, end, fault):
     """The file is sparse, and far too large to be copied before the fault."""
     name = stage.new_name()
     shell = eventually(lambda: stage.find_process("sleep", "infinity"))
@@ -442,7 +571,7 @@ def test_a_copy_that_breaks_off_does_not_look_whole(stage, stack, check_bystande
             breaker.send_signal(signal.SIGSTOP)
             with pytest.raises(subprocess.TimeoutExpired):
                 client.process.wait(3)
-            check_bystanders()
+            bystanders.check()
         stalled_at = os.path.getsize(target_file)
         breaker.send_signal(signal.SIGCONT)
         eventually(lambda: os.path.getsize(target_file) > stalled_at, timeout_s=PATIENCE_S)
@@ -498,3 +627,47 @@ def test_a_pull_that_breaks_off_is_completed_by_the_next(stage, stack, tmp_path,
         client.wait_ended(may_have_gaps=True)
 
     assert pull().wait_ended(may_have_gaps=True)
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("fault", [STALL, CLOSE, RESET])
+@pytest.mark.parametrize("program", ["etcd", "kube-apiserver"])
+def test_a_watch_ends_with_its_api_server_and_outlasts_etcd(stage, stack, bystanders, program, fault):
+    """Each restart doubles the kubelet's back-off, so one fault meets a watch at each moment."""
+    watches = {moment: KINDS["watch"].open(stage, stack) for moment in MOMENTS}
+    exchange(watches[AFTER], [SERVER])
+    watches[DURING].server.send(KINDS["watch"].flood_bytes)
+    server = stage.find_process(program)
+
+    if fault == STALL:
+        server.suspend()
+        time.sleep(3)
+        server.resume()
+    else:
+        server.send_signal(signal.SIGTERM if fault == CLOSE else signal.SIGKILL)
+        server.wait(PATIENCE_S)
+        eventually(lambda: stage.cluster.kubectl("get", "--raw=/readyz"), timeout_s=2 * PATIENCE_S)
+
+    if program == "etcd" or fault == STALL:
+        for watch in watches.values():
+            exchange(watch, [SERVER])
+        return
+    bystanders.open("exec", "upgraded-proxy")  # These went through the same server.
+    has_ended_in_order = {moment: watch.client.wait_ended() for moment, watch in watches.items()}
+    if fault == RESET:
+        assert not any(has_ended_in_order.values()), "a watch that broke off looked whole"
+    exchange(KINDS["watch"].open(stage, stack), [SERVER])
+
+
+@pytest.mark.long
+@pytest.mark.needs(*EGRESS_BY_PROGRAM)
+@pytest.mark.parametrize(("end", "fault", "moment"), list(itertools.product(BOTH, FAULTS, MOMENTS)))
+@pytest.mark.parametrize("shared_stage", ["root+slirp4netns", "nobody+pasta"], indirect=True)
+def test_egress_through_another_program_breaks_only_one_stream(stage, stack, bystanders, end, fault, moment):
+    kind = EGRESS_BY_PROGRAM[stage.egress]
+    if end == CLIENT and fault not in kind.client_faults:
+        pytest.skip(f"{stage.egress} is known to mishandle this")
+    if fault == STALL:
+        check_stall(stage, stack, bystanders, kind, end, moment)
+    else:
+        check_break(stage, stack, kind, end, fault, moment)

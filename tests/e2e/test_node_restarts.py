@@ -16,7 +16,7 @@ from harness.cluster import Cluster
 from harness.node_restarts import HELD_MOMENTS, MANNERS, RACING_MOMENTS, TARGETS, Node
 from harness.pod_kinds import KINDS, NEED_LOOP_DEVICES
 
-pytestmark = [pytest.mark.root, pytest.mark.needs("nft")]
+pytestmark = [pytest.mark.root, pytest.mark.needs("nft"), pytest.mark.any_style]
 
 SEED = int(os.environ.get("KUBETTE_TEST_SEED", "1"))
 # The device plugin has three devices, so a run cannot have a pod of each kind at all moments.
@@ -24,9 +24,9 @@ MOMENT_PAIRS = [HELD_MOMENTS[:2], HELD_MOMENTS[2:], RACING_MOMENTS]
 
 
 @pytest.fixture(scope="module")
-def node(new_cluster: Callable[..., Cluster]) -> Iterator[Node]:
-    cluster = new_cluster("restarts")
-    cluster.boot_prepared(workers=1)
+def node(style: str, new_cluster: Callable[..., Cluster]) -> Iterator[Node]:
+    cluster = new_cluster(f"restarts-{style}")
+    cluster.boot_prepared(workers=1, style=style)
     with contextlib.closing(Node(cluster)) as made:
         yield made
     cluster.remove()

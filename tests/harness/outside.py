@@ -27,7 +27,6 @@ ECHO_PORT, PRIVATE_PORT, SHARED_PORT = 7, 5001, 5002
 
 @dataclass
 class World:
-    # before a command: it sees the host's /etc/resolv.conf, and a /dev/net/tun for everybody, as desktops have
     on_host: tuple[str, ...]
     certificate: Path
     queries: Path  # dnsmasq's log
@@ -84,16 +83,21 @@ def _web_server(certificate: Path) -> socketserver.BaseServer:
     return server
 
 
+def on_host(resolv_conf: Path) -> tuple[str, ...]:
+    """Return what to put before a command, so that it sees this file, and a desktop's /dev/net/tun for everybody."""
+    mounts = (
+        f"mount --bind {resolv_conf} /etc/resolv.conf && mount -t tmpfs none /dev/net && mknod -m 666 /dev/net/tun c "
+        '10 200 && exec "$@"'
+    )
+    return ("unshare", "--mount", "sh", "-c", mounts, "-")
+
+
 @contextlib.contextmanager
 def world(folder: Path) -> Iterator[World]:
     """For the block this thread is on the host."""
     resolv_conf = folder / "resolv.conf"
     resolv_conf.write_text(f"nameserver 127.0.0.99\nnameserver {RESOLVER}\n")  # the first is dead
-    mounts = (
-        f"mount --bind {resolv_conf} /etc/resolv.conf && mount -t tmpfs none /dev/net && mknod -m 666 /dev/net/tun c "
-        '10 200 && exec "$@"'
-    )
-    made = World(("unshare", "--mount", "sh", "-c", mounts, "-"), folder / "server.crt", folder / "queries")
+    made = World(on_host(resolv_conf), folder / "server.crt", folder / "queries")
     with isolation.sealed(), open(isolation.NETWORK) as host, contextlib.ExitStack() as stack:
         with isolation.sealed():  # its servers keep it
             ip(f"link add eth0 type veth peer name wlan0 netns /proc/{os.getpid()}/fd/{host.fileno()}")

@@ -298,9 +298,20 @@ def web_page(stage: Stage, stack: contextlib.ExitStack) -> Stream:
 
 
 class _WatchEnd(ResponseEnd):
+    def __init__(self, sock: socket.socket) -> None:
+        super().__init__(sock)
+        self._unread = b""
+
     def _read(self) -> bytes:
-        line = self.response.readline()
-        return str(json.loads(line)["object"]["metadata"]["annotations"]["text"]).encode() if line else b""
+        # The response's own `readline` would hide that it has broken off.
+        while b"\n" not in self._unread:
+            piece = super()._read()
+            if not piece:
+                assert not self._unread, "the watch ended in order, but within an event"
+                return b""
+            self._unread += piece
+        line, _, self._unread = self._unread.partition(b"\n")
+        return str(json.loads(line)["object"]["metadata"]["annotations"]["text"]).encode()
 
 
 class _WriterEnd(End):
@@ -359,4 +370,9 @@ KINDS = {
     "host-port": Kind(host_port, **_TCP),
     "host-loopback": Kind(host_loopback, **_TCP),
     "egress": Kind(egress, **_TCP),
+}
+# These programs promise less than our own relay. docs/network.md lists their limits.
+EGRESS_BY_PROGRAM = {
+    "slirp4netns": Kind(egress, half_closers=BOTH),
+    "pasta": Kind(egress, client_faults=(CLOSE, RESET, STALL), half_closers=(SERVER,), loud_resets=(SERVER,)),
 }

@@ -114,12 +114,21 @@ def _discovery(_target: str) -> bytes:
 class Stage:
     """`stack` closes what the stage opens."""
 
-    def __init__(self, cluster: Cluster, directory: Path, stack: contextlib.ExitStack) -> None:
+    def __init__(self, cluster: Cluster, directory: Path, stack: contextlib.ExitStack, egress: str) -> None:
         self.cluster = cluster
         self.directory = directory
         self._numbers = itertools.count()
+        self.egress = egress
         outside.ip(f"address add {outside.HOST}/32 dev lo")
-        cluster.up("--workers=0", "--egress=relay", f"--host-ports={SHARED_PORT}", f"--port={MAPPED_PORT}:{HOST_PORT}")
+        if egress == "pasta":  # It starts only with a default route, even one that leads nowhere.
+            outside.ip("link add wlan0 up type veth peer name nowhere", "link set nowhere up")
+            outside.ip("address add 192.0.2.11/24 dev wlan0", f"route add default via {outside.ROUTER}")
+        cluster.up(
+            "--workers=0", f"--egress={egress}", f"--host-ports={SHARED_PORT}", f"--port={MAPPED_PORT}:{HOST_PORT}"
+        )
+        if egress == "pasta":
+            eventually(cluster.status, lambda status: status["gateway"].get("wayOut") == {"carrier": egress})
+            outside.ip("route delete default")  # With a route, images would be pulled and not replaced by stand-ins.
         self._init = psutil.Process(cluster.status()["machines"][0]["pid"])
         self._api_tls = api.endpoint(cluster.kubeconfig)[1]
         eventually(lambda: self.api("GET", "/api/v1/namespaces/default/serviceaccounts/default"), timeout_s=120)
@@ -141,6 +150,7 @@ class Stage:
         tls.load_cert_chain(issued.cert, issued.key)
         tls_server = HeldServer(self._listen_in_pod(TLS_PORT), tls, _discovery)
         self.tls_server = stack.enter_context(contextlib.closing(tls_server))
+        self.dns_address = self.api("GET", "/api/v1/namespaces/kube-system/services/kube-dns")["spec"]["clusterIP"]
         self.balancer_address = self._create_services()
 
     def _create_services(self) -> str:

@@ -1,9 +1,21 @@
-"""Ordinary users that root makes for a test."""
+"""Ordinary users that root makes or becomes for a test."""
 
 import contextlib
 import fcntl
 import subprocess
 from collections.abc import Iterator
+
+import pytest
+
+from harness.cluster import KUBETTE
+
+
+def as_nobody() -> tuple[str, ...]:
+    """Return what to put before a command. The test is skipped if that user cannot run kubette."""
+    prefix = ("setpriv", "--reuid=65534", "--regid=65534", "--clear-groups", "env", "-C", "/", "HOME=/nonexistent")
+    if subprocess.run([*prefix, "test", "-r", KUBETTE], check=False).returncode:
+        pytest.skip("another user cannot read this checkout")
+    return prefix
 
 
 @contextlib.contextmanager
