@@ -151,6 +151,8 @@ class Node:
             self._start_drivers()
         else:
             self._cluster.on(NODE, "systemctl", "start", target)
+            # In the systemd style the kubelet requires the runtime, and so was stopped with it.
+            self._cluster.on(NODE, "systemctl", "start", "kubelet")
             self._register_devices()
 
     def _check_survivors(self, cases: list[Case], before: dict[str, Object], target: str) -> None:
