@@ -166,7 +166,7 @@ def _run_phase(
         f"focus={selection.focus}",
         *(f"skip={skip}" for skip in selection.skips),
         f"label-filter={_LABELS[phase]}",
-        f"json-report={report}",
+        f"json-report={report.name}",
         "timeout=24h",
         "no-color",
     ]
@@ -179,7 +179,7 @@ def _run_phase(
     ]
     _say(f"Running the {phase} tests. Their output goes to {log}.")
     with log.open("w") as sink:
-        command = _command(suite, procs, ginkgo_flags, suite_flags)
+        command = _command(suite, procs, ginkgo_flags, suite_flags, output)
         process = subprocess.Popen(
             command, stdin=subprocess.DEVNULL, stdout=sink, stderr=sink, cwd=output, env=environment
         )
@@ -190,7 +190,7 @@ def _run_phase(
         process.wait()
     try:
         return e2e_results.read_report(json.loads(report.read_text()))
-    except (FileNotFoundError, ValueError):
+    except (FileNotFoundError, ValueError, IndexError):
         raise SuiteError(f"the suite ended with code {process.returncode} and left no report; see {log}") from None
 
 
@@ -216,11 +216,14 @@ def _wait(process: subprocess.Popen[bytes], log: Path) -> None:
                     one.send_signal(signal.SIGINT)
 
 
-def _command(suite: Suite, procs: int, ginkgo_flags: Sequence[str], suite_flags: Sequence[str]) -> list[str]:
+def _command(
+    suite: Suite, procs: int, ginkgo_flags: Sequence[str], suite_flags: Sequence[str], output: Path
+) -> list[str]:
     if suite.ginkgo is None or procs == 1:
         return [str(suite.program), *(f"--ginkgo.{flag}" for flag in ginkgo_flags), *suite_flags]
     flags = [f"--{flag}" for flag in ginkgo_flags]
-    return [suite.ginkgo, f"--procs={procs}", *flags, str(suite.program), "--", *suite_flags]
+    # Without an output directory, Ginkgo writes beside the suite, where the user may have no right to.
+    return [suite.ginkgo, f"--procs={procs}", f"--output-dir={output}", *flags, str(suite.program), "--", *suite_flags]
 
 
 def _say(text: str) -> None:

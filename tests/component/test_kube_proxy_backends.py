@@ -20,6 +20,8 @@ from kubette.stdx.tasks import Scope
 
 spec = {"type": "NodePort", "clusterIP": "10.96.0.5", "ports": [
     {"name": "http", "port": 80, "nodePort": 30080}, {"name": "echo", "port": 7, "protocol": "UDP"}]}
+if sys.argv[1] == "userspace":  # It relays no SCTP, and must leave that port's number to UDP.
+    spec["ports"].insert(0, {"name": "signal", "port": 7, "protocol": "SCTP"})
 service = {"metadata": {"name": "web", "namespace": "default"}, "spec": spec}
 labels = {"kubernetes.io/service-name": "web"}
 slice_ = {"metadata": {"name": "s", "namespace": "default", "labels": labels}, "addressType": "IPv4",

@@ -281,6 +281,8 @@ class Userspace:
         self._network.cidr = pod_network
         wanted: dict[Where, _Wanted] = {}
         for port in ports:
+            if port.protocol == "sctp":
+                continue  # There is no relay for it, and a UDP listener would take the port of a UDP Service.
             external = _Wanted(port.external_endpoints, port.affinity_s, keeps_source=port.external_local)
             wanted[port.protocol, port.cluster_ip, port.port] = _Wanted(port.endpoints, port.affinity_s)
             for address in port.external_ips:
