@@ -33,54 +33,63 @@ OUTAGES = (
 )
 # The same holds for a cache that is behind, and for an API server that does not know its clients' rights yet.
 RACES = ("the object has been modified", r'\\" not found', "already exists", "is forbidden", "Unauthorized")
-# Upstream logs these, or the same failure in other words, for a mistake of the user or for a race that the next
-# attempt wins. The cause may be anything.
+# Upstream logs these as errors, for a mistake of the user or for a race that the next attempt wins. The cause may be
+# anything. The comments say where the source of Kubernetes 1.36 has them.
 MESSAGES = (
-    # The kubelet.
+    # pkg/kubelet
     "Authorization error",
-    "Certificate request was not signed",
-    "Container runtime events are not available, listing instead",
     "Container runtime sanity check failed",
     "Could not process manifest file",
+    "CreatePodSandbox for pod failed",
     "Error syncing pod, skipping",
     "Error updating node status, will retry",
-    "Eviction manager: failed to get statistics",
-    "Failed to clean up orphaned pod volumes dir",
+    "Eviction manager: failed to get summary stats",
     "Failed to create legacy symbolic link",
     "Failed to execute PostStartHook",
     "Failed to get node when trying to set owner ref to the node lease",
-    "Failed to initialize CSINode",
-    "Failed to list the runtime's pods",
-    "Failed to register plugin",
-    "Failed to remove from the runtime",
+    "Failed to remove container",
     "Failed to remove image",
-    "Failed to request the node's client certificate, will retry",
+    "Failed to remove orphaned pod dir",
+    "Failed to remove sandbox",
     "Failed to rotate log for container",
-    "Failed to unpublish volume",
-    "Failed to unstage volume",
-    "Failed to update lease",
-    "Pod sandbox could not be created",
+    "Failed to stop sandbox before removing",
+    "GenericPLEG: Unable to retrieve pods",
     "PreStop hook failed",
-    "PullImage from image service failed",
     "Unable to authenticate the request due to an error",
     "Unable to register node with API server",
-    # The control plane.
-    "Error retrieving or updating lease lock",
+    # pkg/volume and pkg/kubelet/pluginmanager have these words inside unstructured lines.
+    "Failed to initialize CSINode",
+    "RegisterPlugin error",
+    "UnmountDevice failed",
+    "UnmountVolume.TearDown failed",
+    # pkg/scheduler
+    "delete",
+    "Error occurred during async preemption",
     "Error scheduling pod; retrying",
-    "Failed to garbage collect pod",
-    "Failed to preempt pod",
-    "Failed to release lock",
-    "Failed to release resource claim",
-    "Failed to update pod condition",
-    "Found a wrong allocation",
-    "Reconcile failed",
-    "This member has been removed from the cluster",
+    "Error updating pod",
+    "Status after running PostFilter plugins for pod",
+    "unreserve",
+    # pkg/controller/podgc
+    "Failed to delete orphaned pod",
+    "Failed to delete terminated pod",
+    "Failed to delete terminating pod on out-of-service node",
+    "Failed to delete unscheduled terminating pod",
+    # k8s.io/apimachinery logs this for a controller's failed sync, and for the repair of a Service's allocation.
+    "Unhandled Error",
+    # k8s.io/apiserver
     "Unable to authenticate the request",
-    "Unable to write event",
+    # k8s.io/client-go
+    "Certificate request was not signed",
+    "Error initially creating lease lock",
+    "Error retrieving lease lock",
+    "Failed to release lease",
+    "Failed to update lease",
+    "Failed while requesting a signed certificate from the control plane",
     "Unable to write event (retry limit exceeded!)",
-    "Failed to sync the kubernetes service",
-    # The gateway plays metrics-server and a cloud's load balancers.
-    "Failed to open host port, trying again until it is free",
+    # k8s.io/cri-client
+    "failed to receive streaming container event",
+    "PullImage from image service failed",
+    # metrics-server, which the gateway plays.
     "Failed to scrape node",
 )
 # A program may end by its own decision only for these reasons.

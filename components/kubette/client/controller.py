@@ -165,7 +165,7 @@ class Controller:
         elif isinstance(error, ApiError) and (error.code in (404, 409) or _is_namespace_terminating(error)):
             log.v(2, "Reconcile met a newer object", controller=self.name, key=key, err=error)
         else:
-            log.error("Reconcile failed", err=error, controller=self.name, key=key, retry_after_s=round(delay_s, 3))
+            log.error("Unhandled Error", err=error, controller=self.name, key=key, retry_after_s=round(delay_s, 3))
             if not isinstance(error, (ApiError, TransportError)):
                 traceback.print_exception(error)
 

@@ -6,9 +6,10 @@ not seen it change for its duration.
 """
 
 import asyncio
+import contextlib
 import random
 import uuid
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Iterator
 from dataclasses import dataclass, field
 from typing import Any
 
@@ -182,18 +183,11 @@ class LeaderElector:
                 raise LeadershipLost("leaderelection lost") from None
 
     async def _try_acquire_or_renew(self) -> bool:
-        config = self._config
         try:
             has_it = await self._try_once()
         except FAILURES as error:
             self._lease = None  # it may have changed: read it before the next attempt
-            if status.is_conflict(error) or status.is_already_exists(error):
-                self._errors = 0  # another was quicker
-            else:
-                self._errors += 1
-                log.error(
-                    "Error retrieving or updating lease lock", err=error, lease=f"{config.namespace}/{config.name}"
-                )
+            self._errors = 0 if _is_lost_race(error) else self._errors + 1
             return False
         self._errors = 0
         return has_it
@@ -203,16 +197,15 @@ class LeaderElector:
         # The holder's own copy is the newest there is: renewing needs one request, not two (client-go's fast path).
         lease = self._lease if self.is_leader else None
         if lease is None:
-            try:
-                lease = await self._client.get(resources.LEASES, config.namespace, config.name)
-            except status.ApiError as error:
-                if not status.is_not_found(error):
-                    raise
+            with self._logging("Error retrieving lease lock"):
+                lease = await self._read()
+            if lease is None:
                 body = {
                     "metadata": {"name": config.name, "namespace": config.namespace},
                     "spec": next_spec(None, config, self._clock.wall()),
                 }
-                self._saw(await self._client.create(resources.LEASES, config.namespace, body))
+                with self._logging("Error initially creating lease lock"):
+                    self._saw(await self._client.create(resources.LEASES, config.namespace, body))
                 return True
             self._saw(lease)
         if not self._observed.may_take(config.identity, self._clock.monotonic()):
@@ -220,8 +213,27 @@ class LeaderElector:
         if self.is_leader and self._observed.holder != config.identity:
             return False  # someone took it: never take it back, the led work is to end
         spec = {**(lease.get("spec") or {}), **next_spec(lease.get("spec") or {}, config, self._clock.wall())}
-        self._saw(await self._client.update(resources.LEASES, {**lease, "spec": spec}))
+        with self._logging("Failed to update lease"):
+            self._saw(await self._client.update(resources.LEASES, {**lease, "spec": spec}))
         return True
+
+    async def _read(self) -> dict[str, Any] | None:
+        try:
+            return await self._client.get(resources.LEASES, self._config.namespace, self._config.name)
+        except status.ApiError as error:
+            if not status.is_not_found(error):
+                raise
+            return None
+
+    @contextlib.contextmanager
+    def _logging(self, message: str) -> Iterator[None]:
+        """Log a failed request, which then ends the attempt. client-go has a message for each kind of request."""
+        try:
+            yield
+        except FAILURES as error:
+            if not _is_lost_race(error):
+                log.error(message, err=error, lock=f"{self._config.namespace}/{self._config.name}")
+            raise
 
     def _saw(self, lease: dict[str, Any]) -> None:
         before = self._observed.holder
@@ -249,8 +261,12 @@ class LeaderElector:
                 given_up = {"holderIdentity": "", "leaseDurationSeconds": 1, "renewTime": now, "acquireTime": now}
                 await self._client.update(resources.LEASES, {**lease, "spec": {**spec, **given_up}})
         except (*FAILURES, TimeoutError) as error:
-            log.error("Failed to release lock", err=error)
+            log.error("Failed to release lease", err=error)
 
 
 async def _run(lead: Callable[[], Awaitable[None]]) -> None:
     await lead()
+
+
+def _is_lost_race(error: Exception) -> bool:
+    return status.is_conflict(error) or status.is_already_exists(error)

@@ -13,7 +13,7 @@ from kubette.api import pod_conditions, pod_resources
 from kubette.apimachinery import meta
 from kubette.apimachinery.meta import key as key_of
 from kubette.apimachinery.objects import Object
-from kubette.apimachinery.status import ApiError
+from kubette.apimachinery.status import ApiError, is_not_found
 from kubette.client import resources
 from kubette.client.events import NORMAL, WARNING, NewRecorder
 from kubette.client.informer import Handler, InformerFactory
@@ -312,7 +312,11 @@ class Scheduler:
                 )
                 await self._client.delete(resources.PODS, metadata["namespace"], metadata["name"], uid=metadata["uid"])
             except FAILURES as error:
-                log.error("Failed to preempt pod", err=error, pod=key_of(victim), preemptor=key_of(pod))
+                victim_log = log.bind(preemptor=key_of(pod), victim=key_of(victim))
+                if is_not_found(error):
+                    victim_log.v(2, "Victim Pod is already deleted")
+                else:
+                    victim_log.error("Error occurred during async preemption", err=error)
                 continue
             note = f"Preempted by pod {pod['metadata']['uid']} on node {candidate.node}"
             self._recorders[_scheduler_name(pod)].event(
@@ -349,7 +353,7 @@ class Scheduler:
                     "status",
                 )
         except FAILURES as error:
-            log.error("Failed to update pod condition", err=error, pod=key_of(pod))
+            log.error("Error updating pod", err=error, pod=key_of(pod))
 
 
 def _with_kind(pod: Object) -> Object:

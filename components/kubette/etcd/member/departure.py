@@ -27,7 +27,7 @@ class Departure:
         members = self._state.membership.members
         if members and node not in members:
             return
-        log.error("This member has been removed from the cluster", peer=f"{node:x}")
+        log.warning("server error", err="the member has been permanently removed from the cluster", peer=f"{node:x}")
         self.removed.set()
         # The last voter may not know yet what a learner knows. Who joins knows of no member before the first entry.
         if not members or not members[node].is_learner:

@@ -259,4 +259,4 @@ class PostStart:
                 raise
             # An address that may not be an endpoint, as one of loopback, or a webhook in the way, which only a server
             # that is ready can remove.
-            log.error("Failed to sync the kubernetes service", err=error)
+            log.error("Unhandled Error", err=f"unable to sync kubernetes service: {error}")

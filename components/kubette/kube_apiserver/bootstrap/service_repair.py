@@ -90,7 +90,7 @@ class Repair:
         return await self._addresses.claim(finding.regarding, str(finding.what), finding.revision)
 
     async def _tell(self, finding: Finding) -> None:
-        log.error("Found a wrong allocation", err=finding.message)
+        log.error("Unhandled Error", err=finding.message)
         if finding.regarding is not None:
             try:
                 await Loopback(self._core).create(

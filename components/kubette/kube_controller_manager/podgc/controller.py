@@ -80,7 +80,7 @@ class PodGCController:
         except FAILURES as error:
             if not status.is_not_found(error):
                 self._errors.inc(namespace, plan.METRIC_REASONS[removal.why])
-                log.error("Failed to garbage collect pod", err=error, pod=meta.key(pod))
+                log.error(plan.FAILURE_MESSAGES[removal.why], err=error, pod=meta.key(pod))
 
     async def _fail(self, pod: Object, removal: plan.Removal) -> None:
         """What counts pods (a Job) must see how this one ended."""

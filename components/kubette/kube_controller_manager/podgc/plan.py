@@ -16,6 +16,12 @@ METRIC_REASONS = {
     "terminating and unscheduled": "unscheduled",
     "out of service": "out-of-service",
 }
+FAILURE_MESSAGES = {
+    "terminated": "Failed to delete terminated pod",
+    "orphaned": "Failed to delete orphaned pod",
+    "terminating and unscheduled": "Failed to delete unscheduled terminating pod",
+    "out of service": "Failed to delete terminating pod on out-of-service node",
+}
 
 
 @dataclass(frozen=True, slots=True)

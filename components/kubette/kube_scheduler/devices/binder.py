@@ -207,7 +207,7 @@ class ClaimBinder:
         removal = {"$patch": "delete", "uid": meta.uid(reservation.pod)}
         for claim in reservation.claims:
             patch = {"metadata": {"uid": meta.uid(claim)}, "status": {"reservedFor": [removal]}}
-            with _logged(claim):
+            with _logged("unreserve", claim):
                 written = await self._client.patch(
                     _CLAIMS, meta.namespace(claim), meta.name(claim), patch, PatchType.STRATEGIC, "status"
                 )
@@ -218,22 +218,25 @@ class ClaimBinder:
         self._forget(reservation)
 
     async def deallocate(self, claim: Object) -> None:
-        with _logged(claim):
+        with _logged("Status after running PostFilter plugins for pod", claim):
             await self._client.update(_CLAIMS, device_claims.deallocated(claim), "status")
 
     async def delete(self, claim: Object) -> None:
-        with _logged(claim):
+        with _logged("delete", claim):
             await self._client.update(_CLAIMS, device_claims.with_finalizer(claim, False))
             await self._client.delete(_CLAIMS, meta.namespace(claim), meta.name(claim), uid=meta.uid(claim))
 
 
 @contextlib.contextmanager
-def _logged(claim: Object) -> Iterator[None]:
-    """What fails here is repeated at the pod's next attempt, or by the claim controller."""
+def _logged(message: str, claim: Object) -> Iterator[None]:
+    """What fails here is repeated at the pod's next attempt, or by the claim controller.
+
+    The messages are upstream's.
+    """
     try:
         yield
     except (*FAILURES, SchedulingError) as error:
-        log.error("Failed to release resource claim", err=error, claim=meta.key(claim))
+        log.error(message, err=error, resourceclaim=meta.key(claim))
 
 
 def _new_id() -> str:

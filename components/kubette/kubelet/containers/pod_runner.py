@@ -222,7 +222,7 @@ class PodRunner:
         newest: dict[str, str] = {}
         for one in runtime.containers:
             newest.setdefault(one.name, one.log_path)
-            await self._ignore_missing(self._cri.remove_container(one.id))
+            await self._ignore_missing(self._cri.remove_container(one.id), "Failed to remove container")
             if one.log_path and one.log_path != newest[one.name]:
                 # The newest log stays: it counts the attempts.
                 Path(one.log_path).unlink(missing_ok=True)
@@ -448,11 +448,11 @@ class PodRunner:
                 removed.add(container.id)
         for sandbox in runtime.sandboxes[1:]:
             if not any(c.sandbox_id == sandbox.id and c.id not in removed for c in runtime.containers):
-                await self._ignore_missing(self._cri.remove_sandbox(sandbox.id))
+                await self._ignore_missing(self._cri.remove_sandbox(sandbox.id), "Failed to remove sandbox")
 
     async def remove_container(self, container: Container) -> None:
         """The container, its log and the link to it."""
-        await self._ignore_missing(self._cri.remove_container(container.id))
+        await self._ignore_missing(self._cri.remove_container(container.id), "Failed to remove container")
         if container.log_path:
             for path in [
                 Path(container.log_path),
@@ -467,8 +467,8 @@ class PodRunner:
         for container in runtime.containers:
             await self.remove_container(container)
         for sandbox in runtime.sandboxes:
-            await self._ignore_missing(self._cri.stop_sandbox(sandbox.id))
-            await self._ignore_missing(self._cri.remove_sandbox(sandbox.id))
+            await self._ignore_missing(self._cri.stop_sandbox(sandbox.id), "Failed to stop sandbox before removing")
+            await self._ignore_missing(self._cri.remove_sandbox(sandbox.id), "Failed to remove sandbox")
         if log_directory:
             shutil.rmtree(log_directory, ignore_errors=True)
 
@@ -485,12 +485,12 @@ class PodRunner:
                     link.unlink()
             shutil.rmtree(directory, ignore_errors=True)
 
-    async def _ignore_missing(self, call: Awaitable[None]) -> None:
+    async def _ignore_missing(self, call: Awaitable[None], failure: str) -> None:
         try:
             await call
         except CriError as error:
             if error.code != "NotFound":
-                log.error("Failed to remove from the runtime", err=error)
+                log.error(failure, err=error)
 
 
 def attempts_in_logs(log_directory: str, container: str) -> int:

@@ -16,6 +16,8 @@ from kubette.stdx.tasks import Scope
 
 log = logs.logger(__name__)
 
+_LIST_FAILED = "GenericPLEG: Unable to retrieve pods"
+_STREAM_FAILED = "failed to receive streaming container event"
 RELIST_S = 1.0
 EVENTED_RELIST_S = 300.0
 UNHEALTHY_AFTER_S = 180.0  # upstream's relistThreshold
@@ -77,7 +79,7 @@ class Pleg:
                 if not self._has_events:
                     log.info("Container runtime has no events, listing instead")
                 elif str(error) != told:
-                    log.error("Container runtime events are not available, listing instead", err=error)
+                    log.error(_STREAM_FAILED if self._streaming else _LIST_FAILED, err=error)
                 told = str(error)
             self._streaming = False
             await asyncio.sleep(RELIST_S)
@@ -101,4 +103,4 @@ class Pleg:
             try:
                 await self.relist()
             except CriError as error:
-                log.error("Failed to list the runtime's pods", err=error)
+                log.error(_LIST_FAILED, err=error)

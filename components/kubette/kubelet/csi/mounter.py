@@ -257,7 +257,7 @@ class Mounter:
                 await self._unpublish(uid, use)
                 break
             except (PluginError, OSError) as error:
-                log.error("Failed to unpublish volume", volume=identity.name, podUID=uid, err=error)
+                log.error("UnmountVolume.TearDown failed", volume=identity.name, podUID=uid, err=error)
                 text = f'UnmountVolume.TearDown failed for volume "{identity.name}" of CSI driver {identity.driver}'
                 if pod is None:
                     self._recorder.node(WARNING, "FailedUnMount", f"{text}: {error}")

@@ -100,7 +100,7 @@ class Stages:
                         await self._unstage(stage)
                 return
             except (PluginError, OSError) as error:
-                log.error("Failed to unstage volume", volume=volume.name, driver=volume.driver, err=error)
+                log.error("UnmountDevice failed", volume=volume.name, driver=volume.driver, err=error)
                 text = f'UnmountDevice failed for volume "{volume.name}" of CSI driver {volume.driver}: {error}'
                 self._recorder.node(WARNING, "FailedUnmountDevice", text)
             await self._drivers.wait_to_retry(volume.driver, failures)

@@ -135,7 +135,7 @@ class PluginManager:
                 named = f"plugin {plugin.name}" if plugin else "the plugin"
                 # A socket exists a moment before its server listens.
                 if failures or error.code != "Unavailable":
-                    log.error("Failed to register plugin", socket=path, err=error)
+                    log.error("RegisterPlugin error", socket=path, err=error)
                     text = f"Cannot register {named} at {path}: {error}"
                     self._recorder.node(WARNING, "FailedPluginRegistration", text)
             await self._deregister(registration)

@@ -211,7 +211,7 @@ class ClientCertificates(_Certificates):
                     pem = await self._request(client)
                     break
                 except (ApiError, TransportError) as error:
-                    log.error("Failed to request the node's client certificate, will retry", err=error)
+                    log.error("Failed while requesting a signed certificate from the control plane", err=error)
                     await asyncio.sleep(RETRY_S)
         self._store(pem)
         self._write_kubeconfig(document)

@@ -75,7 +75,7 @@ class EvictionManager:
                 due = self._observe()
                 evicted = await self._evict_writers() or await self._relieve(due)
             except (CriError, OSError) as error:
-                log.error("Eviction manager: failed to get statistics", err=error)
+                log.error("Eviction manager: failed to get summary stats", err=error)
             if not evicted:
                 with contextlib.suppress(TimeoutError):
                     async with cluster_time.timeout(PERIOD_S):

@@ -346,7 +346,7 @@ class VolumeManager:
             await self.tear_down(uid)
             log.v(2, "Cleaned up orphaned pod volumes dir", podUID=uid)
         except OSError as error:
-            log.error("Failed to clean up orphaned pod volumes dir", podUID=uid, err=error)
+            log.error("Failed to remove orphaned pod dir", podUID=uid, err=error)
 
     async def tear_down(self, uid: str, pod: Object | None = None) -> None:
         """Remove everything of a pod that has ended. `pod` gets the events of a CSI driver that fails."""

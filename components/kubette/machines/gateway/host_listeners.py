@@ -138,7 +138,7 @@ class HostListeners:
         else:
             reason = (error.strerror or str(error)).lower()
         if reason != listener.error:
-            log.error(
+            log.warning(
                 "Failed to open host port, trying again until it is free",
                 err=reason,
                 address=binding.address,
