@@ -20,7 +20,7 @@ from typing import Any
 
 import pytest
 
-from harness import judges, leftover_check, scheduling
+from harness import judges, leftover_check, log_check, scheduling
 from harness.api import Api
 from harness.cluster import Cluster
 from harness.course_rows import STYLES
@@ -76,7 +76,7 @@ def pytest_runtest_teardown(item: pytest.Item, nextitem: pytest.Item | None) -> 
         leave_no_cluster_idle(item, nextitem)
         surprises = take_surprises(item)
     if surprises:
-        pytest.fail("\n".join(["The cluster's logs show what they should not:", *surprises]), pytrace=False)
+        pytest.fail("\n".join([log_check.HEADING, *surprises]), pytrace=False)
 
 
 def leave_no_cluster_idle(item: pytest.Item, nextitem: pytest.Item | None) -> None:

@@ -102,6 +102,7 @@ def test_the_chain_is_called_forwards_for_add_and_backwards_for_del(bare):
     assert note["prevResult"]["ips"] == deletion["prevResult"]["ips"] == [{"address": f"{address}/32"}]
 
 
+@pytest.mark.logs("coredns .* failed its probe")  # Its pods stay on the former network.
 def test_a_plugin_that_is_appended_to_the_built_in_network_is_called_after_it(bare):
     network = pod_network.conflist("10.244.0.0/24")
     network["plugins"].append({"type": "note"})

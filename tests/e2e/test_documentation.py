@@ -102,9 +102,8 @@ def test_every_command_of_the_document_works(
             eventually(partial(type_step, session, document, step), lambda _: True)
         else:
             type_step(session, document, step)
-        logs.collect(directory / "home")
-    # Many documents provoke errors on purpose.
-    assert logs.take_surprises(["logged an error: "]) == []
+        logs.collect(directory / "home", faults_only=True)  # Many documents provoke errors on purpose.
+    logs.check()
 
 
 @cache

@@ -67,6 +67,7 @@ def started(world: World, user: str, *flags: str) -> Iterator[Cluster]:
             raise
         finally:
             cluster.remove()
+        assert cluster.surprises() == []
 
 
 def call(pid: int, kind: str, host: str, port: int, size: int = 100) -> str:

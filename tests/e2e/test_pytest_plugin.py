@@ -15,7 +15,7 @@ from pathlib import Path
 import psutil
 import pytest
 
-from harness import judges, oci_images
+from harness import judges, log_check, oci_images
 from harness.documentation import ROOT, blocks
 from harness.eventually import eventually
 
@@ -41,7 +41,7 @@ def test_fails(kubette_cluster, kubectl, chaos):
 that found no server
         events.until(lambda event: event.object["reason"] == "Started" and event.name.startswith("talker"))
     with cluster.cluster_dir.gateway_log.open("a") as log:
-        print("Task exception was never retrieved", file=log)
+        print("Task exception was never retrieved (planted)", file=log)
     chaos.pause("kube-scheduler")
     kubectl("get", "nonsense")
 
@@ -88,6 +88,12 @@ def test_only_the_file_cost_a_boot():
 def home() -> Iterator[Path]:
     with tempfile.TemporaryDirectory(prefix="kubette-plugin-") as folder:
         yield Path(folder)
+
+
+@pytest.fixture(autouse=True)
+def no_faults(home: Path) -> Iterator[None]:
+    with log_check.no_faults_in(home, expected=["planted"]):
+        yield
 
 
 def start_pytest(project: Path, home: Path, *args: str) -> subprocess.Popen[str]:

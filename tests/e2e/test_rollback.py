@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 import kubette
-from harness import mischief
+from harness import log_check, mischief
 from harness.eventually import eventually
 from kubette.tools.checkpoints import facts, survey
 
@@ -52,6 +52,7 @@ def own():
     with (
         tempfile.TemporaryDirectory(prefix="kubette-back-") as home,
         kubette.Cluster.create(workers=1, home=home) as made,
+        log_check.no_faults_in(Path(home)),
     ):
         made.apply(INSTALLED)
         mischief.wait_ready(made, "database")

@@ -136,9 +136,16 @@ class Cluster:
     def status(self) -> Any:
         return json.loads(self("status", "-o", "json"))
 
+    def stop(self) -> None:
+        """Shut it down if it runs. All its programs lose their peers at once, so only their faults are surprises."""
+        self._logs.collect(self.home)
+        if layout.Layout(self.home / self.name).is_running():
+            self.run("down")
+            self._logs.collect(self.home, faults_only=True)
+
     def remove(self) -> None:
         """Whatever became of it."""
-        self._logs.collect(self.home)
+        self.stop()
         self.run("down", "--purge")
         shutil.rmtree(self.home, ignore_errors=True)
 

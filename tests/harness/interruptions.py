@@ -13,7 +13,7 @@ from pathlib import Path
 import psutil
 import yaml
 
-from harness import addon_images, cut_short, upstream, warm_programs
+from harness import addon_images, cut_short, log_check, upstream, warm_programs
 from harness.cluster import CONTROL_PLANE, Cluster
 from harness.cut_short import Cut
 from harness.eventually import eventually
@@ -78,6 +78,7 @@ class Desk:
         self.user = user
         self.cluster = Cluster("kubette", self.disk)
         self.other_port = free_port()
+        self._logs = log_check.Logs()
         self.disk.mkdir()
         directory.chmod(0o755)
         if os.geteuid() == 0:
@@ -91,6 +92,7 @@ class Desk:
         self.clear()
         if self.disk.is_mount():
             subprocess.run(["umount", "--lazy", self.disk], check=True)
+        self._logs.check()
 
     def __getitem__(self, name):
         """Return the value of a placeholder in a command, and make the file that it names."""
@@ -110,6 +112,7 @@ class Desk:
         """Return the exit code and the output of a kubette command."""
         environment = self.cluster.environment | {"CUT_SHORT_USER": self.user} | (cut.environment() if cut else {})
         words = line.format_map(self).split()
+        self._logs.collect(self.cluster.home, faults_only=True)  # The command may delete the logs.
         code, out, err = warm_programs.run(
             cut_short.__name__,
             words,

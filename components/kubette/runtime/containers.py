@@ -476,8 +476,10 @@ class Containers:
         exited = self._exited.pop(container.id, None)
         if exited is not None:
             exited.set()
+        labels = container.labels
         log.info(
             "Container exited",
+            pod=f"{labels.get('io.kubernetes.pod.namespace', '')}/{labels.get('io.kubernetes.pod.name', '')}",
             container=container.id[:12],
             name=container.config.metadata.name,
             exitCode=code,

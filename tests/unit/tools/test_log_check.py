@@ -10,7 +10,7 @@ from harness import log_check
 from kubette.component_base import logs
 from kubette.etcd.zap_log import ZapSink
 from kubette.init.journal import Journal
-from kubette.machines import layout, spec
+from kubette.machines import layout, ownership, spec
 from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.tools.log_check import incidents, reader
 from kubette.tools.log_check.incidents import Kind, Line
@@ -24,6 +24,12 @@ async def main():
     await asyncio.sleep(0)
 asyncio.run(main())
 """
+EXITED = 'I1229 01:46:04.3 5 containers.py] "Container exited" pod="{}" name="{}" exitCode={} reason="{}"'
+UNHEALTHY = (
+    'I1229 01:46:04.3 4 container_stopper.py] "Message for Container of pod" containerName="{0}" '
+    'pod="kube-system/{0}-node01" containerMessage="Container {0} failed liveness probe, will be restarted"'
+)
+NO_ETCD = 'E1229 01:46:04.3 4 feed.py] "Failed to watch etcd" err="connection refused"'
 PANIC = 'E1229 01:46:04.375511       4 server.py] "Recovered from a panic" err="x" exception="KeyError"'
 
 
@@ -113,7 +119,8 @@ def test_a_death_is_a_crash_unless_somebody_killed_the_program(line, crashes):
 
 @pytest.fixture
 def cluster_dir(tmp_path):
-    made = layout.Layout(tmp_path)
+    made = layout.Layout(tmp_path / "kubette")
+    ownership.claim(made.root)
     made.save(spec.plan("kubette", 1, 2, "v1.36.2"))
     return made
 
@@ -137,12 +144,47 @@ def test_each_line_is_read_once_across_a_rotation(cluster_dir):
 def test_only_the_recent_faults_of_our_own_programs_count(cluster_dir):
     journal = journal_of(cluster_dir, "node02")
     journal.write("mine.service", "python", 9, 6, "Traceback (most recent call last):")
-    for unit, container in (("cri-a.scope", "kube-proxy"), ("cri-b.scope", "web")):
-        journal.manager(6, f"Starting {unit} - cri container {container}...", unit)
-        journal.manager(4, f"{unit}: Main process exited, code=dumped, status=11/SEGV", unit)
-    for pod, stamp in (("kube-system_a_1", "2999"), ("kube-system_b_2", "2001"), ("default_c_3", "2999")):
+    for pod in ("kube-system/kube-proxy-x", "default/kube-proxy-x", "kube-system/mine"):
+        journal.write("containerd.service", "containerd", 5, 6, EXITED.format(pod, "kube-proxy", 139, "Error"))
+    journal.write("containerd.service", "containerd", 5, 6, EXITED.format("kube-system/web-x", "web", 139, "Error"))
+    years = {
+        "kube-system_etcd-a_1": 2999,
+        "kube-system_etcd-b_2": 2001,
+        "default_etcd-c_3": 2999,
+        "kube-system_d_4": 2999,
+    }
+    for pod, stamp in years.items():
         path = cluster_dir.machine_root("controlplane") / f"var/log/pods/{pod}/etcd/0.log"
         path.parent.mkdir(parents=True)
         path.write_text(f"{stamp}-01-01T00:00:00.123456789Z stderr F {PANIC}\n")
     faults = reader.recent_faults(cluster_dir)
     assert [(each.program, each.place) for each in faults] == [("etcd", "controlplane"), ("kube-proxy", "node02")]
+
+
+def surprises_of(cluster_dir):
+    found = log_check.Logs()
+    found.collect(cluster_dir.root.parent)
+    return [surprise.partition(":")[0] for surprise in found.take_surprises()]
+
+
+def test_a_kill_fails_a_test_only_if_memory_ran_out(cluster_dir):
+    journal = journal_of(cluster_dir, "node01")
+    for name, reason in (("coredns", "OOMKilled"), ("etcd", "Error")):
+        journal.write(
+            "containerd.service", "containerd", 5, 6, EXITED.format(f"kube-system/{name}-x", name, 137, reason)
+        )
+    assert surprises_of(cluster_dir) == ["coredns on node01 ran out of memory"]
+    assert reader.recent_faults(cluster_dir) == []  # A user may have lowered the limit.
+
+
+def test_an_outage_excuses_the_failed_probes_of_only_the_components_that_it_hit(cluster_dir):
+    journal = journal_of(cluster_dir, "node01")
+    journal.write("kube-apiserver.service", "kube-apiserver", 7, 6, NO_ETCD)
+    for name in ("etcd", "kube-apiserver", "kube-scheduler"):
+        journal.write("kubelet.service", "kubelet", 4, 6, UNHEALTHY.format(name))
+    assert surprises_of(cluster_dir) == ["kube-scheduler on node01 failed its probe"]
+
+
+def test_a_fault_is_found_in_a_home_that_the_harness_only_follows(cluster_dir):
+    with pytest.raises(AssertionError, match="internal error"), log_check.no_faults_in(cluster_dir.root.parent):
+        journal_of(cluster_dir, "node01").write("kubelet.service", "kubelet", 4, 6, PANIC)

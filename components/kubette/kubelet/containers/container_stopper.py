@@ -61,6 +61,14 @@ class ContainerStopper:
             grace_s = _grace_s(pod, kill, spec)
         if pod is not None:
             self._recorder.pod(pod, NORMAL, "Killing", kill.message, container.name)
+        if pod is not None and kill.reason in _PROBE_FIELDS:
+            # Upstream logs this only with -v=2. But the event is lost if the container is the API server or etcd.
+            log.info(
+                "Message for Container of pod",
+                containerName=container.name,
+                pod=pod_spec.key(pod),
+                containerMessage=kill.message,
+            )
         began = self._clock.monotonic()
         async with tasks.Scope() as scope:
             # A hook that outlasts the grace period is not cancelled. It ends with its container.

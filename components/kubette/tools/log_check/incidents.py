@@ -1,15 +1,15 @@
 """Pure: the lines of a log that tell of trouble.
 
-A *fault* is kubette's own: no input and no outage excuses it. An error line may be the right response to either.
+A *fault* is kubette's own: no input and no outage excuses it. An error line or a restart may follow from either.
 Only the start of a line and its structure count, because a line may quote the output of a user's Python program.
 """
 
 import enum
 import json
 import re
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, replace
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 TRACEBACK_LINES_MAX = 60
 # Nobody sends these to stop a program. The kernel or the program itself raises them.
@@ -31,7 +31,7 @@ _OF_INTERPRETER = (
 _PANIC_OF_DNS = "[ERROR] Recovered from panic"
 _QUOTED = r'"((?:[^"\\]|\\.)*)"'
 _KLOG = re.compile(rf"([IWE])\d{{4}} [\d:.]+ +\d+ \w+\.py\] {_QUOTED}(.*)")
-_PAIR = re.compile(rf" (\w+)=(?:{_QUOTED}|\S*)")
+_PAIR = re.compile(rf" (\w+)=(?:{_QUOTED}|(\S*))")
 _KILLED = re.compile(r"\S+: Main process exited, code=(?:killed|dumped), status=(\d+)")
 _GATEWAY_ENDED = re.compile(r'W.*\] "Gateway ended and was started again" status=(-?\d+)')
 
@@ -42,6 +42,8 @@ class Kind(enum.StrEnum):
     WARNING = "logged a warning of Python"
     INTERNAL_ERROR = "logged an internal error"
     ERROR = "logged an error"
+    FAILED_PROBE = "failed its probe"
+    OUT_OF_MEMORY = "ran out of memory"
 
 
 class Line(NamedTuple):
@@ -66,10 +68,15 @@ class Incident:
 
     @property
     def is_fault(self) -> bool:
-        return self.kind is not Kind.ERROR
+        return self.kind not in (Kind.ERROR, Kind.FAILED_PROBE, Kind.OUT_OF_MEMORY)
 
     def __str__(self) -> str:
         return f"{self.program} on {self.place} {self.kind}: {self.text}"
+
+
+def is_named_like_component(pod: str, container: str) -> bool:
+    """`pod` is NAMESPACE/NAME. A component's pod is in kube-system, and is named after its container."""
+    return pod.startswith(f"kube-system/{container}-")
 
 
 def find(lines: Iterable[Line]) -> Iterator[Incident]:
@@ -103,11 +110,29 @@ def _of_line(line: Line) -> Incident | None:
     if line.text.startswith(_PANIC_OF_DNS):
         return Incident(Kind.INTERNAL_ERROR, *line)
     if klog := _KLOG.fullmatch(line.text):
-        keys = [pair[1] for pair in _PAIR.finditer(klog[3])]
-        return _of_entry(line, f'"{klog[2]}"{klog[3]}', is_error=klog[1] == "E", is_internal="exception" in keys)
+        pairs = {key: quoted or bare for key, quoted, bare in _PAIR.findall(klog[3])}
+        if end := _of_containers_end(line, klog[2], pairs):
+            return end
+        return _of_entry(line, f'"{klog[2]}"{klog[3]}', is_error=klog[1] == "E", is_internal="exception" in pairs)
     if line.text.startswith("{") and ".py" in line.text:
         return _of_json(line)
     return None
+
+
+def _of_containers_end(line: Line, message: str, pairs: Mapping[str, Any]) -> Incident | None:
+    """A signal does not show who sent it. But the kubelet logs a failed probe, and the runtime logs each exit."""
+    container = str(pairs.get("containerName") or pairs.get("name"))
+    if not is_named_like_component(str(pairs.get("pod")), container):
+        return None
+    line = line._replace(program=container)
+    if message == "Message for Container of pod":
+        return Incident(Kind.FAILED_PROBE, *line._replace(text=str(pairs.get("containerMessage"))))
+    code = str(pairs.get("exitCode"))
+    if message != "Container exited" or not code.isdecimal():
+        return None
+    if pairs.get("reason") == "OOMKilled":
+        return Incident(Kind.OUT_OF_MEMORY, *line._replace(text="the kernel killed it"))
+    return _of_signal(line, int(code) - 128)
 
 
 def _of_gateways_end(line: Line, status: int) -> Incident | None:
@@ -131,6 +156,8 @@ def _of_json(line: Line) -> Incident | None:
         return None
     if ".py" not in str(entry.get("caller")):
         return None
+    if end := _of_containers_end(line, str(entry.get("msg")), entry):
+        return end
     is_error = entry["level"] == "error" if "level" in entry else "v" not in entry
     cause = entry.get("err") or entry.get("error")
     text = f'"{entry.get("msg")}"' + (f' err="{cause}"' if cause else "")

@@ -9,25 +9,13 @@ from collections.abc import Collection, Iterable, Iterator
 from pathlib import Path
 
 from kubette.machines import clocks, layout, spec
+from kubette.tools.chaos import names
 from kubette.tools.log_check import incidents
 from kubette.tools.log_check.incidents import Incident, Line
 
 RECENT_S = 3600.0
 HOST = "the host"
-COMPONENTS = frozenset(
-    {
-        "containerd",
-        "coredns",
-        "etcd",
-        "hollow-nodes",
-        "kube-apiserver",
-        "kube-controller-manager",
-        "kube-proxy",
-        "kube-scheduler",
-        "kubelet",
-    }
-)
-_CONTAINER_STARTS = re.compile(r"Starting (\S+) - cri container (\S+)\.\.\.")
+COMPONENTS = frozenset({*names.COMPONENTS, "hollow-nodes"})
 _CRI_LINE = re.compile(r"(\S+) (?:stdout|stderr) [FP] (.*)")
 _HEAD_BYTES = 256
 
@@ -52,7 +40,6 @@ class Reader:
         self._cluster_dir = cluster_dir
         # A file is known by its place and its first line, because rotation renames it and a rollback may replace it.
         self._offsets: dict[tuple[Path, bytes], int] = {}
-        self._containers: dict[str, str] = {}  # The names of containers, by their units.
 
     def read(self) -> list[Incident]:
         try:
@@ -60,10 +47,11 @@ class Reader:
         except (spec.SpecError, OSError):
             return []
         ours = COMPONENTS - cluster.foreign_programs.keys() - ({"containerd"} if cluster.has_containerd else set())
-        logs = [*self._of_host(cluster)]
+        found = _incidents_in(self._of_host(cluster))
         for machine in cluster.machines:
-            logs += self._of_machine(machine.name, ours)
-        return [incident for lines in logs for incident in incidents.find(lines)]
+            # Our kubelet and runtime also log the end of programs that are not ours.
+            found += [each for each in _incidents_in(self._of_machine(machine.name, ours)) if each.program in ours]
+        return found
 
     def _of_host(self, cluster: spec.Cluster) -> Iterator[Iterable[Line]]:
         directory = self._cluster_dir.supervisor_log.parent
@@ -81,11 +69,12 @@ class Reader:
 
     def _of_machine(self, machine: str, ours: Collection[str]) -> Iterator[Iterable[Line]]:
         root = self._cluster_dir.machine_root(machine)
-        # The archived files come first, because a container's name may be in one of them.
         for path in (*_listed(root, "var/log/journal/system@*.jsonl"), root / "var/log/journal/system.jsonl"):
             yield (line for line in self._of_journal(path, machine) if line.program in ours)
         for path in _listed(root, "var/log/pods/kube-system_*/*/*.log"):
-            if path.parent.name in ours:
+            container = path.parent.name
+            pod = path.parents[1].name.replace("_", "/", 1)
+            if container in ours and incidents.is_named_like_component(pod, container):
                 yield self._of_container(path, machine)
 
     def _of_journal(self, path: Path, machine: str) -> Iterator[Line]:
@@ -94,10 +83,7 @@ class Reader:
                 time_us, _, _, unit, _, _, _, message = json.loads(text)
             except (ValueError, TypeError):
                 continue  # A power cut has torn the line.
-            if starts := _CONTAINER_STARTS.fullmatch(message):
-                self._containers[starts[1]] = starts[2]
-            program = self._containers.get(unit) or unit.removesuffix(".service")
-            yield Line(program, machine, time_us / 1e6, message)
+            yield Line(unit.removesuffix(".service"), machine, time_us / 1e6, message)
 
     def _of_container(self, path: Path, machine: str) -> Iterator[Line]:
         for text in self._new_lines(path, path.parent):
@@ -119,6 +105,10 @@ class Reader:
         whole = data[: data.rfind(b"\n") + 1]
         self._offsets[key] = offset + len(whole)
         return whole.decode(errors="replace").split("\n")[:-1]
+
+
+def _incidents_in(logs: Iterable[Iterable[Line]]) -> list[Incident]:
+    return [incident for lines in logs for incident in incidents.find(lines)]
 
 
 def _listed(root: Path, pattern: str) -> list[Path]:
