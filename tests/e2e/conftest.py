@@ -6,7 +6,8 @@
 - A file that needs another shape (three control planes, an old release, a cluster to break) makes it with `new_cluster`
   in a module fixture and removes it there.
 - A test also fails if a program of its clusters has crashed or logged what it should not (`harness/log_check.py`), or
-  if something is left of the pods that it deleted in the shared cluster. `@pytest.mark.logs(PATTERN)` expects a line.
+  if something is left of what it deleted in a cluster that `stays_healthy`.
+  `@pytest.mark.logs(PATTERN)` expects a line.
 - When a test fails its report ends with the state of the clusters.
 """
 
@@ -151,7 +152,7 @@ def style(request: pytest.FixtureRequest) -> str:
 @pytest.fixture(scope="session")
 def shared_cluster(style: str, new_cluster: Callable[..., Cluster]) -> Iterator[Cluster]:
     """Running or not."""
-    made = new_cluster(f"e2e-{style}")
+    made = new_cluster(f"e2e-{style}", stays_healthy=True)
     yield made
     made.remove()
 
@@ -170,10 +171,11 @@ def cluster(style: str, shared_cluster: Cluster) -> Cluster:
 
 @pytest.fixture(autouse=True)
 def nothing_is_left(request: pytest.FixtureRequest) -> Iterator[None]:
-    shared = request.getfixturevalue("cluster") if "shared_cluster" in request.fixturenames else None
     yield
-    if shared is not None and (left := leftover_check.lasting(shared)):
-        pytest.fail("\n".join(["Something is left of deleted pods:", *left]), pytrace=False)
+    used = {one.name: one for one in request.node.funcargs.values() if isinstance(one, Cluster)}
+    for one in used.values():
+        if one.stays_healthy and one.is_running() and (left := leftover_check.lasting(one)):
+            pytest.fail("\n".join(["Something is left of deleted objects:", *left]), pytrace=False)
 
 
 @pytest.fixture

@@ -1,6 +1,7 @@
 """`kubette check` on a whole cluster, and the measurements that are made with it."""
 
 import json
+import os
 import re
 import subprocess
 import sys
@@ -16,6 +17,7 @@ from harness.eventually import eventually
 from harness.kubectl import Kubectl
 from kubette.machines import layout
 from kubette.tools.chaos.api import Chaos
+from kubette.tools.check import holdings, leftovers
 
 BENCH = Path(__file__).parents[2] / "scripts" / "bench"
 
@@ -80,6 +82,42 @@ def test_a_crash_and_a_leftover_are_reported_although_the_cluster_has_recovered(
     assert found["logs"] == [crash]
     assert f"node01 still has the mount {stray}" in found["leftovers"]
     cluster.remove()
+
+
+@pytest.mark.style("kubeadm")
+def test_the_search_for_leftovers_sees_what_a_machine_really_holds(cluster: Cluster) -> None:
+    """The search knows the paths and formats of other programs, and would go blind if they changed."""
+    init_pid = next(each["pid"] for each in cluster.status()["machines"] if each["name"] == "node01")
+    disk = layout.Layout(cluster.home / cluster.name).machine_root("node01")
+    wanted = ["the record ", "the unit ", "the link ", "the path /var/log/pods/", "the path /run/containerd/"]
+    if os.geteuid() == 0:
+        wanted.append("firewall rules of Service default/kubernetes")
+
+    def unseen() -> list[str]:
+        ownerless = holdings.of_machine(disk, init_pid)._replace(sandboxes=(), containers=())
+        found = "\n".join(leftovers.find(ownerless, (), ()))
+        return [phrase for phrase in wanted if phrase not in found]
+
+    eventually(unseen, lambda phrases: not phrases)
+
+
+@pytest.mark.long
+def test_a_restart_by_a_probe_and_a_fault_during_the_shutdown_are_surprises(new_cluster) -> None:
+    cluster = new_cluster("hung")
+    cluster.boot_prepared(workers=0)
+    probe = {"exec": {"command": ["false"]}, "failureThreshold": 1}
+    patch = {"spec": {"template": {"spec": {"containers": [{"name": "kube-proxy", "livenessProbe": probe}]}}}}
+    cluster("clock", "+10m")  # The errors of the boot would excuse the restart.
+    cluster.kubectl("patch", "daemonset/kube-proxy", "--namespace=kube-system", f"--patch={json.dumps(patch)}")
+    assert "kube-proxy on controlplane failed its probe" in eventually(cluster.surprises, timeout_s=180)[0]
+
+    drop_in = "[Service]\nExecStop=/bin/echo Task was destroyed but it is pending"
+    directory = "/etc/systemd/system/kubelet.service.d"
+    cluster.typed("controlplane", f"mkdir -p {directory} && echo '{drop_in}' > {directory}/last.conf")
+    cluster.typed("controlplane", "systemctl daemon-reload")
+    cluster.remove()
+    (surprise,) = cluster.surprises(["failed its probe"])
+    assert "Task was destroyed" in surprise
 
 
 @pytest.mark.long

@@ -44,7 +44,7 @@ NODE = "controlplane"
 
 @pytest.fixture(scope="module")
 def bare(new_cluster) -> Iterator[Cluster]:
-    cluster = new_cluster("cni")
+    cluster = new_cluster("cni", stays_healthy=True)
     cluster.up("--workers=0", "--disable-default-cni")
     yield cluster
     cluster.remove()

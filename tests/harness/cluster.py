@@ -26,7 +26,10 @@ CONTROL_PLANE = ("etcd", "kube-apiserver", "kube-controller-manager", "kube-sche
 
 @dataclass
 class Cluster:
-    """`as_user` is put before each command (`runuser -u NAME --`), for the clusters of an ordinary user."""
+    """`as_user` is put before each command (`runuser -u NAME --`), for the clusters of an ordinary user.
+
+    `stays_healthy` promises that its API and its nodes work after each test, so that they can be expected to clean up.
+    """
 
     name: str
     directory: Path
@@ -34,6 +37,7 @@ class Cluster:
     program: str = KUBETTE
     kubectl_program: str = ""
     api_port: int = field(default_factory=free_port)
+    stays_healthy: bool = False
     up_output: str = ""  # of the first `up`
     _logs: log_check.Logs = field(default_factory=log_check.Logs)
 
@@ -136,10 +140,13 @@ class Cluster:
     def status(self) -> Any:
         return json.loads(self("status", "-o", "json"))
 
+    def is_running(self) -> bool:
+        return layout.Layout(self.home / self.name).is_running()
+
     def stop(self) -> None:
         """Shut it down if it runs. All its programs lose their peers at once, so only their faults are surprises."""
         self._logs.collect(self.home)
-        if layout.Layout(self.home / self.name).is_running():
+        if self.is_running():
             self.run("down")
             self._logs.collect(self.home, faults_only=True)
 

@@ -1,4 +1,4 @@
-"""Looks for what the machines of a test's cluster still hold for deleted pods, as `kubette check` does."""
+"""Looks for what the machines of a test's cluster still hold for deleted pods and Services, as `kubette check` does."""
 
 import time
 
@@ -6,6 +6,7 @@ from harness.api import Api
 from harness.cluster import Cluster
 from harness.eventually import eventually
 from harness.kubectl import TIMEOUT_S
+from kubette.apimachinery import meta
 from kubette.machines import client, layout
 from kubette.tools.check import holdings, leftovers
 
@@ -18,18 +19,22 @@ def lasting(cluster: Cluster) -> list[str]:
     """Return what is left over now and does not go away."""
     give_up = time.monotonic() + SETTLE_S
     # The API server may still be starting after the test.
-    left = eventually(lambda: _look(cluster), lambda _: True, timeout_s=SETTLE_S)
+    left = eventually(lambda: look(cluster), lambda _: True, timeout_s=SETTLE_S)
     while left and time.monotonic() < give_up:
         time.sleep(AGAIN_S)
-        left &= _look(cluster)
+        left &= look(cluster)
     return sorted(left)
 
 
-def _look(cluster: Cluster) -> set[str]:
+def look(cluster: Cluster) -> set[str]:
     cluster_dir = layout.Layout(cluster.home / cluster.name)
     with client.Control(cluster_dir) as control:
         inits = {machine["name"]: machine["pid"] for machine in control.status()["machines"] if machine["pid"]}
-    held = {name: holdings.of_machine(cluster_dir.machine_root(name), pid) for name, pid in inits.items()}
+    is_ours = holdings.has_own_node_programs(cluster_dir.load())
+    held = {name: holdings.of_machine(cluster_dir.machine_root(name), pid, is_ours) for name, pid in inits.items()}
     with Api(cluster.kubeconfig, TIMEOUT_S) as api:
         uids = {pod["metadata"]["uid"] for pod in api("GET", "/api/v1/pods")["items"]}
-    return {f"{name} still has {thing}" for name, each in held.items() for thing in leftovers.find(each, uids)}
+        services = set(map(meta.key, api("GET", "/api/v1/services")["items"]))
+    return {
+        f"{name} still has {thing}" for name, each in held.items() for thing in leftovers.find(each, uids, services)
+    }

@@ -11,11 +11,10 @@ from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass
 from typing import Any
 
-from harness import node_plugins, pod_kinds
+from harness import leftover_check, node_plugins, pod_kinds
 from harness.api import Api
 from harness.cluster import Cluster
 from harness.eventually import eventually
-from harness.node_leftovers import leftovers
 from harness.pod_kinds import KINDS, NODE, SLEEP, Kind, Place
 from kubette.apimachinery.objects import Object
 from kubette.stdx.mappings import get_in
@@ -202,7 +201,9 @@ class Node:
         eventually(lagging, lambda found: not found, TIMEOUT_S, what)
 
     def _leftovers(self) -> list[str]:
-        return leftovers(self._cluster, NODE, {pod["metadata"]["uid"] for pod in self._pods().values()})
+        # The test's device driver keeps a file for each claim until the kubelet has it unprepared.
+        prepared = self._cluster.typed(NODE, "test ! -d /run/cdi || find /run/cdi -type f").split()
+        return [*leftover_check.look(self._cluster), *prepared]
 
 
 def _at(cases: list[Case], *moments: str) -> list[Case]:

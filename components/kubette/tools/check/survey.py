@@ -9,6 +9,7 @@ import contextlib
 import json
 from collections.abc import AsyncIterator, Awaitable, Callable, Mapping
 
+from kubette.apimachinery import meta
 from kubette.client import discovery, resources, rest
 from kubette.cluster.access import on_machines
 from kubette.tools.check import copies, holdings, leftovers, node_rules, processes, running, service_rules
@@ -135,19 +136,22 @@ class Survey:
 
     async def leftovers(self) -> Sight:
         # The machines come first, for the same reason as with orphans.
+        is_ours = holdings.has_own_node_programs(self._site.cluster_dir.load())
         held = {
-            name: holdings.of_machine(self._site.cluster_dir.machine_root(name), pid)
+            name: holdings.of_machine(self._site.cluster_dir.machine_root(name), pid, is_ours)
             for name, (_, pid) in self._site.machines().items()
         }
         try:
             async with self._api() as api:
                 pods, _ = await api.list_all(resources.PODS, metadata_only=True)
+                services, _ = await api.list_all(resources.SERVICES, metadata_only=True)
         except rest.FAILURES as error:
             return Sight(unseen=[f"the API: {error}"])
         uids = {pod["metadata"]["uid"] for pod in pods}
+        service_keys = set(map(meta.key, services))
         sight = Sight(count(len(held), "machine"))
         for name, each in held.items():
-            sight.wrong |= {f"{name} still has {thing}": [] for thing in leftovers.find(each, uids)}
+            sight.wrong |= {f"{name} still has {thing}": [] for thing in leftovers.find(each, uids, service_keys)}
         return sight
 
     async def logs(self, recorded_s: float) -> Sight:
