@@ -17,7 +17,7 @@ from kubette.apimachinery.objects import Object
 from kubette.machines import client, layout
 
 COPIES = 4
-ROUNDS_MAX = 5
+ROUNDS_MAX = 10
 NODE = "controlplane"
 METRICS = {
     "kube-apiserver": "https://127.0.0.1:6443",
@@ -101,7 +101,6 @@ def test_tasks_and_descriptors_go_with_their_objects(new_cluster: Callable[..., 
     for number in range(1, ROUNDS_MAX + 1):
         run_round(cluster, number)
         counts = count(cluster, token)
-        print(growing, counts)
         for what, amounts in growing.items():
             amounts.append(counts.get(what, 0))
         # Half the growth of a leak counts, because a connection or a request may end between two counts.

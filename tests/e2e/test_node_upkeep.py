@@ -21,7 +21,7 @@ SETTINGS = {
 
 @pytest.fixture(scope="module")
 def own(new_cluster: Callable[..., Cluster]) -> Iterator[Cluster]:
-    cluster = new_cluster("upkeep", stays_healthy=True)
+    cluster = new_cluster("upkeep")
     cluster.boot_prepared(workers=1)
     for name, value in SETTINGS.items():
         cluster.on(NODE, "sed", "-i", "-e", f"1a {name}: {value}", "-e", f"/^{name}:/d", "/var/lib/kubelet/config.yaml")
