@@ -171,8 +171,9 @@ def cluster(style: str, shared_cluster: Cluster) -> Cluster:
 
 @pytest.fixture(autouse=True)
 def nothing_is_left(request: pytest.FixtureRequest) -> Iterator[None]:
+    fixtures = request.node.funcargs  # pytest fills this in later, and drops its own reference after a Ctrl-C.
     yield
-    used = {one.name: one for one in request.node.funcargs.values() if isinstance(one, Cluster)}
+    used = {one.name: one for one in fixtures.values() if isinstance(one, Cluster)}
     for one in used.values():
         if one.stays_healthy and one.is_running() and (left := leftover_check.lasting(one)):
             pytest.fail("\n".join(["Something is left of deleted objects:", *left]), pytrace=False)
