@@ -14,8 +14,8 @@ from pathlib import Path
 import psutil
 import pytest
 
-from harness import outside
-from harness.cluster import KUBETTE, Cluster
+from harness import outside, users
+from harness.cluster import Cluster
 from harness.eventually import eventually
 from harness.outside import ECHO_PORT, NAME, PRIVATE_PORT, SERVER, SHARED_PORT, World
 from kubette.machines import spec
@@ -23,7 +23,6 @@ from kubette.machines.gateway.egress import uplink
 
 pytestmark = [pytest.mark.root, pytest.mark.needs(*outside.NEEDS, "nsenter", "setpriv", "nft")]
 
-NOBODY = ("setpriv", "--reuid=65534", "--regid=65534", "--clear-groups", "env", "-C", "/", "HOME=/nonexistent")
 CALLER = """
 import errno, os, socket, sys, threading
 kind, address, said = sys.argv[1], (sys.argv[2], int(sys.argv[3])), os.urandom(int(sys.argv[4]))
@@ -53,11 +52,9 @@ def world() -> Iterator[World]:
 @contextlib.contextmanager
 def started(world: World, user: str, *flags: str) -> Iterator[Cluster]:
     """One machine, by a user who has never heard of --offline."""
-    if user != "root" and subprocess.run([*NOBODY, "test", "-r", KUBETTE], check=False).returncode:
-        pytest.skip("another user cannot read this checkout")
     with tempfile.TemporaryDirectory() as folder:
         shutil.chown(folder, user)
-        as_user = (*world.on_host, *(NOBODY if user != "root" else ()), "env", "-u", "KUBETTE_OFFLINE")
+        as_user = (*world.on_host, *(users.as_nobody() if user != "root" else ()), "env", "-u", "KUBETTE_OFFLINE")
         cluster = Cluster("way-out", Path(folder), as_user)
         try:
             cluster.up("--workers=0", *flags)

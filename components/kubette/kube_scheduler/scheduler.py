@@ -283,10 +283,10 @@ class Scheduler:
 
     async def _unschedulable(self, waiting: Waiting, message: str, candidate: preemption.Candidate | None) -> None:
         self._metrics.attempts.inc("unschedulable", _scheduler_name(waiting.pod))
-        if candidate is not None:
-            await self._evict(waiting.pod, candidate)
+        # After a failed eviction no event may come that would wake the pod, so it only backs off.
+        has_failed = candidate is not None and not await self._evict(waiting.pod, candidate)
         await self._report(waiting.pod, message, "Unschedulable", candidate.node if candidate else "")
-        self._put_back(waiting, error=False)
+        self._put_back(waiting, error=has_failed)
 
     async def _failed(self, waiting: Waiting, message: str) -> None:
         self._metrics.attempts.inc("error", _scheduler_name(waiting.pod))
@@ -299,7 +299,9 @@ class Scheduler:
             self._queue.failed(key_of(waiting.pod), self._clock.monotonic(), error=error)
             self._wake.set()
 
-    async def _evict(self, pod: Object, candidate: preemption.Candidate) -> None:
+    async def _evict(self, pod: Object, candidate: preemption.Candidate) -> bool:
+        """Return whether all victims are deleted."""
+        are_all_deleted = True
         self._metrics.preemption_victims.observe(len(candidate.victims))
         for victim in candidate.victims:
             metadata = victim["metadata"]
@@ -317,11 +319,13 @@ class Scheduler:
                     victim_log.v(2, "Victim Pod is already deleted")
                 else:
                     victim_log.error("Error occurred during async preemption", err=error)
+                    are_all_deleted = False
                 continue
             note = f"Preempted by pod {pod['metadata']['uid']} on node {candidate.node}"
             self._recorders[_scheduler_name(pod)].event(
                 _with_kind(victim), NORMAL, "Preempted", "Preempting", note, _with_kind(pod)
             )
+        return are_all_deleted
 
     async def _report(self, pod: Object, message: str, reason: str, nominated: str = "") -> None:
         """The event, and the pod's PodScheduled condition."""

@@ -13,6 +13,7 @@ from harness.controllers_in_process import Cluster, running
 from kubette.apimachinery import meta
 from kubette.apimachinery.objects import Object
 from kubette.client.resources import CONFIGMAPS, NAMESPACES, NODES, PODS, SECRETS, SERVICEACCOUNTS, Resource
+from kubette.client.transport import TransportError
 
 pytestmark = pytest.mark.slow
 
@@ -103,6 +104,24 @@ async def test_preemption_takes_the_youngest_victim_and_a_hopeless_pod_loses_its
         for name in "ab":
             await cluster.patch(NODES, name, {"spec": {"unschedulable": True}})
         await cluster.until(lambda: "nominatedNodeName" not in cluster.status(PODS, "urgent"))
+
+
+async def test_a_preemption_that_fails_is_tried_again(tmp_path: Path, monkeypatch) -> None:
+    async with running(tmp_path, "serviceaccount") as cluster:
+        await cluster.create(PRIORITY_CLASSES, named("high", value=10))
+        await cluster.create(NODES, node("n"))
+        await cluster.patch(NODES, "n", {"spec": {"taints": None}})
+        await cluster.create(PODS, pod("victim", "2", nodeName="n"))
+        await cluster.create(PODS, pod("urgent", "2", priorityClassName="high"))
+        delete = type(cluster.client).delete
+
+        async def fail_once(*_: Any, **__: Any) -> None:
+            monkeypatch.setattr(type(cluster.client), "delete", delete)
+            raise TransportError("EOF", definite=False)
+
+        monkeypatch.setattr(type(cluster.client), "delete", fail_once)
+        cluster.start_scheduler()
+        await cluster.until(lambda: meta.is_being_deleted(cluster.get(PODS, "victim")))
 
 
 async def test_a_pod_waits_for_the_features_it_needs_and_for_room_that_a_resize_still_holds(tmp_path: Path) -> None:
