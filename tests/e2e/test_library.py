@@ -13,6 +13,7 @@ from pathlib import Path
 import pytest
 
 import kubette
+from harness import log_check
 from harness.documentation import blocks
 from harness.eventually import eventually
 
@@ -34,10 +35,11 @@ def home(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Path]:
     with tempfile.TemporaryDirectory(prefix="kubette-library-") as directory:
         monkeypatch.setenv("KUBETTE_HOME", directory)
         monkeypatch.setenv("KUBECONFIG", str(tmp_path / "untouched"))
-        yield Path(directory)
-        left = kubette.Cluster.list()
-        for cluster in left:
-            cluster.delete()
+        with log_check.no_faults_in(Path(directory)):
+            yield Path(directory)
+            left = kubette.Cluster.list()
+            for cluster in left:
+                cluster.delete()
         assert left == []
         assert not (tmp_path / "untouched").exists()
 
