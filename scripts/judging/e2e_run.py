@@ -98,7 +98,9 @@ def run(
         results = _run_phase(suite, cluster, environment, selection, "parallel", procs, output)
         if not any(result.state == "interrupted" for result in results):
             results += _run_phase(suite, cluster, environment, selection, "serial", 1, output)
-        surprises = [*leftover_check.lasting(cluster), *cluster.surprises()]
+        left = leftover_check.lasting(cluster)
+        cluster.stop()
+        surprises = [*left, *cluster.surprises()]
     if not results:
         raise SuiteError(f"no test matches {selection.focus}")
     return results, surprises

@@ -412,7 +412,7 @@ class Once:
             mine.kubectl("run", version, f"--image={LOCAL}/app", "--restart=Never")
             assert output(mine, version) == f"{version}\n"
 
-    def test_a_registry_on_a_machine_is_a_mirror_by_hosts_toml(self, mine: Cluster, world: World) -> None:
+    def test_a_registry_on_a_machine_is_a_mirror_and_its_localhost(self, mine: Cluster, world: World) -> None:
         root = mine.home / mine.name / "machines/node01"
         for name in ("opt/registry", "etc/containerd/certs.d/quay.io"):
             (root / name).mkdir(parents=True)
@@ -431,7 +431,8 @@ class Once:
             "docker-registry serve /opt/registry/config.yaml &>/dev/null & trap 'kill $!' EXIT; curl -s --retry 9 "
             "--retry-connrefused node01:5000"
         )
-        mine.typed("node01", f"{serve}; crictl pull quay.io/me/app:dev")
+        mine.typed("node01", f"{serve}; crictl pull quay.io/me/app:dev && crictl pull localhost:5000/me/app:dev")
+        assert "connection refused" in mine.refused("controlplane", "crictl pull localhost:5000/me/app:other")
         assert "provided by node01:5000" in mine.on("node01", "crictl", "inspecti", "quay.io/me/app:dev")
 
     def test_two_machines_download_a_layer_once_and_the_last_to_remove_it_frees_the_disk(

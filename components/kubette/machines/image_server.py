@@ -80,9 +80,8 @@ def _pull(kept: store.Store, request: dict[str, Any], connection: socket.socket,
         with contextlib.suppress(errors.Unreachable):  # Without a copy the registry is asked again.
             return pull.stored_copy(kept, image, request["machine"], errors.Unreachable(request["silence"]))
     pid, _, _ = struct.unpack("3i", connection.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, 12))
-    way = transport.Transport(
-        cluster.offline, request["patience_s"], functools.partial(_inner, cluster, pid, request["names"])
-    )
+    inner = functools.partial(_inner, cluster, pid, request["names"])
+    way = transport.Transport(cluster.offline, request["patience_s"], inner, functools.partial(_socket_of, pid))
     places = pull.repositories(
         image, way, [hosts.Host(**host) for host in request["hosts"]], Credentials(**request["credentials"])
     )
@@ -100,6 +99,11 @@ def _inner(cluster: spec.Cluster, pid: int, names: dict[str, str], name: str) ->
         for network in (cluster.network, cluster.pod_network, cluster.service_network)
     ):
         return None
+    return _socket_of(pid), str(address)
+
+
+def _socket_of(pid: int) -> socket.socket:
+    """Return a new socket in the network of a process."""
 
     def make() -> socket.socket:
         with open(f"/proc/{pid}/ns/net") as namespace:
@@ -107,7 +111,7 @@ def _inner(cluster: spec.Cluster, pid: int, names: dict[str, str], name: str) ->
         return socket.socket()
 
     with futures.ThreadPoolExecutor(1) as once:  # an ordinary user's thread cannot come back to the host's network
-        return once.submit(make).result(), str(address)
+        return once.submit(make).result()
 
 
 def _remove(kept: store.Store, request: dict[str, Any]) -> dict[str, Any]:

@@ -44,6 +44,7 @@ class Transport:
     """`patience_s` is for each connection, with its name lookup.
 
     For a name that only the cluster knows, `inner` returns a socket of the cluster's network and the address there.
+    `node_socket` returns such a socket too. It is for a port of `localhost` on which the host has no server.
     """
 
     def __init__(
@@ -51,10 +52,12 @@ class Transport:
         offline: bool = False,
         patience_s: float = CONNECT_TIMEOUT_S,
         inner: Callable[[str], tuple[socket.socket, str] | None] = lambda _: None,
+        node_socket: Callable[[], socket.socket] | None = None,
     ) -> None:
         self._offline = offline
         self._patience_s = patience_s
         self._inner = inner
+        self._node_socket = node_socket
 
     def send(
         self, host: hosts.Host, method: str, url: str, headers: dict[str, str], body: bytes | None = None
@@ -114,7 +117,7 @@ class Transport:
         if inner is not None:
             sock = _connected(inner[0], (inner[1], port), self._patience_s)
         elif hosts.is_loopback(name):
-            sock = _dial("localhost" if name.endswith(".localhost") else name, port, self._patience_s)
+            sock = self._dial_loopback("localhost" if name.endswith(".localhost") else name, port)
         elif self._offline:
             raise errors.Offline(network.OFFLINE)
         elif (proxy := _proxy_for(url)) is not None:
@@ -126,6 +129,16 @@ class Transport:
             sock = _dial_outside(name, port, self._patience_s)
         sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         return sock, proxy
+
+    def _dial_loopback(self, name: str, port: int) -> socket.socket:
+        try:
+            return _dial(name, port, self._patience_s)
+        except Unreachable as error:
+            is_ipv6 = ":" in name
+            if self._node_socket is None or is_ipv6 or isinstance(error, Silent):
+                raise
+        address = "127.0.0.1" if name == "localhost" else name
+        return _connected(self._node_socket(), (address, port), self._patience_s)
 
 
 def basic(username: str, password: str) -> str:
