@@ -8,7 +8,7 @@ sync does.
 import asyncio
 import contextlib
 import json
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Awaitable, Callable
 from dataclasses import dataclass
 from typing import Any
 
@@ -221,7 +221,7 @@ class CriClient:
     async def container_details(self, container_id: str) -> ContainerDetails | None:
         """None if the container is gone."""
         request = api_pb2.ContainerStatusRequest(container_id=container_id, verbose=True)
-        response = await self._or_gone(self._call(self._runtime.ContainerStatus, request))
+        response = await self._or_gone(self._call, self._runtime.ContainerStatus, request)
         if response is None:
             return None
         try:
@@ -239,8 +239,8 @@ class CriClient:
     async def pod(self, uid: str) -> PodRuntime:
         """Everything about one pod, newest first. What disappears while we ask is left out."""
         sandboxes, containers = await asyncio.gather(self.list_sandboxes(uid), self.list_containers(uid))
-        sandbox_states = await asyncio.gather(*(self._or_gone(self.sandbox_status(s.id)) for s in sandboxes))
-        container_states = await asyncio.gather(*(self._or_gone(self.container_status(c.id)) for c in containers))
+        sandbox_states = await asyncio.gather(*(self._or_gone(self.sandbox_status, s.id) for s in sandboxes))
+        container_states = await asyncio.gather(*(self._or_gone(self.container_status, c.id) for c in containers))
         parents = {c.id: c.pod_sandbox_id for c in containers}
         name = sandboxes[0].metadata.name if sandboxes else ""
         namespace = sandboxes[0].metadata.namespace if sandboxes else ""
@@ -251,9 +251,10 @@ class CriClient:
         found_containers.sort(key=lambda c: (c.restart_count, c.created_at), reverse=True)
         return PodRuntime(uid, name, namespace, tuple(found_sandboxes), tuple(found_containers))
 
-    async def _or_gone(self, call: Any) -> Any:
+    async def _or_gone(self, call: Callable[..., Awaitable[Any]], *args: object) -> Any:
+        """The call is made in here, because a task that is cancelled before its start would never await it."""
         try:
-            return await call
+            return await call(*args)
         except CriError as error:
             if error.code == "NotFound":
                 return None
