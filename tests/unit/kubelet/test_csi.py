@@ -184,7 +184,10 @@ async def test_a_device_stays_staged_until_its_last_pod_is_gone_even_across_a_re
         ("NodePublishVolume", False, ["NodeUnpublishVolume", "NodeUnstageVolume"]),
     ],
 )
-async def test_a_pod_that_is_deleted_during_a_call_has_only_what_succeeded_undone(tmp_path, root, slow, fails, undone):
+async def test_a_pod_that_is_deleted_during_a_call_has_only_what_succeeded_undone(
+    tmp_path, root, monkeypatch, slow, fails, undone
+):
+    monkeypatch.setattr("kubette.kubelet.csi.mounter.HUNG_PUBLISH_S", 60)
     has_begun = threading.Event()
     may_end = threading.Event()
 

@@ -41,6 +41,7 @@ from kubette.stdx.tasks import Scope, together
 
 log = logs.logger(__name__)
 
+HUNG_PUBLISH_S = 5.0  # Upstream deletes a pod whose first publish call hangs, so we must not wait for it for long.
 STATS_PERIOD_S = 60.0
 _INFEASIBLE_CODES = ("InvalidArgument", "OutOfRange", "NotFound")
 
@@ -280,7 +281,7 @@ class Mounter:
     async def _unpublish(self, uid: str, use: _Use) -> None:
         if not use.may_be_published:
             return
-        async with self._stages.lock(use.identity):
+        async with self._stages.operations.lock(use.identity, HUNG_PUBLISH_S):
             if not use.may_be_published:
                 return  # The call that this one has waited for has failed for good.
             client = self._drivers.client(use.identity.driver)

@@ -1,7 +1,7 @@
 """Allows one call at a time for each volume, as CSI demands (upstream: volume/util/nestedpendingoperations).
 
 Deleting a pod cancels its set-up, but a driver goes on with a call that its client has cancelled. If the kubelet undid
-that call at once, the undoing could overtake it and leave a mount behind. So every call runs to its end first.
+that call at once, the undoing could overtake it and leave a mount behind. So the next call waits for it.
 """
 
 import asyncio
@@ -21,10 +21,13 @@ class PendingOperations:
         self._calls: dict[str, asyncio.Task[Exception | None]] = {}
 
     @contextlib.asynccontextmanager
-    async def lock(self, volume: Identity) -> AsyncIterator[None]:
+    async def lock(self, volume: Identity, patience_s: float | None = None) -> AsyncIterator[None]:
+        """A call that has outlived its caller is awaited first. After `patience_s` it is cancelled."""
         lock = self._locks.setdefault(volume.unique_name, asyncio.Lock())
         async with lock:
             if abandoned := self._calls.get(volume.unique_name):
+                await asyncio.wait([abandoned], timeout=patience_s)
+                abandoned.cancel()
                 await asyncio.wait([abandoned])
             yield
 
