@@ -21,7 +21,7 @@ from judging import e2e_results, ssh_bastion
 from judging.e2e_results import Result, SuiteError
 
 EXPECTED_FAILURES = Path(__file__).with_name("expected_failures.yaml")
-STALL_TIMEOUT_S = 15 * 60
+STALL_TIMEOUT_S = 30 * 60  # The longest Slow test takes 27 minutes.
 _CONFORMANCE = r"\[Conformance\]"
 _NOT_DEFAULT = r"\[(Serial|Disruptive|Slow|Flaky)\]|\[(Feature|Driver):"
 # A Disruptive test restarts components, so it must run alone even if it is not marked Serial.

@@ -94,7 +94,12 @@ class Node:
         return {c.type: c.status for c in status.conditions}["NetworkReady"]
 
     def sandbox(
-        self, name: str, options: cri.NamespaceOption = OWN_PID, sysctls: dict[str, str] | None = None, **more: Any
+        self,
+        name: str,
+        options: cri.NamespaceOption = OWN_PID,
+        sysctls: dict[str, str] | None = None,
+        handler: str = "",
+        **more: Any,
     ) -> tuple[str, cri.PodSandboxConfig]:
         context = cri.LinuxSandboxSecurityContext(namespace_options=options)
         config = cri.PodSandboxConfig(
@@ -104,7 +109,8 @@ class Node:
             linux=cri.LinuxPodSandboxConfig(security_context=context, sysctls=sysctls),
             **more,
         )
-        return self.runtime.RunPodSandbox(cri.RunPodSandboxRequest(config=config)).pod_sandbox_id, config
+        request = cri.RunPodSandboxRequest(config=config, runtime_handler=handler)
+        return self.runtime.RunPodSandbox(request).pod_sandbox_id, config
 
     def container(self, sandbox: tuple[str, cri.PodSandboxConfig], image: str, *command: str, **more: Any) -> str:
         container_id = self.create(sandbox, image, *command, **more)
@@ -185,6 +191,14 @@ def a_container_of_pause_shows_its_own_command_line_and_has_no_shell(node: Node)
     assert "executable file not found in $PATH" in refusal(lambda: node.exec(container, "sh")).details()
     assert "no such file or directory" in refusal(lambda: node.exec(container, "/bin/sh")).details()
     node.remove(sandbox[0])
+
+
+@scenario
+def a_pod_runs_only_with_a_handler_that_the_runtime_announces(node: Node) -> None:
+    announced = [handler.name for handler in node.runtime.Status(cri.StatusRequest()).runtime_handlers]
+    assert announced == ["", "runc", "test-handler"]
+    assert node.sandbox("known", handler="test-handler")
+    assert 'no runtime for "kata"' in refusal(lambda: node.sandbox("unknown", handler="kata")).details()
 
 
 def _get(url: str) -> bytes:

@@ -82,7 +82,7 @@ class RuntimeService:
         features = api_pb2.RuntimeHandlerFeatures(recursive_read_only_mounts=True, user_namespaces=not users_refusal)
         response = api_pb2.StatusResponse(
             status=api_pb2.RuntimeStatus(conditions=[runtime, network]),
-            runtime_handlers=[api_pb2.RuntimeHandler(name=name, features=features) for name in ("", "runc")],
+            runtime_handlers=[api_pb2.RuntimeHandler(name=name, features=features) for name in sandboxes.HANDLERS],
             features=api_pb2.RuntimeFeatures(supplemental_groups_policy=True),
         )
         if request.verbose:

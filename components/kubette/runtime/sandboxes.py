@@ -26,6 +26,9 @@ from kubette.stdx import clock, files, tree_removal
 
 log = logs.logger(__name__)
 
+# All of them run a pod in the same way. Upstream's tests of RuntimeClasses expect the last, which kind has too.
+HANDLERS = ("", "runc", "test-handler")
+
 SANDBOXES_MAX = 1000
 SHM_BYTES = 64 << 20  # docker's and containerd's default
 _CREATE_FAILED = (
@@ -111,7 +114,7 @@ class Sandboxes:
 
     async def run(self, config: api_pb2.PodSandboxConfig, handler: str) -> str:
         """RunPodSandbox. On failure everything made so far is taken back."""
-        if handler not in ("", "runc"):
+        if handler not in HANDLERS:
             raise CriError("UNKNOWN", f'failed to get sandbox runtime: no runtime for "{handler}" is configured')
         user_namespaces.check(config.linux.security_context.namespace_options)
         meta = config.metadata
