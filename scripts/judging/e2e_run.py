@@ -129,7 +129,8 @@ def _cluster(suite: Suite, up_flags: Sequence[str], output: Path) -> Iterator[Cl
 
 def _bastion(cluster: Cluster) -> contextlib.AbstractContextManager[dict[str, str]]:
     logins = {}
-    for machine in cluster.status()["machines"]:
+    # `cluster.status` would start the harness's fork server, which a Ctrl-C would end before the cluster is removed.
+    for machine in json.loads(_kubette(cluster, "status", "-o", "json"))["machines"]:
         login = cluster.command("ssh", machine["name"], "--")
         logins[machine["name"]] = login
         logins[machine["address"]] = login

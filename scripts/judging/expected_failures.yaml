@@ -9,6 +9,34 @@
     - "[sig-node] [DRA] kubelet [Feature:DynamicResourceAllocation] with v1beta2 API supports requests with alternatives [FeatureGate:DRAPrioritizedList]"
     - "[sig-node] [DRA] kubelet [Feature:DynamicResourceAllocation] with v1beta2 API supports simple ResourceClaim"
 
+- reason: These tests log in to a control plane at its ExternalIP, which only a cloud provider gives a node. They run only with --provider=aws.
+  tests:
+    - "[sig-api-machinery] Etcd failure [Disruptive] should recover from SIGKILL"
+    - "[sig-api-machinery] Etcd failure [Disruptive] should recover from network partition with master"
+    - "[sig-apps] DaemonRestart [Disruptive] Controller Manager should not create/delete replicas across restart"
+    - "[sig-apps] DaemonRestart [Disruptive] Scheduler should continue assigning pods to nodes across restart"
+
+- reason: These tests need a default StorageClass of cloud disks. Ours makes hostPath volumes, which are not attached or measured, and are no block devices. They run only with --provider=aws.
+  tests:
+    - "[sig-storage] [Serial] Volume metrics Ephemeral should create metrics for total number of volumes in A/D Controller"
+    - "[sig-storage] [Serial] Volume metrics Ephemeral should create prometheus metrics for volume provisioning and attach/detach"
+    - "[sig-storage] [Serial] Volume metrics Ephemeral should create prometheus metrics for volume provisioning errors [Slow]"
+    - "[sig-storage] [Serial] Volume metrics Ephemeral should create volume metrics with the correct BlockMode PVC ref"
+    - "[sig-storage] [Serial] Volume metrics Ephemeral should create volume metrics with the correct FilesystemMode PVC ref"
+    - "[sig-storage] [Serial] Volume metrics PVC should create metrics for total number of volumes in A/D Controller"
+    - "[sig-storage] [Serial] Volume metrics PVC should create prometheus metrics for volume provisioning and attach/detach"
+    - "[sig-storage] [Serial] Volume metrics PVC should create prometheus metrics for volume provisioning errors [Slow]"
+    - "[sig-storage] [Serial] Volume metrics PVC should create volume metrics with the correct BlockMode PVC ref"
+    - "[sig-storage] [Serial] Volume metrics PVC should create volume metrics with the correct FilesystemMode PVC ref"
+
+- reason: This test looks up the name of 8.8.8.8, and the cluster is offline.
+  tests:
+    - "[sig-network] DNS configMap nameserver Forward PTR lookup should forward PTR records lookup to upstream nameserver [Slow] [Serial]"
+
+- reason: This test needs the image nfs-provisioner, which docs/conformance.md does not ask you to load.
+  tests:
+    - "[sig-storage] Dynamic Provisioning DynamicProvisioner External should let an external dynamic provisioner create and delete persistent volumes [Slow]"
+
 - reason: These tests expect an oom_score_adj of -997 after a restart, and a host without CAP_SYS_RESOURCE lets no process lower it.
   tests:
     - "[sig-node] PLR Pod InPlace Resize [FeatureGate:InPlacePodLevelResourcesVerticalScaling] [Beta] PLR guaranteed qos - 1 container with resize policy cpu & mem restart + resize initContainers resizing cpu"
@@ -34,6 +62,10 @@
 
 - reason: These tests need a kernel with NFS, and kubette does not mount NFS volumes either.
   tests:
+    - "[sig-storage] NFSPersistentVolumes [Disruptive] when kubelet restarts Should test that a file written to the mount before kubelet restart is readable after restart."
+    - "[sig-storage] NFSPersistentVolumes [Disruptive] when kubelet restarts Should test that a volume mounted to a pod that is deleted while the kubelet is down unmounts when the kubelet returns."
+    - "[sig-storage] NFSPersistentVolumes [Disruptive] when kubelet restarts Should test that a volume mounted to a pod that is force deleted while the kubelet is down unmounts when the kubelet returns."
+    - "[sig-storage] PersistentVolumes NFS with multiple PVs and PVCs all in same ns should create 4 PVs and 2 PVCs: test write access [Slow]"
     - "[sig-storage] PersistentVolumes NFS when invoking the Recycle reclaim policy should test that a PV becomes Available and is clean after the PVC is deleted."
     - "[sig-storage] PersistentVolumes NFS with Single PV - PVC pairs create a PV and a pre-bound PVC: test phase transition timestamp is set"
     - "[sig-storage] PersistentVolumes NFS with Single PV - PVC pairs create a PV and a pre-bound PVC: test phase transition timestamp multiple updates"
