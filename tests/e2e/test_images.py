@@ -431,9 +431,10 @@ class Once:
             "docker-registry serve /opt/registry/config.yaml &>/dev/null & trap 'kill $!' EXIT; curl -s --retry 9 "
             "--retry-connrefused node01:5000"
         )
-        mine.typed("node01", f"{serve}; crictl pull quay.io/me/app:dev && crictl pull localhost:5000/me/app:dev")
+        pulls = "for host in quay.io localhost:5000; do crictl pull $host/me/app:dev; crictl inspecti $_; done"
+        shown = mine.typed("node01", f"{serve}; {pulls}")
+        assert re.findall(r"provided by (\w+):5000", shown) == ["node01", "localhost"], shown
         assert "connection refused" in mine.refused("controlplane", "crictl pull localhost:5000/me/app:other")
-        assert "provided by node01:5000" in mine.on("node01", "crictl", "inspecti", "quay.io/me/app:dev")
 
     def test_two_machines_download_a_layer_once_and_the_last_to_remove_it_frees_the_disk(
         self, mine: Cluster, world: World

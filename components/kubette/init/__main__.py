@@ -50,7 +50,11 @@ def main(argv: Sequence[str] | None = None, ready: Callable[[], None] = lambda: 
         print("kubette-init: this is PID 1 of a machine and cannot run as an ordinary process", file=sys.stderr)
         return 1
     with asyncio.Runner() as runner, cluster_time.followed(runner.get_loop()):
-        return runner.run(_run(ready))
+        try:
+            return runner.run(_run(ready))
+        finally:
+            # asyncio closes its wake-up socket before it removes its signal handlers, and children still end meanwhile.
+            signal.set_wakeup_fd(-1)
 
 
 async def _run(ready: Callable[[], None]) -> int:
