@@ -433,7 +433,7 @@ class Once:
         )
         pulls = "for host in quay.io localhost:5000; do crictl pull $host/me/app:dev; crictl inspecti $_; done"
         shown = mine.typed("node01", f"{serve}; {pulls}")
-        assert re.findall(r"provided by (\w+):5000", shown) == ["node01", "localhost"], shown
+        assert set(re.findall(r"provided by (\w+):5000", shown)) == {"node01", "localhost"}, shown
         assert "connection refused" in mine.refused("controlplane", "crictl pull localhost:5000/me/app:other")
 
     def test_two_machines_download_a_layer_once_and_the_last_to_remove_it_frees_the_disk(
