@@ -21,12 +21,12 @@ from harness.cluster import Cluster
 from harness.eventually import eventually
 from harness.ports import free_port
 
-pytestmark = [pytest.mark.root, pytest.mark.needs("useradd", "curl")]
+pytestmark = [pytest.mark.root, pytest.mark.needs("useradd", "curl"), pytest.mark.timeout(1500)]
 
 USER = "kubette-e2e"
 CHECKOUT = Path(__file__).parents[2]
 PARTS = ("components", "manifests", "scripts", "systemd", "pyproject.toml", "README.md", "LICENSE")
-INSTALL_TIMEOUT_S = 600.0
+INSTALL_TIMEOUT_S = 1200.0  # pip gets a small share of the CPU while other workers run clusters.
 USERS_TEST = """
 def test_it(kubette_cluster, chaos):
     cluster = kubette_cluster(workers=0)
