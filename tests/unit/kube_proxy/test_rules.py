@@ -143,7 +143,7 @@ def test_a_load_balancer_s_address_is_for_its_source_ranges() -> None:
     assert f"-d 198.51.100.1 --dport 80 -j {rules.external_chain(port)}" in text
 
 
-def test_jumps_are_made_once_and_all_taken_away() -> None:
+def test_jumps_are_made_once_and_taken_away_except_the_kubelets_two() -> None:
     def saved(text: str) -> str:
         """What iptables-save would print afterwards."""
         return text.replace("-I ", "-A ")
@@ -154,7 +154,8 @@ def test_jumps_are_made_once_and_all_taken_away() -> None:
     assert "\n:" not in rules.missing_jumps(saved(first))
     other = "-A INPUT -j DOCKER"
     gone = rules.without_jumps(saved(first).replace("*filter", f"*filter\n{other}"))
-    assert (gone.count("\n-D "), "DOCKER" in gone) == (len(rules.JUMPS), False)
+    assert (gone.count("\n-D "), "DOCKER" in gone) == (len(rules.JUMPS) - 2, False)
+    assert "KUBE-FIREWALL" not in gone
 
 
 def test_an_ipv6_address_of_a_load_balancer_is_left_out() -> None:
