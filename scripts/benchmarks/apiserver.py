@@ -25,7 +25,7 @@ from benchmarks import table
 from harness import apiserver, judges
 from kubette.apimachinery.objects import Object
 from kubette.cluster.provision import kubeadm_config
-from kubette.component_base import shipped_files
+from kubette.component_base.installation import shipped_files
 
 CLIENTS = 32
 JSON, PROTOBUF = "application/json", "application/vnd.kubernetes.protobuf"

@@ -20,7 +20,8 @@ from kubette.apimachinery.objects import Object
 from kubette.client import kubeconfig
 from kubette.cluster.progress import Progress
 from kubette.cluster.provision import hollow_nodes as hollow_phase
-from kubette.component_base import config_file, shipped_files
+from kubette.component_base.configuration import config_file
+from kubette.component_base.installation import shipped_files
 from kubette.tools.scale_test import load, steps
 
 DEFAULT_CLUSTER_RATIO_MAX = 1.3

@@ -27,7 +27,7 @@ from typing import Any
 import grpc
 import psutil
 
-from kubette.component_base import init_client
+from kubette.component_base.node import init_client
 from kubette.cri import api_pb2 as cri
 from kubette.cri import services
 from kubette.runtime.config import Settings

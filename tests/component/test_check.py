@@ -74,8 +74,8 @@ async def test_a_cache_that_has_missed_changes_is_found(tmp_path: Path) -> None:
 _RULES = """
 import asyncio, json, subprocess, sys
 from kubette.tools.check import node_rules, service_rules
-from kubette.component_base import http_server
-from kubette.component_base.metrics import Registry
+from kubette.component_base.http import http_server
+from kubette.component_base.monitoring.metrics import Registry
 from kubette.component_base.run import run_loop
 from kubette.kube_proxy import app, iptables, nftables, userspace
 from kubette.kube_proxy.change_tracker import service_ports

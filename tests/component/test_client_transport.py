@@ -11,7 +11,8 @@ from harness import pki
 from kubette.client import kubeconfig
 from kubette.client.rest import Client
 from kubette.client.transport import TransportError
-from kubette.component_base import http_server, tls, tls_resumption
+from kubette.component_base.crypto import tls, tls_resumption
+from kubette.component_base.http import http_server
 
 
 async def test_a_kubeconfig_that_impersonates_sends_the_user_and_every_group() -> None:

@@ -28,7 +28,7 @@ from harness.etcd_processes import OURS, Member
 from harness.eventually import eventually
 from harness.ports import free_ports
 from harness.raw_http2 import RawClient
-from kubette.component_base.flags import FlagError
+from kubette.component_base.cli.flags import FlagError
 from kubette.component_base.upstream import known_flags
 from kubette.etcd.options import config, config_sources, flag_table
 from kubette.etcd.serving import http2

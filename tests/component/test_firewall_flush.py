@@ -11,7 +11,7 @@ from harness import apiserver, isolation, warm_programs
 from harness.eventually import eventually
 from kubette.client import kubeconfig
 from kubette.client.rest import Client
-from kubette.component_base.metrics import Registry
+from kubette.component_base.monitoring.metrics import Registry
 from kubette.kube_proxy import config, policy_filter, proxier
 from kubette.kube_proxy.iptables import Iptables
 from kubette.kube_proxy.network_policy import compile_readable

@@ -21,7 +21,8 @@ from harness import isolation, pki, registries
 from harness.cluster import KUBETTE
 from harness.oci_images import Layout, digest, file, layer, skopeo
 from harness.registries import Request
-from kubette.component_base import tls, version
+from kubette.component_base import version
+from kubette.component_base.crypto import tls
 from kubette.machines import layout, spec
 from kubette.oci import archive, errors, hosts, index, layers, pull, reference, store, transport
 from kubette.oci.credentials import Credentials

@@ -14,9 +14,9 @@ from typing import Any
 
 import pytest
 
-from kubette.component_base import init_client
-from kubette.init import bus
-from kubette.machines import programs
+from kubette.component_base.node import init_client
+from kubette.init.commands import bus
+from kubette.machines.disk import programs
 
 _SETUP = """
 mount -t tmpfs tmpfs /run
@@ -106,7 +106,9 @@ class Box:
     def run(self, *words: str) -> subprocess.CompletedProcess[str]:
         """A command on the machine: `systemctl`, `journalctl`, `service` are ours, the rest is the host's."""
         ours = {"systemctl", "journalctl", "service", "power_commands"}
-        command = [sys.executable, "-m", f"kubette.init.{words[0]}", *words[1:]] if words[0] in ours else list(words)
+        command = (
+            [sys.executable, "-m", f"kubette.init.commands.{words[0]}", *words[1:]] if words[0] in ours else list(words)
+        )
         environment = {**os.environ, "PYTHONPATH": str(Path(init_client.__file__).parents[2]), "TZ": "UTC"}
         inside = ["nsenter", "-t", str(self.pid), "-U", "-m", "-p", "-u", "--preserve-credentials"]
         return subprocess.run([*inside, *command], capture_output=True, text=True, env=environment, check=False)
@@ -403,7 +405,7 @@ def test_journalctl_follows_without_missing_a_line(box: Box) -> None:
     box.boot()
     environment = {**os.environ, "PYTHONPATH": str(Path(init_client.__file__).parents[2])}
     inside = ["nsenter", "-t", str(box.pid), "-U", "-m", "-p", "-u", "--preserve-credentials"]
-    follow = [sys.executable, "-m", "kubette.init.journalctl", "-f", "-u", "ticker", "-o", "cat"]
+    follow = [sys.executable, "-m", "kubette.init.commands.journalctl", "-f", "-u", "ticker", "-o", "cat"]
     with subprocess.Popen([*inside, *follow], stdout=subprocess.PIPE, text=True, env=environment) as follower:
         assert follower.stdout is not None
         box.call("StartUnit", name="ticker.service")
@@ -450,7 +452,9 @@ def test_units_are_edited_templates_too_and_reverted(box: Box, tmp_path: Path) -
         f'#!/bin/sh\ncp "$1" {tmp_path}/seen\nsed -i \'/^### Anything/a [Unit]\\nDescription=Mine %i\' "$1"\n'
     )
     editor.chmod(0o755)
-    edited = box.run("env", f"SYSTEMD_EDITOR={editor}", sys.executable, "-m", "kubette.init.systemctl", "edit", "job@")
+    edited = box.run(
+        "env", f"SYSTEMD_EDITOR={editor}", sys.executable, "-m", "kubette.init.commands.systemctl", "edit", "job@"
+    )
     assert (edited.returncode, edited.stderr) == (0, "")
     assert (tmp_path / "seen").read_text() == (
         "### Editing /etc/systemd/system/job@.service.d/override.conf\n"

@@ -11,7 +11,7 @@ import pytest
 # 30080, and an echo by UDP.
 _SCRIPT = """
 import asyncio, contextlib, socket, struct, subprocess, sys, urllib.request, urllib.error
-from kubette.component_base.metrics import Registry
+from kubette.component_base.monitoring.metrics import Registry
 from kubette.kube_proxy.change_tracker import service_ports
 from kubette.kube_proxy.iptables import Iptables
 from kubette.kube_proxy.nftables import Nftables

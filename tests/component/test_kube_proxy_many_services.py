@@ -8,7 +8,7 @@ import pytest
 # It runs in a user namespace. Every Service leads to one server, which a thread keeps dialling during the changes.
 _SCRIPT = """
 import asyncio, socket, subprocess, sys, threading
-from kubette.component_base.metrics import Registry
+from kubette.component_base.monitoring.metrics import Registry
 from kubette.kube_proxy.change_tracker import service_ports
 from kubette.kube_proxy.iptables import Iptables
 from kubette.kube_proxy.nftables import Nftables

@@ -17,7 +17,9 @@ from harness import judges, placeholder_init
 from harness.eventually import eventually
 from kubette.cluster import lifecycle
 from kubette.kernel import descriptors
-from kubette.machines import cgroups, client, key_stock, layout, namespaces, network, processes, spec
+from kubette.machines import client, layout, spec
+from kubette.machines.isolation import cgroups, namespaces, network, processes
+from kubette.machines.supervision import key_stock
 
 pytestmark = pytest.mark.slow
 

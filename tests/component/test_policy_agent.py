@@ -13,7 +13,7 @@ import pytest
 from harness import apiserver
 from kubette.client import kubeconfig, resources
 from kubette.client.rest import Client
-from kubette.component_base import pod_announcement
+from kubette.component_base.node import pod_announcement
 from kubette.kube_proxy.network_policy import Rules
 from kubette.kube_proxy.policy_agent import NETWORK_POLICIES, PolicyAgent
 from kubette.kube_proxy.policy_filter import PolicyFilter

@@ -15,8 +15,8 @@ from harness import apiserver
 from kubette.apimachinery import meta
 from kubette.client import kubeconfig, resources
 from kubette.client.rest import Client
-from kubette.component_base import http_server
-from kubette.component_base.metrics import Registry
+from kubette.component_base.http import http_server
+from kubette.component_base.monitoring.metrics import Registry
 from kubette.kube_scheduler import app, config, decider
 from kubette.kube_scheduler.metrics import Metrics
 from kubette.stdx.tasks import Scope

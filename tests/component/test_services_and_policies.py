@@ -12,7 +12,7 @@ _SCRIPT = """
 import asyncio, socket, sys
 from pathlib import Path
 from harness import pods
-from kubette.component_base.metrics import Registry
+from kubette.component_base.monitoring.metrics import Registry
 from kubette.component_base.run import run_loop
 from kubette.kube_proxy.change_tracker import service_ports
 from kubette.kube_proxy.iptables import Iptables

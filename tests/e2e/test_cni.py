@@ -7,7 +7,7 @@ import pytest
 
 from harness.cluster import Cluster
 from harness.eventually import eventually
-from kubette.runtime import pod_network
+from kubette.runtime.network import pod_network
 
 pytestmark = pytest.mark.needs("ip", "nsenter", "flock", "curl")
 

@@ -15,7 +15,7 @@ USER = "kubette-worker"
 # It enters a user namespace as a cluster's supervisor does.
 LOOK = """
 import os, socket
-from kubette.machines import namespaces
+from kubette.machines.isolation import namespaces
 from kubette.stdx import id_maps
 
 server = socket.create_server(("127.0.0.1", 0))

@@ -12,7 +12,7 @@ from typing import Any
 
 import yaml
 
-from kubette.component_base import tls_groups
+from kubette.component_base.crypto import tls_groups
 
 
 def authority(kubeconfig: Path) -> str:

@@ -24,7 +24,7 @@ from pathlib import Path
 from harness import judges, warm_programs
 from harness.handshakes import unverified_client
 from harness.ports import free_port
-from kubette.component_base import tls_groups
+from kubette.component_base.crypto import tls_groups
 
 TOKEN = "admintoken"
 START_TIMEOUT_S = 120.0

@@ -14,7 +14,7 @@ from harness.api_in_process import Answer
 from harness.apiserver import TOKEN, Server
 from harness.extension_server import Behaviour, ExtensionServer
 from harness.handshakes import unverified_client
-from kubette.component_base import tls_groups
+from kubette.component_base.crypto import tls_groups
 
 AUDIENCE = "cli"
 PrivateKey = rsa.RSAPrivateKey | ec.EllipticCurvePrivateKey

@@ -3,7 +3,7 @@
 import asyncio
 import io
 
-from kubette.component_base import http1
+from kubette.component_base.http import http1
 
 
 class _Writer(io.BytesIO):

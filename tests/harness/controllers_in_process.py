@@ -23,8 +23,9 @@ from kubette.client.informer import Informer
 from kubette.client.kubeconfig import ClientConfig
 from kubette.client.resources import Resource
 from kubette.client.rest import Client
-from kubette.component_base import metrics, version
+from kubette.component_base import version
 from kubette.component_base.feature_gates import FeatureGates
+from kubette.component_base.monitoring import metrics
 from kubette.kube_controller_manager import app, config, controllers
 from kubette.kube_scheduler import app as scheduler_app
 from kubette.kube_scheduler import config as scheduler_config

@@ -13,7 +13,7 @@ from kubette.component_base.upstream.support import Support
 from kubette.etcd.options import config as etcd
 from kubette.kube_proxy import config as proxy
 from kubette.kube_scheduler import config_fields as scheduler
-from kubette.kubeadm import feature_gates as kubeadm
+from kubette.kubeadm.configuration import feature_gates as kubeadm
 from kubette.kubelet.configuration import config_fields as kubelet
 
 PAGE = Path(__file__).parents[2] / "docs/flags.md"

@@ -1,5 +1,5 @@
-"""The smallest PID 1 that keeps the contract of `kubette.machines.power`, for tests of machines without init: it reaps,
-and goes down when asked.
+"""The smallest PID 1 that keeps the contract of `kubette.machines.supervision.power`, for tests of machines without
+init: it reaps, and goes down when asked.
 """
 
 import os
@@ -7,7 +7,7 @@ import signal
 from collections.abc import Callable, Sequence
 from pathlib import Path
 
-from kubette.machines import power
+from kubette.machines.supervision import power
 
 READY = Path("/run/ready")
 

@@ -12,7 +12,7 @@ from pathlib import Path
 from typing import Any
 
 from kubette.kernel import syscalls
-from kubette.runtime.pod_network import PodNetwork
+from kubette.runtime.network.pod_network import PodNetwork
 from kubette.stdx.netlink import Netlink
 
 CIDR, ADDRESS = "10.244.1.0/24", "192.0.2.1"

@@ -16,7 +16,7 @@ from pathlib import Path
 from pyroute2 import IPRoute
 
 from kubette.kernel import syscalls
-from kubette.machines import namespaces
+from kubette.machines.isolation import namespaces
 
 _CAP_SETGID = 6
 _CAP_SETUID = 7

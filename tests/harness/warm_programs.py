@@ -45,8 +45,8 @@ _MODULES = (
     KUBETTE,
     "kubette.etcdctl.__main__",
     "kubette.etcd.storage.snapshot_files",
-    "kubette.init.journalctl",
-    "kubette.init.systemctl",
+    "kubette.init.commands.journalctl",
+    "kubette.init.commands.systemctl",
     "kubette.runtime.crictl",
     "grpc",
     "grpc._channel",  # grpc imports it with the first channel, which would be a third of an etcdctl.
@@ -228,7 +228,7 @@ def _warm_up(kind: str) -> None:
     gc.freeze()
     gc.enable()
     if kind == _BOOTS:
-        importlib.import_module("kubette.machines.warm").load()
+        importlib.import_module("kubette.machines.supervision.warm").load()
         # Machines set their process titles. The library finds the space for those only before the environment changes.
         setproctitle.getproctitle()
 

@@ -7,7 +7,7 @@ import pytest
 
 from harness import judges
 from kubette.component_base import run, version
-from kubette.component_base.flags import FlagSet
+from kubette.component_base.cli.flags import FlagSet
 from kubette.etcd import __main__ as etcd
 from kubette.etcdctl import etcdutl
 from kubette.kube_scheduler import __main__ as scheduler

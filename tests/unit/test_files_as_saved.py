@@ -9,19 +9,19 @@ import pytest
 from harness import spellings
 from kubette.client import kubeconfig
 from kubette.component_base import logs
-from kubette.component_base.metrics import Registry
+from kubette.component_base.monitoring.metrics import Registry
 from kubette.component_base.run import StartupError
 from kubette.etcd import __main__ as etcd
-from kubette.init import service_runner
-from kubette.init.loader import Loader
+from kubette.init.unit_files.loader import Loader
+from kubette.init.units import service_runner
 from kubette.kube_apiserver.audit import auditor
 from kubette.kube_apiserver.auth.authenticators import TokenFile
 from kubette.kube_apiserver.encryption import at_rest
 from kubette.kube_apiserver.encryption.metrics import Metrics
 from kubette.kube_proxy import config as proxy_config
 from kubette.kube_scheduler import config as scheduler_config
-from kubette.kubeadm import documents, patches
 from kubette.kubeadm.cli import command_line
+from kubette.kubeadm.configuration import documents, patches
 from kubette.kubelet.configuration import config as kubelet_config
 from kubette.kubelet.sources.pod_sources import FileSource
 from kubette.machines.packages.database import Database

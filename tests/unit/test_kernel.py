@@ -7,7 +7,7 @@ import sys
 import pytest
 
 from kubette.kernel import libc, syscalls
-from kubette.machines import namespaces
+from kubette.machines.isolation import namespaces
 
 
 def test_each_layer_words_a_failure_in_its_own_way() -> None:

@@ -8,7 +8,8 @@ from typing import Any
 import pytest
 
 from kubette.cluster_dns import __main__ as coredns
-from kubette.component_base import flags, option, version
+from kubette.component_base import version
+from kubette.component_base.cli import flags, option
 from kubette.etcd.options import flag_table
 from kubette.etcdctl import __main__ as etcdctl
 from kubette.etcdctl import cobra, etcdutl, run

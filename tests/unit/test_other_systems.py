@@ -37,7 +37,12 @@ def script(path: Path, body: str) -> None:
 def install(folder: Path, name: str = "install", **variables: str) -> subprocess.CompletedProcess[str]:
     """Run a copy of the script, with `folder/bin` first on the PATH."""
     checkout = folder / "checkout"
-    for part in ("scripts/up", "scripts/install", "pyproject.toml", "components/kubette/component_base/programs.py"):
+    for part in (
+        "scripts/up",
+        "scripts/install",
+        "pyproject.toml",
+        "components/kubette/component_base/installation/programs.py",
+    ):
         (checkout / part).parent.mkdir(parents=True, exist_ok=True)
         shutil.copy(ROOT / part, checkout / part)
     environment = {"PATH": f"{folder}/bin:{os.defpath}", "HOME": str(folder), **variables}

@@ -37,12 +37,16 @@ from kubette.apimachinery import (
 )
 from kubette.apimachinery.status import ApiError
 from kubette.cluster_dns import corefile
-from kubette.component_base import feature_gates, flags, http1, versioned_config
+from kubette.component_base import feature_gates
+from kubette.component_base.cli import flags
+from kubette.component_base.configuration import versioned_config
+from kubette.component_base.http import http1
 from kubette.etcd.state import membership
 from kubette.etcd.storage import bbolt, wal
 from kubette.etcdctl import golang, txn
 from kubette.etcdctl.errors import CommandError
-from kubette.init import calendar_events, journal_text, unit_file
+from kubette.init.output import journal_text
+from kubette.init.unit_files import calendar_events, unit_file
 from kubette.kube_apiserver import request_info
 from kubette.kube_apiserver.auth import authorization_config
 from kubette.kube_apiserver.auth.oidc import configuration as oidc_configuration
@@ -58,8 +62,8 @@ from kubette.kubelet.sources import static_pods
 from kubette.machines.packages import control_file, debian_version, sources
 from kubette.oci import reference
 from kubette.raft.messages import Entry, HardState
-from kubette.runtime import spdy
 from kubette.runtime.stand_ins import web_server
+from kubette.runtime.streams import spdy
 from kubette.stdx import go_yaml, saved_text
 from unit.etcd import test_serving as http2_peer
 from unit.runtime import test_spdy as spdy_peer

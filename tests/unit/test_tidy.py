@@ -11,8 +11,8 @@ from pathlib import Path
 
 import pytest
 
-from kubette.component_base import programs
-from kubette.machines import cluster_contents
+from kubette.component_base.installation import programs
+from kubette.machines.host import cluster_contents
 
 pytestmark = pytest.mark.slow  # it reads everything
 
@@ -74,8 +74,8 @@ BANS = {
 # write.
 PRINTERS = re.compile(
     r"^(cli|cluster/progress|tools/(snapshots|ui/app|doctor|audit/survey|check|chaos/(daemon|tracer))|etcdctl|kubeadm/"
-    r"cli|runtime/(crictl|launcher|stand_ins/.*)|init/(power_commands|hostnamectl|systemctl|unit_file_commands|"
-    r"journalctl|service|__main__|spawn)|component_base/run|machines/(packages/apt|ssh|scp))(/|\.py$|$)"
+    r"cli|runtime/(crictl|launcher|stand_ins/.*)|init/(commands|__main__|execution/spawn)|component_base/run|"
+    r"machines/(packages/apt|commands))(/|\.py$|$)"
 )
 DOCSTRING = re.compile(r'(#.*\n|\n)*r?"""\s*(?!""")\S')
 # Somebody's home, or the directory this checkout happens to be in.
@@ -236,11 +236,11 @@ def test_the_package_installs_no_program_that_a_host_may_have_itself() -> None:
 
 HOST_LAYERS = ("cli/", "cluster/", "library/", "machines/", "testing/", "tools/")
 MAY_DELETE_TREES = {
-    "machines/ownership.py",
-    "machines/tree_deletion.py",
+    "machines/host/ownership.py",
+    "machines/host/tree_deletion.py",
     # These delete only on a machine's disk, or in a copy of one.
     "machines/gateway/local_path/folders.py",
-    "machines/tree_copy.py",
+    "machines/host/tree_copy.py",
     "tools/addons/registry.py",
 }
 
@@ -258,7 +258,7 @@ def test_trees_on_the_host_are_deleted_only_with_proof_of_ownership() -> None:
 def test_a_purge_knows_every_entry_of_a_clusters_directory() -> None:
     names = set(re.findall(r'(?:cluster_dir|place|self)\.root / "([\w.-]+)"', "".join(host_sources().values())))
     known = {*cluster_contents.DIRECTORIES, *cluster_contents.FILES}
-    assert names - known == set(), "list the name in machines/cluster_contents.py"
+    assert names - known == set(), "list the name in machines/host/cluster_contents.py"
 
 
 def test_every_script_and_document_that_is_named_exists() -> None:

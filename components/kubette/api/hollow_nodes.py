@@ -14,7 +14,7 @@ from typing import Any
 
 from kubette.apimachinery import meta, names, quantity, selectors, timestamps
 from kubette.apimachinery.objects import Object
-from kubette.component_base.config_shape import Between, Required, ShapeError, decode, duration
+from kubette.component_base.configuration.config_shape import Between, Required, ShapeError, decode, duration
 
 LABEL = "kubette.io/hollow"
 POOL_LABEL = "kubette.io/pool"

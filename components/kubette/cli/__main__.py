@@ -10,7 +10,7 @@ from typing import NoReturn
 
 from kubette.cluster.errors import PhaseError
 from kubette.component_base import version
-from kubette.component_base.flags import FlagError, HelpRequested, VersionRequested
+from kubette.component_base.cli.flags import FlagError, HelpRequested, VersionRequested
 from kubette.stdx import linux_only, package
 
 # Name to what `--help` says. The module of the same name has `flags()` and `run(options) -> int`; it is imported when

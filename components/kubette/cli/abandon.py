@@ -3,8 +3,8 @@
 from kubette.cli import common_flags, questions
 from kubette.cluster import lifecycle
 from kubette.cluster.progress import Progress
-from kubette.component_base import option
-from kubette.component_base.flags import FlagSet
+from kubette.component_base.cli import option
+from kubette.component_base.cli.flags import FlagSet
 
 
 class Options(common_flags.ClusterOptions):

@@ -6,8 +6,8 @@ from pathlib import Path
 
 from kubette.cli import common_flags, path_flag
 from kubette.cluster import lifecycle
-from kubette.component_base import option
-from kubette.component_base.flags import FlagError, FlagSet
+from kubette.component_base.cli import option
+from kubette.component_base.cli.flags import FlagError, FlagSet
 from kubette.oci import reference
 from kubette.stdx.tables import table
 from kubette.tools.addons import addon, commands

@@ -8,7 +8,7 @@ from kubette.cluster import status, surroundings
 from kubette.cluster.access import kubeconfig_file
 from kubette.cluster.progress import Progress
 from kubette.cluster.upstream import report
-from kubette.component_base import interpreter
+from kubette.component_base.installation import interpreter
 from kubette.machines import layout, spec
 from kubette.oci import network
 from kubette.stdx import moved

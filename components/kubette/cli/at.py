@@ -5,7 +5,7 @@ import re
 from collections.abc import Sequence
 
 from kubette.cli import common_flags
-from kubette.component_base.flags import FlagError, FlagSet
+from kubette.component_base.cli.flags import FlagError, FlagSet
 from kubette.machines import client, layout, spec
 
 __path__: list[str] = []  # This was a package, and its modules stay importable: see moved.txt.

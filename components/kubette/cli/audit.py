@@ -9,7 +9,7 @@ import json
 
 from kubette.cli import common_flags
 from kubette.cluster.errors import CommandError
-from kubette.component_base.flags import FlagError, FlagSet
+from kubette.component_base.cli.flags import FlagError, FlagSet
 from kubette.library.cluster import Cluster
 
 __path__: list[str] = []  # This was a package, and its modules stay importable: see moved.txt.

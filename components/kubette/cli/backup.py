@@ -3,7 +3,7 @@
 from kubette.cli import common_flags
 from kubette.cluster import lifecycle
 from kubette.cluster.progress import Progress
-from kubette.component_base.flags import FlagSet
+from kubette.component_base.cli.flags import FlagSet
 from kubette.stdx import moved
 from kubette.tools.snapshots import backup
 

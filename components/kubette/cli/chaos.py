@@ -7,7 +7,7 @@ from collections.abc import Iterable, Sequence
 
 from kubette.cluster import fault_journal
 from kubette.cluster.fault_journal import Record
-from kubette.component_base.flags import FlagError, FlagSet, format_duration
+from kubette.component_base.cli.flags import FlagError, FlagSet, format_duration
 from kubette.library.cluster import Cluster
 from kubette.stdx.tables import table
 from kubette.tools.chaos import request

@@ -14,9 +14,9 @@ from typing import IO, TYPE_CHECKING
 
 from kubette.cli import common_flags, path_flag
 from kubette.cluster.errors import CommandError
-from kubette.component_base import option
-from kubette.component_base.flags import FlagError, FlagSet, format_duration
-from kubette.machines import ownership
+from kubette.component_base.cli import option
+from kubette.component_base.cli.flags import FlagError, FlagSet, format_duration
+from kubette.machines.host import ownership
 
 if TYPE_CHECKING:
     from kubette.tools.check.history import History
@@ -130,7 +130,7 @@ def _write(path: Path, lines: Iterable[str], mode: str = "w") -> None:
 
 
 def _load(path: str) -> "History":
-    from kubette.component_base import config_file
+    from kubette.component_base.configuration import config_file
 
     try:
         return _parse(path, config_file.read_text(path).split("\n"))

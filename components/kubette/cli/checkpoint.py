@@ -5,8 +5,8 @@ from kubette.cli import common_flags
 from kubette.cluster import lifecycle
 from kubette.cluster.operations import report
 from kubette.cluster.progress import Progress
-from kubette.component_base import option
-from kubette.component_base.flags import FlagError, FlagSet
+from kubette.component_base.cli import option
+from kubette.component_base.cli.flags import FlagError, FlagSet
 from kubette.library.cluster import Cluster
 from kubette.stdx.tables import table
 

@@ -10,8 +10,8 @@ from kubette.apimachinery import timestamps
 from kubette.cli import common_flags
 from kubette.cluster.clock import spans
 from kubette.cluster.clock.api import Clock
-from kubette.component_base import option
-from kubette.component_base.flags import FlagError, FlagSet
+from kubette.component_base.cli import option
+from kubette.component_base.cli.flags import FlagError, FlagSet
 from kubette.library.cluster import Cluster
 from kubette.machines import layout
 from kubette.stdx import moved

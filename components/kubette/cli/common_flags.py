@@ -1,7 +1,7 @@
 """Pure: the flags and argument checks that commands have in common."""
 
-from kubette.component_base import option
-from kubette.component_base.flags import FlagError, FlagSet, Options
+from kubette.component_base.cli import option
+from kubette.component_base.cli.flags import FlagError, FlagSet, Options
 from kubette.machines.spec import DEFAULT_NAME
 
 

@@ -5,7 +5,7 @@ import json
 from kubette.cli import common_flags
 from kubette.cluster import config as cluster_config
 from kubette.cluster import config_file
-from kubette.component_base.flags import FlagError, FlagSet, Options
+from kubette.component_base.cli.flags import FlagError, FlagSet, Options
 
 USAGE = "kubette config check FILE | schema"
 

@@ -7,8 +7,8 @@ Facts are gathered first (`gather`), all judgement is pure (`conditions/`). Exit
 import json
 
 from kubette.cli import common_flags
-from kubette.component_base import option
-from kubette.component_base.flags import FlagSet
+from kubette.component_base.cli import option
+from kubette.component_base.cli.flags import FlagSet
 
 __path__: list[str] = []  # This was a package, and its modules stay importable: see moved.txt.
 
@@ -29,8 +29,10 @@ def flags() -> FlagSet:
 
 def run(options: Options) -> int:
     from kubette.cluster.operations import report as operations
-    from kubette.component_base import interpreter
-    from kubette.machines import apparmor, layout, ownership, spec
+    from kubette.component_base.installation import interpreter
+    from kubette.machines import layout, spec
+    from kubette.machines.host import ownership
+    from kubette.machines.isolation import apparmor
     from kubette.stdx.tables import table
     from kubette.tools.doctor import conditions, finding, gather, report
 

@@ -7,8 +7,8 @@ from kubette.cluster import lifecycle
 from kubette.cluster.access import kubeconfig_file
 from kubette.cluster.operations import report, session
 from kubette.cluster.progress import Progress
-from kubette.component_base import option
-from kubette.component_base.flags import FlagSet
+from kubette.component_base.cli import option
+from kubette.component_base.cli.flags import FlagSet
 from kubette.machines import layout
 from kubette.stdx import moved
 

@@ -5,9 +5,10 @@ import re
 from kubette.api import releases
 from kubette.cli import common_flags
 from kubette.cluster import host_programs
-from kubette.component_base import option, version
-from kubette.component_base.flags import FlagError, FlagSet
-from kubette.component_base.flags import Options as BaseOptions
+from kubette.component_base import version
+from kubette.component_base.cli import option
+from kubette.component_base.cli.flags import FlagError, FlagSet
+from kubette.component_base.cli.flags import Options as BaseOptions
 
 
 class Options(BaseOptions):

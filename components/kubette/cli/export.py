@@ -5,7 +5,7 @@ from pathlib import Path
 from kubette.cli import common_flags
 from kubette.cluster import lifecycle
 from kubette.cluster.progress import Progress
-from kubette.component_base.flags import FlagSet
+from kubette.component_base.cli.flags import FlagSet
 from kubette.tools.export import export
 
 USAGE = "kubette export DIR"

@@ -6,8 +6,8 @@ from kubette.cli import announcement, common_flags
 from kubette.cluster import lifecycle
 from kubette.cluster.access import kubeconfig_file
 from kubette.cluster.progress import Progress
-from kubette.component_base import option
-from kubette.component_base.flags import FlagSet
+from kubette.component_base.cli import option
+from kubette.component_base.cli.flags import FlagSet
 
 USAGE = "kubette fork NAME"
 

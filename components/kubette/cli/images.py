@@ -5,10 +5,11 @@ from pathlib import Path
 
 from kubette.cli import common_flags
 from kubette.cluster.access import store_access
-from kubette.component_base import option
-from kubette.component_base.flags import FlagSet
-from kubette.component_base.flags import Options as BaseOptions
-from kubette.machines import image_users, layout
+from kubette.component_base.cli import option
+from kubette.component_base.cli.flags import FlagSet
+from kubette.component_base.cli.flags import Options as BaseOptions
+from kubette.machines import layout
+from kubette.machines.supervision import image_users
 from kubette.oci import index, layers, store
 from kubette.stdx.tables import table
 

@@ -1,8 +1,8 @@
 """`kubette kubeconfig [--path]`: the administrator's kubeconfig of a cluster, for use on the host."""
 
 from kubette.cli import common_flags
-from kubette.component_base import option
-from kubette.component_base.flags import FlagSet
+from kubette.component_base.cli import option
+from kubette.component_base.cli.flags import FlagSet
 from kubette.library.cluster import Cluster
 from kubette.stdx import moved
 

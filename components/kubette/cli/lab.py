@@ -8,8 +8,8 @@ from typing import TYPE_CHECKING
 
 from kubette.cli import common_flags
 from kubette.cluster.errors import CommandError
-from kubette.component_base import option
-from kubette.component_base.flags import FlagError, FlagSet
+from kubette.component_base.cli import option
+from kubette.component_base.cli.flags import FlagError, FlagSet
 
 if TYPE_CHECKING:
     from kubette.tools.lab.exercise import Exercise

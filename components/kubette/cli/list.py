@@ -5,8 +5,8 @@ import sys
 from kubette.cli import common_flags
 from kubette.cluster import causes
 from kubette.cluster.operations import report
-from kubette.component_base.flags import FlagSet
-from kubette.component_base.flags import Options as BaseOptions
+from kubette.component_base.cli.flags import FlagSet
+from kubette.component_base.cli.flags import Options as BaseOptions
 from kubette.library.cluster import Cluster
 from kubette.machines import layout
 from kubette.stdx.tables import table

@@ -7,8 +7,8 @@ from pathlib import Path
 from kubette.cli import common_flags
 from kubette.cluster import images
 from kubette.cluster.access import engine_images
-from kubette.component_base import option
-from kubette.component_base.flags import FlagError, FlagSet
+from kubette.component_base.cli import option
+from kubette.component_base.cli.flags import FlagError, FlagSet
 from kubette.library.cluster import Cluster
 from kubette.oci import reference
 

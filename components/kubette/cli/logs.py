@@ -7,8 +7,8 @@ from pathlib import Path
 from kubette.cli import common_flags, path_flag
 from kubette.cluster.access import journal
 from kubette.cluster.errors import CommandError
-from kubette.component_base import option
-from kubette.component_base.flags import FlagError, FlagSet
+from kubette.component_base.cli import option
+from kubette.component_base.cli.flags import FlagError, FlagSet
 from kubette.library.cluster import Cluster
 
 

@@ -8,9 +8,10 @@ from kubette.cluster import lifecycle, machine_power, quorum
 from kubette.cluster.machine_config import MachineConfig
 from kubette.cluster.machine_power import SWITCHES
 from kubette.cluster.progress import Progress
-from kubette.component_base import option
-from kubette.component_base.flags import FlagError, FlagSet
-from kubette.machines import attachments, power
+from kubette.component_base.cli import option
+from kubette.component_base.cli.flags import FlagError, FlagSet
+from kubette.machines import attachments
+from kubette.machines.supervision import power
 from kubette.stdx import moved
 
 USAGE = f"kubette machine {'|'.join(SWITCHES)} NAME"

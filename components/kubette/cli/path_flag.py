@@ -2,7 +2,7 @@
 
 import os
 
-from kubette.component_base import option
+from kubette.component_base.cli import option
 
 
 def declare(default: str, help: str) -> str:

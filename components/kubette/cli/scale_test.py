@@ -10,11 +10,13 @@ from kubette.cli import common_flags, path_flag
 from kubette.client import kubeconfig, rest
 from kubette.cluster.errors import CommandError
 from kubette.cluster.progress import Progress
-from kubette.component_base import config_file, option, shipped_files
-from kubette.component_base.config_shape import ShapeError
-from kubette.component_base.flags import FlagSet
+from kubette.component_base.cli import option
+from kubette.component_base.cli.flags import FlagSet
+from kubette.component_base.configuration import config_file
+from kubette.component_base.configuration.config_shape import ShapeError
+from kubette.component_base.installation import shipped_files
 from kubette.library.cluster import Cluster
-from kubette.machines import ownership
+from kubette.machines.host import ownership
 from kubette.tools.scale_test import load, plot, report, steps
 
 __path__: list[str] = []  # This was a package, and its modules stay importable: see moved.txt.

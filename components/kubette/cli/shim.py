@@ -2,7 +2,7 @@
 
 from kubette.cli import common_flags
 from kubette.cluster import host_programs
-from kubette.component_base.flags import FlagError, FlagSet, Options
+from kubette.component_base.cli.flags import FlagError, FlagSet, Options
 
 
 def flags() -> FlagSet:

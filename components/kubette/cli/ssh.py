@@ -8,7 +8,7 @@ from collections.abc import Sequence
 
 from kubette.cli import common_flags
 from kubette.cluster.access.on_machines import init_pid
-from kubette.component_base.flags import FlagError, FlagSet
+from kubette.component_base.cli.flags import FlagError, FlagSet
 
 
 def flags() -> FlagSet:
@@ -36,6 +36,6 @@ def run(options: common_flags.ClusterOptions) -> int:
     if command[:1] == ["--"]:
         command = command[1:]
     pid = init_pid(options.name, name)
-    from kubette.machines import enter
+    from kubette.machines.isolation import enter
 
     return enter.run(pid, command)

@@ -6,10 +6,10 @@ from typing import Any
 from kubette.cli import common_flags
 from kubette.cluster import fault_journal, surroundings
 from kubette.cluster.upstream import report
-from kubette.component_base import foreign_program
-from kubette.component_base.flags import FlagSet
+from kubette.component_base.cli.flags import FlagSet
+from kubette.component_base.installation import foreign_program
 from kubette.library.cluster import Cluster
-from kubette.machines import image_users
+from kubette.machines.supervision import image_users
 from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.stdx.tables import table
 

@@ -5,9 +5,10 @@ from pathlib import Path
 from kubette.cli import common_flags
 from kubette.cluster import lifecycle
 from kubette.cluster.progress import Progress
-from kubette.component_base import foreign_program, option
-from kubette.component_base.flags import FlagSet
-from kubette.machines import power
+from kubette.component_base.cli import option
+from kubette.component_base.cli.flags import FlagSet
+from kubette.component_base.installation import foreign_program
+from kubette.machines.supervision import power
 
 USAGE = "kubette swap COMPONENT PROGRAM|--back"
 

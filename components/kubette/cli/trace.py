@@ -6,8 +6,8 @@ import json
 import sys
 
 from kubette.cli import common_flags
-from kubette.component_base import option
-from kubette.component_base.flags import FlagSet
+from kubette.component_base.cli import option
+from kubette.component_base.cli.flags import FlagSet
 from kubette.library.cluster import Cluster
 
 __path__: list[str] = []  # This was a package, and its modules stay importable: see moved.txt.

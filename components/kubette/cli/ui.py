@@ -1,8 +1,8 @@
 """`kubette ui`: show the cluster in a browser. The page is served on loopback until Ctrl-C."""
 
 from kubette.cli import common_flags
-from kubette.component_base import option
-from kubette.component_base.flags import FlagError, FlagSet
+from kubette.component_base.cli import option
+from kubette.component_base.cli.flags import FlagError, FlagSet
 from kubette.library.cluster import Cluster
 
 __path__: list[str] = []  # This was a package, and its modules stay importable: see moved.txt.

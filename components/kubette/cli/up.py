@@ -10,8 +10,8 @@ from kubette.cluster.access import kubeconfig_file
 from kubette.cluster.config import FIELDS, ClusterConfig
 from kubette.cluster.lifecycle import interrupt_on_signals
 from kubette.cluster.progress import Progress
-from kubette.component_base import option
-from kubette.component_base.flags import FlagSet
+from kubette.component_base.cli import option
+from kubette.component_base.cli.flags import FlagSet
 from kubette.machines import spec
 from kubette.stdx import moved
 

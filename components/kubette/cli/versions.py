@@ -8,8 +8,8 @@ from kubette.api import releases
 from kubette.api.releases import Release
 from kubette.cli import common_flags
 from kubette.cluster.errors import CommandError
-from kubette.component_base.flags import FlagError, FlagSet
-from kubette.component_base.flags import Options as BaseOptions
+from kubette.component_base.cli.flags import FlagError, FlagSet
+from kubette.component_base.cli.flags import Options as BaseOptions
 from kubette.stdx.tables import table
 
 

@@ -5,8 +5,8 @@ import sys
 
 from kubette.cli import common_flags
 from kubette.cluster.errors import CommandError
-from kubette.component_base import option
-from kubette.component_base.flags import FlagError, FlagSet
+from kubette.component_base.cli import option
+from kubette.component_base.cli.flags import FlagError, FlagSet
 from kubette.library.cluster import Cluster
 from kubette.stdx import moved
 from kubette.tools import why

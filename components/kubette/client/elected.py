@@ -18,9 +18,11 @@ from kubette.client.options import ElectedOptions, LeaderElectionOptions, Servin
 from kubette.client.request_metrics import RequestMetrics
 from kubette.client.rest import Client
 from kubette.client.transport import TransportError
-from kubette.component_base import health, logs, metrics, option, process_metrics, version
+from kubette.component_base import logs, version
+from kubette.component_base.cli import option
+from kubette.component_base.cli.flags import FlagSet
 from kubette.component_base.feature_gates import FeatureGates
-from kubette.component_base.flags import FlagSet
+from kubette.component_base.monitoring import health, metrics, process_metrics
 from kubette.component_base.run import StartupError
 from kubette.stdx import tasks
 from kubette.stdx.backoff import Backoff

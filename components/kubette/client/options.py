@@ -1,7 +1,8 @@
 """The flags that kube-controller-manager and kube-scheduler share."""
 
-from kubette.component_base import flags, option, tls_names
-from kubette.component_base.common_options import ComponentOptions, ProfilingOptions
+from kubette.component_base.cli import flags, option
+from kubette.component_base.cli.common_options import ComponentOptions, ProfilingOptions
+from kubette.component_base.crypto import tls_names
 
 
 class ServingOptions(flags.Options):

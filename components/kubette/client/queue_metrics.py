@@ -2,7 +2,7 @@
 
 from collections.abc import Callable, Mapping
 
-from kubette.component_base.metrics import Registry, Table
+from kubette.component_base.monitoring.metrics import Registry, Table
 
 # From ten nanoseconds upwards by tens, as client-go has them.
 _BUCKETS = (1e-08, 1e-07, 1e-06, 1e-05, 0.0001, 0.001, 0.01, 0.1, 1.0, 10.0, 100.0, 1000.0)

@@ -13,9 +13,12 @@ from kubette.client.client_certificates import ClientCertificates, RequestHeader
 from kubette.client.delegated_auth import CacheTtls, DelegatedAuth
 from kubette.client.options import ServingOptions
 from kubette.client.rest import Client
-from kubette.component_base import health, http_server, metrics, tls, tls_names, version
+from kubette.component_base import version
+from kubette.component_base.crypto import tls, tls_names
+from kubette.component_base.http import http_server
+from kubette.component_base.monitoring import health, metrics
+from kubette.component_base.monitoring.slis import Slis
 from kubette.component_base.run import StartupError
-from kubette.component_base.slis import Slis
 from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.stdx.tasks import Scope
 
@@ -88,7 +91,7 @@ def _context(options: ServingOptions) -> ssl.SSLContext:
     if options.tls_cert_file:
         context = tls.server_context(options.tls_cert_file, options.tls_private_key_file)
     else:
-        from kubette.component_base import self_signed
+        from kubette.component_base.crypto import self_signed
 
         context = self_signed.server_context(options.bind_address)
     tls.restrict(context, options.tls_min_version, options.tls_cipher_suites)

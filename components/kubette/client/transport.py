@@ -20,7 +20,8 @@ from multidict import CIMultiDict
 from kubette.client.kubeconfig import ClientConfig
 from kubette.client.outage import Outage
 from kubette.client.request_metrics import NO_ANSWER, RequestMetrics
-from kubette.component_base import error_text, tls, tls_resumption, version
+from kubette.component_base import error_text, version
+from kubette.component_base.crypto import tls, tls_resumption
 from kubette.kernel import descriptors
 from kubette.stdx import saved_text
 from kubette.stdx.clock import SYSTEM_CLOCK

@@ -17,7 +17,8 @@ from kubette.cluster.operations import journal, session
 from kubette.cluster.operations.operation import TRANSIENT, Needs, Operation, Steps
 from kubette.cluster.provision import hollow_nodes, spare_keys, styles
 from kubette.cluster.provision.bring_up import BringUp
-from kubette.machines import layout, replacements, spec
+from kubette.machines import layout, spec
+from kubette.machines.disk import replacements
 
 
 @dataclasses.dataclass(frozen=True, slots=True)

@@ -5,7 +5,7 @@ import signal
 from collections.abc import Callable
 
 from kubette.cluster.errors import CommandError
-from kubette.machines import namespaces
+from kubette.machines.isolation import namespaces
 from kubette.stdx import forking
 
 

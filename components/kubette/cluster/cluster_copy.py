@@ -14,8 +14,11 @@ from kubette.cluster.errors import CommandError
 from kubette.cluster.operations import report, session
 from kubette.cluster.operations.operation import Operation, Steps
 from kubette.cluster.progress import Progress
-from kubette.machines import client, image_users, layout, namespaces, replacements, spec, standstill
-from kubette.machines.tree_copy import TreeCopy
+from kubette.machines import client, layout, spec
+from kubette.machines.disk import replacements
+from kubette.machines.host.tree_copy import TreeCopy
+from kubette.machines.isolation import namespaces, standstill
+from kubette.machines.supervision import image_users
 from kubette.oci import errors, index, layers, store, store_protocol
 from kubette.stdx import files
 

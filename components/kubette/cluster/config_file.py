@@ -34,7 +34,7 @@ def read(path: str, name: str | None = None) -> dict[str, Any]:
 
 def load(path: str) -> dict[Any, Any]:
     """Return the document in a file, without looking at its fields. Raises ConfigError."""
-    from kubette.component_base import config_file
+    from kubette.component_base.configuration import config_file
 
     path = os.path.expanduser(path)
     source = _source(path)

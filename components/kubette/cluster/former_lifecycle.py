@@ -8,7 +8,8 @@ from kubette.cluster import boots
 from kubette.cluster.operations import session
 from kubette.cluster.progress import Progress
 from kubette.cluster.provision import hollow_nodes
-from kubette.machines import layout, ownership, spec
+from kubette.machines import layout, spec
+from kubette.machines.host import ownership
 
 
 def boot(

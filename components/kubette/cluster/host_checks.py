@@ -9,7 +9,8 @@ from pathlib import Path
 
 from kubette.cluster import causes
 from kubette.cluster.errors import CommandError
-from kubette.machines import layout, namespaces, spec
+from kubette.machines import layout, spec
+from kubette.machines.isolation import namespaces
 
 SPACE_BYTES_MIN = 200 << 20
 MACHINE_BYTES_MIN = 50 << 20  # less than any idle machine takes: what is refused could not have started

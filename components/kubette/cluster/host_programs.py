@@ -12,8 +12,10 @@ from pathlib import Path
 
 from kubette.api import releases
 from kubette.cluster.errors import CommandError
-from kubette.component_base import interpreter, programs, version
-from kubette.machines import layout, ownership
+from kubette.component_base import version
+from kubette.component_base.installation import interpreter, programs
+from kubette.machines import layout
+from kubette.machines.host import ownership
 from kubette.stdx import files
 
 _DIRECTORY = ".programs"  # No cluster can have this name.

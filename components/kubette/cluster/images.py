@@ -16,7 +16,8 @@ from kubette.cluster.access import containerd_import, engine_images, store_acces
 from kubette.cluster.operations import session
 from kubette.cluster.operations.operation import TRANSIENT, Operation, Steps
 from kubette.cluster.progress import Progress
-from kubette.machines import image_users, layout
+from kubette.machines import layout
+from kubette.machines.supervision import image_users
 from kubette.oci import archive, errors, index, reference, store
 from kubette.stdx import files
 

@@ -23,18 +23,11 @@ from kubette.cluster.errors import CommandError, ConfigError
 from kubette.cluster.machine_config import MachineConfig
 from kubette.cluster.operations import report, session
 from kubette.cluster.progress import Progress
-from kubette.component_base.flags import parse_bool
-from kubette.machines import (
-    client,
-    layout,
-    own_python,
-    ownership,
-    power,
-    real_node,
-    replacements,
-    spec,
-    warm,
-)
+from kubette.component_base.cli.flags import parse_bool
+from kubette.machines import client, layout, spec
+from kubette.machines.disk import own_python, real_node, replacements
+from kubette.machines.host import ownership
+from kubette.machines.supervision import power, warm
 from kubette.stdx import moved
 
 _BOOTS = "kubette.cluster.boots"

@@ -1,7 +1,9 @@
 """Tells a running cluster that its list of machines has changed."""
 
 from kubette.cluster.provision import hard_way_files, tree_writer
-from kubette.machines import client, clocks, etc_files, layout, ownership, spec
+from kubette.machines import client, layout, spec
+from kubette.machines.disk import clocks, etc_files
+from kubette.machines.host import ownership
 from kubette.stdx import files
 
 

@@ -6,7 +6,8 @@ from typing import NamedTuple
 from kubette.cluster import quorum
 from kubette.cluster.access import on_machines
 from kubette.cluster.errors import CommandError
-from kubette.machines import client, layout, power
+from kubette.machines import client, layout
+from kubette.machines.supervision import power
 
 
 class Switch(NamedTuple):

@@ -20,7 +20,8 @@ from kubette.cluster.operations.operation import Needs, Operation, Steps
 from kubette.cluster.progress import Progress
 from kubette.cluster.provision import etcd_membership
 from kubette.kubeadm import cluster_api
-from kubette.machines import client, layout, power, spec
+from kubette.machines import client, layout, spec
+from kubette.machines.supervision import power
 from kubette.stdx.mappings import get_in
 
 T = TypeVar("T")

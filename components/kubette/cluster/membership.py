@@ -19,7 +19,8 @@ from kubette.cluster.operations.operation import TRANSIENT, Needs, Operation, St
 from kubette.cluster.progress import Progress
 from kubette.cluster.provision import component_checks, shared_endpoint, styles
 from kubette.kubeadm import cluster_api
-from kubette.machines import layout, replacements, spec
+from kubette.machines import layout, spec
+from kubette.machines.disk import replacements
 
 API_TIMEOUT_S = 30.0
 

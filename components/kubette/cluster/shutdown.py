@@ -12,7 +12,11 @@ from kubette.cluster.access import polling
 from kubette.cluster.errors import ClusterError, CommandError
 from kubette.cluster.operations.operation import Operation, Steps
 from kubette.kernel import descriptors
-from kubette.machines import cgroups, client, clocks, cluster_contents, layout, ownership, power
+from kubette.machines import client, layout
+from kubette.machines.disk import clocks
+from kubette.machines.host import cluster_contents, ownership
+from kubette.machines.isolation import cgroups
+from kubette.machines.supervision import power
 
 END_TIMEOUT_S = 10.0
 

@@ -4,8 +4,9 @@ import sys
 from collections.abc import Sequence
 
 from kubette.cluster_dns import app
-from kubette.component_base import option, run
-from kubette.component_base.flags import FlagSet
+from kubette.component_base import run
+from kubette.component_base.cli import option
+from kubette.component_base.cli.flags import FlagSet
 
 
 def flag_set() -> FlagSet:

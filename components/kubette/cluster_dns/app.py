@@ -9,8 +9,8 @@ from kubette.cluster_dns import configuration, corefile, output
 from kubette.cluster_dns.corefile import Block, CorefileError
 from kubette.cluster_dns.listeners import Listeners
 from kubette.cluster_dns.query_metrics import QueryMetrics
-from kubette.component_base import flags, option
-from kubette.component_base.metrics import Registry
+from kubette.component_base.cli import flags, option
+from kubette.component_base.monitoring.metrics import Registry
 from kubette.component_base.run import StartupError
 from kubette.stdx.tasks import Scope
 

@@ -14,7 +14,8 @@ from kubette.cluster_dns.corefile_tokens import File
 from kubette.cluster_dns.dispatcher import Dispatcher, Service
 from kubette.cluster_dns.plugins import kubernetes
 from kubette.cluster_dns.query_metrics import QueryMetrics
-from kubette.component_base import config_file, http_server
+from kubette.component_base.configuration import config_file
+from kubette.component_base.http import http_server
 from kubette.component_base.run import StartupError
 
 _HTTP_DEFAULTS = {"health": ":8080", "ready": ":8181", "prometheus": ":9153"}

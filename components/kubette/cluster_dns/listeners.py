@@ -8,8 +8,8 @@ from aiohttp import web
 
 from kubette.cluster_dns import server
 from kubette.cluster_dns.configuration import Address, Configuration
-from kubette.component_base import http_server
-from kubette.component_base.metrics import Registry
+from kubette.component_base.http import http_server
+from kubette.component_base.monitoring.metrics import Registry
 from kubette.stdx.tasks import Scope
 
 _PLUGIN_BY_PATH = {"/health": "health", "/ready": "ready", "/metrics": "prometheus"}

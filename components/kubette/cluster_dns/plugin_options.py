@@ -5,7 +5,7 @@ from dataclasses import dataclass, replace
 from kubette.cluster_dns import cache, corefile, corefile_tokens, names
 from kubette.cluster_dns.corefile import Directive
 from kubette.cluster_dns.zone import Options, Zone
-from kubette.component_base import flags
+from kubette.component_base.cli import flags
 
 DEFAULT_TTL_S = 5
 _TTL_S_MAX = 3600

@@ -4,7 +4,7 @@
 
 import copy
 
-from kubette.component_base.metrics import Registry
+from kubette.component_base.monitoring.metrics import Registry
 
 _WHERE = ("server", "zone", "view")
 _TYPES = frozenset(

@@ -7,7 +7,7 @@ import socket
 import ssl
 import sys
 
-from kubette.component_base import tls_words
+from kubette.component_base.crypto import tls_words
 
 # Python raises these when code is wrong. Our own errors have classes of their own, or are a ValueError or an OSError.
 _OF_BUGS = (

@@ -10,8 +10,8 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import NamedTuple
 
-from kubette.component_base.flags import FlagSet, Notice, parse_bool
-from kubette.component_base.metrics import Registry
+from kubette.component_base.cli.flags import FlagSet, Notice, parse_bool
+from kubette.component_base.monitoring.metrics import Registry
 from kubette.component_base.upstream import gate_table, support
 from kubette.component_base.upstream.support import Support
 

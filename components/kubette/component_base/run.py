@@ -15,7 +15,8 @@ import sys
 from collections.abc import Awaitable, Callable, Iterable, Sequence
 from typing import Any
 
-from kubette.component_base import flags, logs, version
+from kubette.component_base import logs, version
+from kubette.component_base.cli import flags
 from kubette.stdx import cluster_time, files
 
 log = logs.logger(__name__)

@@ -6,9 +6,12 @@ import sys
 from collections.abc import Iterator, Sequence
 from typing import TYPE_CHECKING
 
-from kubette.component_base import config_file, flags, replacement, run
-from kubette.component_base.config_file import ConfigFileError
-from kubette.component_base.flags import FlagError
+from kubette.component_base import run
+from kubette.component_base.cli import flags
+from kubette.component_base.cli.flags import FlagError
+from kubette.component_base.configuration import config_file
+from kubette.component_base.configuration.config_file import ConfigFileError
+from kubette.component_base.installation import replacement
 from kubette.component_base.upstream import known_flags, support
 from kubette.component_base.version import go_platform
 from kubette.etcd import version

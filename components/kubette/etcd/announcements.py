@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from urllib.parse import urlsplit
 
 from kubette.component_base import logs
-from kubette.component_base.flags import format_duration
+from kubette.component_base.cli.flags import format_duration
 from kubette.etcd.options.config import Config
 
 log = logs.logger(__name__)

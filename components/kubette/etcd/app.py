@@ -8,9 +8,11 @@ import sys
 from collections.abc import Callable, Sequence
 from dataclasses import replace
 
-from kubette.component_base import logs, notify, tls
-from kubette.component_base.flags import FlagError
-from kubette.component_base.metrics import Registry
+from kubette.component_base import logs
+from kubette.component_base.cli.flags import FlagError
+from kubette.component_base.crypto import tls
+from kubette.component_base.monitoring.metrics import Registry
+from kubette.component_base.node import notify
 from kubette.component_base.run import StartupError
 from kubette.etcd import announcements, bootstrap, compactor, housekeeping, memory_lock, tls_contexts
 from kubette.etcd.member import jwt_tokens

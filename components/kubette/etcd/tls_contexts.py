@@ -11,7 +11,8 @@ from dataclasses import replace
 from pathlib import Path
 from urllib.parse import urlsplit
 
-from kubette.component_base import logs, tls, tls_words
+from kubette.component_base import logs
+from kubette.component_base.crypto import tls, tls_words
 from kubette.component_base.run import StartupError
 from kubette.etcd.options.config import Tls
 from kubette.etcd.peers import peer_identity
@@ -38,7 +39,7 @@ def prepare(files: Tls, side: str, data_dir: str, urls: Iterable[str], years: in
     cert = directory / "cert.pem"
     key = directory / "key.pem"
     if not (cert.exists() and key.exists()):
-        from kubette.component_base import self_signed
+        from kubette.component_base.crypto import self_signed
 
         hosts = [urlsplit(url).hostname or urlsplit(url).path for url in urls]
         try:

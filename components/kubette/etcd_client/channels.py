@@ -11,7 +11,8 @@ import ssl
 from collections.abc import Sequence
 from urllib.parse import urlsplit
 
-from kubette.component_base import error_text, tls, tls_words
+from kubette.component_base import error_text
+from kubette.component_base.crypto import tls, tls_words
 from kubette.etcd_api.errors import Code
 from kubette.etcd_client.connection import Call, Connection
 from kubette.etcd_client.errors import EtcdError

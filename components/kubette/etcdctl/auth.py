@@ -3,7 +3,7 @@
 import sys
 from typing import Any
 
-from kubette.component_base.flags import FlagSet
+from kubette.component_base.cli.flags import FlagSet
 from kubette.etcd_api import auth_pb2
 from kubette.etcd_api import rpc_pb2 as pb
 from kubette.etcdctl import printers

@@ -13,8 +13,8 @@ from collections import Counter
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
 
-from kubette.component_base.flags import FlagSet
-from kubette.component_base.tls import trusting
+from kubette.component_base.cli.flags import FlagSet
+from kubette.component_base.crypto.tls import trusting
 from kubette.etcd_api import rpc_pb2 as pb
 from kubette.etcdctl import golang, printers, versions
 from kubette.etcdctl.cobra import Command

@@ -8,8 +8,8 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
 from typing import Any
 
-from kubette.component_base import subcommands
-from kubette.component_base.flags import Flag, FlagError, FlagSet, HelpRequested, VersionRequested, format_duration
+from kubette.component_base.cli import subcommands
+from kubette.component_base.cli.flags import Flag, FlagError, FlagSet, HelpRequested, VersionRequested, format_duration
 from kubette.etcdctl import golang
 from kubette.etcdctl.options import Options
 

@@ -10,7 +10,7 @@ import signal
 import threading
 from typing import Any, NoReturn
 
-from kubette.component_base.flags import FlagSet
+from kubette.component_base.cli.flags import FlagSet
 from kubette.etcd_api import kv_pb2
 from kubette.etcd_api import rpc_pb2 as pb
 from kubette.etcdctl import exec_command, leases, printers, versions, watches

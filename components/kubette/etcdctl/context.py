@@ -7,7 +7,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
-from kubette.component_base.flags import FlagError, FlagSet, format_duration
+from kubette.component_base.cli.flags import FlagError, FlagSet, format_duration
 from kubette.etcd import version
 from kubette.etcdctl import printers
 from kubette.etcdctl.cobra import Invocation

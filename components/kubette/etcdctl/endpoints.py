@@ -7,7 +7,7 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
-from kubette.component_base.flags import FlagSet, format_duration
+from kubette.component_base.cli.flags import FlagSet, format_duration
 from kubette.etcd_api import rpc_pb2 as pb
 from kubette.etcdctl import versions
 from kubette.etcdctl.cobra import Command

@@ -6,7 +6,7 @@ import sys
 from collections.abc import Sequence
 from pathlib import Path
 
-from kubette.component_base.flags import FlagSet
+from kubette.component_base.cli.flags import FlagSet
 from kubette.etcdctl import endings
 from kubette.etcdctl.cobra import Command
 from kubette.etcdctl.context import Context

@@ -7,7 +7,7 @@ import sys
 import time
 from dataclasses import replace
 
-from kubette.component_base.flags import FlagSet
+from kubette.component_base.cli.flags import FlagSet
 from kubette.etcd_api import rpc_pb2 as pb
 from kubette.etcdctl import golang, printers, versions
 from kubette.etcdctl.cobra import Command

@@ -3,7 +3,7 @@
 import time
 from collections.abc import Iterator
 
-from kubette.component_base.flags import FlagSet
+from kubette.component_base.cli.flags import FlagSet
 from kubette.etcd_api import rpc_pb2 as pb
 from kubette.etcdctl import golang, printers
 from kubette.etcdctl.cobra import Command

@@ -1,6 +1,6 @@
 """`member add|remove|update|list|promote` and `move-leader`."""
 
-from kubette.component_base.flags import FlagSet
+from kubette.component_base.cli.flags import FlagSet
 from kubette.etcd_api import rpc_pb2 as pb
 from kubette.etcdctl import golang, versions
 from kubette.etcdctl.cobra import Command

@@ -12,7 +12,7 @@ from pathlib import Path
 
 from google.protobuf.message import DecodeError
 
-from kubette.component_base.flags import FlagSet
+from kubette.component_base.cli.flags import FlagSet
 from kubette.etcd_api.kv_pb2 import KeyValue
 from kubette.etcdctl.cobra import Command
 from kubette.etcdctl.context import Context

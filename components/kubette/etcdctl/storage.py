@@ -4,7 +4,7 @@ import re
 import sys
 from pathlib import Path
 
-from kubette.component_base.flags import FlagSet
+from kubette.component_base.cli.flags import FlagSet
 from kubette.etcdctl import versions
 from kubette.etcdctl.cobra import Command
 from kubette.etcdctl.context import Context

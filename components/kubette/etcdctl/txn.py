@@ -7,7 +7,7 @@ import sys
 from collections.abc import Iterator
 from typing import Any
 
-from kubette.component_base.flags import FlagError, FlagSet
+from kubette.component_base.cli.flags import FlagError, FlagSet
 from kubette.etcd_api import rpc_pb2 as pb
 from kubette.etcdctl import golang, keys
 from kubette.etcdctl.cobra import Command

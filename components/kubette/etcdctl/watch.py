@@ -9,7 +9,7 @@ import threading
 from collections.abc import Sequence
 from dataclasses import dataclass
 
-from kubette.component_base.flags import FlagError, FlagSet
+from kubette.component_base.cli.flags import FlagError, FlagSet
 from kubette.etcd_api import kv_pb2
 from kubette.etcd_api import rpc_pb2 as pb
 from kubette.etcdctl import exec_command, golang, printers, versions

@@ -1,8 +1,8 @@
 """`kubette-init`: PID 1 of a machine.
 
-The contract with who powers the machine is `kubette.machines.power`: SIGRTMIN+4 and SIGTERM ask for power off,
-SIGRTMIN+5 and SIGINT for a reboot, SIGRTMIN+3 for a halt; PID 1 then stops its units within SHUTDOWN_S and exits with 0
-(off) or 133 (boot again). PID 1 never ends otherwise: what fails in it is logged, and it goes on.
+The contract with who powers the machine is `kubette.machines.supervision.power`: SIGRTMIN+4 and SIGTERM ask for power
+off, SIGRTMIN+5 and SIGINT for a reboot, SIGRTMIN+3 for a halt; PID 1 then stops its units within SHUTDOWN_S and exits
+with 0 (off) or 133 (boot again). PID 1 never ends otherwise: what fails in it is logged, and it goes on.
 """
 
 import asyncio
@@ -13,10 +13,12 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import Any
 
-from kubette.component_base import logs, programs
-from kubette.init import cgroup, control, manager, notify, spawn
-from kubette.init.journal import DIRECTORY, Journal
-from kubette.init.loader import Loader, search_path
+from kubette.component_base import logs
+from kubette.component_base.installation import programs
+from kubette.init import control, manager
+from kubette.init.execution import cgroup, notify, spawn
+from kubette.init.output.journal import DIRECTORY, Journal
+from kubette.init.unit_files.loader import Loader, search_path
 from kubette.stdx import cluster_time, tasks
 from kubette.stdx.clock import SYSTEM_CLOCK
 

@@ -17,15 +17,17 @@ from pathlib import Path
 from typing import Any
 
 from kubette.component_base import logs
-from kubette.component_base.init_client import LINE_BYTES_MAX, SOCKET_PATH
-from kubette.init import install, properties, service_directories, settings_reader, unit_events
-from kubette.init.install import InstallError
-from kubette.init.loader import CONFIG_DIRECTORY, NAME_PATTERN, RUNTIME_DIRECTORY
+from kubette.component_base.node.init_client import LINE_BYTES_MAX, SOCKET_PATH
+from kubette.init.execution import service_directories
 from kubette.init.manager import Inhibitor, Manager, MethodError
-from kubette.init.service_runner import ServiceRunner
-from kubette.init.streams import CHUNK_BYTES
-from kubette.init.unit import Unit
-from kubette.init.unit_graph import ISOLATE, RELOAD, RESTART, START, STOP
+from kubette.init.output.streams import CHUNK_BYTES
+from kubette.init.unit_files import install, settings_reader
+from kubette.init.unit_files.install import InstallError
+from kubette.init.unit_files.loader import CONFIG_DIRECTORY, NAME_PATTERN, RUNTIME_DIRECTORY
+from kubette.init.units import properties, unit_events
+from kubette.init.units.service_runner import ServiceRunner
+from kubette.init.units.unit import Unit
+from kubette.init.units.unit_graph import ISOLATE, RELOAD, RESTART, START, STOP
 from kubette.stdx import tasks
 
 log = logs.logger(__name__)

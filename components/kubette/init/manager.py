@@ -14,23 +14,25 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any
 
-from kubette.init import conditions, install, processes, transient_properties, unit_events, unit_graph, unit_state
-from kubette.init.journal import Journal
-from kubette.init.loader import LoadedUnit, Loader, specifiers
-from kubette.init.service_runner import ServiceRunner
-from kubette.init.service_spec import UnitSpec, service_spec
-from kubette.init.timer_spec import TimerSpec
-from kubette.init.timers import Timer
-from kubette.init.unit import Unit
-from kubette.init.unit_file import UnitFileError
-from kubette.init.unit_graph import RELOAD, RESTART, START, STOP, TransactionError
+from kubette.init.execution import processes
+from kubette.init.output.journal import Journal
+from kubette.init.unit_files import install, transient_properties
+from kubette.init.unit_files.loader import LoadedUnit, Loader, specifiers
+from kubette.init.unit_files.service_spec import UnitSpec, service_spec
+from kubette.init.unit_files.timer_spec import TimerSpec
+from kubette.init.unit_files.unit_file import UnitFileError
+from kubette.init.units import conditions, unit_events, unit_graph, unit_state
+from kubette.init.units.service_runner import ServiceRunner
+from kubette.init.units.timers import Timer
+from kubette.init.units.unit import Unit
+from kubette.init.units.unit_graph import RELOAD, RESTART, START, STOP, TransactionError
 from kubette.stdx import control_groups
 from kubette.stdx.clock import Clock
 
 UNITS_MAX = 5000  # containers included; a machine runs 110 pods
 # Exits of children nobody has claimed yet (a daemon may die before its launcher's PIDFile is read).
 UNCLAIMED_EXITS_MAX = 4096
-# The supervisor pulls the plug 3 s after it asked (machines/power.py): be done before.
+# The supervisor pulls the plug 3 s after it asked (machines/supervision/power.py): be done before.
 SHUTDOWN_S = 2.5
 # Of which the last part is for what SIGKILL must end.
 SHUTDOWN_KILL_S = 0.3

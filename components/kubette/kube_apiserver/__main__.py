@@ -4,7 +4,8 @@ import gc
 import sys
 from collections.abc import Sequence
 
-from kubette.component_base import replacement, run
+from kubette.component_base import run
+from kubette.component_base.installation import replacement
 from kubette.kube_apiserver import config
 
 # A few large requests hold tens of thousands of objects for a moment, and leave no cycles behind. With a lower first

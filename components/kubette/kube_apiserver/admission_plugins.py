@@ -5,7 +5,7 @@ from collections.abc import Callable, Collection, Sequence
 
 from kubette.component_base import logs
 from kubette.component_base.feature_gates import FeatureGates
-from kubette.component_base.metrics import Registry
+from kubette.component_base.monitoring.metrics import Registry
 from kubette.component_base.run import StartupError
 from kubette.kube_apiserver.admission import configuration, optional, pod_resize
 from kubette.kube_apiserver.admission.claim_status import ClaimStatusAccess

@@ -15,8 +15,11 @@ from aiohttp import web
 
 from kubette.api import kinds
 from kubette.apimachinery.schema import Schemas
-from kubette.component_base import http_server, logs, metrics, process_metrics, tls, version
+from kubette.component_base import logs, version
+from kubette.component_base.crypto import tls
 from kubette.component_base.feature_gates import FeatureGates
+from kubette.component_base.http import http_server
+from kubette.component_base.monitoring import metrics, process_metrics
 from kubette.component_base.run import StartupError
 from kubette.etcd_client import Client, EtcdError
 from kubette.kernel import openssl_library

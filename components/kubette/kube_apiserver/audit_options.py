@@ -2,7 +2,8 @@
 
 from dataclasses import dataclass
 
-from kubette.component_base import flags, option, version
+from kubette.component_base import version
+from kubette.component_base.cli import flags, option
 
 BATCH = "batch"
 BLOCKING = "blocking"

@@ -1,6 +1,6 @@
 """Pure: flags of authentication and authorization, and their checks."""
 
-from kubette.component_base import flags, option
+from kubette.component_base.cli import flags, option
 
 MODES = ("AlwaysAllow", "AlwaysDeny", "ABAC", "Webhook", "RBAC", "Node")
 _REPLACED_BY_AUTHORIZATION_CONFIG = (

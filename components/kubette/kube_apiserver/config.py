@@ -9,7 +9,9 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 from kubette.api.kinds import KindTable
-from kubette.component_base import common_options, flags, option, run, tls_names, version
+from kubette.component_base import run, version
+from kubette.component_base.cli import common_options, flags, option
+from kubette.component_base.crypto import tls_names
 from kubette.kube_apiserver import audit_options, auth_options, runtime_config
 from kubette.kube_apiserver.filters import browser_headers
 from kubette.kube_apiserver.options import ADDRESS_TYPES, Options

@@ -18,7 +18,7 @@ import aiohttp
 from kubette.apimachinery import field_errors
 from kubette.client.kubeconfig import ClientConfig
 from kubette.client.transport import Transport, TransportError
-from kubette.component_base import tls, tls_words
+from kubette.component_base.crypto import tls, tls_words
 from kubette.component_base.run import StartupError
 
 POOLS_MAX = 200  # upstream's cache of clients; beyond it the one that was not used for longest is closed

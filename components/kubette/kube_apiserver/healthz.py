@@ -2,7 +2,7 @@
 
 from collections.abc import Awaitable, Callable, Collection, Mapping
 
-from kubette.component_base.slis import Slis
+from kubette.component_base.monitoring.slis import Slis
 from kubette.kube_apiserver.filters import answer
 from kubette.kube_apiserver.filters.answer import Answer
 from kubette.stdx.clock import SYSTEM_CLOCK

@@ -7,10 +7,10 @@ from typing import TYPE_CHECKING, Any
 import orjson
 
 from kubette.component_base import logs, version
+from kubette.component_base.configuration.versioned_config import ConfigError
 from kubette.component_base.feature_gates import FeatureGates
-from kubette.component_base.metrics import Histogram, Registry
+from kubette.component_base.monitoring.metrics import Histogram, Registry
 from kubette.component_base.run import StartupError
-from kubette.component_base.versioned_config import ConfigError
 from kubette.kube_apiserver.auth import authenticators, legacy_tokens, rbac, webhook_client
 from kubette.kube_apiserver.auth.interfaces import Authenticator, Authorizer, Credentials, Unauthorized, UserInfo
 from kubette.kube_apiserver.auth.modes import Chain

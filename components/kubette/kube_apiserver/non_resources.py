@@ -7,7 +7,8 @@ import orjson
 from aiohttp import web
 
 from kubette.apimachinery import status
-from kubette.component_base import slis, version
+from kubette.component_base import version
+from kubette.component_base.monitoring import slis
 from kubette.kube_apiserver.auth.interfaces import UserInfo
 from kubette.kube_apiserver.core import Core
 from kubette.kube_apiserver.filters import answer

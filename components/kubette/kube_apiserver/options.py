@@ -1,7 +1,8 @@
 """The flags of kube-apiserver, with upstream's names, defaults and help."""
 
-from kubette.component_base import option, tls_names
-from kubette.component_base.common_options import ComponentOptions, ProfilingOptions
+from kubette.component_base.cli import option
+from kubette.component_base.cli.common_options import ComponentOptions, ProfilingOptions
+from kubette.component_base.crypto import tls_names
 from kubette.kube_apiserver.audit_options import AuditOptions
 from kubette.kube_apiserver.auth_options import AuthOptions
 

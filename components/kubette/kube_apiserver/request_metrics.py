@@ -6,7 +6,7 @@ from collections.abc import Iterator, Mapping
 
 from aiohttp import web
 
-from kubette.component_base.metrics import Histogram, Registry, Table
+from kubette.component_base.monitoring.metrics import Histogram, Registry, Table
 from kubette.kube_apiserver.catalogue.live import Catalogue
 from kubette.kube_apiserver.request_info import RequestInfo
 from kubette.stdx.mappings import get_in

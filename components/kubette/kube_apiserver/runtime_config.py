@@ -7,7 +7,7 @@ group-version, then a resource. Only stable versions are implemented, so an alph
 from collections.abc import Iterator, Mapping
 
 from kubette.api.kinds import Kind, KindTable
-from kubette.component_base import flags
+from kubette.component_base.cli import flags
 from kubette.component_base.upstream import support
 
 ALL = "api/all"

@@ -15,7 +15,8 @@ from aiohttp import web
 
 from kubette.apimachinery import status
 from kubette.apimachinery.status import ApiError
-from kubette.component_base import flags, logs
+from kubette.component_base import logs
+from kubette.component_base.cli import flags
 from kubette.etcd_client import EtcdError
 from kubette.kube_apiserver import request_info
 from kubette.kube_apiserver.audit import auditor as audit

@@ -18,7 +18,7 @@ def ensure(cert_dir: str, hosts: Sequence[str]) -> tuple[str, str]:
         try:
             directory.mkdir(parents=True, exist_ok=True)
             # Making one takes the whole of cryptography; a server with certificates never loads it for this.
-            from kubette.component_base import self_signed
+            from kubette.component_base.crypto import self_signed
 
             certificate_pem, key_pem = self_signed.make(hosts)
             files.write_atomic(key, key_pem, 0o600)

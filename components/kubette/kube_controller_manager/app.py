@@ -9,8 +9,9 @@ from typing import Protocol
 from kubette.client import elected
 from kubette.client.informer import InformerFactory
 from kubette.client.rest import Client
-from kubette.component_base import logs, metrics
+from kubette.component_base import logs
 from kubette.component_base.feature_gates import FeatureGates
+from kubette.component_base.monitoring import metrics
 from kubette.kube_controller_manager import config, controllers
 from kubette.kube_controller_manager.context import Context
 from kubette.kube_controller_manager.options import Options

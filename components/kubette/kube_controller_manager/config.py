@@ -2,8 +2,9 @@
 
 from collections.abc import Iterable, Sequence
 
-from kubette.component_base import common_options, option, version
-from kubette.component_base.flags import FlagSet
+from kubette.component_base import version
+from kubette.component_base.cli import common_options, option
+from kubette.component_base.cli.flags import FlagSet
 from kubette.component_base.run import StartupError
 from kubette.kube_controller_manager import controllers
 from kubette.kube_controller_manager.certificates import signing_files

@@ -1,8 +1,9 @@
 """The flags of kube-controller-manager, with upstream's names, defaults and help."""
 
 from kubette.client.options import ElectedOptions
-from kubette.component_base import option, version
-from kubette.component_base.flags import FlagSet
+from kubette.component_base import version
+from kubette.component_base.cli import option
+from kubette.component_base.cli.flags import FlagSet
 from kubette.kube_controller_manager.taint_eviction import plan as taint_eviction
 
 

@@ -10,10 +10,12 @@ from kubette.apimachinery import timestamps
 from kubette.client import kubeconfig
 from kubette.client.request_metrics import RequestMetrics
 from kubette.client.rest import Client
-from kubette.component_base import health, http_server, logs, metrics, process_metrics, version
-from kubette.component_base.iptables import IptablesError, monitor
+from kubette.component_base import logs, version
+from kubette.component_base.http import http_server
+from kubette.component_base.monitoring import health, metrics, process_metrics
+from kubette.component_base.monitoring.slis import Slis
+from kubette.component_base.node.iptables import IptablesError, monitor
 from kubette.component_base.run import StartupError
-from kubette.component_base.slis import Slis
 from kubette.kube_proxy import config, conntrack, iptables
 from kubette.kube_proxy.config import Config
 from kubette.kube_proxy.iptables import Iptables

@@ -5,11 +5,13 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
-from kubette.component_base import common_options, config_file, logs, option, version
-from kubette.component_base.common_options import ComponentOptions
-from kubette.component_base.config_file import ConfigFileError
+from kubette.component_base import logs, version
+from kubette.component_base.cli import common_options, option
+from kubette.component_base.cli.common_options import ComponentOptions
+from kubette.component_base.cli.flags import FlagSet, parse_duration
+from kubette.component_base.configuration import config_file
+from kubette.component_base.configuration.config_file import ConfigFileError
 from kubette.component_base.feature_gates import FeatureGates
-from kubette.component_base.flags import FlagSet, parse_duration
 from kubette.component_base.run import StartupError, log_notices
 from kubette.kube_proxy import conntrack, field_types, node_port_addresses
 from kubette.stdx.mappings import get_in

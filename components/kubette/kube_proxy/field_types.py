@@ -2,8 +2,8 @@
 
 from typing import Any
 
-from kubette.component_base import config_shape
-from kubette.component_base.config_shape import duration
+from kubette.component_base.configuration import config_shape
+from kubette.component_base.configuration.config_shape import duration
 from kubette.component_base.run import StartupError
 
 _SYNC = {"syncPeriod": duration, "minSyncPeriod": duration}

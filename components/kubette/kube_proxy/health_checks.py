@@ -8,7 +8,8 @@ from contextlib import AsyncExitStack
 
 from aiohttp import web
 
-from kubette.component_base import http_server, logs
+from kubette.component_base import logs
+from kubette.component_base.http import http_server
 from kubette.component_base.run import StartupError
 from kubette.kube_proxy.change_tracker import ServicePort
 from kubette.kube_proxy.node_port_addresses import EVERY

@@ -8,8 +8,8 @@ import os
 import shutil
 from collections.abc import Sequence
 
-from kubette.component_base import iptables
-from kubette.component_base.metrics import Registry
+from kubette.component_base.monitoring.metrics import Registry
+from kubette.component_base.node import iptables
 from kubette.component_base.run import StartupError
 from kubette.kube_proxy import localhost_node_ports, rules, small_transactions
 from kubette.kube_proxy.change_tracker import ServicePort

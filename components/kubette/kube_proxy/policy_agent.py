@@ -14,7 +14,8 @@ from kubette.client import resources
 from kubette.client.informer import Handler, Informer
 from kubette.client.resources import Resource
 from kubette.client.rest import Client
-from kubette.component_base import logs, pod_announcement
+from kubette.component_base import logs
+from kubette.component_base.node import pod_announcement
 from kubette.kube_proxy.network_policy import compile_readable, is_isolated, slim_pod
 from kubette.kube_proxy.policy_filter import PolicyFilter
 from kubette.stdx.tasks import Scope

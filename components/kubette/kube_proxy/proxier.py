@@ -12,7 +12,7 @@ from kubette.client import resources
 from kubette.client.informer import Informer
 from kubette.client.rest import Client
 from kubette.component_base import logs
-from kubette.component_base.metrics import Registry
+from kubette.component_base.monitoring.metrics import Registry
 from kubette.kube_proxy import node_port_addresses
 from kubette.kube_proxy.change_tracker import ServicePort, service_ports
 from kubette.kube_proxy.config import Config

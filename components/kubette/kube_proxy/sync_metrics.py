@@ -6,7 +6,7 @@ from collections.abc import Sequence
 
 from kubette.apimachinery import meta, timestamps
 from kubette.apimachinery.objects import Object
-from kubette.component_base.metrics import Registry
+from kubette.component_base.monitoring.metrics import Registry
 from kubette.kube_proxy.change_tracker import ServicePort
 from kubette.stdx.clock import Clock
 from kubette.stdx.mappings import get_in

@@ -3,7 +3,8 @@
 import sys
 from collections.abc import Sequence
 
-from kubette.component_base import replacement, run
+from kubette.component_base import run
+from kubette.component_base.installation import replacement
 from kubette.kube_scheduler import app, config
 
 

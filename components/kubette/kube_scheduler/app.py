@@ -6,8 +6,9 @@ from kubette.client import elected
 from kubette.client.events import NewRecorder
 from kubette.client.informer import InformerFactory
 from kubette.client.rest import Client
-from kubette.component_base import metrics, version
+from kubette.component_base import version
 from kubette.component_base.feature_gates import FeatureGates
+from kubette.component_base.monitoring import metrics
 from kubette.kube_scheduler import config, extenders
 from kubette.kube_scheduler.csi_watch import CsiWatch
 from kubette.kube_scheduler.decider import Decider

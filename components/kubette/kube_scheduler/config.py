@@ -5,10 +5,12 @@ from dataclasses import dataclass
 from kubette.api import releases
 from kubette.apimachinery.objects import Object
 from kubette.client.options import ElectedOptions
-from kubette.component_base import common_options, config_file, feature_gates, logs, option, version
-from kubette.component_base.config_file import ConfigFileError
-from kubette.component_base.config_shape import ShapeError, decode
-from kubette.component_base.flags import FlagSet
+from kubette.component_base import feature_gates, logs, version
+from kubette.component_base.cli import common_options, option
+from kubette.component_base.cli.flags import FlagSet
+from kubette.component_base.configuration import config_file
+from kubette.component_base.configuration.config_file import ConfigFileError
+from kubette.component_base.configuration.config_shape import ShapeError, decode
 from kubette.component_base.run import StartupError
 from kubette.kube_scheduler import config_fields, own_plugins, profiles, queue
 from kubette.kube_scheduler.plugins.node_resources import RATIO

@@ -5,7 +5,7 @@ pkg/scheduler/apis/config).
 import base64
 from typing import Any
 
-from kubette.component_base.config_shape import Between, Required, duration
+from kubette.component_base.configuration.config_shape import Between, Required, duration
 from kubette.kube_scheduler.plugins import node_resources, pod_topology_spread
 
 POINTS = (

@@ -11,7 +11,7 @@ from kubette.client import resources
 from kubette.client.informer import Handler, Informer, wait_synced
 from kubette.client.rest import Client
 from kubette.component_base.feature_gates import FeatureGates
-from kubette.component_base.metrics import Registry
+from kubette.component_base.monitoring.metrics import Registry
 from kubette.kube_scheduler.node_info import requests
 from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.stdx.tasks import Scope

@@ -3,7 +3,7 @@
 from collections import Counter
 from collections.abc import Callable, Mapping
 
-from kubette.component_base.metrics import Registry, Table
+from kubette.component_base.monitoring.metrics import Registry, Table
 
 
 class Metrics:

@@ -20,8 +20,8 @@ from kubette.client import kubeconfig, resources
 from kubette.client.informer import InformerFactory
 from kubette.client.rest import FAILURES, Client
 from kubette.component_base import version
+from kubette.component_base.cli.flags import FlagError
 from kubette.component_base.feature_gates import FeatureGates
-from kubette.component_base.flags import FlagError
 from kubette.component_base.run import StartupError
 from kubette.kube_scheduler import config, extenders
 from kubette.kube_scheduler.decider import Decider

@@ -14,7 +14,7 @@ from kubette.client.kubeconfig import ClientConfig
 from kubette.client.resources import Resource
 from kubette.client.rest import Client, PatchType
 from kubette.component_base import logs
-from kubette.kubeadm import config
+from kubette.kubeadm.configuration import config
 from kubette.stdx import go_yaml
 
 Say = Callable[[str], None]

@@ -3,7 +3,8 @@
 import sys
 from collections.abc import Sequence
 
-from kubette.component_base import replacement, run, version
+from kubette.component_base import run, version
+from kubette.component_base.installation import replacement
 from kubette.kubelet.configuration import config
 
 

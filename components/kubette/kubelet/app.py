@@ -10,8 +10,9 @@ from kubette.client.events import Recorder
 from kubette.client.informer import Informer
 from kubette.client.request_metrics import RequestMetrics
 from kubette.client.rest import Client
-from kubette.component_base import logs, process_metrics, version
-from kubette.component_base.metrics import Registry
+from kubette.component_base import logs, version
+from kubette.component_base.monitoring import process_metrics
+from kubette.component_base.monitoring.metrics import Registry
 from kubette.component_base.run import StartupError
 from kubette.kubelet.agent import Agent
 from kubette.kubelet.configuration import config
@@ -102,7 +103,7 @@ def _provided_credentials(
     """Return the lookup of the image credential providers, if there are any. Raises StartupError."""
     if not settings.credential_provider_config and not settings.credential_provider_bin_dir:
         return None
-    from kubette.component_base.versioned_config import ConfigError
+    from kubette.component_base.configuration.versioned_config import ConfigError
     from kubette.kubelet.credential_providers import configuration, keyring
 
     try:

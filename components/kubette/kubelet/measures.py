@@ -7,7 +7,7 @@ import re
 from collections.abc import Callable, Iterator
 
 from kubette.component_base import version
-from kubette.component_base.metrics import DEFAULT_BUCKETS, Registry
+from kubette.component_base.monitoring.metrics import DEFAULT_BUCKETS, Registry
 from kubette.stdx.clock import SYSTEM_CLOCK
 
 _START_BUCKETS = (

@@ -26,8 +26,8 @@ from kubette.cluster.machine_config import MachineConfig
 from kubette.cluster.operations import report
 from kubette.library.checkpoint import Checkpoint, checkpoint_of
 from kubette.machines import layout, spec
-from kubette.machines.power import DRAIN_TIMEOUT_S, SWAP_TIMEOUT_S
 from kubette.machines.spec import DEFAULT_NAME
+from kubette.machines.supervision.power import DRAIN_TIMEOUT_S, SWAP_TIMEOUT_S
 
 if TYPE_CHECKING:
     from kubette.apimachinery.objects import Object

@@ -10,7 +10,8 @@ from kubette.cluster.access import journal
 from kubette.cluster.errors import ClusterError, ProgramError
 from kubette.library import jobs, worker
 from kubette.library.programs import TIMEOUT_S, Word
-from kubette.machines import layout, power, spec
+from kubette.machines import layout, spec
+from kubette.machines.supervision import power
 
 
 class Machine:

@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import Any
 
 from kubette.cluster.errors import ClusterError, ProgramError
-from kubette.component_base import interpreter
+from kubette.component_base.installation import interpreter
 
 Word = str | int | os.PathLike[str]
 

@@ -12,7 +12,8 @@ from kubette.cluster.errors import ClusterError
 from kubette.cluster.provision import leader_leases
 from kubette.library.api import Api
 from kubette.library.events import Events
-from kubette.machines import client, clocks, layout
+from kubette.machines import client, layout
+from kubette.machines.disk import clocks
 from kubette.stdx.mappings import get_in
 
 NAMESPACE = "kube-system"

@@ -23,7 +23,8 @@ from kubette.cluster import causes
 from kubette.cluster.errors import ClusterError, PhaseError
 from kubette.cluster.progress import Progress
 from kubette.kernel import descriptors
-from kubette.machines import layout, namespaces, os_errors
+from kubette.machines import layout, os_errors
+from kubette.machines.isolation import namespaces
 
 T = TypeVar("T")
 _OUTPUT = "output"

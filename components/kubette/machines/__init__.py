@@ -5,5 +5,5 @@ is a set of namespaces (`namespaces.py`) with its own root tree (`root_tree.py`)
 (`network.py`) and its own PID 1, forked out of the warm parent (`machine.py`). The *gateway* (`gateway/`) is what a
 cloud gives to a cluster: an API load balancer, routes to the pod networks and node ports on the host's loopback.
 Everything works as root and as an ordinary user; the latter inside one user namespace. The other programs are known by
-name alone (`component_base/programs.py`), never by import.
+name alone (`component_base/installation/programs.py`), never by import.
 """

@@ -8,7 +8,8 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path
 
-from kubette.machines import ownership, spec
+from kubette.machines import spec
+from kubette.machines.host import ownership
 from kubette.stdx import files
 
 IMAGE_STORE = ".images"  # no cluster can have this name

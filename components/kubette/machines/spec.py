@@ -10,7 +10,7 @@ from dataclasses import asdict, dataclass, field, replace
 from typing import Any
 
 from kubette.api import hollow_nodes, releases
-from kubette.component_base.foreign_program import ForeignProgram
+from kubette.component_base.installation.foreign_program import ForeignProgram
 from kubette.machines.attachments import LOOPBACK, parse_mount, parse_port
 from kubette.machines.attachments import Mount as Mount
 from kubette.machines.attachments import PortMapping as PortMapping

@@ -4,7 +4,9 @@ import sys
 from collections.abc import Sequence
 from pathlib import Path
 
-from kubette.component_base import flags, init_client, logs, option, run
+from kubette.component_base import logs, run
+from kubette.component_base.cli import flags, option
+from kubette.component_base.node import init_client
 from kubette.runtime import config
 
 

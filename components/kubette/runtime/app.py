@@ -10,28 +10,20 @@ from collections.abc import AsyncIterator
 from pathlib import Path
 from typing import Any
 
-from kubette.component_base import init_client, logs, notify, programs
+from kubette.component_base import logs
+from kubette.component_base.installation import programs
+from kubette.component_base.node import init_client, notify
 from kubette.component_base.run import StartupError
 from kubette.cri import services
 from kubette.oci import store_protocol
 from kubette.runtime import config as settings_module
-from kubette.runtime import (
-    containers,
-    events,
-    executions,
-    host_store,
-    image_catalogue,
-    image_service,
-    images,
-    pod_network,
-    port_dialer,
-    runtime_service,
-    sandboxes,
-    sessions,
-    streaming,
-)
-from kubette.runtime import units as init_units
+from kubette.runtime import image_service, runtime_service
 from kubette.runtime.errors import CriError
+from kubette.runtime.image import host_store, image_catalogue, images
+from kubette.runtime.network import pod_network, port_dialer
+from kubette.runtime.pods import containers, events, executions, sandboxes
+from kubette.runtime.pods import units as init_units
+from kubette.runtime.streams import sessions, streaming
 from kubette.stdx import clock, control_groups, tasks
 
 log = logs.logger(__name__)

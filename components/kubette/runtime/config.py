@@ -7,8 +7,9 @@ import sys
 from dataclasses import dataclass
 from pathlib import Path
 
-from kubette.component_base import init_client, interpreter, replacement
-from kubette.runtime import image_catalogue
+from kubette.component_base.installation import interpreter, replacement
+from kubette.component_base.node import init_client
+from kubette.runtime.image import image_catalogue
 from kubette.stdx import clock
 
 RUNTIME_NAME = "containerd"

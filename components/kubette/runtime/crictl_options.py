@@ -1,6 +1,6 @@
 """Pure: the flags of crictl."""
 
-from kubette.component_base import flags, option
+from kubette.component_base.cli import flags, option
 
 Texts = list[str]  # In the class, `list` is the name of a flag.
 

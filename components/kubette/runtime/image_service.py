@@ -3,8 +3,8 @@
 from kubette.cri import api_pb2
 from kubette.oci import credentials, errors
 from kubette.runtime import config as settings_module
-from kubette.runtime import images
 from kubette.runtime.errors import CriError
+from kubette.runtime.image import images
 from kubette.stdx import clock
 
 

@@ -21,13 +21,13 @@ from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING, Any, NoReturn
 
 from kubette.kernel import process_title, syscalls
-from kubette.runtime import identity, namespaces, seccomp, sysctls
+from kubette.runtime.launch import identity, namespaces, seccomp, sysctls
 from kubette.runtime.one_id import interception
 from kubette.runtime.user_namespaces import membership
 from kubette.stdx import forking, interpreter_signals
 
 if TYPE_CHECKING:
-    from kubette.runtime.hooks import Launch
+    from kubette.runtime.launch.hooks import Launch
 
 EXEC_FAILED = 128  # what containerd reports for a container whose first process could not be executed
 EXEC_REFUSED = 255
@@ -273,7 +273,7 @@ def _run_container(
 
 
 def _build_root(spec: dict[str, Any], hooks: "Launch | None") -> None:
-    from kubette.runtime import rootfs
+    from kubette.runtime.launch import rootfs
 
     syscalls.unshare(syscalls.CLONE_NEWNS)
     rootfs.build(spec, hooks.root_mounted if hooks is not None else None)
@@ -282,7 +282,7 @@ def _build_root(spec: dict[str, Any], hooks: "Launch | None") -> None:
 def _hooks(spec: dict[str, Any]) -> "Launch | None":
     if "hooks" not in spec:
         return None
-    from kubette.runtime.hooks import Launch
+    from kubette.runtime.launch.hooks import Launch
 
     return Launch(spec)
 
@@ -333,7 +333,7 @@ def _confine_pause(program: str) -> str:
 
     Returns the program's path in the new root.
     """
-    from kubette.runtime import rootfs
+    from kubette.runtime.launch import rootfs
 
     user = identity.pause_user()  # The new root has no /proc to tell it.
     syscalls.unshare(syscalls.CLONE_NEWNS)

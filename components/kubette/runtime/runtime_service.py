@@ -10,19 +10,11 @@ from typing import Any
 
 from kubette.cri import api_pb2
 from kubette.runtime import config as settings_module
-from kubette.runtime import (
-    containers,
-    events,
-    executions,
-    pod_network,
-    records,
-    sandboxes,
-    seccomp,
-    sessions,
-    stats,
-    streaming,
-)
 from kubette.runtime.errors import CriError
+from kubette.runtime.launch import seccomp
+from kubette.runtime.network import pod_network
+from kubette.runtime.pods import containers, events, executions, records, sandboxes, stats
+from kubette.runtime.streams import sessions, streaming
 from kubette.runtime.user_namespaces import requests as user_namespaces
 from kubette.stdx import clock, id_maps, tasks
 

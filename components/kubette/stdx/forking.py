@@ -8,7 +8,8 @@
   A child that runs a loop of its own calls `forget_event_loop` first.
 - Threads: It has only the one that forked. The locks of the others stay locked, so the parent should have no others.
 - Randomness: `os.urandom` has no state, and Python seeds `random` again, but not a `random.Random` of ours. OpenSSL
-  needs help across PID namespaces, which `machines/fresh_randomness.py` gives through `require_in_children`.
+  needs help across PID namespaces, which `machines/supervision/fresh_randomness.py` gives through
+  `require_in_children`.
 
 The exec helper imports this module, so it must import no large library.
 """

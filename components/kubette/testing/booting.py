@@ -18,7 +18,9 @@ from kubette.cluster.progress import Progress
 from kubette.cluster.provision import hollow_nodes, leader_leases
 from kubette.library import rollbacks, serving
 from kubette.library.api import Api
-from kubette.machines import client, layout, ownership, processes
+from kubette.machines import client, layout
+from kubette.machines.host import ownership
+from kubette.machines.isolation import processes
 from kubette.testing import prepared
 from kubette.tools.checkpoints import in_place, recording
 from kubette.tools.snapshots import backup

@@ -23,7 +23,9 @@ import setproctitle
 from kubette.cluster import images, lifecycle
 from kubette.cluster.config import ClusterConfig
 from kubette.cluster.errors import ClusterError, PhaseError
-from kubette.machines import layout, namespaces, warm
+from kubette.machines import layout
+from kubette.machines.isolation import namespaces
+from kubette.machines.supervision import warm
 from kubette.stdx import forking
 from kubette.testing import booting, prepared, runs
 

@@ -14,7 +14,8 @@ from kubette.cluster.access.machine_commands import tail
 from kubette.cluster.config import ClusterConfig
 from kubette.cluster.errors import ClusterError, CommandError
 from kubette.kernel import descriptors
-from kubette.machines import layout, own_python
+from kubette.machines import layout
+from kubette.machines.disk import own_python
 from kubette.testing import runs
 
 

@@ -13,7 +13,8 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from kubette.cluster.errors import ClusterError
-from kubette.machines import layout, ownership, spec
+from kubette.machines import layout, spec
+from kubette.machines.host import ownership
 from kubette.stdx import package
 from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.testing import runs

@@ -4,7 +4,7 @@ from collections.abc import Callable, Mapping
 
 from kubette.cluster.config import ClusterConfig
 from kubette.cluster.errors import ClusterError, ConfigError
-from kubette.component_base.flags import parse_bool
+from kubette.component_base.cli.flags import parse_bool
 from kubette.machines import spec
 
 DEFAULTS = {"workers": 0}  # one machine is the quickest to boot, and runs pods too

@@ -9,7 +9,7 @@ from kubette.cli import __main__, ssh
 from kubette.cluster import diagnosis, host_checks
 from kubette.cluster.errors import CommandError
 from kubette.cluster.provision import readiness
-from kubette.machines import namespaces
+from kubette.machines.isolation import namespaces
 
 
 @pytest.mark.parametrize(

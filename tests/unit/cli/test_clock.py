@@ -19,8 +19,10 @@ from kubette.cluster.clock.api import ClusterClock
 from kubette.cluster.errors import CommandError
 from kubette.cluster.provision import hard_way, hard_way_certificates, hard_way_files, tree_writer
 from kubette.component_base import version
-from kubette.kubeadm import pki
-from kubette.machines import clocks, date, layout, spec
+from kubette.kubeadm.certificates import pki
+from kubette.machines import layout, spec
+from kubette.machines.commands import date
+from kubette.machines.disk import clocks
 from kubette.stdx.clock import utc_now
 from kubette.stdx.clock_setting import UNSET
 

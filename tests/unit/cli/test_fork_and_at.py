@@ -10,7 +10,8 @@ from kubette.cluster import cluster_copy, lifecycle
 from kubette.cluster.errors import CommandError
 from kubette.cluster.progress import Progress
 from kubette.cluster.provision import leader_leases
-from kubette.machines import image_users, layout, spec
+from kubette.machines import layout, spec
+from kubette.machines.supervision import image_users
 from kubette.oci import index, store
 from kubette.tools.at import paths
 from kubette.tools.at.paths import Target

@@ -8,7 +8,8 @@ import pytest
 from kubette.api import releases
 from kubette.cli import check, scale_test
 from kubette.cluster import host_programs
-from kubette.machines import layout, programs
+from kubette.machines import layout
+from kubette.machines.disk import programs
 from kubette.machines.errors import OwnershipError
 from kubette.oci import store
 from kubette.testing import prepared, runs

@@ -4,7 +4,7 @@ import asyncio
 
 from kubette.client.controller import Controller, NotYetError
 from kubette.client.queue_metrics import QueueMetrics
-from kubette.component_base.metrics import Registry
+from kubette.component_base.monitoring.metrics import Registry
 
 
 class Hand:

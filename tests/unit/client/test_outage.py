@@ -10,7 +10,7 @@ from kubette.client import outage, reflector, resources
 from kubette.client.informer import Informer
 from kubette.client.kubeconfig import ClientConfig
 from kubette.client.rest import Client
-from kubette.component_base import http_server
+from kubette.component_base.http import http_server
 from kubette.stdx.backoff import Backoff
 from kubette.stdx.tasks import Scope
 

@@ -14,8 +14,9 @@ from harness.ports import free_port
 from kubette.client import secure_port
 from kubette.client.client_certificates import ClientCertificates
 from kubette.client.delegated_auth import DelegatedAuth
-from kubette.component_base import http_server, self_signed, tls
-from kubette.component_base.metrics import Registry
+from kubette.component_base.crypto import self_signed, tls
+from kubette.component_base.http import http_server
+from kubette.component_base.monitoring.metrics import Registry
 from kubette.component_base.run import StartupError
 from kubette.kube_controller_manager import config as controller_manager_config
 from kubette.kube_scheduler import config as scheduler_config

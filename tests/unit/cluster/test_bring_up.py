@@ -11,7 +11,8 @@ from kubette.kube_apiserver import config as apiserver_config
 from kubette.kube_apiserver.audit import policy
 from kubette.kube_apiserver.audit.policy import Level
 from kubette.kube_apiserver.auth.interfaces import AuthzAttributes, UserInfo
-from kubette.kubeadm import documents, pki
+from kubette.kubeadm.certificates import pki
+from kubette.kubeadm.configuration import documents
 from kubette.kubelet.decisions import eviction
 from kubette.machines import spec
 

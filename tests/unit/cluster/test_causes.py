@@ -112,6 +112,6 @@ def test_a_torn_line_of_the_fault_journal_does_not_spoil_the_next(tmp_path: Path
 
 @pytest.mark.slow
 def test_a_daemon_starts_although_no_log_can_be_written() -> None:
-    script = "from kubette.machines.daemon_log import Path, redirect; print('lost'); redirect(Path('/dev/null/log'))"
+    script = "from kubette.machines.supervision.daemon_log import *; print('lost'); redirect(Path('/dev/null/log'))"
     with open("/dev/full", "w") as full:
         subprocess.run([sys.executable, "-E", "-c", script], stdout=full, check=True)

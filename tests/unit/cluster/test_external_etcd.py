@@ -7,8 +7,8 @@ import yaml
 
 from kubette.cluster.provision import bring_up, external_etcd, kubeadm_config
 from kubette.etcd.options import flag_table
-from kubette.init import unit_file
-from kubette.kubeadm import documents
+from kubette.init.unit_files import unit_file
+from kubette.kubeadm.configuration import documents
 from kubette.machines import spec
 
 NOW = datetime.datetime(2026, 1, 1, tzinfo=datetime.UTC)

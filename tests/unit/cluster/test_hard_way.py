@@ -11,9 +11,9 @@ from cryptography import x509
 
 from kubette.cluster import diagnosis
 from kubette.cluster.provision import hard_way, hard_way_certificates, hard_way_files, kubeadm_config, tree_writer
-from kubette.component_base.flags import FlagSet
+from kubette.component_base.cli.flags import FlagSet
 from kubette.etcd.options import flag_table
-from kubette.init import unit_file
+from kubette.init.unit_files import unit_file
 from kubette.kube_apiserver import config as apiserver_config
 from kubette.kube_controller_manager import config as kcm_config
 from kubette.kube_proxy import config as proxy_config

@@ -13,8 +13,9 @@ from cryptography.hazmat.primitives.asymmetric import ec
 from kubette.cluster import config
 from kubette.cluster.access import kubeconfig_file
 from kubette.cluster.errors import CommandError
-from kubette.kubeadm import pki
-from kubette.machines import layout, ownership
+from kubette.kubeadm.certificates import pki
+from kubette.machines import layout
+from kubette.machines.host import ownership
 
 
 @pytest.fixture

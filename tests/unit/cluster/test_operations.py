@@ -10,7 +10,8 @@ from kubette.cluster import lifecycle
 from kubette.cluster.errors import CommandError
 from kubette.cluster.operations import journal, lock, operation, report, session
 from kubette.cluster.progress import Progress
-from kubette.machines import layout, ownership, spec
+from kubette.machines import layout, spec
+from kubette.machines.host import ownership
 
 
 class Killed(BaseException):

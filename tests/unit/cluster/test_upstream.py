@@ -12,8 +12,8 @@ from kubette.cluster import config, config_file, lifecycle
 from kubette.cluster.errors import ConfigError
 from kubette.cluster.progress import Progress
 from kubette.cluster.upstream import choice, report
-from kubette.component_base import foreign_program
-from kubette.component_base.foreign_program import ForeignProgram
+from kubette.component_base.installation import foreign_program
+from kubette.component_base.installation.foreign_program import ForeignProgram
 from kubette.machines import spec
 from kubette.tools.chaos import storm
 

@@ -14,7 +14,7 @@ from kubette.cluster_dns import configuration, corefile
 from kubette.cluster_dns.corefile_tokens import File
 from kubette.cluster_dns.forwarder import Forwarder
 from kubette.cluster_dns.query_metrics import QueryMetrics
-from kubette.component_base.metrics import Registry
+from kubette.component_base.monitoring.metrics import Registry
 
 WEB = "web.default.svc.cluster.local"
 

@@ -13,7 +13,7 @@ from kubette.cluster_dns import server
 from kubette.cluster_dns.query_metrics import QueryMetrics
 from kubette.cluster_dns.resolver import Forwarder, Resolver
 from kubette.cluster_dns.zone import Zone
-from kubette.component_base.metrics import Registry
+from kubette.component_base.monitoring.metrics import Registry
 from kubette.component_base.run import run_loop
 from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.stdx.tasks import Scope

@@ -12,7 +12,7 @@ from kubette.cluster_dns.hosts import Hosts
 from kubette.cluster_dns.query_metrics import QueryMetrics
 from kubette.cluster_dns.resolver import Forwarder, Resolver
 from kubette.cluster_dns.zone import Zone
-from kubette.component_base.metrics import Registry
+from kubette.component_base.monitoring.metrics import Registry
 
 
 def zone() -> Zone:

@@ -5,8 +5,8 @@ from pathlib import Path
 import pytest
 
 from harness import spellings
-from kubette.component_base import config_file
-from kubette.component_base.config_file import ConfigFileError
+from kubette.component_base.configuration import config_file
+from kubette.component_base.configuration.config_file import ConfigFileError
 
 
 @pytest.mark.parametrize("how", spellings.of_yaml("a: 1\n"))

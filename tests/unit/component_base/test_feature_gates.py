@@ -3,9 +3,9 @@
 import pytest
 
 from kubette.component_base import feature_gates
+from kubette.component_base.cli.flags import FlagError, FlagSet
 from kubette.component_base.feature_gates import FeatureGates
-from kubette.component_base.flags import FlagError, FlagSet
-from kubette.component_base.metrics import Registry
+from kubette.component_base.monitoring.metrics import Registry
 
 
 def flags(release: str) -> FlagSet:

@@ -4,7 +4,7 @@ from typing import Any
 
 import pytest
 
-from kubette.component_base.flags import FlagError, FlagSet
+from kubette.component_base.cli.flags import FlagError, FlagSet
 
 
 def parsed(*words: str) -> Any:

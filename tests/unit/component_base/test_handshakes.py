@@ -13,7 +13,8 @@ import uvloop
 from aiohttp import web
 
 from harness.pki import Authority
-from kubette.component_base import http_server, tls, tls_port
+from kubette.component_base.crypto import tls, tls_port
+from kubette.component_base.http import http_server
 from kubette.etcd.serving import http1, listener
 from kubette.stdx.tasks import Scope
 

@@ -5,8 +5,8 @@ import contextlib
 
 import pytest
 
-from kubette.component_base import health_line
-from kubette.component_base.health_line import HealthLine
+from kubette.component_base.http import health_line
+from kubette.component_base.http.health_line import HealthLine
 
 OK = b"HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok"
 

@@ -3,7 +3,7 @@
 import pytest
 
 from harness.canned_http import asking
-from kubette.component_base import http1
+from kubette.component_base.http import http1
 
 
 @pytest.mark.parametrize(

@@ -6,7 +6,7 @@ import aiohttp
 import pytest
 from aiohttp import web
 
-from kubette.component_base import http_server
+from kubette.component_base.http import http_server
 
 
 @pytest.mark.parametrize(("error", "is_logged"), [(aiohttp.ClientConnectionResetError, False), (KeyError, True)])

@@ -7,7 +7,7 @@ import json
 
 import pytest
 
-from kubette.component_base import init_client
+from kubette.component_base.node import init_client
 
 CHUNK = bytes(64 << 10)
 CHUNKS = 512

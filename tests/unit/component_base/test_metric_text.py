@@ -1,6 +1,6 @@
 """The text that Prometheus reads, where dashboards compare it letter by letter."""
 
-from kubette.component_base.metrics import Registry
+from kubette.component_base.monitoring.metrics import Registry
 
 
 def test_bounds_are_written_as_go_writes_them() -> None:

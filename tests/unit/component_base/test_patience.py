@@ -13,7 +13,8 @@ from aiohttp import web
 
 from harness import api_in_process
 from harness.pki import Authority
-from kubette.component_base import http_server, tls, tls_port
+from kubette.component_base.crypto import tls, tls_port
+from kubette.component_base.http import http_server
 
 LIMIT_S = 0.1
 NEVER_S = 30.0

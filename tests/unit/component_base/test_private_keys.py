@@ -11,7 +11,7 @@ from cryptography.hazmat.primitives.serialization import (
     PrivateFormat,
 )
 
-from kubette.component_base import private_keys
+from kubette.component_base.crypto import private_keys
 
 
 def pem(key: PrivateKeyTypes, encryption: KeySerializationEncryption | None = None) -> bytes:

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from kubette.component_base import programs
+from kubette.component_base.installation import programs
 
 
 @pytest.mark.parametrize("folder", ["bin", "a folder of 'mine'", "deep/" * 40 + "bin"])

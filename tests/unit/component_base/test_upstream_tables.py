@@ -8,8 +8,8 @@ import pytest
 
 from harness import flags_page, judges
 from kubette.component_base import feature_gates, run, version
+from kubette.component_base.cli.flags import FlagError, FlagSet
 from kubette.component_base.feature_gates import FeatureGates
-from kubette.component_base.flags import FlagError, FlagSet
 from kubette.component_base.upstream import known_flags
 from kubette.component_base.upstream.support import Support
 from kubette.etcd.options import flag_table as etcd
@@ -17,7 +17,7 @@ from kubette.kube_apiserver import config as apiserver
 from kubette.kube_controller_manager import config as controller_manager
 from kubette.kube_proxy import config as proxy
 from kubette.kube_scheduler import config as scheduler
-from kubette.kubeadm import feature_gates as kubeadm_gates
+from kubette.kubeadm.configuration import feature_gates as kubeadm_gates
 from kubette.kubelet.configuration import config as kubelet
 
 FLAG_SETS = {

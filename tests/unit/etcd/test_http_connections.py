@@ -13,7 +13,7 @@ from typing import Any
 
 import pytest
 
-from kubette.component_base.metrics import Registry
+from kubette.component_base.monitoring.metrics import Registry
 from kubette.etcd.services import json_gateway
 from kubette.etcd.services.json_gateway import JsonGateway
 from kubette.etcd.services.v2_keys import V2Keys

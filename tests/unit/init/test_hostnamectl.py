@@ -5,8 +5,8 @@ from pathlib import Path
 
 import pytest
 
-from kubette.component_base import hostname
-from kubette.init import hostnamectl
+from kubette.component_base.node import hostname
+from kubette.init.commands import hostnamectl
 
 
 @pytest.fixture

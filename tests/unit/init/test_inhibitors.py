@@ -7,8 +7,8 @@ from typing import Any
 
 import pytest
 
-from kubette.init.loader import Loader
 from kubette.init.manager import Inhibitor, Manager
+from kubette.init.unit_files.loader import Loader
 from kubette.stdx.clock import SYSTEM_CLOCK
 
 

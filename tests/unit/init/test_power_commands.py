@@ -4,7 +4,7 @@ from datetime import datetime, timedelta
 
 import pytest
 
-from kubette.init import power_commands
+from kubette.init.commands import power_commands
 
 NOW = datetime(2026, 1, 1, 12, 30, 30)
 

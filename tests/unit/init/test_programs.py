@@ -3,7 +3,7 @@
 import os
 from pathlib import Path
 
-from kubette.init import programs
+from kubette.init.execution import programs
 
 
 def test_only_the_script_that_calls_the_entry_point_is_ours(tmp_path: Path) -> None:

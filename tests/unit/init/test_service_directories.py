@@ -5,8 +5,9 @@ from pathlib import Path
 
 import pytest
 
-from kubette.init import service_directories, service_spec, unit_file
-from kubette.init.service_spec import ServiceSpec
+from kubette.init.execution import service_directories
+from kubette.init.unit_files import service_spec, unit_file
+from kubette.init.unit_files.service_spec import ServiceSpec
 
 
 def service(text: str) -> ServiceSpec:

@@ -6,8 +6,8 @@ import subprocess
 import pytest
 
 from harness import judges
-from kubette.init import calendar_events, timer_spec, unit_file
-from kubette.init.timer_spec import Past, TimerSpec
+from kubette.init.unit_files import calendar_events, timer_spec, unit_file
+from kubette.init.unit_files.timer_spec import Past, TimerSpec
 
 NOW = datetime.datetime(2026, 12, 24, 22, 30, 15, tzinfo=datetime.UTC)  # a Thursday
 EVENTS = {

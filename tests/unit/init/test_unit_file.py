@@ -8,7 +8,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from harness import judges
-from kubette.init import loader, service_spec, transient_properties, unit_file
+from kubette.init.unit_files import loader, service_spec, transient_properties, unit_file
 
 
 def parse(text: str) -> unit_file.UnitFile:

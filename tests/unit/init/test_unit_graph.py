@@ -2,7 +2,8 @@
 
 import pytest
 
-from kubette.init import service_spec, unit_file, unit_graph
+from kubette.init.unit_files import service_spec, unit_file
+from kubette.init.units import unit_graph
 
 
 def graph(**units: str) -> unit_graph.Graph:

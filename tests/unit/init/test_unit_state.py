@@ -2,8 +2,9 @@
 
 import pytest
 
-from kubette.init import service_spec, unit_events, unit_file, unit_state
-from kubette.init.unit_events import (
+from kubette.init.unit_files import service_spec, unit_file
+from kubette.init.units import unit_events, unit_state
+from kubette.init.units.unit_events import (
     CONTROL,
     MAIN,
     Exited,
@@ -18,7 +19,7 @@ from kubette.init.unit_events import (
     StopRequested,
     Timeout,
 )
-from kubette.init.unit_state import ServiceMachine, SubState
+from kubette.init.units.unit_state import ServiceMachine, SubState
 
 
 def machine(text: str, unit_text: str = "") -> ServiceMachine:

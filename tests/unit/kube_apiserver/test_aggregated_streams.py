@@ -17,7 +17,7 @@ from aiohttp import web
 
 from harness import api_in_process, cel_questions
 from harness.pki import Authority
-from kubette.component_base import http_server
+from kubette.component_base.http import http_server
 
 pytestmark = [pytest.mark.slow, pytest.mark.asyncio(loop_scope="module")]
 

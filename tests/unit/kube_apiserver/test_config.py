@@ -2,7 +2,7 @@
 
 import pytest
 
-from kubette.component_base import flags
+from kubette.component_base.cli import flags
 from kubette.component_base.run import StartupError
 from kubette.kube_apiserver import config
 

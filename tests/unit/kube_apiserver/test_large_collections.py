@@ -8,7 +8,7 @@ from aiohttp import web
 
 from harness import api_in_process
 from kubette.apimachinery import selectors
-from kubette.component_base import http_server
+from kubette.component_base.http import http_server
 from kubette.kube_apiserver.storage.record import Record
 from kubette.kube_apiserver.verbs import watch
 from kubette.kube_apiserver.verbs.selection import Selection

@@ -8,8 +8,8 @@ import pytest
 
 from harness import api_in_process
 from kubette.apimachinery.status import ApiError
-from kubette.component_base import shipped_files
-from kubette.component_base.metrics import Registry
+from kubette.component_base.installation import shipped_files
+from kubette.component_base.monitoring.metrics import Registry
 from kubette.kube_apiserver.auth.interfaces import AuthzAttributes, UserInfo
 from kubette.kube_apiserver.bootstrap import flow_control as defaults
 from kubette.kube_apiserver.flow_control import controller

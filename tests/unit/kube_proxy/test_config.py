@@ -9,8 +9,8 @@ import pytest
 
 from kubette.component_base.run import StartupError
 from kubette.kube_proxy import config, node_port_addresses
-from kubette.kubeadm import addons
-from kubette.kubeadm.config import Cluster
+from kubette.kubeadm.configuration.config import Cluster
+from kubette.kubeadm.control_plane import addons
 from kubette.stdx import go_yaml
 
 

@@ -1,6 +1,6 @@
 """What a dashboard is told about changes."""
 
-from kubette.component_base.metrics import Registry
+from kubette.component_base.monitoring.metrics import Registry
 from kubette.kube_proxy.sync_metrics import SyncMetrics
 
 

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 import pytest
 
 from kubette.component_base import logs
-from kubette.kubeadm import local_address
+from kubette.kubeadm.host import local_address
 
 
 @pytest.fixture(scope="module", autouse=True)

@@ -2,8 +2,9 @@
 
 import yaml
 
-from kubette.kubeadm import documents, manifests
-from kubette.kubeadm.config import Local
+from kubette.kubeadm.configuration import documents
+from kubette.kubeadm.configuration.config import Local
+from kubette.kubeadm.control_plane import manifests
 
 
 def test_an_authorization_config_replaces_the_default_modes() -> None:

@@ -10,10 +10,12 @@ from pathlib import Path
 import pytest
 import yaml
 
-from kubette.kubeadm import config, expiration, pki, renewal, tables
+from kubette.kubeadm import tables
+from kubette.kubeadm.certificates import expiration, pki, renewal
+from kubette.kubeadm.certificates.expiration import Finding
 from kubette.kubeadm.cli import main
-from kubette.kubeadm.config import Cluster, Local
-from kubette.kubeadm.expiration import Finding
+from kubette.kubeadm.configuration import config
+from kubette.kubeadm.configuration.config import Cluster, Local
 from kubette.kubeadm.phases import certs, kubeconfig
 from kubette.kubeadm.phases.context import Context
 

@@ -8,8 +8,10 @@ from pathlib import Path
 
 import pytest
 
-from kubette.kubeadm import config, discovery, release_words, tokens
+from kubette.kubeadm import release_words
+from kubette.kubeadm.bootstrap import discovery, tokens
 from kubette.kubeadm.cli import main, token
+from kubette.kubeadm.configuration import config
 
 
 @pytest.mark.parametrize(

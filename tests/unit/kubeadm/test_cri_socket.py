@@ -9,8 +9,10 @@ import yaml
 
 from kubette.api import releases
 from kubette.component_base import version
-from kubette.kubeadm import config, kubelet_config, pki, release_words
-from kubette.kubeadm.config import Cluster, Local
+from kubette.kubeadm import release_words
+from kubette.kubeadm.certificates import pki
+from kubette.kubeadm.configuration import config, kubelet_config
+from kubette.kubeadm.configuration.config import Cluster, Local
 from kubette.kubeadm.phases import kubelet_start, upgrade, workflow
 from kubette.kubeadm.phases.context import Context
 

@@ -7,9 +7,11 @@ import pytest
 import yaml
 
 from kubette.api.releases import Release
-from kubette.kubeadm import documents, local_address, manifests, unmounting
 from kubette.kubeadm.cli import main
-from kubette.kubeadm.config import Cluster, ConfigError, Local
+from kubette.kubeadm.configuration import documents
+from kubette.kubeadm.configuration.config import Cluster, ConfigError, Local
+from kubette.kubeadm.control_plane import manifests
+from kubette.kubeadm.host import local_address, unmounting
 
 V1BETA3 = """
 apiVersion: kubeadm.k8s.io/v1beta3

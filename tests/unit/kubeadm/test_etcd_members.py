@@ -8,7 +8,7 @@ import pytest
 
 from kubette.etcd_client.client import Client
 from kubette.etcd_client.errors import Code, EtcdError
-from kubette.kubeadm import etcd_members
+from kubette.kubeadm.control_plane import etcd_members
 from kubette.kubeadm.phases.context import PhaseError
 from kubette.stdx import patience
 

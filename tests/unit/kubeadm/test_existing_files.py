@@ -6,8 +6,9 @@ from pathlib import Path
 
 import pytest
 
-from kubette.kubeadm import existing_certs, pki, unmounting
-from kubette.kubeadm.config import Cluster, ConfigError
+from kubette.kubeadm.certificates import existing_certs, pki
+from kubette.kubeadm.configuration.config import Cluster, ConfigError
+from kubette.kubeadm.host import unmounting
 from kubette.kubeadm.phases import reset
 
 NOW = datetime.datetime(2026, 11, 22, tzinfo=datetime.UTC)

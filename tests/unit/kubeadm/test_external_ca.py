@@ -7,8 +7,9 @@ from pathlib import Path
 import pytest
 import yaml
 
-from kubette.kubeadm import manifests, pki, signing_requests
-from kubette.kubeadm.config import Cluster, Local
+from kubette.kubeadm.certificates import pki, signing_requests
+from kubette.kubeadm.configuration.config import Cluster, Local
+from kubette.kubeadm.control_plane import manifests
 from kubette.kubeadm.phases import certs, control_plane
 from kubette.kubeadm.phases.context import Context
 

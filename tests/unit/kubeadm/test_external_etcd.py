@@ -10,8 +10,10 @@ import yaml
 from aiohttp import web
 from aiohttp.test_utils import TestServer
 
-from kubette.kubeadm import documents, manifests, renewal, shared_certs
-from kubette.kubeadm.config import Cluster, ConfigError, Local
+from kubette.kubeadm.certificates import renewal, shared_certs
+from kubette.kubeadm.configuration import documents
+from kubette.kubeadm.configuration.config import Cluster, ConfigError, Local
+from kubette.kubeadm.control_plane import manifests
 from kubette.kubeadm.phases import certs, control_plane, external_etcd, preflight
 from kubette.kubeadm.phases.context import Context, PhaseError
 

@@ -10,8 +10,8 @@ from pathlib import Path
 import pytest
 
 from kubette.component_base import version
-from kubette.kubeadm import feature_gates
 from kubette.kubeadm.cli import main
+from kubette.kubeadm.configuration import feature_gates
 
 _DISCOVERY = (
     "config discovery-file discovery-token discovery-token-ca-cert-hash discovery-token-unsafe-skip-ca-verification "

@@ -8,9 +8,9 @@ from pathlib import Path
 
 import pytest
 
-from kubette.component_base import programs
-from kubette.init import systemctl
-from kubette.kubeadm import helper_programs
+from kubette.component_base.installation import programs
+from kubette.init.commands import systemctl
+from kubette.kubeadm.host import helper_programs
 
 
 @pytest.fixture

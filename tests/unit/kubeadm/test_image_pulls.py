@@ -5,8 +5,8 @@ from pathlib import Path
 import pytest
 
 from harness import fake_cri
-from kubette.kubeadm import container_runtime
-from kubette.kubeadm.config import Local
+from kubette.kubeadm.configuration.config import Local
+from kubette.kubeadm.host import container_runtime
 
 KEPT, PULLED = 5, 1  # what the runtime notes
 

@@ -5,7 +5,7 @@ It says so when there is none, and when the one that is there does not begin wit
 
 import pytest
 
-from kubette.kubeadm.config import Cluster, Local
+from kubette.kubeadm.configuration.config import Cluster, Local
 from kubette.kubeadm.phases import preflight
 from kubette.kubeadm.phases.context import Context, PhaseError
 

@@ -7,8 +7,8 @@ from pathlib import Path
 import pytest
 
 from kubette.component_base import version
-from kubette.kubeadm import kubelet_config
-from kubette.kubeadm.config import Cluster, Local
+from kubette.kubeadm.configuration import kubelet_config
+from kubette.kubeadm.configuration.config import Cluster, Local
 from kubette.kubeadm.phases import preflight
 from kubette.kubeadm.phases.context import Context, PhaseError
 from kubette.kubelet.configuration import config as kubelet

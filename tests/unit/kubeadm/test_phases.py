@@ -13,10 +13,11 @@ from typing import Any
 
 import pytest
 
-from kubette.kubeadm import joining, kubelet_config, pki
+from kubette.kubeadm.bootstrap.discovery import from_file
+from kubette.kubeadm.certificates import pki
 from kubette.kubeadm.cli import main
-from kubette.kubeadm.config import Cluster, ConfigError, Local
-from kubette.kubeadm.discovery import from_file
+from kubette.kubeadm.configuration import joining, kubelet_config
+from kubette.kubeadm.configuration.config import Cluster, ConfigError, Local
 from kubette.kubeadm.phases import init, join, kubeconfig, workflow
 from kubette.kubeadm.phases.context import Context, PhaseError
 from kubette.kubeadm.phases.workflow import Phase

@@ -7,8 +7,9 @@ from typing import Any
 
 import pytest
 
-from kubette.kubeadm import manifests, pki, shared_certs
-from kubette.kubeadm.config import Cluster, ConfigError, Local
+from kubette.kubeadm.certificates import pki, shared_certs
+from kubette.kubeadm.configuration.config import Cluster, ConfigError, Local
+from kubette.kubeadm.control_plane import manifests
 from kubette.kubeadm.phases import certs
 from kubette.kubeadm.phases.context import Context
 

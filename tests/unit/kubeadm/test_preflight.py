@@ -7,8 +7,8 @@ from pathlib import Path
 
 import pytest
 
-from kubette.kubeadm import pki, shared_certs
-from kubette.kubeadm.config import Cluster, Local
+from kubette.kubeadm.certificates import pki, shared_certs
+from kubette.kubeadm.configuration.config import Cluster, Local
 from kubette.kubeadm.phases import init, preflight
 from kubette.kubeadm.phases.context import Context, PhaseError
 

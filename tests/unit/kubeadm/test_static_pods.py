@@ -11,8 +11,9 @@ import pytest
 import yaml
 
 from kubette.apimachinery import status
-from kubette.kubeadm import config, static_pods
-from kubette.kubeadm.config import Cluster, Local
+from kubette.kubeadm.configuration import config
+from kubette.kubeadm.configuration.config import Cluster, Local
+from kubette.kubeadm.control_plane import static_pods
 from kubette.kubeadm.phases import control_plane
 from kubette.kubeadm.phases.context import Context, PhaseError
 

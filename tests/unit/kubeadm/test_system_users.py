@@ -1,6 +1,6 @@
 """The users of a control plane that does not run as root."""
 
-from kubette.kubeadm import system_users
+from kubette.kubeadm.control_plane import system_users
 
 PASSWD = "root:x:0:0:root:/root:/bin/bash\ntaken:x:201:201::/:/bin/false"
 GROUP = "root:x:0:\nstaff:x:200:\n"

@@ -11,9 +11,11 @@ from aiohttp import web
 from cryptography import x509
 
 from harness.pki import Authority
-from kubette.component_base import http_server, tls
-from kubette.kubeadm import discovery, pki, shared_certs
-from kubette.kubeadm.config import ConfigError
+from kubette.component_base.crypto import tls
+from kubette.component_base.http import http_server
+from kubette.kubeadm.bootstrap import discovery
+from kubette.kubeadm.certificates import pki, shared_certs
+from kubette.kubeadm.configuration.config import ConfigError
 
 TOKEN = "abcdef.0123456789abcdef"
 

@@ -3,8 +3,8 @@
 import pytest
 
 from kubette.api import releases
-from kubette.kubeadm import upgrade_policy, upgrade_report
-from kubette.kubeadm.upgrade_policy import Allowed, Objections, State
+from kubette.kubeadm.upgrade import upgrade_policy, upgrade_report
+from kubette.kubeadm.upgrade.upgrade_policy import Allowed, Objections, State
 
 NODES = ["controlplane", "node01"]
 

@@ -16,15 +16,17 @@ from kubette.apimachinery import meta
 from kubette.client import resources
 from kubette.client.informer import InformerFactory
 from kubette.client.rest import Client
-from kubette.component_base import http_server, version
+from kubette.component_base import version
 from kubette.component_base.feature_gates import FeatureGates
-from kubette.component_base.metrics import Registry
+from kubette.component_base.http import http_server
+from kubette.component_base.monitoring.metrics import Registry
 from kubette.kube_controller_manager import context as manager
 from kubette.kube_controller_manager.bootstrap import tokens
 from kubette.kube_controller_manager.bootstrap.cleaner import TokenCleaner
 from kubette.kube_controller_manager.garbage_collector.controller import GarbageCollector
-from kubette.kubeadm import cluster_api, shared_certs
-from kubette.kubeadm.config import Cluster, ConfigError, Local
+from kubette.kubeadm import cluster_api
+from kubette.kubeadm.certificates import shared_certs
+from kubette.kubeadm.configuration.config import Cluster, ConfigError, Local
 from kubette.kubeadm.phases import join, upload
 from kubette.kubeadm.phases.context import Context
 from kubette.stdx.clock import SYSTEM_CLOCK

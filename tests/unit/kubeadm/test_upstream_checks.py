@@ -4,8 +4,9 @@ from pathlib import Path
 
 import pytest
 
-from kubette.kubeadm import cli, documents, patches
-from kubette.kubeadm.config import ConfigError
+from kubette.kubeadm import cli
+from kubette.kubeadm.configuration import documents, patches
+from kubette.kubeadm.configuration.config import ConfigError
 
 _HEAD = "apiVersion: kubeadm.k8s.io/v1beta4\nkind: "
 

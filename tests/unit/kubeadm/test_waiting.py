@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 import yaml
 
-from kubette.kubeadm.config import Cluster, Local
+from kubette.kubeadm.configuration.config import Cluster, Local
 from kubette.kubeadm.phases import wait_control_plane
 from kubette.kubeadm.phases.context import Context, PhaseError
 

@@ -6,9 +6,9 @@ import pytest
 import yaml
 
 from kubette.component_base import version
-from kubette.kubeadm import cluster_config, timeouts
 from kubette.kubeadm.cli import main
-from kubette.kubeadm.config import Cluster
+from kubette.kubeadm.configuration import cluster_config, timeouts
+from kubette.kubeadm.configuration.config import Cluster
 
 INIT_DEFAULTS = """\
 apiVersion: kubeadm.k8s.io/v1beta3

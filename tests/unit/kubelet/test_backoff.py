@@ -2,7 +2,7 @@
 
 import pytest
 
-from kubette.component_base.flags import format_duration
+from kubette.component_base.cli.flags import format_duration
 from kubette.kubelet.containers.backoff import KeyedBackoff, restart_delay_s
 from kubette.kubelet.cri.runtime_state import Container, ContainerState
 

@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from kubette.component_base.flags import FlagError
+from kubette.component_base.cli.flags import FlagError
 from kubette.component_base.run import StartupError
 from kubette.kubelet.configuration import config, config_fields
 from kubette.kubelet.decisions import eviction

@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from kubette.component_base.versioned_config import ConfigError
+from kubette.component_base.configuration.versioned_config import ConfigError
 from kubette.kubelet.credential_providers import configuration, plugin
 
 API_VERSION = "credentialprovider.kubelet.k8s.io/v1"

@@ -23,7 +23,7 @@ from kubette.apimachinery.objects import Object
 from kubette.client import resources
 from kubette.client.events import Recorder
 from kubette.component_base import version
-from kubette.component_base.metrics import Registry
+from kubette.component_base.monitoring.metrics import Registry
 from kubette.kubelet.configuration import config
 from kubette.kubelet.csi import attachments
 from kubette.kubelet.csi import client as csi_client

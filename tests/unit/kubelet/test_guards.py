@@ -15,7 +15,7 @@ from kubette.component_base.feature_gates import FeatureGates
 from kubette.kubelet.containers.container_inputs import sub_path_of
 from kubette.kubelet.serving import log_reader, server
 from kubette.kubelet.sources import pod_sources, static_pods, url_source
-from kubette.runtime import rootfs
+from kubette.runtime.launch import rootfs
 from kubette.stdx import beneath
 from kubette.stdx.clock import SYSTEM_CLOCK
 

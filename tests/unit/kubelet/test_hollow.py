@@ -9,7 +9,7 @@ import pytest
 
 from kubette.api import hollow_nodes
 from kubette.apimachinery import meta, timestamps
-from kubette.component_base.config_shape import ShapeError
+from kubette.component_base.configuration.config_shape import ShapeError
 from kubette.kubelet.hollow.book import Book
 from kubette.kubelet.status.container_statuses import Inputs
 from kubette.machines import spec

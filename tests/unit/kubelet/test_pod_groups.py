@@ -4,7 +4,7 @@ from pathlib import Path
 
 import pytest
 
-from kubette.component_base.metrics import Registry
+from kubette.component_base.monitoring.metrics import Registry
 from kubette.kubelet.containers.container_config import NodeFacts
 from kubette.kubelet.containers.pod_groups import PodGroups
 from kubette.kubelet.measures import Measures

@@ -13,7 +13,7 @@ import pytest
 
 from harness.pki import Authority
 from harness.ports import free_port
-from kubette.component_base.metrics import Registry
+from kubette.component_base.monitoring.metrics import Registry
 from kubette.kubelet.configuration.config import Config
 from kubette.kubelet.serving import log_reader, server
 

@@ -2,7 +2,7 @@
 
 import pytest
 
-from kubette.component_base.metrics import Registry
+from kubette.component_base.monitoring.metrics import Registry
 from kubette.kubelet.volumes.measures import VolumeMeasures
 from kubette.kubelet.volumes.persistent import Claimed
 

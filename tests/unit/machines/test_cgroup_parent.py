@@ -1,6 +1,6 @@
 """Where a cluster's cgroup is made, in the tree that systemd gives to a desktop's user, and without systemd."""
 
-from kubette.machines import cgroups
+from kubette.machines.isolation import cgroups
 
 
 def cgroup(path, has, hands_down):

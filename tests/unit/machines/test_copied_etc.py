@@ -4,7 +4,7 @@ import os
 import stat
 from pathlib import Path
 
-from kubette.machines import root_tree
+from kubette.machines.disk import root_tree
 
 
 def test_links_are_made_anew_and_private_files_stay_behind(tmp_path: Path) -> None:

@@ -31,7 +31,7 @@ forking.reset_signals()
 launcher.run({"argv": ["/bin/true"], "env": {}}, {"/bin/true": "__main__:main"}, lambda: None)
 """,
     "unit": """
-from kubette.init import spawn
+from kubette.init.execution import spawn
 spawn.spawn(spawn.Request(("ours",), "ours", {}, 0, 1, 2, entry_point="__main__:main", ignore_sigpipe=False))
 os.wait()
 """,
@@ -50,5 +50,5 @@ def test_the_hosts_date_is_executed_with_default_signals(tmp_path: Path) -> None
     real = tmp_path / "date"
     real.write_text("#!/bin/sh\nkill -PIPE $$\n")
     real.chmod(0o755)
-    done = subprocess.run([sys.executable, "-m", "kubette.machines.date", real], timeout=60)
+    done = subprocess.run([sys.executable, "-m", "kubette.machines.commands.date", real], timeout=60)
     assert done.returncode == -signal.SIGPIPE

@@ -10,8 +10,9 @@ from pathlib import Path
 import pytest
 
 from kubette.cluster.provision import spare_keys
-from kubette.kubeadm import pki
-from kubette.machines import key_stock, ownership
+from kubette.kubeadm.certificates import pki
+from kubette.machines.host import ownership
+from kubette.machines.supervision import key_stock
 from kubette.stdx import boot_id
 
 REAL_KEY = key_stock._new_key

@@ -4,7 +4,8 @@ import errno
 
 import pytest
 
-from kubette.machines import network, spec
+from kubette.machines import spec
+from kubette.machines.isolation import network
 
 MACHINE = spec.Machine("node01", "worker", 1)
 

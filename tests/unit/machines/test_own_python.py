@@ -5,7 +5,7 @@ import subprocess
 import sys
 from pathlib import Path
 
-from kubette.machines import own_python
+from kubette.machines.disk import own_python
 
 
 def test_only_what_the_user_s_home_or_variables_lead_to_is_named() -> None:

@@ -10,8 +10,10 @@ from pathlib import Path
 import pytest
 
 from kubette.kernel import syscalls
-from kubette.machines import cgroups, layout, ownership, spec
+from kubette.machines import layout, spec
 from kubette.machines.errors import OwnershipError
+from kubette.machines.host import ownership
+from kubette.machines.isolation import cgroups
 
 DISK = {"machines/node01/etc/fstab": "# made by kubette at each boot"}
 
@@ -118,7 +120,7 @@ def test_a_full_disk_is_emptied_and_a_bind_mount_is_not_entered(tmp_path, ours):
     fill(tmp_path, {"notes/thesis.txt": "x"})
     script = """mkdir full && mount -t tmpfs -o nr_inodes=3 none full && mkdir full/old && touch full/old/up.lock &&
         mount --bind notes ours/machines/node01 && "$0" -c "$1"; ls full"""
-    program = "from kubette.machines.ownership import *; remove(Path('full/old')); remove(Path('ours'))"
+    program = "from kubette.machines.host.ownership import *; remove(Path('full/old')); remove(Path('ours'))"
     command = ["unshare", "-m", "sh", "-c", script, sys.executable, program]
     done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, check=True)
     assert done.stdout == ""

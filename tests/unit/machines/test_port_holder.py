@@ -7,7 +7,7 @@ import sys
 
 import pytest
 
-from kubette.machines.port_holder import holder
+from kubette.machines.host.port_holder import holder
 
 
 def test_a_program_is_named_with_its_number() -> None:

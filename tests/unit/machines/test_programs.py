@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from kubette.machines import programs
+from kubette.machines.disk import programs
 
 
 @pytest.fixture(scope="module")

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from kubette.machines import scp, ssh
+from kubette.machines.commands import scp, ssh
 
 
 def test_a_colon_names_a_host_unless_a_slash_stands_before_it() -> None:

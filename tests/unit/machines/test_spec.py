@@ -4,9 +4,10 @@ import json
 
 import pytest
 
-from kubette.machines import power, spec
+from kubette.machines import spec
 from kubette.machines.gateway import node_ports
 from kubette.machines.gateway.node_ports import NodePort
+from kubette.machines.supervision import power
 
 
 def test_machines_are_named_and_numbered_in_order_of_creation() -> None:

@@ -2,7 +2,7 @@
 
 import pytest
 
-from kubette.machines import ssh
+from kubette.machines.commands import ssh
 
 HOSTS = "127.0.0.1 localhost\n192.168.56.11 controlplane\n192.168.56.12 node01\n"
 

@@ -11,8 +11,9 @@ from typing import Any
 
 import pytest
 
-from kubette.machines import layout, tree_copy
-from kubette.machines.tree_copy import TreeCopy
+from kubette.machines import layout
+from kubette.machines.host import tree_copy
+from kubette.machines.host.tree_copy import TreeCopy
 
 
 def described(root: Path) -> dict[str, Any]:

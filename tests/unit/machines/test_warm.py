@@ -9,12 +9,12 @@ import sys
 import pytest
 
 from harness import judges
-from kubette.machines import namespaces
+from kubette.machines.isolation import namespaces
 
 # The child allocates 2,000 small blocks, as a TLS handshake does, and reports on how many pages they lie.
 PARENT = """
 import ctypes, json, os
-from kubette.machines import warm
+from kubette.machines.supervision import warm
 
 libc = ctypes.CDLL(None)
 libc.malloc.restype = ctypes.c_size_t
@@ -36,7 +36,8 @@ os.wait()
 SAME_PID = """
 import os, ssl
 from cryptography.hazmat.primitives.asymmetric import ec
-from kubette.machines import namespaces, warm
+from kubette.machines.isolation import namespaces
+from kubette.machines.supervision import warm
 
 def as_pid_1(work):
     if os.fork() == 0:
@@ -63,7 +64,7 @@ as_pid_1(parent)
 # A boot's first imports, and then all others.
 BOOT = """
 import gc, sys
-from kubette.machines import warm
+from kubette.machines.supervision import warm
 
 def collections():
     return sum(generation["collections"] for generation in gc.get_stats())

@@ -5,8 +5,9 @@ from pathlib import Path
 import pytest
 
 from kubette.oci import layers
-from kubette.runtime import ipam, rootfs
 from kubette.runtime.errors import CriError
+from kubette.runtime.launch import rootfs
+from kubette.runtime.network import ipam
 
 
 def test_addresses_go_round_survive_a_restart_and_end(tmp_path: Path) -> None:

@@ -7,8 +7,8 @@ from typing import Any
 import pytest
 
 from kubette.cri import api_pb2
-from kubette.runtime import cdi, hooks
 from kubette.runtime.errors import CriError
+from kubette.runtime.launch import cdi, hooks
 
 
 @pytest.mark.parametrize(

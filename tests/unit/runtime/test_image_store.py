@@ -5,8 +5,8 @@ from pathlib import Path
 import pytest
 
 from kubette.cri import services
-from kubette.runtime import host_store, image_catalogue, images
 from kubette.runtime.errors import CriError
+from kubette.runtime.image import host_store, image_catalogue, images
 from kubette.stdx.clock import SYSTEM_CLOCK
 
 

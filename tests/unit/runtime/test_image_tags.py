@@ -3,7 +3,7 @@
 import pytest
 
 from kubette.oci import reference
-from kubette.runtime import image_catalogue
+from kubette.runtime.image import image_catalogue
 
 CATALOGUE = image_catalogue.entries(image_catalogue.Host(has=lambda _: True))
 

@@ -5,8 +5,9 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from kubette.cri import api_pb2
-from kubette.runtime import accounts, capabilities, image_catalogue, launch_spec
 from kubette.runtime.errors import CriError
+from kubette.runtime.image import image_catalogue
+from kubette.runtime.launch import accounts, capabilities, launch_spec
 
 IMAGE = image_catalogue.Image(
     "x", entrypoint=("/entry",), command=("default",), env=(("PATH", "/bin"), ("A", "image")), user="101"

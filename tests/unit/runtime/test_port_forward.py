@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from kubette.runtime import port_forward, spdy, wire
+from kubette.runtime.streams import port_forward, spdy, wire
 
 
 class Stream:

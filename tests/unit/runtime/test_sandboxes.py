@@ -6,7 +6,7 @@ import pytest
 
 from kubette.cri import api_pb2
 from kubette.runtime.config import Settings
-from kubette.runtime.sandboxes import Sandboxes
+from kubette.runtime.pods.sandboxes import Sandboxes
 from kubette.stdx.clock import SYSTEM_CLOCK
 
 

@@ -6,7 +6,7 @@ import struct
 import pytest
 
 from kubette.kernel import syscalls
-from kubette.runtime import capabilities, seccomp
+from kubette.runtime.launch import capabilities, seccomp
 
 ALLOWED = 0
 # The machine, the ABI's audit number, and its numbers for read, mount, unshare, clone and socket.

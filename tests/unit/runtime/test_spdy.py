@@ -5,7 +5,7 @@ import zlib
 
 import pytest
 
-from kubette.runtime import spdy
+from kubette.runtime.streams import spdy
 
 
 class Client:

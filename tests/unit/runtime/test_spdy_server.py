@@ -4,7 +4,7 @@ import asyncio
 import struct
 from collections.abc import AsyncIterator
 
-from kubette.runtime import wire
+from kubette.runtime.streams import wire
 from unit.runtime.test_spdy import Client
 
 

@@ -13,7 +13,8 @@ from pathlib import Path
 import pytest
 
 from kubette.oci import reference
-from kubette.runtime import image_catalogue, launch_spec
+from kubette.runtime.image import image_catalogue
+from kubette.runtime.launch import launch_spec
 
 CATALOGUE = image_catalogue.entries(image_catalogue.Host())
 pytestmark = pytest.mark.slow

@@ -13,7 +13,9 @@ from typing import Any
 import pytest
 
 from kubette.cri import api_pb2
-from kubette.runtime import image_catalogue, launch_spec, sandboxes
+from kubette.runtime.image import image_catalogue
+from kubette.runtime.launch import launch_spec
+from kubette.runtime.pods import sandboxes
 from kubette.runtime.user_namespaces.membership import UserNamespace
 
 pytestmark = [pytest.mark.root, pytest.mark.slow]

@@ -7,7 +7,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from kubette.runtime import wire
+from kubette.runtime.streams import wire
 
 
 def _frame(opcode: int, data: bytes, final: bool = True, mask: bytes = b"\x01\x02\x03\x04") -> bytes:

@@ -16,9 +16,11 @@ from hypothesis import strategies as st
 
 from kubette.client.controller import Controller, Result
 from kubette.cluster.clock.api import ClusterClock
-from kubette.component_base import tls, tls_words, version
-from kubette.kubeadm import pki
-from kubette.machines import clocks, layout, spec
+from kubette.component_base import version
+from kubette.component_base.crypto import tls, tls_words
+from kubette.kubeadm.certificates import pki
+from kubette.machines import layout, spec
+from kubette.machines.disk import clocks
 from kubette.stdx import clock, clock_setting, cluster_time
 from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.stdx.clock_setting import Setting

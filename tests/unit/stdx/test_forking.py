@@ -6,8 +6,8 @@ import sys
 import pytest
 from cryptography.hazmat.bindings.openssl.binding import Binding
 
-from kubette.machines import fresh_randomness
 from kubette.machines.errors import ClusterError
+from kubette.machines.supervision import fresh_randomness
 
 PRELUDE = """
 import os, sys
@@ -25,7 +25,7 @@ finally:
 """
 NO_SEED = """
 import ssl
-from kubette.machines import fresh_randomness
+from kubette.machines.supervision import fresh_randomness
 
 os.getpid = lambda: 1  # Each PID namespace has this ID.
 fresh_randomness.after_every_fork()

@@ -12,8 +12,9 @@ from kubette.api import default_roles
 from kubette.apimachinery.objects import Object
 from kubette.cli.__main__ import main
 from kubette.cluster.provision import kubeadm_config
-from kubette.kubeadm import kubelet_config, manifests
-from kubette.kubeadm.config import Cluster, Local
+from kubette.kubeadm.configuration import kubelet_config
+from kubette.kubeadm.configuration.config import Cluster, Local
+from kubette.kubeadm.control_plane import manifests
 from kubette.tools.audit import benchmark, check, report, settings
 from kubette.tools.audit.check import Result, Status
 from kubette.tools.audit.facts import (

@@ -9,8 +9,9 @@ import pytest
 from harness import log_check
 from kubette.component_base import logs
 from kubette.etcd.zap_log import ZapSink
-from kubette.init.journal import Journal
-from kubette.machines import layout, ownership, spec
+from kubette.init.output.journal import Journal
+from kubette.machines import layout, spec
+from kubette.machines.host import ownership
 from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.tools.log_check import incidents, reader
 from kubette.tools.log_check.incidents import Kind, Line

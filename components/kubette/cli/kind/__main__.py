@@ -13,8 +13,8 @@ from kubette.cli.kind import clusters, kubeconfigs, loading, logs, options, vers
 from kubette.cluster import causes
 from kubette.cluster.access.engine_images import SaveError
 from kubette.cluster.errors import CommandError, PhaseError
-from kubette.component_base import option
-from kubette.component_base.flags import FlagError, FlagSet, HelpRequested, VersionRequested
+from kubette.component_base.cli import option
+from kubette.component_base.cli.flags import FlagError, FlagSet, HelpRequested, VersionRequested
 
 
 @dataclass(frozen=True, slots=True)

@@ -12,7 +12,7 @@ from kubette.cluster.config import ANY_PORT, ClusterConfig
 from kubette.cluster.errors import ClusterError, CommandError
 from kubette.cluster.operations import session
 from kubette.cluster.progress import Progress
-from kubette.component_base.flags import FlagError
+from kubette.component_base.cli.flags import FlagError
 
 
 def create(given: options.Create) -> None:

@@ -7,7 +7,7 @@ from kubette.cli.kind import names, options
 from kubette.cli.kind.options import say
 from kubette.cluster import images
 from kubette.cluster.errors import CommandError
-from kubette.component_base.flags import FlagError
+from kubette.component_base.cli.flags import FlagError
 from kubette.machines import layout
 
 

@@ -4,7 +4,7 @@ import tempfile
 from pathlib import Path
 
 from kubette.cli.kind import names, options
-from kubette.component_base.flags import FlagError
+from kubette.component_base.cli.flags import FlagError
 
 
 def export(given: options.Named) -> None:

@@ -5,8 +5,8 @@ import sys
 from pathlib import Path
 
 from kubette.cli import path_flag
-from kubette.component_base import option
-from kubette.component_base.flags import Options
+from kubette.component_base.cli import option
+from kubette.component_base.cli.flags import Options
 
 DEFAULT_NAME = "kind"
 NAME_VARIABLE = "KIND_CLUSTER_NAME"

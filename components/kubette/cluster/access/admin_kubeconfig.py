@@ -4,7 +4,8 @@ from pathlib import Path
 
 from kubette.cluster.access import kubeconfig_file
 from kubette.cluster.errors import CommandError
-from kubette.machines import clocks, layout, spec
+from kubette.machines import layout, spec
+from kubette.machines.disk import clocks
 from kubette.stdx.clock_setting import UNSET
 
 

@@ -10,9 +10,9 @@ import subprocess
 import sys
 from collections.abc import Mapping, Sequence
 
-from kubette.component_base import programs
+from kubette.component_base.installation import programs
 from kubette.kernel import process_title
-from kubette.machines import enter
+from kubette.machines.isolation import enter
 
 
 class Programs:

@@ -10,7 +10,7 @@ from typing import IO
 
 from kubette.cluster.access import on_machines
 from kubette.kernel import descriptors
-from kubette.machines import enter
+from kubette.machines.isolation import enter
 
 
 def run(

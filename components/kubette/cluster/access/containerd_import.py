@@ -12,7 +12,8 @@ from pathlib import Path
 from typing import IO
 
 from kubette.cluster.access import on_machines
-from kubette.machines import client, layout, real_node, root_tree
+from kubette.machines import client, layout
+from kubette.machines.disk import real_node, root_tree
 from kubette.oci import archive, errors, reference
 
 IMPORT_TIMEOUT_S = 3600.0

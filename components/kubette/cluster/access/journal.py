@@ -11,7 +11,15 @@ READ_TIMEOUT_S = 30.0
 
 def command(root: Path, unit: str = "", lines: int = 0, follow: bool = False) -> list[str]:
     """The command line for the machine whose root is `root`; `lines` 0 means all."""
-    words = [sys.executable, "-P", "-m", "kubette.init.journalctl", "--no-pager", "-D", str(root / "var/log/journal")]
+    words = [
+        sys.executable,
+        "-P",
+        "-m",
+        "kubette.init.commands.journalctl",
+        "--no-pager",
+        "-D",
+        str(root / "var/log/journal"),
+    ]
     words += ["-u", unit] if unit else []
     words += ["-f"] if follow else []
     words += ["-n", str(lines)] if lines > 0 else []

@@ -11,7 +11,8 @@ from kubette.cluster import causes
 from kubette.cluster.access.calls import Programs
 from kubette.cluster.errors import PhaseError
 from kubette.kernel import descriptors
-from kubette.machines import enter, machine
+from kubette.machines.isolation import enter
+from kubette.machines.supervision import machine
 
 TAIL_LINES = 20
 

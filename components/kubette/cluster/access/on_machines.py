@@ -12,7 +12,8 @@ from dataclasses import dataclass
 from kubette.cluster import causes
 from kubette.cluster.errors import CommandError
 from kubette.kernel import descriptors
-from kubette.machines import client, enter, layout, spec
+from kubette.machines import client, layout, spec
+from kubette.machines.isolation import enter
 from kubette.stdx.clock import SYSTEM_CLOCK
 
 OUTPUT_BYTES_MAX = 16 << 20  # of one command; more is cut off

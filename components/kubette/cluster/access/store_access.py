@@ -7,7 +7,8 @@ import os
 from collections.abc import Iterator
 
 from kubette.cluster.errors import CommandError
-from kubette.machines import layout, namespaces
+from kubette.machines import layout
+from kubette.machines.isolation import namespaces
 from kubette.oci import errors, store
 
 

@@ -8,7 +8,8 @@ from kubette.cluster.clock import rotations
 from kubette.cluster.clock.spans import YEAR_S
 from kubette.cluster.errors import CommandError
 from kubette.cluster.upstream import clock_refusal
-from kubette.machines import clocks, layout, spec
+from kubette.machines import layout, spec
+from kubette.machines.disk import clocks
 from kubette.machines.spec import DEFAULT_NAME
 from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.stdx.clock_setting import Setting

@@ -21,9 +21,10 @@ from cryptography.hazmat.primitives.asymmetric.types import CertificatePublicKey
 
 from kubette.cluster.errors import CommandError
 from kubette.cluster.provision import hard_way_certificates
-from kubette.component_base import private_keys
-from kubette.kubeadm import pki
-from kubette.machines import clocks, layout, spec
+from kubette.component_base.crypto import private_keys
+from kubette.kubeadm.certificates import pki
+from kubette.machines import layout, spec
+from kubette.machines.disk import clocks
 from kubette.stdx import files
 
 PLACES = (

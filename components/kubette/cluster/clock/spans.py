@@ -2,7 +2,7 @@
 
 import re
 
-from kubette.component_base import flags
+from kubette.component_base.cli import flags
 
 DAY_S = 86400
 YEAR_S = 365 * DAY_S  # as kubeadm counts

@@ -1,7 +1,8 @@
 """What the start of a cluster has to do for its clock."""
 
 from kubette.cluster.progress import Progress
-from kubette.machines import clocks, layout, spec
+from kubette.machines import layout, spec
+from kubette.machines.disk import clocks
 from kubette.stdx.clock_setting import UNSET
 
 

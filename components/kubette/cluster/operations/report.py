@@ -5,7 +5,8 @@ from pathlib import Path
 from typing import TypedDict
 
 from kubette.cluster.operations import journal, lock
-from kubette.machines import layout, ownership, spec
+from kubette.machines import layout, spec
+from kubette.machines.host import ownership
 
 
 class Unfinished(TypedDict):

@@ -18,7 +18,8 @@ from kubette.cluster.operations import journal, report
 from kubette.cluster.operations.lock import Lock
 from kubette.cluster.operations.operation import Needs, Operation, resumed
 from kubette.cluster.progress import Progress
-from kubette.machines import layout, ownership, spec
+from kubette.machines import layout, spec
+from kubette.machines.host import ownership
 from kubette.stdx.clock import SYSTEM_CLOCK
 
 API_TIMEOUT_S = 60.0

@@ -29,8 +29,11 @@ from kubette.cluster.provision import (
     tree_writer,
 )
 from kubette.cluster.provision.hard_way_files import Tree
-from kubette.kubeadm import pki
-from kubette.machines import client, clocks, launch, layout, processes, spec
+from kubette.kubeadm.certificates import pki
+from kubette.machines import client, layout, spec
+from kubette.machines.disk import clocks
+from kubette.machines.isolation import processes
+from kubette.machines.supervision import launch
 from kubette.stdx import go_yaml
 from kubette.stdx.clock import SYSTEM_CLOCK
 

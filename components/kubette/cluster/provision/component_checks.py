@@ -11,10 +11,11 @@ import yaml
 from kubette.api import kinds, releases
 from kubette.cluster.errors import ConfigError
 from kubette.cluster.provision import component_flags, kubeadm_config, kubeadm_patches
-from kubette.component_base import common_options, feature_gates
-from kubette.component_base.flags import FlagError, FlagSet, HelpRequested, VersionRequested
+from kubette.component_base import feature_gates
+from kubette.component_base.cli import common_options
+from kubette.component_base.cli.flags import FlagError, FlagSet, HelpRequested, VersionRequested
 from kubette.component_base.upstream import support
-from kubette.kubeadm import config, documents
+from kubette.kubeadm.configuration import config, documents
 from kubette.machines import spec
 from kubette.stdx.mappings import get_in
 

@@ -10,7 +10,8 @@ from pathlib import Path
 
 from kubette.client import client_certificates, resources, rest
 from kubette.cluster.errors import PhaseError
-from kubette.kubeadm import addons, cluster_api
+from kubette.kubeadm import cluster_api
+from kubette.kubeadm.control_plane import addons
 from kubette.machines import spec
 from kubette.stdx.mappings import get_in
 

@@ -10,8 +10,8 @@ import datetime
 from typing import Any
 
 from kubette.cluster.provision import hard_way_files
-from kubette.component_base import shipped_files
-from kubette.kubeadm import pki
+from kubette.component_base.installation import shipped_files
+from kubette.kubeadm.certificates import pki
 from kubette.machines import spec
 
 PKI = "etc/kubernetes/pki"

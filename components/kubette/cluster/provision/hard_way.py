@@ -21,10 +21,13 @@ from kubette.cluster.access.machine_commands import Batch
 from kubette.cluster.errors import CommandError, PhaseError
 from kubette.cluster.provision import etcd_membership, hard_way_files, kubeadm_config, node_labels, tree_writer
 from kubette.cluster.provision.bring_up import BringUp
-from kubette.component_base import programs, shipped_files
-from kubette.kubeadm import cluster_api, images
-from kubette.kubeadm.config import ConfigError
-from kubette.machines import client, clocks, launch, spec
+from kubette.component_base.installation import programs, shipped_files
+from kubette.kubeadm import cluster_api
+from kubette.kubeadm.configuration.config import ConfigError
+from kubette.kubeadm.control_plane import images
+from kubette.machines import client, spec
+from kubette.machines.disk import clocks
+from kubette.machines.supervision import launch
 from kubette.stdx import go_yaml
 from kubette.stdx.clock import SYSTEM_CLOCK
 

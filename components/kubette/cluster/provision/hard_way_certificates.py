@@ -11,7 +11,7 @@ from pathlib import Path
 
 from kubette.cluster.provision import spare_keys
 from kubette.cluster.provision.hard_way_files import KUBERNETES, Pairs
-from kubette.kubeadm import pki
+from kubette.kubeadm.certificates import pki
 from kubette.machines import spec
 
 # Not "Kubernetes": names are compared without case, and a leaf `kubernetes` under it would look self-signed.

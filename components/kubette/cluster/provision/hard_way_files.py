@@ -16,7 +16,7 @@ import yaml
 
 from kubette.cluster import label_syntax
 from kubette.cluster.provision import component_flags
-from kubette.kubeadm import kubeconfigs
+from kubette.kubeadm.certificates import kubeconfigs
 from kubette.machines import spec
 
 CONTROL_PLANE_UNITS = (

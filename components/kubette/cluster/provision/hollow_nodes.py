@@ -19,11 +19,14 @@ from kubette.cluster.access.machine_commands import Batch
 from kubette.cluster.errors import CommandError, PhaseError
 from kubette.cluster.progress import Progress
 from kubette.cluster.provision import hard_way, hard_way_files, readiness, tree_writer
-from kubette.component_base import config_file, shipped_files
-from kubette.component_base.config_shape import ShapeError
-from kubette.kubeadm import cluster_api, kubeconfigs, pki
-from kubette.kubeadm.config import ConfigError
-from kubette.machines import client, clocks, layout, spec
+from kubette.component_base.configuration import config_file
+from kubette.component_base.configuration.config_shape import ShapeError
+from kubette.component_base.installation import shipped_files
+from kubette.kubeadm import cluster_api
+from kubette.kubeadm.certificates import kubeconfigs, pki
+from kubette.kubeadm.configuration.config import ConfigError
+from kubette.machines import client, layout, spec
+from kubette.machines.disk import clocks
 from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.stdx.tasks import Scope
 

@@ -10,7 +10,7 @@ from kubette.cluster import label_syntax
 from kubette.cluster.errors import ConfigError
 from kubette.cluster.provision import component_flags, external_etcd, kubeadm_patches
 from kubette.cluster.provision.kubeadm_patches import Document
-from kubette.component_base import shipped_files
+from kubette.component_base.installation import shipped_files
 from kubette.machines import spec
 
 CONFIG = "root/kubeadm-config.yaml"

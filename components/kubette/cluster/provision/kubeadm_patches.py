@@ -12,7 +12,7 @@ from typing import Any
 
 from kubette.apimachinery import patch as patching
 from kubette.cluster.errors import ConfigError
-from kubette.kubeadm import patches as patch_files
+from kubette.kubeadm.configuration import patches as patch_files
 from kubette.stdx import nesting
 
 INIT_KINDS = ("InitConfiguration", "ClusterConfiguration", "KubeletConfiguration", "KubeProxyConfiguration")

@@ -1,16 +1,18 @@
 """Has a new cluster's RSA keys ready before kubeadm needs them.
 
-They come from the stock that an earlier cluster has left (`machines/key_stock.py`). What the stock lacks is generated
-in memory, on the cores that the beginning of a boot leaves idle. Each key is handed out once, and kubeadm generates
-those that are not ready in time.
+They come from the stock that an earlier cluster has left (`machines/supervision/key_stock.py`). What the stock lacks is
+generated in memory, on the cores that the beginning of a boot leaves idle. Each key is handed out once, and kubeadm
+generates those that are not ready in time.
 """
 
 import contextlib
 import os
 import signal
 
-from kubette.kubeadm import pki
-from kubette.machines import client, key_stock, layout, namespaces
+from kubette.kubeadm.certificates import pki
+from kubette.machines import client, layout
+from kubette.machines.isolation import namespaces
+from kubette.machines.supervision import key_stock
 from kubette.stdx import forking
 
 FOR_INIT = 16

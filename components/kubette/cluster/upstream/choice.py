@@ -12,8 +12,8 @@ from kubette.cluster.config import ClusterConfig
 from kubette.cluster.errors import ConfigError
 from kubette.cluster.progress import Progress
 from kubette.cluster.upstream import inspection, source
-from kubette.component_base import foreign_program
-from kubette.component_base.foreign_program import ForeignProgram
+from kubette.component_base.installation import foreign_program
+from kubette.component_base.installation.foreign_program import ForeignProgram
 
 OLDEST_ETCD = (3, 4)  # Control planes join etcd as learners, which came with this release.
 _API_SERVER = "kube-apiserver"

@@ -23,8 +23,9 @@ from kubette.api import releases
 from kubette.cluster.errors import CommandError
 from kubette.cluster.progress import Progress
 from kubette.component_base import version
-from kubette.machines import layout, ownership
+from kubette.machines import layout
 from kubette.machines.errors import OwnershipError
+from kubette.machines.host import ownership
 from kubette.oci import errors, hosts
 from kubette.oci.transport import Transport
 

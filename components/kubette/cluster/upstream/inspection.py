@@ -9,8 +9,8 @@ import tempfile
 from pathlib import Path
 
 from kubette.cluster.errors import ConfigError
-from kubette.component_base.foreign_program import CUSTOM, UPSTREAM, ForeignProgram
-from kubette.machines import replacements
+from kubette.component_base.installation.foreign_program import CUSTOM, UPSTREAM, ForeignProgram
+from kubette.machines.disk import replacements
 
 UPSTREAM_TIMEOUT_S = 60.0
 CUSTOM_TIMEOUT_S = 5.0  # Such a program need not know the flag, and may simply start.

@@ -4,9 +4,10 @@ import dataclasses
 import os
 from typing import Any
 
-from kubette.component_base import foreign_program
-from kubette.component_base.foreign_program import ForeignProgram
-from kubette.machines import layout, replacements, spec
+from kubette.component_base.installation import foreign_program
+from kubette.component_base.installation.foreign_program import ForeignProgram
+from kubette.machines import layout, spec
+from kubette.machines.disk import replacements
 
 
 def machines_of(cluster: spec.Cluster, component: str) -> tuple[spec.Machine, ...]:

@@ -12,7 +12,8 @@ from kubette.cluster_dns.corefile import Block, Directive
 from kubette.cluster_dns.messages import Response
 from kubette.cluster_dns.plugins import record_text
 from kubette.cluster_dns.plugins.zone_data import ZoneData
-from kubette.component_base import config_file, flags
+from kubette.component_base.cli import flags
+from kubette.component_base.configuration import config_file
 
 _RELOAD_S = 60.0
 

@@ -5,7 +5,7 @@ import re
 from collections.abc import Callable
 from functools import partial
 
-from kubette.component_base import flags
+from kubette.component_base.cli import flags
 
 _QUANTITY = r"^([+-]?[0-9.]+)([eEinumkKMGTP]*[-+]?[0-9]*)$"
 

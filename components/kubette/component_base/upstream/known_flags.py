@@ -7,7 +7,7 @@ import functools
 from collections.abc import Iterator
 from dataclasses import dataclass
 
-from kubette.component_base.flags import Flag, Notice
+from kubette.component_base.cli.flags import Flag, Notice
 from kubette.component_base.upstream import flag_table, flag_types, support
 from kubette.component_base.upstream.support import Support
 

@@ -7,7 +7,7 @@ Options, as upstream's: `sign-method` (needed), `pub-key` (a file; the secret fo
 
 from pathlib import Path
 
-from kubette.component_base.flags import FlagError, parse_duration
+from kubette.component_base.cli.flags import FlagError, parse_duration
 from kubette.etcd.state.auth import Caller
 from kubette.etcd_api import errors
 from kubette.stdx.clock import Clock

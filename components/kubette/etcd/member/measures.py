@@ -6,7 +6,7 @@ from collections import Counter as Tally
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 
-from kubette.component_base.metrics import Histogram
+from kubette.component_base.monitoring.metrics import Histogram
 
 
 def _doubling(first: float, count: int) -> tuple[float, ...]:

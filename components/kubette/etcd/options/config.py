@@ -7,8 +7,8 @@ import math
 from dataclasses import dataclass
 from typing import Any
 
-from kubette.component_base import tls_names
-from kubette.component_base.flags import FlagError, parse_bool, parse_duration
+from kubette.component_base.cli.flags import FlagError, parse_bool, parse_duration
+from kubette.component_base.crypto import tls_names
 from kubette.component_base.upstream import support
 from kubette.etcd.options import flag_table
 from kubette.etcd.options.flag_table import Options

@@ -6,7 +6,7 @@ from collections.abc import Callable, Mapping
 from typing import Any
 
 from kubette.apimachinery import go_values
-from kubette.component_base.flags import Flag, FlagError, FlagSet
+from kubette.component_base.cli.flags import Flag, FlagError, FlagSet
 from kubette.etcd.options.flag_table import Options
 
 PREFIX = "ETCD_"

@@ -7,9 +7,9 @@ import ipaddress
 from dataclasses import replace
 from urllib.parse import urlsplit
 
-from kubette.component_base import option
-from kubette.component_base.flags import Flag, FlagSet
-from kubette.component_base.flags import Options as BaseOptions
+from kubette.component_base.cli import option
+from kubette.component_base.cli.flags import Flag, FlagSet
+from kubette.component_base.cli.flags import Options as BaseOptions
 from kubette.component_base.upstream import known_flags
 from kubette.etcd import url_rules
 

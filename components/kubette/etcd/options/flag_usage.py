@@ -2,7 +2,7 @@
 
 from typing import Any
 
-from kubette.component_base.flags import Flag, format_duration
+from kubette.component_base.cli.flags import Flag, format_duration
 from kubette.component_base.upstream import known_flags
 from kubette.etcd.options import flag_table
 

@@ -12,7 +12,7 @@ import tempfile
 from collections.abc import Callable
 
 from kubette.component_base import logs
-from kubette.component_base.metrics import Histogram
+from kubette.component_base.monitoring.metrics import Histogram
 from kubette.etcd.member.server import Server
 from kubette.etcd.peers.peer import Caller, Peer
 from kubette.etcd.peers.peer_http import read_answer

@@ -19,7 +19,7 @@ import ssl
 from collections.abc import AsyncIterator, Sequence
 
 from kubette.component_base import logs
-from kubette.component_base.metrics import Histogram
+from kubette.component_base.monitoring.metrics import Histogram
 from kubette.etcd import version
 from kubette.etcd.member.server import Server
 from kubette.etcd.peers import peer_errors, peer_http, peer_snapshots, peer_streams

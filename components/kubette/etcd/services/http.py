@@ -8,7 +8,7 @@ from urllib.parse import parse_qs
 
 from google.protobuf.message import DecodeError
 
-from kubette.component_base.metrics import Registry
+from kubette.component_base.monitoring.metrics import Registry
 from kubette.etcd import version
 from kubette.etcd.member.server import Server
 from kubette.etcd.mvcc.store import CompactedError, FutureRevisionError

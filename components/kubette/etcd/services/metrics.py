@@ -3,8 +3,8 @@
 import sys
 from collections.abc import Callable, Mapping, Sequence
 
-from kubette.component_base import process_metrics
-from kubette.component_base.metrics import Registry, Table
+from kubette.component_base.monitoring import process_metrics
+from kubette.component_base.monitoring.metrics import Registry, Table
 from kubette.etcd.member.server import Server
 from kubette.etcd_api import rpc_pb2 as pb
 

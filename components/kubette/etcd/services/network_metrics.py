@@ -3,7 +3,7 @@
 from collections.abc import Callable, Mapping
 
 from kubette.component_base import logs
-from kubette.component_base.metrics import Histogram, Registry, Table
+from kubette.component_base.monitoring.metrics import Histogram, Registry, Table
 from kubette.etcd.member.server import Server
 from kubette.etcd.peers.transport import Transport
 from kubette.etcd.serving.grpc import Call, GrpcHandler

@@ -6,7 +6,7 @@ from typing import Any
 
 from google.protobuf import text_encoding
 
-from kubette.component_base.flags import format_duration
+from kubette.component_base.cli.flags import format_duration
 from kubette.etcd_api import rpc_pb2 as pb
 
 MESSAGE = "apply request took too long"

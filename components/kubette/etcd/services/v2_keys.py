@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from typing import Any
 from urllib.parse import parse_qsl, unquote
 
-from kubette.component_base.metrics import Registry
+from kubette.component_base.monitoring.metrics import Registry
 from kubette.etcd.member.server import Server
 from kubette.etcd.services import v2_http
 from kubette.etcd.services.v2_http import line

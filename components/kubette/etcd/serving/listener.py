@@ -13,7 +13,7 @@ from collections.abc import Callable, Coroutine
 from typing import Any, Protocol
 from urllib.parse import urlsplit
 
-from kubette.component_base import tls_port
+from kubette.component_base.crypto import tls_port
 from kubette.component_base.run import StartupError
 from kubette.etcd.serving import http1, tcp
 from kubette.etcd.serving.http2 import PREFACE, Connection, Handler

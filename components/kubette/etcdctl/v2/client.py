@@ -17,7 +17,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Any, NoReturn
 
-from kubette.component_base.tls import trusting
+from kubette.component_base.crypto.tls import trusting
 from kubette.etcdctl import golang
 from kubette.etcdctl.connection import without_brackets
 from kubette.etcdctl.v2.command_line import Parsed

@@ -7,7 +7,7 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
-from kubette.component_base.flags import format_duration, parse_bool, parse_duration
+from kubette.component_base.cli.flags import format_duration, parse_bool, parse_duration
 
 
 class UsageError(Exception):

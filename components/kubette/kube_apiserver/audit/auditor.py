@@ -15,11 +15,13 @@ from aiohttp import web
 from kubette.apimachinery import codec, status, timestamps
 from kubette.apimachinery.objects import Object
 from kubette.apimachinery.status import ApiError
-from kubette.component_base import config_file, flags, logs, version
-from kubette.component_base.config_file import ConfigFileError
-from kubette.component_base.metrics import Registry
+from kubette.component_base import logs, version
+from kubette.component_base.cli import flags
+from kubette.component_base.configuration import config_file
+from kubette.component_base.configuration.config_file import ConfigFileError
+from kubette.component_base.configuration.versioned_config import ConfigError
+from kubette.component_base.monitoring.metrics import Registry
 from kubette.component_base.run import StartupError
-from kubette.component_base.versioned_config import ConfigError
 from kubette.kube_apiserver import audit_options
 from kubette.kube_apiserver.audit import event, log_backend
 from kubette.kube_apiserver.audit import policy as audit_policy

@@ -6,9 +6,10 @@ from dataclasses import dataclass, replace
 from typing import Any
 
 from kubette.api.policy_rules import Rule
-from kubette.component_base import config_file, logs
-from kubette.component_base.config_file import ConfigFileError
-from kubette.component_base.versioned_config import ConfigError
+from kubette.component_base import logs
+from kubette.component_base.configuration import config_file
+from kubette.component_base.configuration.config_file import ConfigFileError
+from kubette.component_base.configuration.versioned_config import ConfigError
 from kubette.kube_apiserver.auth.interfaces import (
     ALL_AUTHENTICATED,
     ALLOW,

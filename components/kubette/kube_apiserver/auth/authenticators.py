@@ -13,9 +13,9 @@ from pathlib import Path
 from urllib.parse import unquote
 
 from kubette.apimachinery import timestamps
-from kubette.component_base import config_file
-from kubette.component_base.config_file import ConfigFileError
-from kubette.component_base.metrics import Histogram
+from kubette.component_base.configuration import config_file
+from kubette.component_base.configuration.config_file import ConfigFileError
+from kubette.component_base.monitoring.metrics import Histogram
 from kubette.component_base.run import StartupError
 from kubette.kube_apiserver.auth import extra_keys
 from kubette.kube_apiserver.auth.interfaces import (

@@ -9,8 +9,9 @@ from kubette.api.cel.program import Unusable, field_error
 from kubette.apimachinery import field_errors, names
 from kubette.apimachinery.field_errors import FieldError, duplicate, invalid, not_supported, required, too_many
 from kubette.apimachinery.objects import Object
-from kubette.component_base import flags, versioned_config
-from kubette.component_base.versioned_config import DURATION, ConfigError, Source, Struct, aggregate
+from kubette.component_base.cli import flags
+from kubette.component_base.configuration import versioned_config
+from kubette.component_base.configuration.versioned_config import DURATION, ConfigError, Source, Struct, aggregate
 from kubette.kube_apiserver.auth import match_conditions
 from kubette.kube_apiserver.auth.match_conditions import Condition
 from kubette.kube_apiserver.auth.mode_settings import Mode, WebhookSettings

@@ -5,10 +5,11 @@ import hashlib
 import socket
 from collections.abc import Awaitable, Callable
 
-from kubette.component_base import config_file, logs
-from kubette.component_base.config_file import ConfigFileError
-from kubette.component_base.metrics import Registry
-from kubette.component_base.versioned_config import ConfigError, Source
+from kubette.component_base import logs
+from kubette.component_base.configuration import config_file
+from kubette.component_base.configuration.config_file import ConfigFileError
+from kubette.component_base.configuration.versioned_config import ConfigError, Source
+from kubette.component_base.monitoring.metrics import Registry
 from kubette.kube_apiserver.server_id import api_server_id, hashed
 from kubette.stdx.clock import SYSTEM_CLOCK
 

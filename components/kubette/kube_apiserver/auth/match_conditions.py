@@ -7,7 +7,7 @@ from kubette.api.cel.checker import Environment
 from kubette.api.cel.program import Program, Unusable
 from kubette.api.cel.types import BOOL, STRING, Type, list_of, map_of, object_of
 from kubette.apimachinery.objects import Object
-from kubette.component_base.versioned_config import aggregate
+from kubette.component_base.configuration.versioned_config import aggregate
 
 _STRINGS = list_of(STRING)
 _RESOURCE_FIELDS = ("namespace", "verb", "group", "version", "resource", "subresource", "name")

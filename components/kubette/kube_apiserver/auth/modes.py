@@ -5,9 +5,9 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 from kubette.api.policy_rules import Rule
+from kubette.component_base.configuration.versioned_config import ConfigError, Source, aggregate
 from kubette.component_base.feature_gates import FeatureGates
-from kubette.component_base.metrics import Counter, Registry
-from kubette.component_base.versioned_config import ConfigError, Source, aggregate
+from kubette.component_base.monitoring.metrics import Counter, Registry
 from kubette.kube_apiserver.auth import abac, config_reload, node, rbac
 from kubette.kube_apiserver.auth.interfaces import NO_OPINION, Authorizer, AuthzAttributes, Decision, UserInfo, Verdict
 from kubette.kube_apiserver.auth.mode_settings import Mode, WebhookSettings

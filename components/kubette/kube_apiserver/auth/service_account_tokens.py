@@ -10,7 +10,7 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
 
-from kubette.component_base import private_keys
+from kubette.component_base.crypto import private_keys
 from kubette.component_base.run import StartupError
 from kubette.kube_apiserver.auth.authenticators import bearer_token
 from kubette.kube_apiserver.auth.interfaces import Credentials, Unauthorized, UserInfo

@@ -7,7 +7,7 @@ from dataclasses import dataclass
 import orjson
 
 from kubette.component_base import logs
-from kubette.component_base.versioned_config import ConfigError
+from kubette.component_base.configuration.versioned_config import ConfigError
 from kubette.kube_apiserver.auth import webhook_client
 from kubette.kube_apiserver.auth.authenticators import bearer_token
 from kubette.kube_apiserver.auth.interfaces import Credentials, Unauthorized, UserInfo

@@ -6,8 +6,8 @@ import orjson
 
 from kubette.apimachinery.objects import Object
 from kubette.component_base import logs
-from kubette.component_base.metrics import Registry
-from kubette.component_base.versioned_config import ConfigError
+from kubette.component_base.configuration.versioned_config import ConfigError
+from kubette.component_base.monitoring.metrics import Registry
 from kubette.kube_apiserver.auth import match_conditions, webhook_client
 from kubette.kube_apiserver.auth.interfaces import NO_OPINION, AuthzAttributes, Decision, SelectorRequirement, Verdict
 from kubette.kube_apiserver.auth.match_conditions import ConditionError

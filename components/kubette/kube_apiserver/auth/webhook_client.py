@@ -14,8 +14,9 @@ import orjson
 from kubette.apimachinery.objects import Object
 from kubette.client import kubeconfig
 from kubette.client.kubeconfig import ClientConfig, KubeconfigError
-from kubette.component_base import flags, version
-from kubette.component_base.versioned_config import ConfigError
+from kubette.component_base import version
+from kubette.component_base.cli import flags
+from kubette.component_base.configuration.versioned_config import ConfigError
 from kubette.kube_apiserver.connections import BadCredentials, Connections, Reply, Unreachable, refusal
 from kubette.stdx.clock import SYSTEM_CLOCK
 

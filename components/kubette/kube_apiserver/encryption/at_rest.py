@@ -10,8 +10,9 @@ import hashlib
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 
-from kubette.component_base import config_file, logs
-from kubette.component_base.config_file import ConfigFileError
+from kubette.component_base import logs
+from kubette.component_base.configuration import config_file
+from kubette.component_base.configuration.config_file import ConfigFileError
 from kubette.component_base.run import StartupError
 from kubette.kube_apiserver.encryption import configuration
 from kubette.kube_apiserver.encryption.configuration import ANY, EVERYTHING, ConfigurationError, GroupResource, Provider

@@ -14,7 +14,7 @@ from urllib.parse import urlsplit
 
 from kubette.apimachinery import field_errors, validation
 from kubette.apimachinery.field_errors import FieldError, child
-from kubette.component_base import flags
+from kubette.component_base.cli import flags
 
 # Also as EncryptionConfig in v1: a mistake of upstream's documentation once, and in many files since.
 KINDS = (("apiserver.config.k8s.io/v1", "EncryptionConfiguration"), ("v1", "EncryptionConfig"))

@@ -1,6 +1,6 @@
 """The metrics of encryption at rest, by upstream's names. Identities of keys and servers are shown as hashes."""
 
-from kubette.component_base.metrics import Registry
+from kubette.component_base.monitoring.metrics import Registry
 from kubette.kube_apiserver.server_id import api_server_id as api_server_id
 from kubette.kube_apiserver.server_id import hashed as hashed
 from kubette.stdx.clock import Clock

@@ -6,7 +6,7 @@ from typing import NamedTuple
 
 from kubette.apimachinery import meta
 from kubette.apimachinery.objects import Object
-from kubette.component_base.metrics import Registry
+from kubette.component_base.monitoring.metrics import Registry
 from kubette.kube_apiserver.auth.interfaces import AuthzAttributes
 from kubette.kube_apiserver.bootstrap import flow_control as defaults
 from kubette.kube_apiserver.filters import in_flight

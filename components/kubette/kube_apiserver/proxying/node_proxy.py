@@ -19,7 +19,8 @@ import orjson
 from aiohttp import web
 
 from kubette.apimachinery import status
-from kubette.component_base import http1, tls, tunnel
+from kubette.component_base.crypto import tls
+from kubette.component_base.http import http1, tunnel
 from kubette.kube_apiserver.audit import auditor as audit
 from kubette.kube_apiserver.auth import authenticators
 from kubette.kube_apiserver.filters.answer import Answer

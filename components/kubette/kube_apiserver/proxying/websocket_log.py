@@ -5,7 +5,7 @@ import base64
 from aiohttp import WSCloseCode, web
 
 from kubette.apimachinery import status
-from kubette.component_base import http1
+from kubette.component_base.http import http1
 from kubette.kube_apiserver.audit import auditor as audit
 from kubette.kube_apiserver.auth import authenticators
 from kubette.stdx.tasks import Scope

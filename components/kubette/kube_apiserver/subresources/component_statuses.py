@@ -7,7 +7,8 @@ import re
 
 from kubette.apimachinery import status
 from kubette.apimachinery.objects import Object
-from kubette.component_base import http1, tls
+from kubette.component_base.crypto import tls
+from kubette.component_base.http import http1
 from kubette.etcd_client import EtcdError
 from kubette.kube_apiserver.core import Call
 from kubette.kube_apiserver.filters.answer import Answer

@@ -10,7 +10,7 @@ from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.x509.oid import ExtendedKeyUsageOID
 
-from kubette.component_base import private_keys
+from kubette.component_base.crypto import private_keys
 from kubette.kube_controller_manager.certificates.requests import RequestError
 
 BACKDATE_S = 300  # clocks of other machines may be behind

@@ -13,7 +13,7 @@ import cronsim
 
 from kubette.apimachinery import meta, timestamps
 from kubette.apimachinery.objects import Object
-from kubette.component_base import flags
+from kubette.component_base.cli import flags
 from kubette.kube_controller_manager import objects
 from kubette.kube_controller_manager.objects import spec, status
 

@@ -9,7 +9,7 @@ from urllib.parse import quote
 from kubette.apimachinery import meta, quantity, selectors, timestamps
 from kubette.apimachinery.objects import Object
 from kubette.client.rest import FAILURES, Client
-from kubette.component_base.flags import parse_duration
+from kubette.component_base.cli.flags import parse_duration
 from kubette.kube_controller_manager.horizontal.replicas import NoMetrics, Value
 from kubette.kube_controller_manager.objects import spec
 from kubette.stdx.mappings import get_in

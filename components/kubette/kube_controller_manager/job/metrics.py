@@ -2,7 +2,7 @@
 
 from kubette.apimachinery import meta
 from kubette.apimachinery.objects import Object
-from kubette.component_base.metrics import Registry
+from kubette.component_base.monitoring.metrics import Registry
 from kubette.kube_controller_manager.job import plan
 from kubette.kube_controller_manager.objects import spec, status
 

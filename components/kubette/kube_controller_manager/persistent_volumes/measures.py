@@ -8,7 +8,7 @@ from kubette.api import volumes
 from kubette.apimachinery import meta
 from kubette.apimachinery.objects import Object
 from kubette.client.informer import Informer
-from kubette.component_base.metrics import Registry, Table
+from kubette.component_base.monitoring.metrics import Registry, Table
 from kubette.stdx.mappings import get_in
 
 Labels = tuple[str, ...]

@@ -10,7 +10,7 @@ from kubette.client import events, resources
 from kubette.client.controller import DONE, Result
 from kubette.client.rest import FAILURES, PatchType
 from kubette.client.store import by_controller_uid
-from kubette.component_base.metrics import Table
+from kubette.component_base.monitoring.metrics import Table
 from kubette.kube_controller_manager.context import Context
 from kubette.kube_controller_manager.resource_claim import plan
 from kubette.stdx.tasks import together

@@ -14,7 +14,7 @@ from kubette.apimachinery.objects import Object
 from kubette.client import resources
 from kubette.client.controller import DONE, Result
 from kubette.client.informer import Handler
-from kubette.component_base import private_keys
+from kubette.component_base.crypto import private_keys
 from kubette.component_base.run import StartupError
 from kubette.kube_controller_manager.context import Context
 

@@ -13,7 +13,7 @@ from kubette.apimachinery.objects import Object
 from kubette.client import resources
 from kubette.client.rest import FAILURES, Client, PatchType
 from kubette.component_base import logs
-from kubette.component_base.metrics import Registry
+from kubette.component_base.monitoring.metrics import Registry
 from kubette.kube_scheduler.devices import allocation
 from kubette.kube_scheduler.devices.demand import Demand, Offer
 from kubette.kube_scheduler.devices.inventory import Inventory

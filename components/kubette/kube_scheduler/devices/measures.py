@@ -4,7 +4,7 @@ from collections.abc import Sequence
 
 from kubette.api import device_claims
 from kubette.apimachinery.objects import Object
-from kubette.component_base.metrics import Registry
+from kubette.component_base.monitoring.metrics import Registry
 
 
 class Measures:

@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING, Any
 
 from kubette.api import device_claims
 from kubette.apimachinery.objects import Object
-from kubette.component_base.config_shape import duration
+from kubette.component_base.configuration.config_shape import duration
 from kubette.kube_scheduler.framework import (
     SKIP,
     FitError,

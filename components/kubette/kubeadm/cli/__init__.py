@@ -12,11 +12,12 @@ import traceback
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
-from kubette.component_base import logs, subcommands
-from kubette.component_base.flags import FlagError, FlagSet, HelpRequested
+from kubette.component_base import logs
+from kubette.component_base.cli import subcommands
+from kubette.component_base.cli.flags import FlagError, FlagSet, HelpRequested
 from kubette.component_base.version import major_minor
 from kubette.kubeadm import release_words
-from kubette.kubeadm.config import ConfigError
+from kubette.kubeadm.configuration.config import ConfigError
 
 if TYPE_CHECKING:
     from kubette.kubeadm.cli import command_tree
@@ -237,7 +238,7 @@ def _run(command: str, words: list[str]) -> int:
 
 @functools.cache
 def _tree() -> "command_tree.Node":
-    from kubette.kubeadm import expiration
+    from kubette.kubeadm.certificates import expiration
     from kubette.kubeadm.cli import command_tree
 
     tree = command_tree.tree(_GROUPS, _COMMANDS)

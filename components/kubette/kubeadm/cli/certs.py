@@ -3,12 +3,12 @@
 import datetime
 from pathlib import Path
 
-from kubette.component_base.flags import FlagError, FlagSet
-from kubette.kubeadm import config, documents
+from kubette.component_base.cli.flags import FlagError, FlagSet
 from kubette.kubeadm.cli import command_line
 from kubette.kubeadm.cli.command_line import say
 from kubette.kubeadm.cli.options import Options
-from kubette.kubeadm.config import Cluster, ConfigError
+from kubette.kubeadm.configuration import config, documents
+from kubette.kubeadm.configuration.config import Cluster, ConfigError
 from kubette.stdx.mappings import get_in
 
 _RESTART = (
@@ -28,7 +28,7 @@ def _cluster(options: Options, prefix: str, quiet: bool = False) -> Cluster:
         return documents.load(command_line.read_text(options.config), path=options.config).cluster(
             command_line.own_release()
         )
-    from kubette.kubeadm import cluster_config
+    from kubette.kubeadm.configuration import cluster_config
 
     return command_line.run(
         cluster_config.fetch_or_default(Path(options.kubeconfig), prefix, (lambda _: None) if quiet else say)
@@ -46,7 +46,7 @@ def check_expiration(flag_set: FlagSet, words: list[str]) -> int:
     command_line.check_output(options)
     text = options.output == "text"
     cluster = _cluster(options, "check-expiration", quiet=not text)
-    from kubette.kubeadm import expiration, renewal
+    from kubette.kubeadm.certificates import expiration, renewal
 
     leaves, authorities = renewal.findings(
         renewal.Place(_directory(options, cluster), Path(config.KUBERNETES_DIR)), not cluster.etcd_external
@@ -61,7 +61,7 @@ def check_expiration(flag_set: FlagSet, words: list[str]) -> int:
 def renew(flag_set: FlagSet, words: list[str]) -> int:
     _flags(flag_set)
     options = command_line.parse(flag_set, words, arguments=1)
-    from kubette.kubeadm import expiration, pki, renewal
+    from kubette.kubeadm.certificates import expiration, pki, renewal
 
     known = {managed.name: managed for managed in expiration.MANAGED}
     if not options.args:
@@ -105,7 +105,8 @@ def kubeconfig_user(flag_set: FlagSet, words: list[str]) -> int:
             f"the validity period of a client certificate must be positive, not {options.validity_period:g}s"
         )
     cluster = _cluster(options, "kubeconfig", quiet=True)
-    from kubette.kubeadm import kubeconfigs, local_address, pki
+    from kubette.kubeadm.certificates import kubeconfigs, pki
+    from kubette.kubeadm.host import local_address
     from kubette.stdx import go_yaml
 
     endpoint = config.Local("", "" if cluster.control_plane_endpoint else local_address.default()).endpoint(cluster)
@@ -138,7 +139,8 @@ def generate_csr(flag_set: FlagSet, words: list[str]) -> int:
     import socket
 
     from kubette.component_base import version
-    from kubette.kubeadm import local_address, signing_requests
+    from kubette.kubeadm.certificates import signing_requests
+    from kubette.kubeadm.host import local_address
     from kubette.kubeadm.phases.context import Context
 
     loaded = documents.load(command_line.read_text(options.config), path=options.config) if options.config else None
@@ -154,7 +156,7 @@ def generate_csr(flag_set: FlagSet, words: list[str]) -> int:
 
 def certificate_key(flag_set: FlagSet, words: list[str]) -> int:
     command_line.parse(flag_set, words)
-    from kubette.kubeadm import shared_certs
+    from kubette.kubeadm.certificates import shared_certs
 
     say(shared_certs.new_key())
     return 0

@@ -10,13 +10,14 @@ from typing import Any, TypeVar
 
 from kubette.api import releases
 from kubette.api.releases import Release
-from kubette.component_base import config_file, logs, version
-from kubette.component_base.config_file import ConfigFileError
-from kubette.component_base.flags import Flag, FlagError, FlagSet, VersionRequested
-from kubette.kubeadm import config, documents, feature_gates
+from kubette.component_base import logs, version
+from kubette.component_base.cli.flags import Flag, FlagError, FlagSet, VersionRequested
+from kubette.component_base.configuration import config_file
+from kubette.component_base.configuration.config_file import ConfigFileError
 from kubette.kubeadm.cli import kyaml, phase_flags
 from kubette.kubeadm.cli.options import Options
-from kubette.kubeadm.config import ConfigError
+from kubette.kubeadm.configuration import config, documents, feature_gates
+from kubette.kubeadm.configuration.config import ConfigError
 from kubette.stdx.clock import utc_now
 
 T = TypeVar("T")
@@ -79,7 +80,7 @@ def parse(flag_set: FlagSet, words: list[str], arguments: int = 0) -> Options:
     if len(options.args) > arguments:
         raise FlagError(f'unknown command "{options.args[arguments]}" for "{flag_set.program}"')
     if options.rootfs:
-        from kubette.kubeadm import rootfs
+        from kubette.kubeadm.host import rootfs
 
         rootfs.enter(options.rootfs)
     return options

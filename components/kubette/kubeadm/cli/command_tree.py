@@ -7,7 +7,7 @@ when somebody asks.
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 
-from kubette.component_base.flags import FlagSet
+from kubette.component_base.cli.flags import FlagSet
 from kubette.kubeadm.cli import phase_words
 from kubette.kubeadm.phases.workflow import Phase
 

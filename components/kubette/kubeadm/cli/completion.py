@@ -1,7 +1,7 @@
 """`kubeadm completion bash|zsh`: scripts that ask kubeadm itself what could stand next."""
 
-from kubette.component_base import shell_scripts
-from kubette.component_base.flags import FlagError, FlagSet
+from kubette.component_base.cli import shell_scripts
+from kubette.component_base.cli.flags import FlagError, FlagSet
 from kubette.kubeadm.cli import command_line
 
 SHELLS = ("bash", "zsh")

@@ -6,12 +6,13 @@ from pathlib import Path
 from typing import Any
 
 from kubette.component_base import logs, version
-from kubette.component_base.flags import FlagSet
-from kubette.kubeadm import config, documents, images, schemas, validation
+from kubette.component_base.cli.flags import FlagSet
 from kubette.kubeadm.cli import command_line
 from kubette.kubeadm.cli.command_line import say
 from kubette.kubeadm.cli.options import Options
-from kubette.kubeadm.config import Cluster, ConfigError
+from kubette.kubeadm.configuration import config, documents, schemas, validation
+from kubette.kubeadm.configuration.config import Cluster, ConfigError
+from kubette.kubeadm.control_plane import images
 from kubette.stdx import files
 from kubette.stdx.mappings import get_in
 
@@ -83,7 +84,7 @@ def images_list(flag_set: FlagSet, words: list[str]) -> int:
 
 def images_pull(flag_set: FlagSet, words: list[str]) -> int:
     wanted, socket, _ = _images(flag_set, words)
-    from kubette.kubeadm import container_runtime
+    from kubette.kubeadm.host import container_runtime
 
     async def pull() -> None:
         for image in wanted:
@@ -110,14 +111,14 @@ def print_init_defaults(flag_set: FlagSet, words: list[str]) -> int:
 
 
 def _component_default(kind: str) -> dict[str, object]:
-    from kubette.kubeadm import kubelet_config
+    from kubette.kubeadm.configuration import kubelet_config
 
     cluster = Cluster(version.git_version())
     match kind:
         case "KubeletConfiguration":
             return kubelet_config.kubelet_configuration(cluster)
         case "KubeProxyConfiguration":
-            from kubette.kubeadm import addons
+            from kubette.kubeadm.control_plane import addons
 
             return addons.proxy_configuration(cluster)
     raise config.ConfigError(
@@ -148,7 +149,9 @@ def print_upgrade_defaults(flag_set: FlagSet, words: list[str]) -> int:
 
 def _complete(path: str, flag: str, allow_experimental: bool) -> list[dict[str, Any]]:
     """The file as kubeadm reads it on this machine. Raises ConfigError."""
-    from kubette.kubeadm import local_address, migration, tokens
+    from kubette.kubeadm.bootstrap import tokens
+    from kubette.kubeadm.configuration import migration
+    from kubette.kubeadm.host import local_address
 
     if not path:
         raise ConfigError(f"the --{flag} flag is mandatory")

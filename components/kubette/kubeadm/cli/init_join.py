@@ -6,13 +6,14 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from kubette.component_base import logs, version
-from kubette.component_base.flags import FlagSet
-from kubette.kubeadm import config, joining, local_address, patches, timeouts, validation
+from kubette.component_base.cli.flags import FlagSet
 from kubette.kubeadm.cli import command_line
 from kubette.kubeadm.cli import config as config_commands
 from kubette.kubeadm.cli.command_line import say
 from kubette.kubeadm.cli.options import Options
-from kubette.kubeadm.config import Cluster, Local
+from kubette.kubeadm.configuration import config, joining, patches, timeouts, validation
+from kubette.kubeadm.configuration.config import Cluster, Local
+from kubette.kubeadm.host import local_address
 from kubette.stdx.mappings import get_in
 
 if TYPE_CHECKING:
@@ -179,7 +180,7 @@ def _init_context(flag_set: FlagSet, words: list[str], phase: Sequence[str] = ()
         flag_set.bool("print-manifest", False, "Print the addon manifests to STDOUT instead of installing them")
     command_line.only_of_phase(flag_set, "init", phase)
     options = command_line.parse(flag_set, words)
-    from kubette.kubeadm import cluster_config
+    from kubette.kubeadm.configuration import cluster_config
     from kubette.kubeadm.phases.context import Context
 
     loaded = config_commands.load_beside(options, _BESIDE_CONFIG)

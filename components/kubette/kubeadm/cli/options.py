@@ -1,6 +1,6 @@
 """Pure: the parsed flags of kubeadm."""
 
-from kubette.component_base import flags
+from kubette.component_base.cli import flags
 
 
 class Options(flags.Options):

@@ -6,12 +6,13 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from kubette.component_base import logs, version
-from kubette.component_base.flags import FlagSet
-from kubette.kubeadm import config, release_words
+from kubette.component_base.cli.flags import FlagSet
+from kubette.kubeadm import release_words
 from kubette.kubeadm.cli import command_line
 from kubette.kubeadm.cli import config as config_commands
 from kubette.kubeadm.cli.command_line import say
-from kubette.kubeadm.config import Cluster, ConfigError
+from kubette.kubeadm.configuration import config
+from kubette.kubeadm.configuration.config import Cluster, ConfigError
 
 if TYPE_CHECKING:
     from kubette.kubeadm.phases.reset import Reset
@@ -87,7 +88,8 @@ def _cluster(kubeconfig: Path) -> Cluster | None:
     """As the cluster tells of itself, if this is a control plane and it still answers."""
     if not kubeconfig.exists():
         return None
-    from kubette.kubeadm import cluster_api, cluster_config
+    from kubette.kubeadm import cluster_api
+    from kubette.kubeadm.configuration import cluster_config
 
     async def fetch() -> Cluster:
         async with cluster_api.connect(kubeconfig) as client:

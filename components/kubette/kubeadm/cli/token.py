@@ -8,13 +8,15 @@ from pathlib import Path
 from typing import Any
 
 from kubette.apimachinery.status import ApiError
-from kubette.component_base.flags import FlagSet
-from kubette.kubeadm import config, rbac, tables, tokens
+from kubette.component_base.cli.flags import FlagSet
+from kubette.kubeadm import tables
+from kubette.kubeadm.bootstrap import rbac, tokens
 from kubette.kubeadm.cli import command_line
 from kubette.kubeadm.cli import config as config_commands
 from kubette.kubeadm.cli.command_line import say
 from kubette.kubeadm.cli.options import Options
-from kubette.kubeadm.config import ConfigError
+from kubette.kubeadm.configuration import config
+from kubette.kubeadm.configuration.config import ConfigError
 
 _GROUP = r"\Asystem:bootstrappers:[a-z0-9:-]{0,255}[a-z0-9]\Z"
 
@@ -66,7 +68,8 @@ def create(flag_set: FlagSet, words: list[str]) -> int:
     options = command_line.parse(flag_set, words, arguments=1)
     if options.certificate_key and not options.print_join_command:
         raise ConfigError("cannot use --certificate-key without --print-join-command")
-    from kubette.kubeadm import cluster_api, join_command
+    from kubette.kubeadm import cluster_api
+    from kubette.kubeadm.bootstrap import join_command
 
     wishes = _wishes(options)
     bodies = [tokens.from_wish(wish, options.ttl, command_line.now()) for wish in wishes]

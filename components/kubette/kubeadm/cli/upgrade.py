@@ -11,13 +11,14 @@ from typing import TYPE_CHECKING, Any
 from kubette.api import releases
 from kubette.api.releases import Release
 from kubette.component_base import logs, version
-from kubette.component_base.flags import FlagError, FlagSet
-from kubette.kubeadm import release_words, upgrade_policy, upgrade_report
+from kubette.component_base.cli.flags import FlagError, FlagSet
+from kubette.kubeadm import release_words
 from kubette.kubeadm.cli import command_line
 from kubette.kubeadm.cli.command_line import say
 from kubette.kubeadm.cli.options import Options
-from kubette.kubeadm.config import Cluster, ConfigError
-from kubette.kubeadm.upgrade_policy import Allowed
+from kubette.kubeadm.configuration.config import Cluster, ConfigError
+from kubette.kubeadm.upgrade import upgrade_policy, upgrade_report
+from kubette.kubeadm.upgrade.upgrade_policy import Allowed
 from kubette.stdx.mappings import get_in
 
 if TYPE_CHECKING:
@@ -84,7 +85,7 @@ def _configure(options: Options, part: str) -> None:
 
     Raises ConfigError.
     """
-    from kubette.kubeadm import timeouts
+    from kubette.kubeadm.configuration import timeouts
 
     options.timeouts = timeouts.seconds()
     options.image_pull_policy = "IfNotPresent"
@@ -118,7 +119,7 @@ def _ignored(options: Options) -> frozenset[str]:
 
 
 def _version(text: str) -> Release:
-    from kubette.kubeadm import documents
+    from kubette.kubeadm.configuration import documents
 
     try:
         return releases.parse(documents.resolve_version(text))
@@ -147,8 +148,9 @@ def plan(flag_set: FlagSet, words: list[str]) -> int:
 
 
 async def _plan(wanted: Release | None, options: Options) -> None:
-    from kubette.kubeadm import cluster_api, cluster_state
+    from kubette.kubeadm import cluster_api
     from kubette.kubeadm.phases import preflight, upgrade
+    from kubette.kubeadm.upgrade import cluster_state
 
     # A program that reads the plan gets the plan and nothing else.
     tell = say if options.output == "text" else lambda _: None
@@ -275,7 +277,7 @@ def _apply(options: Options, text: str, work: "Callable[[Upgrade], Awaitable[Non
 
 
 def _equip(context: "Context", options: Options) -> None:
-    from kubette.kubeadm import patches
+    from kubette.kubeadm.configuration import patches
 
     context.dry_run = options.dry_run
     context.timeouts = options.timeouts
@@ -287,7 +289,7 @@ def _equip(context: "Context", options: Options) -> None:
 
 def _print_config(cluster: Cluster, options: Options) -> None:
     if options.print_config:
-        from kubette.kubeadm import cluster_config
+        from kubette.kubeadm.configuration import cluster_config
 
         say(
             "[upgrade/config] Configuration used:\n"
@@ -297,7 +299,7 @@ def _print_config(cluster: Cluster, options: Options) -> None:
 
 async def _fetch(client: "Client", prefix: str, tell: Callable[[str], None] = say) -> Cluster:
     """Raises ConfigError for a cluster that this kubeadm is too new for."""
-    from kubette.kubeadm import cluster_config
+    from kubette.kubeadm.configuration import cluster_config
 
     try:
         return await cluster_config.fetch(client, prefix, tell)
@@ -371,7 +373,8 @@ def node_config(flag_set: FlagSet, words: list[str]) -> int:
 
 def _node(options: Options, work: "Callable[[Upgrade], Awaitable[None]]", kubelet_version: str = "") -> None:
     """Raises ConfigError on a machine that is of no cluster."""
-    from kubette.kubeadm import cluster_api, cluster_config, config
+    from kubette.kubeadm import cluster_api
+    from kubette.kubeadm.configuration import cluster_config, config
     from kubette.kubeadm.phases import preflight, upgrade
 
     default = f"{config.KUBERNETES_DIR}/{'admin.conf' if upgrade.is_control_plane() else 'kubelet.conf'}"
@@ -409,7 +412,9 @@ def diff(flag_set: FlagSet, words: list[str]) -> int:
 
 
 async def _diff(options: Options) -> None:
-    from kubette.kubeadm import cluster_api, cluster_config, static_pods
+    from kubette.kubeadm import cluster_api
+    from kubette.kubeadm.configuration import cluster_config
+    from kubette.kubeadm.control_plane import static_pods
     from kubette.kubeadm.phases import control_plane, upgrade
     from kubette.stdx import go_yaml
 

@@ -3,10 +3,10 @@
 import json
 
 from kubette.component_base import version
-from kubette.component_base.flags import FlagSet
+from kubette.component_base.cli.flags import FlagSet
 from kubette.kubeadm.cli import command_line
 from kubette.kubeadm.cli.command_line import say
-from kubette.kubeadm.config import ConfigError
+from kubette.kubeadm.configuration.config import ConfigError
 
 
 def show(flag_set: FlagSet, words: list[str]) -> int:

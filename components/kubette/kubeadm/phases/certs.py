@@ -4,7 +4,7 @@ import datetime
 from collections.abc import Callable, Sequence
 from pathlib import Path
 
-from kubette.kubeadm import existing_certs, pki
+from kubette.kubeadm.certificates import existing_certs, pki
 from kubette.kubeadm.phases.context import Context
 from kubette.stdx import files
 

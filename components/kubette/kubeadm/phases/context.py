@@ -6,10 +6,11 @@ from pathlib import Path
 from typing import Any, TypeVar
 
 from kubette.component_base import version
-from kubette.kubeadm import cluster_api, config, kubelet_config, timeouts
-from kubette.kubeadm.config import Cluster, Local
-from kubette.kubeadm.joining import Discovery
-from kubette.kubeadm.patches import Patches
+from kubette.kubeadm import cluster_api
+from kubette.kubeadm.configuration import config, kubelet_config, timeouts
+from kubette.kubeadm.configuration.config import Cluster, Local
+from kubette.kubeadm.configuration.joining import Discovery
+from kubette.kubeadm.configuration.patches import Patches
 from kubette.stdx import files, go_yaml, mappings
 
 T = TypeVar("T")

@@ -4,8 +4,9 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
 
-from kubette.component_base import foreign_program, replacement
-from kubette.kubeadm import manifests, non_root, pki
+from kubette.component_base.installation import foreign_program, replacement
+from kubette.kubeadm.certificates import pki
+from kubette.kubeadm.control_plane import manifests, non_root
 from kubette.kubeadm.phases.context import Context, write_yaml
 
 

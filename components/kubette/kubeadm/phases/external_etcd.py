@@ -9,8 +9,9 @@ from pathlib import Path
 from kubette.client.kubeconfig import ClientConfig
 from kubette.client.rest import FAILURES
 from kubette.component_base import logs
-from kubette.kubeadm import cluster_api, images
-from kubette.kubeadm.config import Cluster
+from kubette.kubeadm import cluster_api
+from kubette.kubeadm.configuration.config import Cluster
+from kubette.kubeadm.control_plane import images
 
 _PATIENCE_S = 15.0
 

@@ -8,7 +8,10 @@ from pathlib import Path
 from kubette.client import kubeconfig as kubeconfig_file
 from kubette.client.kubeconfig import ClientConfig
 from kubette.client.rest import Client
-from kubette.kubeadm import cluster_api, config, dry_run, pki, rbac
+from kubette.kubeadm import cluster_api, dry_run
+from kubette.kubeadm.bootstrap import rbac
+from kubette.kubeadm.certificates import pki
+from kubette.kubeadm.configuration import config
 from kubette.kubeadm.phases import (
     certs,
     control_plane,

@@ -12,19 +12,13 @@ from kubette.apimachinery.status import ApiError
 from kubette.client import resources
 from kubette.client.rest import Client
 from kubette.component_base import version
-from kubette.kubeadm import (
-    cluster_api,
-    cluster_config,
-    config,
-    discovery,
-    dry_run,
-    etcd_members,
-    kubeconfigs,
-    local_address,
-    release_words,
-    shared_certs,
-)
-from kubette.kubeadm.config import Cluster, ConfigError
+from kubette.kubeadm import cluster_api, dry_run, release_words
+from kubette.kubeadm.bootstrap import discovery
+from kubette.kubeadm.certificates import kubeconfigs, shared_certs
+from kubette.kubeadm.configuration import cluster_config, config
+from kubette.kubeadm.configuration.config import Cluster, ConfigError
+from kubette.kubeadm.control_plane import etcd_members
+from kubette.kubeadm.host import local_address
 from kubette.kubeadm.phases import (
     certs,
     control_plane,

@@ -5,7 +5,7 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from kubette.component_base import logs
-from kubette.kubeadm import kubeconfigs, pki
+from kubette.kubeadm.certificates import kubeconfigs, pki
 from kubette.kubeadm.phases.context import Context, write_yaml
 
 log = logs.logger(__name__)

@@ -5,7 +5,8 @@ import socket
 from pathlib import Path
 
 from kubette.component_base import version
-from kubette.kubeadm import helper_programs, kubelet_config
+from kubette.kubeadm.configuration import kubelet_config
+from kubette.kubeadm.host import helper_programs
 from kubette.kubeadm.phases import kubeconfig
 from kubette.kubeadm.phases.context import Context, PhaseError, write_yaml
 from kubette.stdx import files, go_yaml

@@ -11,8 +11,10 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from kubette.api import releases
-from kubette.component_base import logs, machine_size, version
-from kubette.kubeadm import config, container_runtime
+from kubette.component_base import logs, version
+from kubette.component_base.node import machine_size
+from kubette.kubeadm.configuration import config
+from kubette.kubeadm.host import container_runtime
 from kubette.kubeadm.phases import external_etcd
 from kubette.kubeadm.phases.context import Context, PhaseError
 

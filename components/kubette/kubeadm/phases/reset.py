@@ -12,8 +12,11 @@ from kubette.apimachinery.status import ApiError
 from kubette.client.kubeconfig import KubeconfigError
 from kubette.client.transport import TransportError
 from kubette.component_base import logs
-from kubette.kubeadm import cluster_api, config, etcd_members, non_root, unmounting
-from kubette.kubeadm.config import Cluster, ConfigError
+from kubette.kubeadm import cluster_api
+from kubette.kubeadm.configuration import config
+from kubette.kubeadm.configuration.config import Cluster, ConfigError
+from kubette.kubeadm.control_plane import etcd_members, non_root
+from kubette.kubeadm.host import unmounting
 from kubette.kubeadm.phases import kubelet_start, preflight
 from kubette.kubeadm.phases.context import PhaseError
 from kubette.kubeadm.phases.workflow import Phase

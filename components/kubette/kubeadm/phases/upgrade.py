@@ -13,30 +13,20 @@ from kubette.api import releases
 from kubette.api.releases import Release
 from kubette.client import resources
 from kubette.client.rest import Client
-from kubette.component_base import foreign_program, replacement, version
-from kubette.kubeadm import (
-    cluster_api,
-    cluster_state,
-    config,
-    container_runtime,
-    dry_run,
-    etcd_members,
-    feature_gates,
-    images,
-    kubelet_config,
-    pki,
-    rbac,
-    release_words,
-    static_pods,
-    timeouts,
-    upgrade_health,
-    upgrade_policy,
-)
-from kubette.kubeadm.config import Cluster, Local
+from kubette.component_base import version
+from kubette.component_base.installation import foreign_program, replacement
+from kubette.kubeadm import cluster_api, dry_run, release_words
+from kubette.kubeadm.bootstrap import rbac
+from kubette.kubeadm.certificates import pki
+from kubette.kubeadm.configuration import config, feature_gates, kubelet_config, timeouts
+from kubette.kubeadm.configuration.config import Cluster, Local
+from kubette.kubeadm.control_plane import etcd_members, images, static_pods
+from kubette.kubeadm.host import container_runtime
 from kubette.kubeadm.phases import control_plane, kubelet_start, preflight, upgrade_addons, upload
 from kubette.kubeadm.phases.context import Context, PhaseError, write_yaml
 from kubette.kubeadm.phases.workflow import Phase
-from kubette.kubeadm.upgrade_policy import Allowed
+from kubette.kubeadm.upgrade import cluster_state, upgrade_health, upgrade_policy
+from kubette.kubeadm.upgrade.upgrade_policy import Allowed
 from kubette.stdx import go_yaml
 from kubette.stdx.clock import utc_now
 

@@ -8,10 +8,12 @@ from typing import Any
 from kubette.apimachinery.status import ApiError
 from kubette.client import resources
 from kubette.client.rest import Client
-from kubette.kubeadm import addons, cluster_api, cluster_state
-from kubette.kubeadm.config import Cluster
+from kubette.kubeadm import cluster_api
+from kubette.kubeadm.configuration.config import Cluster
+from kubette.kubeadm.control_plane import addons
 from kubette.kubeadm.phases import upload
 from kubette.kubeadm.phases.context import Context
+from kubette.kubeadm.upgrade import cluster_state
 from kubette.stdx import go_yaml
 
 _NOUNS = {"coredns": "a DNS server", "kube-proxy": "kube-proxy"}

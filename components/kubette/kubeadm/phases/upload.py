@@ -8,7 +8,11 @@ from typing import Any
 
 from kubette.client import resources
 from kubette.client.rest import Client, PatchType
-from kubette.kubeadm import addons, cluster_api, cluster_config, kubeconfigs, rbac, shared_certs, tokens
+from kubette.kubeadm import cluster_api
+from kubette.kubeadm.bootstrap import rbac, tokens
+from kubette.kubeadm.certificates import kubeconfigs, shared_certs
+from kubette.kubeadm.configuration import cluster_config
+from kubette.kubeadm.control_plane import addons
 from kubette.kubeadm.phases.context import Context, write_yaml
 from kubette.stdx import go_yaml
 from kubette.stdx.clock import utc_now

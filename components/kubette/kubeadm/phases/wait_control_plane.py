@@ -10,7 +10,7 @@ from collections.abc import Callable, Sequence
 
 from kubette.client.kubeconfig import ClientConfig
 from kubette.client.transport import Transport, TransportError
-from kubette.kubeadm import timeouts
+from kubette.kubeadm.configuration import timeouts
 from kubette.kubeadm.phases.context import Context, PhaseError
 from kubette.stdx import go_yaml, patience
 

@@ -7,7 +7,7 @@ from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import dataclass
 from typing import Any, Generic, TypeVar
 
-from kubette.kubeadm.config import ConfigError
+from kubette.kubeadm.configuration.config import ConfigError
 from kubette.kubeadm.phases.context import PhaseError
 
 C = TypeVar("C")  # what the phases of a workflow share

@@ -15,7 +15,9 @@ from typing import Any
 from kubette.api.priorities import SYSTEM_CRITICAL_PRIORITY
 from kubette.apimachinery import quantity
 from kubette.apimachinery.objects import Object
-from kubette.component_base import common_options, config_file, feature_gates, flags, logs, option, version
+from kubette.component_base import feature_gates, logs, version
+from kubette.component_base.cli import common_options, flags, option
+from kubette.component_base.configuration import config_file
 from kubette.component_base.feature_gates import FeatureGates
 from kubette.component_base.run import StartupError, log_notices
 from kubette.kubelet.configuration import config_fields, config_validation

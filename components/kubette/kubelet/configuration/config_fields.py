@@ -11,7 +11,7 @@ from collections.abc import Iterator, Mapping
 from typing import Any, NamedTuple
 
 from kubette.apimachinery.objects import Object
-from kubette.component_base import flags
+from kubette.component_base.cli import flags
 
 TEXT = "string"
 BOOL = "bool"

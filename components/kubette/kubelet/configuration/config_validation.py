@@ -3,7 +3,8 @@
 from collections.abc import Iterator, Mapping
 from typing import Any
 
-from kubette.component_base import flags, tls_names
+from kubette.component_base.cli import flags
+from kubette.component_base.crypto import tls_names
 from kubette.component_base.feature_gates import FeatureGates
 from kubette.stdx.mappings import get_in
 

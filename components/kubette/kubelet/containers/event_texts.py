@@ -2,7 +2,7 @@
 (`describe pod` shows them, people search for them).
 """
 
-from kubette.component_base.flags import format_duration
+from kubette.component_base.cli.flags import format_duration
 
 Release = tuple[int, int]
 

@@ -14,7 +14,7 @@ from pathlib import Path
 from typing import Any
 
 from kubette.component_base import logs
-from kubette.component_base.metrics import Registry
+from kubette.component_base.monitoring.metrics import Registry
 from kubette.cri import api_pb2
 from kubette.kubelet.containers import (
     container_config,

@@ -11,9 +11,10 @@ from typing import Any
 from kubette.apimachinery import names
 from kubette.apimachinery.field_errors import FieldError, duplicate, forbidden, invalid, not_supported, required
 from kubette.apimachinery.objects import Object
-from kubette.component_base import config_file, flags, versioned_config
-from kubette.component_base.config_file import ConfigFileError
-from kubette.component_base.versioned_config import DURATION, ConfigError, Source, Struct
+from kubette.component_base.cli import flags
+from kubette.component_base.configuration import config_file, versioned_config
+from kubette.component_base.configuration.config_file import ConfigFileError
+from kubette.component_base.configuration.versioned_config import DURATION, ConfigError, Source, Struct
 
 _VERSIONS = ("v1", "v1alpha1", "v1beta1")
 _PLUGIN_API_VERSIONS = [f"credentialprovider.kubelet.k8s.io/{one}" for one in _VERSIONS]

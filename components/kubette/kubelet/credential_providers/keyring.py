@@ -8,7 +8,7 @@ from dataclasses import dataclass, field
 from kubette.client import resources
 from kubette.client.rest import FAILURES, Client
 from kubette.component_base import logs
-from kubette.component_base.metrics import Registry
+from kubette.component_base.monitoring.metrics import Registry
 from kubette.kubelet.credential_providers import plugin
 from kubette.kubelet.credential_providers.configuration import Configuration, Provider, TokenAttributes
 from kubette.kubelet.credential_providers.plugin import Auths, PluginError, RunError

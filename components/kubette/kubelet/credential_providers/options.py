@@ -1,6 +1,6 @@
 """Pure: the flags of the image credential providers."""
 
-from kubette.component_base import flags, option
+from kubette.component_base.cli import flags, option
 
 
 class CredentialProviderOptions(flags.Options):

@@ -9,7 +9,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
-from kubette.component_base import flags
+from kubette.component_base.cli import flags
 from kubette.kubelet.credential_providers.configuration import Provider
 
 TIMEOUT_S = 60.0

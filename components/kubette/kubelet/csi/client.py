@@ -5,7 +5,7 @@ from pathlib import Path
 
 from google.protobuf.message import Message
 
-from kubette.component_base.metrics import Histogram, Registry
+from kubette.component_base.monitoring.metrics import Histogram, Registry
 from kubette.kubelet.csi import csi_pb2
 from kubette.kubelet.csi.node_info import DriverInfo
 from kubette.kubelet.csi.volume import Identity, Volume

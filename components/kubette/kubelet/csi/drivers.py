@@ -11,7 +11,7 @@ from kubette.client import resources
 from kubette.client.informer import Informer
 from kubette.client.rest import FAILURES, Client
 from kubette.component_base import logs
-from kubette.component_base.metrics import Registry
+from kubette.component_base.monitoring.metrics import Registry
 from kubette.kubelet.csi.client import NodeClient, durations_in
 from kubette.kubelet.csi.node_info import NodeInfo
 from kubette.kubelet.plugins.handler import Plugin, PluginError

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 from kubette.apimachinery.objects import Object
 from kubette.client.rest import FAILURES, Client
 from kubette.component_base import logs
-from kubette.component_base.metrics import Registry
+from kubette.component_base.monitoring.metrics import Registry
 from kubette.kubelet.csi.node_info import NodeInfo
 from kubette.kubelet.node.node_state import NodeState
 from kubette.kubelet.pods.recorder import EventRecorder

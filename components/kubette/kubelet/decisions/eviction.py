@@ -10,7 +10,7 @@ from dataclasses import dataclass, field
 
 from kubette.api import pod_resources
 from kubette.apimachinery import quantity
-from kubette.component_base.flags import parse_duration
+from kubette.component_base.cli.flags import parse_duration
 from kubette.kubelet.pods import pod_spec
 from kubette.kubelet.pods.pod_spec import Pod
 from kubette.stdx.mappings import get_in

@@ -19,7 +19,7 @@ from kubette.apimachinery import meta
 from kubette.apimachinery.objects import Object
 from kubette.client import resources
 from kubette.client.rest import FAILURES
-from kubette.component_base.metrics import Table
+from kubette.component_base.monitoring.metrics import Table
 from kubette.kubelet.devices import checkpoint, dra_pb2
 from kubette.kubelet.devices.drivers import DURATION_BUCKETS, Drivers
 from kubette.kubelet.devices.node_services import NodeServices

@@ -9,7 +9,7 @@ from kubette.client import resources
 from kubette.client.rest import FAILURES, Client
 from kubette.component_base import logs
 from kubette.component_base.feature_gates import FeatureGates
-from kubette.component_base.metrics import Registry
+from kubette.component_base.monitoring.metrics import Registry
 from kubette.kubelet.node.node_state import NodeState
 from kubette.kubelet.pods.pod_spec import Pod
 from kubette.kubelet.pods.recorder import EventRecorder

@@ -5,7 +5,8 @@ import os
 import sys
 from collections.abc import Sequence
 
-from kubette.component_base import option, run
+from kubette.component_base import run
+from kubette.component_base.cli import option
 
 
 def main(argv: Sequence[str] | None = None) -> int:

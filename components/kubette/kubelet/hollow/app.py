@@ -8,8 +8,10 @@ from kubette.client import kubeconfig, resources
 from kubette.client.controller import Controller
 from kubette.client.informer import Informer
 from kubette.client.rest import Client
-from kubette.component_base import config_file, flags, option, version
-from kubette.component_base.config_shape import ShapeError
+from kubette.component_base import version
+from kubette.component_base.cli import flags, option
+from kubette.component_base.configuration import config_file
+from kubette.component_base.configuration.config_shape import ShapeError
 from kubette.component_base.feature_gates import FeatureGates
 from kubette.component_base.run import StartupError
 from kubette.kubelet.configuration.config import Config

@@ -8,7 +8,8 @@ from aiohttp.typedefs import Handler
 
 from kubette.apimachinery import timestamps
 from kubette.client.rest import Client
-from kubette.component_base import http_server, tls
+from kubette.component_base.crypto import tls
+from kubette.component_base.http import http_server
 from kubette.kubelet.configuration.config import Config
 from kubette.kubelet.hollow.pods import Pods
 from kubette.kubelet.serving import log_reader

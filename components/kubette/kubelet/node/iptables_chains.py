@@ -4,7 +4,8 @@ Network plugins look for KUBE-IPTABLES-HINT to learn whether the node uses iptab
 KUBE-FIREWALL keeps other hosts away from servers on the loopback interface. kube-proxy writes the same rule.
 """
 
-from kubette.component_base import iptables, logs
+from kubette.component_base import logs
+from kubette.component_base.node import iptables
 
 log = logs.logger(__name__)
 

@@ -9,7 +9,7 @@ import struct
 from dataclasses import dataclass, replace
 from pathlib import Path
 
-from kubette.component_base import machine_size
+from kubette.component_base.node import machine_size
 from kubette.kubelet.decisions.eviction import Signal
 from kubette.kubelet.node.node_status import Machine
 from kubette.stdx import boot_id

@@ -11,7 +11,7 @@ import threading
 from dataclasses import dataclass
 from pathlib import Path
 
-from kubette.component_base import machine_size
+from kubette.component_base.node import machine_size
 from kubette.kubelet.node import machine
 
 

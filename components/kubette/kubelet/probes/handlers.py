@@ -9,8 +9,8 @@ from dataclasses import dataclass
 from typing import Any
 
 from kubette.apimachinery import go_values
-from kubette.component_base.flags import format_duration
-from kubette.component_base.health_line import HealthLine
+from kubette.component_base.cli.flags import format_duration
+from kubette.component_base.http.health_line import HealthLine
 from kubette.kubelet.cri.cri_client import CriClient, CriError
 from kubette.kubelet.decisions import environment
 from kubette.kubelet.decisions.probe_state import Result

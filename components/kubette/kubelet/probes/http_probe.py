@@ -14,8 +14,10 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
-from kubette.component_base import http1, tls, version
-from kubette.component_base.health_line import HealthLine
+from kubette.component_base import version
+from kubette.component_base.crypto import tls
+from kubette.component_base.http import http1
+from kubette.component_base.http.health_line import HealthLine
 
 REDIRECTS_MAX = 10
 

@@ -2,7 +2,7 @@
 
 from dataclasses import dataclass
 
-from kubette.component_base.metrics import Counter, Histogram
+from kubette.component_base.monitoring.metrics import Counter, Histogram
 from kubette.kubelet.decisions.probe_state import Kind, Result
 from kubette.kubelet.pods import pod_spec
 

@@ -12,8 +12,8 @@ from collections.abc import Callable
 from typing import Any
 
 from kubette.component_base import logs, version
-from kubette.component_base.health_line import HealthLine
-from kubette.component_base.metrics import Counter
+from kubette.component_base.http.health_line import HealthLine
+from kubette.component_base.monitoring.metrics import Counter
 from kubette.kubelet.cri.cri_client import CriClient, CriError
 from kubette.kubelet.cri.runtime_state import Container, ContainerState, PodRuntime
 from kubette.kubelet.decisions.pod_actions import ProbeResults

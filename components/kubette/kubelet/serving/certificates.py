@@ -24,7 +24,8 @@ from kubette.client import kubeconfig, resources
 from kubette.client.kubeconfig import ClientConfig
 from kubette.client.rest import Client
 from kubette.client.transport import TransportError
-from kubette.component_base import logs, private_keys
+from kubette.component_base import logs
+from kubette.component_base.crypto import private_keys
 from kubette.component_base.run import StartupError
 from kubette.kubelet.configuration.config import Config
 from kubette.stdx import cluster_time, files

@@ -2,7 +2,7 @@
 
 from collections import Counter
 
-from kubette.component_base.metrics import Registry, Table
+from kubette.component_base.monitoring.metrics import Registry, Table
 from kubette.cri import api_pb2
 from kubette.kubelet.agent import Agent
 from kubette.kubelet.cri.pleg import Pleg

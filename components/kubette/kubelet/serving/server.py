@@ -19,9 +19,12 @@ from aiohttp import web
 from kubette.apimachinery import timestamps
 from kubette.apimachinery.objects import Object
 from kubette.client.rest import Client
-from kubette.component_base import health, http_server, logs, tls
-from kubette.component_base.metrics import Registry
-from kubette.component_base.slis import Slis
+from kubette.component_base import logs
+from kubette.component_base.crypto import tls
+from kubette.component_base.http import http_server
+from kubette.component_base.monitoring import health
+from kubette.component_base.monitoring.metrics import Registry
+from kubette.component_base.monitoring.slis import Slis
 from kubette.kubelet.agent import Agent
 from kubette.kubelet.configuration.config import Config, effective
 from kubette.kubelet.cri.cri_client import CriClient, CriError

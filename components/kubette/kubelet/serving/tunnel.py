@@ -5,7 +5,7 @@ import urllib.parse
 
 from aiohttp import web
 
-from kubette.component_base import http1, tunnel
+from kubette.component_base.http import http1, tunnel
 
 DIAL_TIMEOUT_S = 10.0
 REFUSAL_BYTES_MAX = 64 * 1024

@@ -15,8 +15,9 @@ from kubette.apimachinery import timestamps
 from kubette.client import resources
 from kubette.client.informer import Handler, Informer
 from kubette.client.rest import Client
-from kubette.component_base import config_file, logs
-from kubette.component_base.config_file import ConfigFileError
+from kubette.component_base import logs
+from kubette.component_base.configuration import config_file
+from kubette.component_base.configuration.config_file import ConfigFileError
 from kubette.kubelet.pods import pod_spec
 from kubette.kubelet.pods.pod_spec import Pod
 from kubette.kubelet.sources import static_pods

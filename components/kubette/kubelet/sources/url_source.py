@@ -10,8 +10,10 @@ from collections.abc import Callable, Mapping, Sequence
 import aiohttp
 
 from kubette.apimachinery import timestamps
-from kubette.component_base import config_file, logs, tls
-from kubette.component_base.config_file import ConfigFileError
+from kubette.component_base import logs
+from kubette.component_base.configuration import config_file
+from kubette.component_base.configuration.config_file import ConfigFileError
+from kubette.component_base.crypto import tls
 from kubette.kubelet.pods import pod_spec
 from kubette.kubelet.pods.pod_spec import Pod
 from kubette.kubelet.sources import static_pods

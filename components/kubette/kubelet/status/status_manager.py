@@ -15,7 +15,7 @@ from kubette.client import resources
 from kubette.client.rest import Client, PatchType
 from kubette.client.transport import TransportError
 from kubette.component_base import logs
-from kubette.component_base.metrics import Counter
+from kubette.component_base.monitoring.metrics import Counter
 from kubette.kubelet.pods import pod_spec
 from kubette.kubelet.pods.pod_manager import PodManager
 from kubette.kubelet.pods.pod_spec import Pod

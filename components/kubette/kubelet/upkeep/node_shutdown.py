@@ -8,7 +8,8 @@ over.
 import asyncio
 from collections.abc import Sequence
 
-from kubette.component_base import init_client, logs
+from kubette.component_base import logs
+from kubette.component_base.node import init_client
 from kubette.kubelet.agent import Agent
 from kubette.kubelet.node.node_state import NodeState
 from kubette.kubelet.pods import pod_spec

@@ -18,7 +18,7 @@ from kubette.apimachinery import quantity
 from kubette.apimachinery.objects import Object
 from kubette.client.transport import TransportError
 from kubette.component_base import logs
-from kubette.component_base.metrics import Registry
+from kubette.component_base.monitoring.metrics import Registry
 from kubette.kubelet.node.node_state import NodeState
 from kubette.kubelet.pods import pod_spec
 from kubette.kubelet.pods.recorder import NORMAL, WARNING, EventRecorder

@@ -8,7 +8,7 @@ from collections.abc import Callable, Iterator, Mapping
 from typing import Any
 
 from kubette.apimachinery.objects import Object
-from kubette.component_base.metrics import Registry, Table
+from kubette.component_base.monitoring.metrics import Registry, Table
 from kubette.kubelet.volumes.persistent import READ_ONLY, Claimed
 
 PLUGINS = {

@@ -7,7 +7,8 @@ from kubette.apimachinery.objects import Object
 from kubette.client import resources
 from kubette.client.informer import Informer
 from kubette.client.rest import Client
-from kubette.component_base import load_balancer_network, logs
+from kubette.component_base import logs
+from kubette.component_base.node import load_balancer_network
 from kubette.machines import layout, spec
 from kubette.machines.gateway.local_path.provisioner import Provisioner
 from kubette.machines.gateway.resource_metrics.server import MetricsServer

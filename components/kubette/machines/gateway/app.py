@@ -23,12 +23,14 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from kubette.component_base import logs, run
-from kubette.machines import clocks, layout, namespaces, spec
+from kubette.machines import layout, spec
+from kubette.machines.disk import clocks
 from kubette.machines.gateway import forwarding, host_bindings, node_ports, pod_routes
 from kubette.machines.gateway.egress import backends, host_ports, names, sockets
 from kubette.machines.gateway.host_listeners import LISTEN_BACKLOG, HostListeners
 from kubette.machines.gateway.load_balancer import LoadBalancer
 from kubette.machines.gateway.service_balancers import bindings
+from kubette.machines.isolation import namespaces
 from kubette.stdx import nftables, tasks
 
 if TYPE_CHECKING:

@@ -9,9 +9,9 @@ from dataclasses import dataclass
 from typing import Any
 
 from kubette.component_base import logs
-from kubette.machines import port_holder
 from kubette.machines.gateway import forwarding, host_bindings
 from kubette.machines.gateway.host_bindings import ANY_ADDRESS, Binding, Destination
+from kubette.machines.host import port_holder
 from kubette.stdx import tasks
 
 log = logs.logger(__name__)

@@ -11,8 +11,9 @@ import ssl
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 
-from kubette.component_base import logs, tls
-from kubette.component_base.health_line import HealthLine
+from kubette.component_base import logs
+from kubette.component_base.crypto import tls
+from kubette.component_base.http.health_line import HealthLine
 from kubette.machines import spec
 from kubette.machines.gateway.forwarding import Candidate
 

@@ -1,7 +1,7 @@
 """The routes on the switch to the pod networks of the nodes (upstream: the cloud's route controller)."""
 
 from kubette.component_base import logs
-from kubette.machines import network
+from kubette.machines.isolation import network
 from kubette.stdx.netlink import Netlink
 
 log = logs.logger(__name__)

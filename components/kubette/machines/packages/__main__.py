@@ -1,5 +1,5 @@
 """`python -m kubette.machines.packages apt-get …`: what the machines' scripts of these names call (see
-`machines.programs`).
+`machines.disk.programs`).
 """
 
 import sys

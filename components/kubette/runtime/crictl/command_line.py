@@ -5,7 +5,7 @@ Each name of a flag takes one dash or two, switches may be combined (`-it`), and
 
 from collections.abc import Sequence
 
-from kubette.component_base import flags, option
+from kubette.component_base.cli import flags, option
 
 
 class Parser:

@@ -5,7 +5,7 @@ from typing import Any
 
 from google.protobuf import json_format
 
-from kubette.component_base import config_file
+from kubette.component_base.configuration import config_file
 from kubette.cri import api_pb2
 from kubette.runtime.crictl.client import Failure
 

@@ -9,7 +9,7 @@ import time
 from collections.abc import Callable, Iterable, Iterator
 from typing import BinaryIO
 
-from kubette.component_base import flags
+from kubette.component_base.cli import flags
 from kubette.cri import api_pb2
 from kubette.runtime.crictl.client import Client, Failure, for_each, log
 from kubette.runtime.crictl_options import Options

@@ -5,7 +5,8 @@ import sys
 from collections.abc import Sequence
 from typing import Any
 
-from kubette.component_base import flags, version
+from kubette.component_base import version
+from kubette.component_base.cli import flags
 from kubette.oci import reference as image_reference
 from kubette.runtime.crictl import settings
 from kubette.runtime.crictl.client import Client, Failure, log

@@ -4,7 +4,8 @@ import os
 from pathlib import Path
 from typing import Any
 
-from kubette.component_base import config_file, flags, option
+from kubette.component_base.cli import flags, option
+from kubette.component_base.configuration import config_file
 from kubette.cri import services
 from kubette.runtime.crictl import output
 from kubette.runtime.crictl.client import Failure, log

@@ -1,6 +1,6 @@
 """crictl's side of exec, attach and port-forward: Kubernetes' channel protocol over a WebSocket.
 
-The first byte of each message names the channel. `runtime/remote_command.py` describes them.
+The first byte of each message names the channel. `runtime/streams/remote_command.py` describes them.
 """
 
 import asyncio

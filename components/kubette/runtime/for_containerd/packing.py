@@ -10,7 +10,7 @@ import tarfile
 from typing import Any
 
 from kubette.cri import services
-from kubette.runtime import image_catalogue
+from kubette.runtime.image import image_catalogue
 
 MANIFEST = "application/vnd.oci.image.manifest.v1+json"
 

@@ -11,9 +11,11 @@ from collections.abc import Iterable
 from pathlib import Path
 from typing import Any
 
-from kubette.component_base import programs
-from kubette.runtime import config, image_catalogue, launch_spec, rootfs
+from kubette.component_base.installation import programs
+from kubette.runtime import config
 from kubette.runtime.for_containerd import bundle
+from kubette.runtime.image import image_catalogue
+from kubette.runtime.launch import launch_spec, rootfs
 from kubette.stdx import files
 
 # What a machine lays over the host's /usr/bin, and an overlay of /usr does not see.

@@ -12,10 +12,12 @@ from collections.abc import Sequence
 
 from aiohttp import web
 
-from kubette.component_base import flags, notify, option, run
+from kubette.component_base import run
+from kubette.component_base.cli import flags, option
+from kubette.component_base.node import notify
 from kubette.oci import manifests, reference, store_client
-from kubette.runtime import image_catalogue
 from kubette.runtime.for_containerd import packing, parts
+from kubette.runtime.image import image_catalogue
 
 
 class Options(flags.Options):

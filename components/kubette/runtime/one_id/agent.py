@@ -13,7 +13,7 @@ from dataclasses import dataclass
 
 from kubette.kernel import ptrace, syscalls
 from kubette.oci import layers
-from kubette.runtime import accounts
+from kubette.runtime.launch import accounts
 from kubette.runtime.one_id import interception
 from kubette.stdx import forking
 

@@ -4,8 +4,8 @@ import os
 from pathlib import Path
 
 from kubette.kernel import libseccomp
-from kubette.runtime import seccomp
 from kubette.runtime.errors import CriError
+from kubette.runtime.launch import seccomp
 from kubette.runtime.seccomp_profiles import profile as profiles
 from kubette.runtime.seccomp_profiles.profile import Profile
 from kubette.stdx import saved_text

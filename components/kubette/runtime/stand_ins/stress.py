@@ -18,7 +18,7 @@ from collections.abc import Callable, Sequence
 from typing import NoReturn
 
 from kubette.apimachinery import quantity
-from kubette.component_base import flags
+from kubette.component_base.cli import flags
 from kubette.stdx import forking
 
 _BYTES = {"": 1, "b": 1, "k": 1 << 10, "m": 1 << 20, "g": 1 << 30}

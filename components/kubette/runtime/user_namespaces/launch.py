@@ -12,7 +12,7 @@ from dataclasses import dataclass
 from typing import Any, NoReturn
 
 from kubette.kernel import syscalls
-from kubette.runtime import identity, namespaces, rootfs, sysctls
+from kubette.runtime.launch import identity, namespaces, rootfs, sysctls
 from kubette.runtime.user_namespaces import membership
 from kubette.runtime.user_namespaces.membership import UserNamespace
 from kubette.stdx import forking

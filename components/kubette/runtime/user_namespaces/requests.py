@@ -5,8 +5,8 @@ from pathlib import Path
 from typing import Any
 
 from kubette.cri import api_pb2
-from kubette.runtime import launch_spec
 from kubette.runtime.errors import CriError
+from kubette.runtime.launch import launch_spec
 from kubette.runtime.user_namespaces.membership import UserNamespace
 from kubette.stdx import id_maps
 

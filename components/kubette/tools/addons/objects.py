@@ -9,7 +9,7 @@ from kubette.client import resources
 from kubette.client.resources import Resource
 from kubette.client.rest import Client
 from kubette.cluster.errors import CommandError
-from kubette.component_base import shipped_files
+from kubette.component_base.installation import shipped_files
 from kubette.stdx import go_yaml
 
 MANAGER = "kubette"

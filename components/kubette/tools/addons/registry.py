@@ -9,7 +9,8 @@ from kubette.apimachinery.objects import Object
 from kubette.cluster import status
 from kubette.cluster.access import on_machines
 from kubette.cluster.errors import CommandError
-from kubette.machines import attachments, port_holder
+from kubette.machines import attachments
+from kubette.machines.host import port_holder
 from kubette.tools.addons import objects
 from kubette.tools.addons.addon import Addon, Request
 from kubette.tools.addons.site import Site

@@ -10,7 +10,7 @@ from pathlib import Path
 from kubette.client import kubeconfig, rest
 from kubette.cluster.access import admin_kubeconfig, kubeconfig_file
 from kubette.cluster.errors import CommandError
-from kubette.component_base import interpreter
+from kubette.component_base.installation import interpreter
 from kubette.machines import layout
 from kubette.stdx.mappings import get_in
 from kubette.tools.at import server

@@ -17,8 +17,8 @@ from aiohttp import web
 
 from kubette.apimachinery import status
 from kubette.client.transport import TransportError
-from kubette.component_base import http_server
-from kubette.kubeadm import kubeconfigs, pki
+from kubette.component_base.http import http_server
+from kubette.kubeadm.certificates import kubeconfigs, pki
 from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.tools.at import paths
 from kubette.tools.at.past import Past, items_of

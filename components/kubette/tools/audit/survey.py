@@ -22,7 +22,7 @@ from cryptography import x509
 
 from kubette.apimachinery.objects import Object
 from kubette.cluster.access.calls import Programs
-from kubette.component_base import config_file
+from kubette.component_base.configuration import config_file
 from kubette.stdx import mappings
 from kubette.tools.audit import settings
 from kubette.tools.audit.facts import API_SERVER, COMPONENTS, ETCD, KUBELET, MANIFESTS, File, Machine, Process

@@ -7,7 +7,7 @@ from pathlib import Path
 
 from kubette.cluster.clock.api import Clock
 from kubette.cluster.upstream import clock_refusal
-from kubette.component_base.flags import format_duration
+from kubette.component_base.cli.flags import format_duration
 from kubette.stdx import clock, clock_setting
 from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.tools.chaos import names

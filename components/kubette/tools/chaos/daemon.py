@@ -24,9 +24,11 @@ from typing import Any
 from kubette.cluster import causes, fault_journal
 from kubette.cluster.errors import CommandError
 from kubette.cluster.fault_journal import Record
-from kubette.component_base.flags import FlagError
+from kubette.component_base.cli.flags import FlagError
 from kubette.kernel import descriptors, process_title
-from kubette.machines import client, daemon_log, layout, namespaces, os_errors, spec
+from kubette.machines import client, layout, os_errors, spec
+from kubette.machines.isolation import namespaces
+from kubette.machines.supervision import daemon_log
 from kubette.stdx import forking
 from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.tools.chaos import (

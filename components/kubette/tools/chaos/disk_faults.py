@@ -15,7 +15,7 @@ from pathlib import Path
 
 from kubette.cluster import fault_journal
 from kubette.cluster.errors import CommandError
-from kubette.component_base.flags import format_duration
+from kubette.component_base.cli.flags import format_duration
 from kubette.stdx import files
 from kubette.tools.chaos import disk_calls, names
 from kubette.tools.chaos.fault import Fault

@@ -10,7 +10,7 @@ import threading
 from collections.abc import Callable
 from typing import TypeVar
 
-from kubette.component_base.flags import format_duration
+from kubette.component_base.cli.flags import format_duration
 from kubette.machines import spec
 from kubette.stdx import nftables as nft
 from kubette.stdx.clock import SYSTEM_CLOCK

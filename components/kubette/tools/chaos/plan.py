@@ -16,9 +16,9 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Any
 
-from kubette.component_base import config_shape
-from kubette.component_base.config_shape import Between, Required, ShapeError
-from kubette.component_base.flags import FlagError, format_duration
+from kubette.component_base.cli.flags import FlagError, format_duration
+from kubette.component_base.configuration import config_shape
+from kubette.component_base.configuration.config_shape import Between, Required, ShapeError
 from kubette.machines import spec
 from kubette.tools.chaos import names, request, sides
 

@@ -10,7 +10,7 @@ from collections.abc import Callable, Sequence
 
 from kubette.cluster import fault_journal
 from kubette.cluster.fault_journal import Record
-from kubette.component_base import config_file, config_shape
+from kubette.component_base.configuration import config_file, config_shape
 from kubette.machines import spec
 from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.tools.chaos import names, plan

@@ -12,7 +12,7 @@ import ssl
 from typing import Any
 from urllib.parse import urlsplit
 
-from kubette.component_base import tls
+from kubette.component_base.crypto import tls
 from kubette.component_base.run import StartupError
 from kubette.machines import spec
 from kubette.tools.chaos import names, targets

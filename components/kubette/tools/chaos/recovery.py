@@ -15,7 +15,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-from kubette.component_base import init_client
+from kubette.component_base.node import init_client
 from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.tools.chaos import names, questions, targets
 from kubette.tools.chaos.targets import Process, Site
@@ -170,7 +170,7 @@ def _hasten(post: Post, init_pid: int) -> None:
 def _remove_ended(arguments: Sequence[str]) -> int:
     from kubette.cluster.access.calls import Programs
     from kubette.kernel import descriptors
-    from kubette.machines import enter
+    from kubette.machines.isolation import enter
 
     init_pid, pod_uid, container = arguments
 

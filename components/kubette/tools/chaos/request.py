@@ -13,9 +13,9 @@ from typing import Any
 
 from kubette.apimachinery import quantity
 from kubette.cluster.clock import spans
-from kubette.component_base import config_shape
-from kubette.component_base.flags import FlagError, FlagSet
-from kubette.component_base.flags import Options as BaseOptions
+from kubette.component_base.cli.flags import FlagError, FlagSet
+from kubette.component_base.cli.flags import Options as BaseOptions
+from kubette.component_base.configuration import config_shape
 from kubette.machines.spec import DEFAULT_NAME
 from kubette.tools.chaos import names
 

@@ -13,7 +13,8 @@ from typing import Any, TypeVar
 from kubette.cluster.access.polling import POLL_S_MAX as POLL_S_MAX
 from kubette.cluster.access.polling import POLL_S_MIN as POLL_S_MIN
 from kubette.cluster.access.polling import wait_for as wait_for
-from kubette.machines import client, layout, namespaces, processes, spec
+from kubette.machines import client, layout, spec
+from kubette.machines.isolation import namespaces, processes
 from kubette.tools.chaos import names, sides
 
 T = TypeVar("T")

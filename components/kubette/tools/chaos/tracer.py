@@ -22,7 +22,7 @@ import sys
 from pathlib import Path
 
 from kubette.kernel import process_title, ptrace
-from kubette.machines import enter, processes
+from kubette.machines.isolation import enter, processes
 from kubette.stdx import forking
 from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.tools.chaos import disk_calls

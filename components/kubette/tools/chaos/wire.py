@@ -16,7 +16,8 @@ import threading
 from collections.abc import Sequence
 
 from kubette.kernel import bpf
-from kubette.machines import network, spec
+from kubette.machines import spec
+from kubette.machines.isolation import network
 from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.tools.chaos import frames, sides
 from kubette.tools.chaos.request import Request

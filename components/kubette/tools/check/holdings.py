@@ -15,7 +15,7 @@ from pathlib import Path
 
 import psutil
 
-from kubette.component_base import init_client
+from kubette.component_base.node import init_client
 from kubette.machines import spec
 from kubette.oci import store_protocol
 from kubette.stdx import nftables

@@ -18,7 +18,8 @@ from kubette.client import kubeconfig
 from kubette.cluster.access import admin_kubeconfig
 from kubette.cluster.errors import CommandError
 from kubette.component_base.run import StartupError
-from kubette.machines import client, layout, namespaces, spec
+from kubette.machines import client, layout, spec
+from kubette.machines.isolation import namespaces
 from kubette.stdx import forking
 from kubette.stdx.mappings import get_in
 from kubette.tools.check.etcd_server import Access

@@ -6,7 +6,8 @@ import json
 from pathlib import Path
 
 from kubette.cluster import fault_journal
-from kubette.machines import client, clocks, layout
+from kubette.machines import client, layout
+from kubette.machines.disk import clocks
 from kubette.stdx import files
 from kubette.tools.check.etcd_server import Access
 from kubette.tools.checkpoints import machine_images

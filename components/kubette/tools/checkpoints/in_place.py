@@ -14,8 +14,9 @@ from pathlib import Path
 from kubette.cluster import fault_journal
 from kubette.cluster.errors import ClusterError
 from kubette.etcd_client import EtcdError
-from kubette.machines import layout, ownership
+from kubette.machines import layout
 from kubette.machines.gateway.local_path import folders
+from kubette.machines.host import ownership
 from kubette.stdx import files
 from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.tools.chaos.api import Chaos

@@ -5,7 +5,8 @@ A runtime reads the two files that say so again whenever they have changed.
 
 from pathlib import Path
 
-from kubette.machines import image_users, layout
+from kubette.machines import layout
+from kubette.machines.supervision import image_users
 from kubette.oci import index, layers, store, store_protocol
 from kubette.stdx import files
 

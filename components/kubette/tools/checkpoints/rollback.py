@@ -8,7 +8,9 @@ from collections.abc import Collection
 
 from kubette.cluster import cluster_copy, shutdown
 from kubette.cluster.operations.operation import TRANSIENT, Operation, Steps
-from kubette.machines import layout, ownership, replacements
+from kubette.machines import layout
+from kubette.machines.disk import replacements
+from kubette.machines.host import ownership
 from kubette.stdx import files
 from kubette.tools.checkpoints import in_place, live_cluster, machine_images, storage
 

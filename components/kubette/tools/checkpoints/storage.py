@@ -11,7 +11,9 @@ import shutil
 from pathlib import Path
 
 from kubette.cluster.errors import CommandError
-from kubette.machines import image_users, layout, ownership
+from kubette.machines import layout
+from kubette.machines.host import ownership
+from kubette.machines.supervision import image_users
 from kubette.stdx import files
 
 _NAME = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]{0,62}")

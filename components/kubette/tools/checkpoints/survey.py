@@ -15,7 +15,7 @@ from pathlib import Path
 
 import psutil
 
-from kubette.machines import namespaces
+from kubette.machines.isolation import namespaces
 from kubette.oci import store_protocol
 from kubette.stdx import nftables
 from kubette.tools.chaos import targets

@@ -12,7 +12,8 @@ from kubette.cluster.operations import report, session
 from kubette.cluster.operations.operation import TRANSIENT, Operation, Steps
 from kubette.cluster.progress import Progress
 from kubette.cluster.provision import leader_leases
-from kubette.machines import layout, ownership
+from kubette.machines import layout
+from kubette.machines.host import ownership
 from kubette.stdx import files
 from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.stdx.mappings import get_in

@@ -17,7 +17,8 @@ from kubette.client.resources import Resource
 from kubette.cluster.access import admin_kubeconfig
 from kubette.cluster.errors import CommandError
 from kubette.cluster.operations import report as operations
-from kubette.machines import client, clocks, layout, os_errors, spec
+from kubette.machines import client, layout, os_errors, spec
+from kubette.machines.disk import clocks
 from kubette.tools.doctor import machine_files, machine_report, manifests, pki
 from kubette.tools.doctor.facts import MANIFESTS, Facts, File, Machine
 from kubette.tools.log_check import reader

@@ -6,7 +6,8 @@ from typing import Any
 
 from kubette.cluster import causes, host_checks
 from kubette.cluster.errors import CommandError
-from kubette.machines import layout, os_errors, programs, real_node
+from kubette.machines import layout, os_errors
+from kubette.machines.disk import programs, real_node
 from kubette.oci import network
 from kubette.stdx import system_trust
 from kubette.tools.doctor import host_trials

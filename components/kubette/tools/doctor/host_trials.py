@@ -9,7 +9,8 @@ import tempfile
 from pathlib import Path
 
 from kubette.kernel import ptrace
-from kubette.machines import cgroup_controllers, cgroups, layout, namespaces, network
+from kubette.machines import layout
+from kubette.machines.isolation import cgroup_controllers, cgroups, namespaces, network
 from kubette.stdx import forking, id_maps, nftables
 
 

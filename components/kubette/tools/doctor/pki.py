@@ -11,7 +11,7 @@ from cryptography.exceptions import InvalidSignature, UnsupportedAlgorithm
 from cryptography.hazmat.primitives.asymmetric.types import PublicKeyTypes
 from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat, load_pem_public_key
 
-from kubette.component_base import private_keys
+from kubette.component_base.crypto import private_keys
 from kubette.stdx import go_yaml
 from kubette.stdx.mappings import get_in
 from kubette.tools.doctor.facts import Certificate

@@ -4,7 +4,7 @@ Certificates of servers and clients stay behind. They name kubette's addresses, 
 """
 
 from kubette.cluster.errors import CommandError
-from kubette.kubeadm.config import PKI_DIR
+from kubette.kubeadm.configuration.config import PKI_DIR
 from kubette.tools.export.facts import API_SERVER, CONTROLLER_MANAGER, Facts, Program, Reader
 
 CA_KEY = f"{PKI_DIR}/ca.key"

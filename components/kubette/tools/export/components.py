@@ -6,7 +6,7 @@ from dataclasses import dataclass, field, replace
 from typing import Any
 
 from kubette.component_base.upstream import known_flags
-from kubette.kubeadm.config import KUBERNETES_DIR, PKI_DIR
+from kubette.kubeadm.configuration.config import KUBERNETES_DIR, PKI_DIR
 from kubette.stdx import go_yaml
 from kubette.tools.export.facts import SCHEDULER, Facts, Program, Reader, Volume
 

@@ -3,7 +3,8 @@
 from dataclasses import dataclass
 
 from kubette.apimachinery.objects import Object
-from kubette.kubeadm import config, manifests
+from kubette.kubeadm.configuration import config
+from kubette.kubeadm.control_plane import manifests
 from kubette.machines import spec
 from kubette.stdx.mappings import get_in
 from kubette.tools.export import components

@@ -8,7 +8,8 @@ from kubette.cluster.errors import CommandError
 from kubette.cluster.operations import session
 from kubette.cluster.operations.operation import Operation, Steps
 from kubette.cluster.progress import Progress
-from kubette.machines import layout, ownership
+from kubette.machines import layout
+from kubette.machines.host import ownership
 from kubette.stdx import files, go_yaml
 from kubette.tools.export import certificates, configuration, instructions, source
 from kubette.tools.snapshots import backup, shell

@@ -3,7 +3,7 @@
 from collections.abc import Iterator, Sequence
 
 from kubette.api import releases
-from kubette.kubeadm.config import ETCD_DATA_DIR
+from kubette.kubeadm.configuration.config import ETCD_DATA_DIR
 from kubette.stdx.mappings import get_in
 from kubette.tools.export import left_behind
 from kubette.tools.export.facts import Facts

@@ -11,7 +11,9 @@ from kubette.client import kubeconfig, resources, rest
 from kubette.client.resources import Resource
 from kubette.cluster.access import admin_kubeconfig
 from kubette.cluster.errors import CommandError
-from kubette.machines import client, clocks, image_users, layout, spec
+from kubette.machines import client, layout, spec
+from kubette.machines.disk import clocks
+from kubette.machines.supervision import image_users
 from kubette.oci import index, layers
 from kubette.stdx import go_yaml
 from kubette.stdx.clock import SYSTEM_CLOCK

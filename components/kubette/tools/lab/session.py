@@ -12,7 +12,8 @@ from typing import Any
 
 from kubette.cluster.access import on_machines
 from kubette.cluster.access.on_machines import init_pid
-from kubette.machines import client, layout, power, spec
+from kubette.machines import client, layout, spec
+from kubette.machines.supervision import power
 from kubette.stdx import files
 from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.tools.lab import transcript

@@ -8,7 +8,8 @@ import re
 from collections.abc import Collection, Iterable, Iterator
 from pathlib import Path
 
-from kubette.machines import clocks, layout, spec
+from kubette.machines import layout, spec
+from kubette.machines.disk import clocks
 from kubette.tools.chaos import names
 from kubette.tools.log_check import incidents
 from kubette.tools.log_check.incidents import Incident, Line

@@ -17,7 +17,7 @@ from pathlib import Path
 from kubette.cluster import status
 from kubette.cluster.access import journal
 from kubette.cluster.errors import ClusterError, CommandError
-from kubette.component_base import interpreter
+from kubette.component_base.installation import interpreter
 from kubette.machines import layout, spec
 from kubette.machines.errors import OwnershipError
 from kubette.oci import layers

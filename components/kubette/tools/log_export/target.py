@@ -7,7 +7,7 @@ export can be repeated.
 import os
 from pathlib import Path
 
-from kubette.machines import ownership
+from kubette.machines.host import ownership
 
 LIST_FILE = ".exported-by-kubette"
 _VERSION = rb"kubette \S+, Kubernetes \S+\n\Z"

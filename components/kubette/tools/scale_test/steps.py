@@ -4,7 +4,7 @@ import json
 from typing import Any
 
 from kubette.apimachinery.objects import Object
-from kubette.component_base.config_shape import Between, Required, ShapeError, decode, duration
+from kubette.component_base.configuration.config_shape import Between, Required, ShapeError, decode, duration
 from kubette.tools.scale_test.service_levels import LEVELS
 
 _STEP = {

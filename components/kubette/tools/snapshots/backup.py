@@ -9,7 +9,8 @@ from kubette.cluster.errors import CommandError
 from kubette.cluster.operations import session
 from kubette.cluster.operations.operation import TRANSIENT, Operation, Steps
 from kubette.cluster.progress import Progress
-from kubette.machines import layout, ownership
+from kubette.machines import layout
+from kubette.machines.host import ownership
 from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.tools.snapshots import plan, shell
 

@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import NoReturn
 
 from kubette.cluster.access.calls import Programs
-from kubette.machines import enter
+from kubette.machines.isolation import enter
 from kubette.tools.snapshots.lines import Call, Line, Until
 
 PAUSE_S = 0.05

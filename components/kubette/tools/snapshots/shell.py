@@ -10,7 +10,8 @@ from kubette.cluster import causes
 from kubette.cluster.access import on_machines
 from kubette.cluster.access.calls import Programs
 from kubette.cluster.errors import CommandError
-from kubette.machines import client, layout, ownership, spec
+from kubette.machines import client, layout, spec
+from kubette.machines.host import ownership
 from kubette.stdx import files
 from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.tools.doctor import machine_files

@@ -1,7 +1,7 @@
 """Pure: the swaps that are refused before anything is stopped, because they would cost pods or data."""
 
-from kubette.component_base import foreign_program
-from kubette.component_base.foreign_program import ForeignProgram
+from kubette.component_base.installation import foreign_program
+from kubette.component_base.installation.foreign_program import ForeignProgram
 from kubette.machines import spec
 from kubette.stdx.clock_setting import Setting
 

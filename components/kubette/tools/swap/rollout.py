@@ -17,9 +17,12 @@ from kubette.cluster.operations import session
 from kubette.cluster.operations.operation import TRANSIENT, Operation, Steps
 from kubette.cluster.progress import Progress
 from kubette.cluster.upstream import inspection, report
-from kubette.component_base import replacement
-from kubette.component_base.foreign_program import ForeignProgram, describe
-from kubette.machines import clocks, layout, namespaces, power, replacements, spec
+from kubette.component_base.installation import replacement
+from kubette.component_base.installation.foreign_program import ForeignProgram, describe
+from kubette.machines import layout, spec
+from kubette.machines.disk import clocks, replacements
+from kubette.machines.isolation import namespaces
+from kubette.machines.supervision import power
 from kubette.tools.chaos import names, questions
 from kubette.tools.chaos.targets import Site
 from kubette.tools.swap import health, refusals, runners

@@ -2,7 +2,7 @@
 
 from kubette.apimachinery import timestamps
 from kubette.apimachinery.objects import Object
-from kubette.component_base.flags import parse_duration
+from kubette.component_base.cli.flags import parse_duration
 from kubette.stdx.mappings import get_in
 
 LATENCY = "apiserver.latency.k8s.io/"

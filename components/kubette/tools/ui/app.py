@@ -15,7 +15,8 @@ from pathlib import Path
 from aiohttp import web
 
 from kubette.cluster.errors import CommandError
-from kubette.component_base import http_server, logs
+from kubette.component_base import logs
+from kubette.component_base.http import http_server
 from kubette.machines import layout, spec
 from kubette.stdx import tasks
 from kubette.stdx.clock import SYSTEM_CLOCK

@@ -10,7 +10,7 @@ import os
 import signal
 import socket
 
-from kubette.machines import namespaces
+from kubette.machines.isolation import namespaces
 from kubette.stdx import forking
 
 ANSWER_TIMEOUT_S = 5.0

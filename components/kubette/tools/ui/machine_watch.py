@@ -9,8 +9,10 @@ from collections.abc import Callable
 from typing import Any
 
 from kubette.cluster import fault_journal
-from kubette.component_base import foreign_program, init_client
-from kubette.machines import client, layout, replacements, spec
+from kubette.component_base.installation import foreign_program
+from kubette.component_base.node import init_client
+from kubette.machines import client, layout, spec
+from kubette.machines.disk import replacements
 from kubette.stdx import tasks
 from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.tools.ui.world import Thing, World

@@ -20,7 +20,7 @@ from typing import Any
 from aiohttp import WSMsgType, web
 
 from kubette.cluster.errors import CommandError
-from kubette.component_base import interpreter
+from kubette.component_base.installation import interpreter
 from kubette.stdx import tasks
 from kubette.tools.ui import actions
 

@@ -27,8 +27,8 @@ TABLE = {
     "scheduler": ("kube_scheduler/scheduler.py", "_schedule_one"),
     "kubelet": ("kubelet/containers/pod_runner.py", "_start"),
     "status": ("kubelet/status/status_manager.py", "_sync"),
-    "sandbox": ("runtime/sandboxes.py", "run"),
-    "container": ("runtime/containers.py", "start"),
+    "sandbox": ("runtime/pods/sandboxes.py", "run"),
+    "container": ("runtime/pods/containers.py", "start"),
     "proxy": ("kube_proxy/proxier.py", "_sync"),
 }
 

@@ -8,7 +8,7 @@ import pytest
 from kubette.api.kinds import KINDS
 from kubette.apimachinery.status import ApiError
 from kubette.component_base.feature_gates import FeatureGates
-from kubette.component_base.metrics import Registry
+from kubette.component_base.monitoring.metrics import Registry
 from kubette.component_base.run import StartupError
 from kubette.kube_apiserver import admission_plugins, config
 from kubette.kube_apiserver.admission import nodes, optional, pod_tolerations

@@ -8,7 +8,7 @@ import pytest
 
 from kubette.apimachinery.objects import Object
 from kubette.apimachinery.status import ApiError
-from kubette.component_base.metrics import Registry
+from kubette.component_base.monitoring.metrics import Registry
 from kubette.component_base.run import StartupError
 from kubette.kube_apiserver.admission import configuration
 from kubette.kube_apiserver.admission.interfaces import AdmissionAttributes, Operation

@@ -7,7 +7,7 @@ import pytest
 from aiohttp.test_utils import make_mocked_request
 
 from kubette.apimachinery.status import ApiError
-from kubette.component_base.metrics import Registry
+from kubette.component_base.monitoring.metrics import Registry
 from kubette.kube_apiserver import audit_options as options
 from kubette.kube_apiserver.audit import policy
 from kubette.kube_apiserver.audit.auditor import Auditor

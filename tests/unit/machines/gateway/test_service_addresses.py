@@ -3,7 +3,7 @@
 import pytest
 
 from kubette.apimachinery.objects import Object
-from kubette.component_base.load_balancer_network import block_of
+from kubette.component_base.node.load_balancer_network import block_of
 from kubette.machines.gateway.service_balancers import plan
 
 

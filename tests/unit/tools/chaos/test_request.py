@@ -3,7 +3,7 @@
 import pytest
 
 from kubette.cli.__main__ import main
-from kubette.component_base.flags import FlagError
+from kubette.component_base.cli.flags import FlagError
 from kubette.machines import spec
 from kubette.tools.chaos import names, request, sides
 

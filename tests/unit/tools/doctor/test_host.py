@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from kubette.machines import apparmor, namespaces
+from kubette.machines.isolation import apparmor, namespaces
 
 KUBETTE = str(Path(sys.executable).with_name("kubette"))
 

@@ -8,7 +8,7 @@ from typing import Any
 
 from kubette.apimachinery import meta, status
 from kubette.apimachinery.objects import Object
-from kubette.component_base import metrics
+from kubette.component_base.monitoring import metrics
 from kubette.component_base.run import StartupError
 from kubette.kube_apiserver.admission import configuration as files
 from kubette.kube_apiserver.admission.interfaces import AdmissionAttributes, Operation, Plugin, forbidden

@@ -7,9 +7,9 @@ from typing import Any
 
 from kubette.apimachinery.go_values import quoted
 from kubette.component_base import logs
+from kubette.component_base.configuration.versioned_config import ConfigError, Source, aggregate
 from kubette.component_base.feature_gates import FeatureGates
-from kubette.component_base.metrics import Registry
-from kubette.component_base.versioned_config import ConfigError, Source, aggregate
+from kubette.component_base.monitoring.metrics import Registry
 from kubette.kube_apiserver.auth import config_reload
 from kubette.kube_apiserver.auth.authenticators import bearer_token
 from kubette.kube_apiserver.auth.interfaces import Credentials, Unauthorized, UserInfo

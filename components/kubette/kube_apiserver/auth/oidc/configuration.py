@@ -12,9 +12,9 @@ from kubette.apimachinery import field_errors
 from kubette.apimachinery.field_errors import FieldError, duplicate, forbidden, invalid, required, too_many
 from kubette.apimachinery.objects import Object
 from kubette.apimachinery.prefixed_paths import domain_prefixed_path
-from kubette.component_base import versioned_config
+from kubette.component_base.configuration import versioned_config
+from kubette.component_base.configuration.versioned_config import Source, Struct
 from kubette.component_base.feature_gates import FeatureGates
-from kubette.component_base.versioned_config import Source, Struct
 from kubette.kube_apiserver.auth.oidc import expressions
 from kubette.kube_apiserver.auth.oidc.claims import ClaimRules, Origin
 from kubette.kube_apiserver.auth.oidc.expressions import Expression

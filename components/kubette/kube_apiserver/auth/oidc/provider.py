@@ -14,7 +14,7 @@ import jwt
 
 from kubette.apimachinery.go_values import quoted
 from kubette.client.kubeconfig import ClientConfig
-from kubette.component_base.metrics import Registry, Table
+from kubette.component_base.monitoring.metrics import Registry, Table
 from kubette.kube_apiserver.auth.interfaces import Unauthorized
 from kubette.kube_apiserver.auth.oidc import id_token
 from kubette.kube_apiserver.auth.oidc.id_token import IdToken

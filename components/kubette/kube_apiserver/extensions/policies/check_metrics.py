@@ -1,7 +1,7 @@
 """Pure: apiserver_validating_admission_policy_check_* and their like for mutating policies."""
 
 from kubette.api.cel.program import OUT_OF_BUDGET
-from kubette.component_base.metrics import Registry
+from kubette.component_base.monitoring.metrics import Registry
 
 _BUCKETS = (0.0000005, 0.001, 0.01, 0.1, 1.0)
 _ERROR_TYPES = {"": "no_error", OUT_OF_BUDGET: "out_of_budget"}

@@ -3,7 +3,7 @@
 from functools import cached_property
 from typing import TYPE_CHECKING
 
-from kubette.component_base.metrics import Registry
+from kubette.component_base.monitoring.metrics import Registry
 from kubette.kube_apiserver.admission.interfaces import AdmissionAttributes, Plugin
 from kubette.kube_apiserver.admission.matching import GROUP
 from kubette.kube_apiserver.auth.interfaces import Authorizer

@@ -7,7 +7,7 @@ import orjson
 from kubette.apimachinery import meta
 from kubette.apimachinery.objects import Object
 from kubette.apimachinery.status import ApiError
-from kubette.component_base.metrics import Registry
+from kubette.component_base.monitoring.metrics import Registry
 from kubette.kube_apiserver.admission.interfaces import AdmissionAttributes, forbidden
 from kubette.kube_apiserver.auth.interfaces import Authorizer
 from kubette.kube_apiserver.catalogue.live import Catalogue

@@ -15,7 +15,7 @@ from kubette.apimachinery.schema import Schema
 from kubette.client import kubeconfig
 from kubette.client.kubeconfig import KubeconfigError
 from kubette.component_base import logs
-from kubette.component_base.flags import format_duration
+from kubette.component_base.cli.flags import format_duration
 from kubette.kube_apiserver.admission import configuration
 from kubette.kube_apiserver.admission.configuration import TEXT, ConfigurationError
 from kubette.kube_apiserver.admission.interfaces import AdmissionAttributes, Operation, Plugin, forbidden

@@ -1,6 +1,6 @@
 """What /metrics says of admission webhooks. `step` is upstream's label `type`: admit or validating."""
 
-from kubette.component_base.metrics import Registry
+from kubette.component_base.monitoring.metrics import Registry
 
 _PREFIX = "apiserver_admission_webhook_"
 _BUCKETS = (0.005, 0.025, 0.1, 0.5, 1.0, 2.5, 10.0, 25.0)

@@ -11,8 +11,9 @@ from collections.abc import Callable
 
 from kubette.component_base import logs
 from kubette.kernel import descriptors
-from kubette.machines import namespaces, spec
+from kubette.machines import spec
 from kubette.machines.gateway.egress import relay, sockets, uplink
+from kubette.machines.isolation import namespaces
 
 log = logs.logger(__name__)
 

@@ -12,9 +12,9 @@ import socket
 from collections.abc import Callable
 
 from kubette.kernel import bpf
-from kubette.machines import network
 from kubette.machines.gateway.egress import sockets, uplink
 from kubette.machines.gateway.egress.packets import Address, Syn
+from kubette.machines.isolation import network
 from kubette.stdx import nftables as nft
 from kubette.stdx import tasks
 

@@ -15,7 +15,8 @@ from kubette.client.client_certificates import CONFIG_MAP, NAMESPACE, ClientCert
 from kubette.client.delegated_auth import DelegatedAuth, ResourceAttributes
 from kubette.client.rest import FAILURES, Client
 from kubette.client.transport import TransportError
-from kubette.component_base import http_server, self_signed
+from kubette.component_base.crypto import self_signed
+from kubette.component_base.http import http_server
 from kubette.machines.gateway.resource_metrics import documents
 from kubette.machines.gateway.resource_metrics.documents import API_VERSION, GROUP, KINDS, ROOT, VERSION
 from kubette.machines.gateway.resource_metrics.scraper import Scraper

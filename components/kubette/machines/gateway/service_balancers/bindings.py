@@ -6,7 +6,7 @@ from collections.abc import Iterable, Sequence
 
 from kubette.apimachinery import meta
 from kubette.apimachinery.objects import Object
-from kubette.component_base import load_balancer_network
+from kubette.component_base.node import load_balancer_network
 from kubette.machines import spec
 from kubette.machines.gateway import host_bindings
 from kubette.machines.gateway.host_bindings import Binding, Destination, PodPort

@@ -5,7 +5,7 @@ from collections.abc import Collection
 
 from kubette.apimachinery import meta
 from kubette.apimachinery.objects import Object
-from kubette.component_base import load_balancer_network
+from kubette.component_base.node import load_balancer_network
 from kubette.stdx.mappings import get_in
 
 FINALIZER = "service.kubernetes.io/load-balancer-cleanup"

@@ -1,0 +1,1 @@
+"""Flags, subcommands and shell completion, as upstream's programs have them."""

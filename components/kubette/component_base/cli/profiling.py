@@ -1,0 +1,23 @@
+"""Pure: `--profiling`, which every guide to hardening sets to false.
+
+Upstream's programs serve Go's profiles with it; ours have none to serve.
+"""
+
+from kubette.component_base.cli import flags
+from kubette.component_base.upstream import support
+
+
+def add_flag(flag_set: flags.FlagSet) -> None:
+    flag_set.custom(
+        "profiling",
+        False,
+        _off,
+        "Enable profiling via web interface host:port/debug/pprof/. Can only be false.",
+        kind="bool",
+    )
+
+
+def _off(text: str) -> bool:
+    if flags.parse_bool(text):
+        raise ValueError(support.refusal("there is no Go runtime to profile"))
+    return False

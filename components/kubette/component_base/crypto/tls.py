@@ -1,0 +1,231 @@
+"""TLS contexts as upstream's servers and clients build them (TLS 1.2 and later), reloaded when a certificate file
+changes.
+"""
+
+import os
+import re
+import ssl
+from collections.abc import Iterable
+from pathlib import Path
+from typing import Any
+
+from kubette.component_base import logs
+from kubette.component_base.crypto import tls_groups, tls_names, tls_words
+from kubette.component_base.run import StartupError
+from kubette.stdx import system_trust
+from kubette.stdx.clock import SYSTEM_CLOCK
+from kubette.stdx.clock_setting import UNSET
+
+log = logs.logger(__name__)
+
+NO_CHECK_TIME = 0x200000  # X509_V_FLAG_NO_CHECK_TIME, which the standard library does not name
+
+
+class Connection(ssl.SSLObject):
+    """OpenSSL judges a certificate's dates by the kernel's clock.
+
+    Where the machine's is another, they are judged here, right after the handshake.
+    """
+
+    judges_dates = False
+
+    def do_handshake(self) -> None:
+        super().do_handshake()
+        if not self.judges_dates:
+            return
+        now = SYSTEM_CLOCK.wall()
+        # `SSLObject.get_verified_chain` of Python 3.13, which is not public before.
+        for certificate in self._sslobj.get_verified_chain() or ():  # type: ignore[attr-defined]
+            begin = ssl.cert_time_to_seconds(certificate.get_info()["notBefore"])
+            end = ssl.cert_time_to_seconds(certificate.get_info()["notAfter"])
+            if not begin <= now <= end:
+                raise tls_words.out_of_date(now, begin, end)
+
+
+class Context(ssl.SSLContext):
+    """Its connections in the event loop follow the cluster's clock, and it prefers Go's key exchanges."""
+
+    sslobject_class = Connection
+
+    def __init__(self, protocol: int) -> None:  # the base class takes the protocol in `__new__`
+        tls_groups.prefer_as_go_does(self)
+
+    def wrap_bio(self, *args: Any, **kwargs: Any) -> ssl.SSLObject:
+        if SYSTEM_CLOCK.setting is UNSET or self.verify_mode == ssl.CERT_NONE or self.verify_flags & NO_CHECK_TIME:
+            return super().wrap_bio(*args, **kwargs)
+        flags = self.verify_flags
+        self.verify_flags |= NO_CHECK_TIME  # a connection takes a copy of the flags
+        try:
+            connection = super().wrap_bio(*args, **kwargs)
+        finally:
+            self.verify_flags = flags
+        assert isinstance(connection, Connection), "a context's sslobject_class has to be a tls.Connection"
+        connection.judges_dates = True
+        return connection
+
+
+def _load(context: ssl.SSLContext, cert_file: str, key_file: str) -> None:
+    try:
+        context.load_cert_chain(cert_file, key_file)
+    except FileNotFoundError as error:
+        missing = next((f for f in (cert_file, key_file) if not Path(f).exists()), error.filename)
+        raise StartupError(f"open {missing}: no such file or directory") from error
+    except (ssl.SSLError, OSError) as error:
+        raise StartupError(
+            f"failed to load key pair {cert_file}, {key_file}: {_pair_problem(error, cert_file, key_file)}"
+        ) from error
+
+
+def _pair_problem(error: OSError, cert_file: str, key_file: str) -> str:
+    """What Go's crypto/tls says of files that OpenSSL refuses."""
+    if not isinstance(error, ssl.SSLError):
+        return str(error)
+    if error.reason == "KEY_VALUES_MISMATCH":
+        return "tls: private key does not match public key"
+    given = {
+        what: re.findall(rb"^-----BEGIN ([A-Z0-9 ]+)-----", Path(file).read_bytes(), re.MULTILINE)
+        for what, file in (("certificate", cert_file), ("key", key_file))
+    }
+    for what, blocks in given.items():
+        if not blocks:
+            return f"tls: failed to find any PEM data in {what} input"
+    if b"CERTIFICATE" not in given["certificate"]:
+        return (
+            "tls: failed to find certificate PEM data in certificate input, but did find a private key; PEM inputs may "
+            "have been switched"
+        )
+    if not any(block.endswith(b"PRIVATE KEY") for block in given["key"]):
+        return "tls: found a certificate rather than a key in the PEM for the private key"
+    return str(error)
+
+
+def _load_ca(context: ssl.SSLContext, ca_file: str) -> None:
+    try:
+        context.load_verify_locations(cafile=ca_file)
+    except FileNotFoundError as error:
+        raise StartupError(f"open {ca_file}: no such file or directory") from error
+    except ssl.SSLError as error:
+        why = (
+            error
+            if b"-----BEGIN" in Path(ca_file).read_bytes()
+            else "data does not contain any valid RSA or ECDSA certificates"
+        )
+        raise StartupError(f"failed to load CA bundle {ca_file}: {why}") from error
+    except OSError as error:
+        raise StartupError(f"failed to load CA bundle {ca_file}: {error}") from error
+
+
+def restrict(context: ssl.SSLContext, min_version: str = "", cipher_suites: Iterable[str] = ()) -> None:
+    """Apply --tls-min-version and --tls-cipher-suites, which have Go's names."""
+    if min_version in ("VersionTLS10", "VersionTLS11"):
+        log.warning("Versions of TLS before 1.2 are not offered", tls_min_version=min_version)
+    context.minimum_version = ssl.TLSVersion.TLSv1_3 if min_version == "VersionTLS13" else ssl.TLSVersion.TLSv1_2
+    if ciphers := tls_names.openssl_ciphers(cipher_suites):
+        allow_only(context, ciphers)
+
+
+def allow_only(context: ssl.SSLContext, openssl_ciphers: str) -> None:
+    """Limit the cipher suites of TLS 1.2. If none of those named is one of them, only TLS 1.3 is left, as in Go."""
+    try:
+        context.set_ciphers(openssl_ciphers)
+    except ssl.SSLError:
+        context.minimum_version = ssl.TLSVersion.TLSv1_3
+
+
+def server_context(
+    cert_file: str,
+    key_file: str,
+    client_ca_file: str = "",
+    require_client: bool = False,
+    *,
+    min_version: str = "",
+    cipher_suites: Iterable[str] = (),
+) -> ssl.SSLContext:
+    """A server's context; with `client_ca_file` a client's certificate is verified if it sends one (or must send one).
+
+    The last two by Go's names.
+    """
+    context = Context(ssl.PROTOCOL_TLS_SERVER)
+    restrict(context, min_version, cipher_suites)
+    _load(context, cert_file, key_file)
+    if client_ca_file:
+        _load_ca(context, client_ca_file)
+        context.verify_mode = ssl.CERT_REQUIRED if require_client else ssl.CERT_OPTIONAL
+    return context
+
+
+def trusting(ca_file: str = "") -> ssl.SSLContext:
+    """A client that trusts this CA, or the system's, and verifies as Go does. Raises OSError.
+
+    `ssl.create_default_context` also wants key identifiers, since Python 3.13; many a certificate that was made by hand
+    has none.
+    """
+    context = ssl.create_default_context(cafile=ca_file or None)
+    if ca_file:
+        tls_groups.prefer_as_go_does(context)
+    else:
+        system_trust.load(context)
+    context.verify_flags &= ~ssl.VERIFY_X509_STRICT
+    return context
+
+
+def client_context(
+    ca_file: str = "",
+    cert_file: str = "",
+    key_file: str = "",
+    verify: bool = True,
+    ca_data: str = "",
+    kind: type[Context] = Context,
+) -> ssl.SSLContext:
+    """A client's context. `ca_data` is PEM text; without any CA the system's are used."""
+    context = kind(ssl.PROTOCOL_TLS_CLIENT)
+    context.minimum_version = ssl.TLSVersion.TLSv1_2
+    if not verify:
+        context.check_hostname = False
+        context.verify_mode = ssl.CERT_NONE
+    elif ca_data:
+        context.load_verify_locations(cadata=ca_data)
+    elif ca_file:
+        _load_ca(context, ca_file)
+    else:
+        system_trust.load(context)
+    if cert_file:
+        _load(context, cert_file, key_file)
+    return context
+
+
+class ReloadingPair:
+    """A server context whose certificate follows its files: call `refresh` when a connection or a timer gives the
+    occasion.
+
+    New handshakes use the new pair, open connections keep theirs (upstream's dynamiccertificates).
+    """
+
+    def __init__(self, context: ssl.SSLContext, cert_file: str, key_file: str) -> None:
+        self._context = context
+        self._cert_file = cert_file
+        self._key_file = key_file
+        self._stamp = self._read_stamp()
+
+    def _read_stamp(self) -> tuple[int, int]:
+        try:
+            return os.stat(self._cert_file).st_mtime_ns, os.stat(self._key_file).st_mtime_ns
+        except OSError:
+            return 0, 0
+
+    def refresh(self) -> bool:
+        """Load the pair again if the files changed; returns whether it did.
+
+        While they do not go together the old pair stays.
+        """
+        stamp = self._read_stamp()
+        if stamp == self._stamp or stamp == (0, 0):
+            return False
+        try:
+            # OpenSSL keeps a certificate also when its key is refused after that: tried elsewhere first.
+            _load(ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER), self._cert_file, self._key_file)
+            _load(self._context, self._cert_file, self._key_file)
+        except StartupError:
+            return False
+        self._stamp = stamp
+        return True

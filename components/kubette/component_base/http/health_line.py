@@ -1,0 +1,59 @@
+"""The connection of somebody who asks for a server's health every second or two.
+
+Dialled anew each time, its TLS handshakes are half of an idle cluster's work.
+"""
+
+import asyncio
+import contextlib
+import ssl
+from collections.abc import Mapping
+
+from kubette.component_base.http import http1
+
+BODY_BYTES_MAX = 10 * 1024  # what upstream reads of a probe's answer
+
+
+class HealthLine:
+    """Open from one request to the next, unless their headers say `Connection: close`. One request at a time."""
+
+    def __init__(self) -> None:
+        self._kept: tuple[tuple[str, int], http1.Asking] | None = None
+
+    async def get(
+        self, address: tuple[str, int], tls: ssl.SSLContext | None, target: str, headers: Mapping[str, str]
+    ) -> tuple[http1.AnswerHead, bytes]:
+        """The head and the beginning of the body.
+
+        Raises OSError and ProtocolError, always those of a new connection; the caller sets the time limit.
+        """
+        if self._kept is not None and self._kept[0] == address:
+            (_, server), self._kept = self._kept, None
+            with contextlib.suppress(OSError, http1.ProtocolError):  # the server may be another process by now
+                return await self._ask(address, server, target, headers)
+        self.close()
+        return await self._ask(
+            address, http1.Asking(*await asyncio.open_connection(*address, ssl=tls)), target, headers
+        )
+
+    async def _ask(
+        self, address: tuple[str, int], server: http1.Asking, target: str, headers: Mapping[str, str]
+    ) -> tuple[http1.AnswerHead, bytes]:
+        try:
+            if server.writer.is_closing():
+                raise http1.ProtocolError("EOF")
+            server.begin("GET", target, headers.items())
+            head = await server.answer()
+            body = await server.read_beginning(BODY_BYTES_MAX)
+        except BaseException:
+            server.writer.transport.abort()  # who does not answer would not answer the end of TLS either
+            raise
+        if server.may_ask_again():
+            self._kept = address, server
+        else:
+            server.writer.close()
+        return head, body
+
+    def close(self) -> None:
+        if self._kept is not None:
+            self._kept[1].writer.close()
+            self._kept = None

@@ -1,0 +1,98 @@
+"""Joins a client's upgraded HTTP connection with one to a backend, byte for byte (exec, attach, port-forward, proxies;
+SPDY and WebSocket alike).
+
+What the two have agreed on in their handshake is not looked at. Both directions have back-pressure.
+"""
+
+import asyncio
+import contextlib
+from typing import NoReturn
+
+from aiohttp import web
+
+from kubette.component_base.http.http1 import CHUNK_BYTES, AnswerHead, Asking
+from kubette.stdx import transports
+from kubette.stdx.tasks import Scope
+
+BUFFER_BYTES_MAX = 4 * CHUNK_BYTES
+
+
+async def join(request: web.BaseRequest, backend: Asking, switched: AnswerHead, timeout_s: float) -> NoReturn:
+    """Give the client the backend's 101, and carry bytes until either side ends."""
+    transport = request.transport
+    original = request.protocol
+    if transport is None or transport.is_closing():
+        raise ConnectionResetError
+    client = _Taken(transport)
+    # From here on the HTTP server sees nothing of this connection; what it had already read comes first.
+    transport.set_protocol(client)
+    transports.keep_last_data(transport)
+    try:
+        transport.write(switched.received)
+        client.data_received(bytes(getattr(original, "_message_tail", b"")))
+        with contextlib.suppress(OSError, RuntimeError):  # the latter is uvloop's word for a connection that was reset
+            async with asyncio.timeout(timeout_s), Scope() as scope:
+                ways = [scope.start(client.to_backend(backend.writer)), scope.start(client.to_client(backend.reader))]
+                await asyncio.wait(ways, return_when=asyncio.FIRST_COMPLETED)
+    finally:
+        if not transport.is_closing():
+            transport.close()
+        # The server that accepted the connection must forget it.
+        original.connection_lost(None)
+    # There is nothing to answer on a connection that is gone: this ends the handler without a word in the log.
+    raise asyncio.CancelledError
+
+
+class _Taken(asyncio.Protocol):
+    """The client's connection after the HTTP server gave it away."""
+
+    def __init__(self, transport: asyncio.Transport) -> None:
+        self._transport = transport
+        self._buffer = bytearray()
+        self._arrived = asyncio.Event()
+        self._writable = asyncio.Event()
+        self._writable.set()
+        self._ended = False
+
+    def data_received(self, data: bytes) -> None:
+        self._buffer += data
+        self._arrived.set()
+        if len(self._buffer) > BUFFER_BYTES_MAX:
+            self._transport.pause_reading()
+
+    def eof_received(self) -> bool:
+        self._ended = True
+        self._arrived.set()
+        return False
+
+    def connection_lost(self, exc: BaseException | None) -> None:
+        self._ended = True
+        self._arrived.set()
+        self._writable.set()
+
+    def pause_writing(self) -> None:
+        self._writable.clear()
+
+    def resume_writing(self) -> None:
+        self._writable.set()
+
+    async def to_backend(self, writer: asyncio.StreamWriter) -> None:
+        while True:
+            await self._arrived.wait()
+            self._arrived.clear()
+            if self._buffer:
+                data = bytes(self._buffer)
+                self._buffer.clear()
+                if not self._transport.is_closing():
+                    self._transport.resume_reading()
+                transports.write(writer, data)
+                await writer.drain()
+            if self._ended and not self._buffer:
+                return
+
+    async def to_client(self, reader: asyncio.StreamReader) -> None:
+        while data := await reader.read(CHUNK_BYTES):
+            await self._writable.wait()
+            if self._transport.is_closing():
+                return
+            self._transport.write(data)

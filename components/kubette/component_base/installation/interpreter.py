@@ -1,0 +1,90 @@
+"""Which directories a machine, and a container on it, needs so that our programs run in it: Python, the virtual
+environment, our source.
+
+Works for a Python of the system, of pyenv, of uv, or of conda, with the virtual environment anywhere, a home included:
+only these directories are shown, read-only, at their own paths.
+"""
+
+import importlib.metadata
+import os
+import sys
+import sysconfig
+from pathlib import Path
+
+from kubette.component_base.installation import shipped_files
+from kubette.stdx import package
+
+# Names directories beside this environment's own packages (`machines/disk/own_python.py` writes it).
+PATH_FILE = "kubette.pth"
+
+SYSTEM_TREES = (Path("/usr"), Path("/bin"), Path("/sbin"), Path("/lib"), Path("/lib64"), Path("/nix"))
+
+
+def hops(executable: Path) -> list[Path]:
+    """The executable and every symbolic link on the way to the real file."""
+    found = [executable]
+    for _ in range(40):  # the kernel's own limit
+        last = found[-1]
+        if not last.is_symlink():
+            break
+        found.append(Path(os.path.normpath(last.parent / os.readlink(last))))
+    return found
+
+
+def python_hops() -> list[Path]:
+    """The running interpreter, link by link."""
+    return hops(Path(sys.executable))
+
+
+def is_installation(folder: Path) -> bool:
+    """Whether a Python is installed there.
+
+    A user's ~/.local has a bin with links to it, and much that is nobody's business.
+    """
+    name = f"python{sys.version_info.major}.{sys.version_info.minor}"
+    return any((folder / lib / name / "os.py").exists() for lib in ("lib", "lib64"))
+
+
+def source_trees() -> list[Path]:
+    """Our source: the directory that holds the package, and in a checkout the directories to which its links lead."""
+    named = Path(sysconfig.get_path("purelib"), PATH_FILE)
+    more = [Path(line) for line in named.read_text().splitlines()] if named.exists() else []
+    return [
+        Path(package.real_directory()).parent,
+        shipped_files.MANIFESTS.resolve(),
+        shipped_files.UNITS.resolve(),
+        *more,
+    ]
+
+
+def covering(trees: list[Path]) -> list[Path]:
+    """The trees without those that lie in another of them, or in a system directory; parents first."""
+    chosen: list[Path] = []
+    for tree in sorted({*trees}, key=lambda t: len(t.parts)):
+        if not any(tree == other or other in tree.parents for other in (*SYSTEM_TREES, *chosen)):
+            chosen.append(tree)
+    return chosen
+
+
+def trees() -> list[Path]:
+    """Every directory to show beside the system's."""
+    prefixes = [Path(p) for p in (sys.prefix, sys.base_prefix, sys.exec_prefix, sys.base_exec_prefix)]
+    prefixes += [hop.parent.parent for hop in python_hops() if is_installation(hop.parent.parent)]
+    prefixes += [prefix.resolve() for prefix in prefixes]
+    found = [p for p in prefixes if p.is_dir() and p != Path("/") and p != Path.home()]
+    return covering([*found, *source_trees()])
+
+
+def is_shown(path: Path) -> bool:
+    """Whether a machine has this file of the host at the same path."""
+    return any(tree in path.parents for tree in (*SYSTEM_TREES, *trees()))
+
+
+def installed_program(distribution: str, name: str) -> Path:
+    """Where the installation of `distribution` has put its program: beside Python, or in a user's own directory."""
+    try:
+        files = importlib.metadata.files(distribution) or []
+    except importlib.metadata.PackageNotFoundError:
+        files = []
+    beside = Path(sysconfig.get_path("scripts"), name)
+    return next((Path(os.path.normpath(str(file.locate()))) for file in files if file.name == name), beside)

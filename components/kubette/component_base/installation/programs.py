@@ -1,0 +1,68 @@
+"""Pure: our programs by upstream's names, and the script that starts one of them.
+
+They are no console scripts of the package: on the machines of a cluster they stand before the host's
+(`machines/disk/programs.py`), on the host itself they must not hide a `systemctl` or an `etcd` that is there. `kubette`
+alone is installed for the host's user.
+"""
+
+import shlex
+
+# Name → `module:function`, where the function takes the arguments without the program's name and answers the exit code.
+COMPONENTS = {
+    "etcd": "kubette.etcd.__main__:main",
+    "etcdctl": "kubette.etcdctl.__main__:main",
+    "etcdutl": "kubette.etcdctl.etcdutl:main",
+    "kube-apiserver": "kubette.kube_apiserver.__main__:main",
+    "kube-controller-manager": "kubette.kube_controller_manager.__main__:main",
+    "kube-scheduler": "kubette.kube_scheduler.__main__:main",
+    "kubelet": "kubette.kubelet.__main__:main",
+    "hollow-nodes": "kubette.kubelet.hollow.__main__:main",
+    "kube-proxy": "kubette.kube_proxy.__main__:main",
+    "coredns": "kubette.cluster_dns.__main__:main",
+    "kubeadm": "kubette.kubeadm.__main__:main",
+    "containerd": "kubette.runtime.__main__:main",
+    "kubette-runc": "kubette.runtime.launcher:main",
+    "kubette-catalogue": "kubette.runtime.for_containerd.registry:main",
+    "crictl": "kubette.runtime.crictl:main",
+    "kubette-init": "kubette.init.__main__:main",
+}
+# What speaks to a machine's PID 1, and has nothing to say elsewhere.
+OF_INIT = {
+    "systemctl": "kubette.init.commands.systemctl:main",
+    "journalctl": "kubette.init.commands.journalctl:main",
+    "service": "kubette.init.commands.service:main",
+    "hostnamectl": "kubette.init.commands.hostnamectl:main",
+}
+PROGRAMS = COMPONENTS | OF_INIT
+
+SHEBANG_BYTES_MAX = 127  # of a kernel before 5.1; a longer one is cut off
+HEAD_BYTES = 4096
+
+
+def shebang(python: str) -> str:
+    """The first lines of a script for `python`, wherever that is: a path with a space or a long one has to go through
+    sh.
+    """
+    line = f"#!{python} -P"
+    if " " not in python and len(line.encode()) <= SHEBANG_BYTES_MAX:
+        return line
+    # For sh this is a command, for Python a string.
+    return f"#!/bin/sh\n'''exec' {shlex.quote(python)} -P \"$0\" \"$@\"\n' '''"
+
+
+def script(target: str, python: str) -> str:
+    """The program `target` (`module:function`) as a file to execute."""
+    module, _, function = target.partition(":")
+    return (
+        f"{shebang(python)}\nimport sys\n\nfrom {module} import {function}\n\nif __name__ == '__main__':\n"
+        f"    sys.exit({function}())\n"
+    )
+
+
+def is_script_of(content: bytes, target: str) -> bool:
+    """Whether a file with this content starts the program `target`.
+
+    Its name alone proves nothing: a user may have put the real etcd in its place.
+    """
+    head = content[:HEAD_BYTES]
+    return head.startswith(b"#!") and b"from " + target.partition(":")[0].encode() + b" import" in head

@@ -1,0 +1,1 @@
+"""The health checks and the metrics that a process serves."""

@@ -1,0 +1,81 @@
+"""What every process tells of itself: memory, processor, files, and how many tasks it has, under the names that
+dashboards ask for.
+"""
+
+import asyncio
+import os
+import resource
+import threading
+
+from kubette.component_base import version
+from kubette.component_base.monitoring.metrics import Registry
+from kubette.stdx.clock import SYSTEM_CLOCK
+
+
+def open_files() -> float:
+    return float(len(os.listdir("/proc/self/fd")) - 1)
+
+
+def file_limit() -> float:
+    return float(resource.getrlimit(resource.RLIMIT_NOFILE)[0])
+
+
+def _memory_pages(field: int) -> float:
+    with open("/proc/self/statm") as file:
+        return float(int(file.read().split()[field]) * resource.getpagesize())
+
+
+def _virtual_limit() -> float:
+    limit = resource.getrlimit(resource.RLIMIT_AS)[0]
+    return -1.0 if limit == resource.RLIM_INFINITY else float(limit)
+
+
+def _cpu_seconds() -> float:
+    times = os.times()
+    return times.user + times.system
+
+
+def _tasks() -> float:
+    try:
+        return float(len(asyncio.all_tasks()))
+    except RuntimeError:
+        return 0.0  # asked outside a loop
+
+
+def register(registry: Registry) -> None:
+    """The process itself, as client libraries of Prometheus show it."""
+    started = SYSTEM_CLOCK.wall()
+    for name, help_text, read in (
+        ("process_open_fds", "Number of open file descriptors.", open_files),
+        ("process_max_fds", "Maximum number of open file descriptors.", file_limit),
+        ("process_virtual_memory_bytes", "Virtual memory size in bytes.", lambda: _memory_pages(0)),
+        ("process_virtual_memory_max_bytes", "Maximum amount of virtual memory available in bytes.", _virtual_limit),
+        ("process_resident_memory_bytes", "Resident memory size in bytes.", lambda: _memory_pages(1)),
+        ("process_start_time_seconds", "Start time of the process since unix epoch in seconds.", lambda: started),
+    ):
+        registry.function(name, help_text, read)
+    registry.function(
+        "process_cpu_seconds_total", "Total user and system CPU time spent in seconds.", _cpu_seconds, "counter"
+    )
+
+
+def register_component(registry: Registry) -> None:
+    """The process, and what a component of Kubernetes says beside it. What is a goroutine upstream is a task here."""
+    register(registry)
+    registry.function("go_goroutines", "Number of goroutines that currently exist.", _tasks)
+    registry.function("go_threads", "Number of OS threads created.", lambda: float(threading.active_count()))
+    info = version.version_info()
+    names = {
+        "gitVersion": "git_version",
+        "gitCommit": "git_commit",
+        "major": "major",
+        "minor": "minor",
+        "platform": "platform",
+    }
+    known = {label: str(info[key]) for key, label in names.items() if key in info}
+    build = registry.gauge(
+        "kubernetes_build_info",
+        "[ALPHA] A metric with a constant '1' value labeled by the build of Kubernetes.",
+        tuple(known),
+    )
+    build.set(1, *known.values())

@@ -1,0 +1,1 @@
+"""What the programs of one machine share: its name, its size, its init and its firewall."""

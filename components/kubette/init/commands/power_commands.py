@@ -1,0 +1,148 @@
+"""`reboot`, `poweroff`, `halt` and `shutdown`: the old commands that systemd's systemctl answers to as well (halt(8),
+shutdown(8)).
+
+A shutdown that is put off is a transient unit that sleeps, so that it outlives the shell it was typed in; `shutdown -c`
+stops it. Machines have no logins to write to or to record: the options about walls and wtmp records are those that ask
+for none.
+"""
+
+import getopt
+import re
+import sys
+from collections.abc import Sequence
+from datetime import UTC, datetime, timedelta
+
+from kubette.init.commands.bus import Bus, BusError, NotBooted
+from kubette.stdx.clock import SYSTEM_CLOCK
+
+SCHEDULED = "scheduled-shutdown.service"
+_METHODS = {"reboot": "Reboot", "poweroff": "PowerOff", "halt": "Halt"}
+_TITLES = {"reboot": "Reboot", "poweroff": "Shutdown", "halt": "Shutdown"}
+
+_HELP = """{name} [OPTIONS...]
+
+{title} the system.
+
+Options:
+     --help      Show this help
+     --halt      Halt the machine
+  -p --poweroff  Switch off the machine
+     --reboot    Reboot the machine
+  -f --force     Force immediate halt/power-off/reboot
+  -d --no-wtmp   Don't write wtmp record
+     --no-wall   Don't send wall message before halt/power-off/reboot
+
+See the halt(8) man page for details."""
+_SHUTDOWN_HELP = """shutdown [OPTIONS...] [TIME]
+
+Shut down the system.
+
+Options:
+     --help      Show this help
+  -H --halt      Halt the machine
+  -P --poweroff  Power-off the machine
+  -r --reboot    Reboot the machine
+  -h             Equivalent to --poweroff, overridden by --halt
+     --no-wall   Don't send wall message before halt/power-off/reboot
+  -c             Cancel a pending shutdown
+     --show      Show pending shutdown
+
+See the shutdown(8) man page for details."""
+
+
+class UsageError(Exception):
+    pass
+
+
+def main(name: str, argv: Sequence[str]) -> int:
+    """Run the command of that name; returns the exit code."""
+    try:
+        return _shutdown(argv) if name == "shutdown" else _now(name, argv)
+    except UsageError as error:
+        print(error, file=sys.stderr)
+    except NotBooted:
+        print("System has not been booted with systemd as init system (PID 1). Can't operate.", file=sys.stderr)
+        print("Failed to connect to bus: Host is down", file=sys.stderr)
+    except BusError as error:
+        print(error.message, file=sys.stderr)
+    return 1
+
+
+def _options(name: str, argv: Sequence[str], short: str, long: Sequence[str]) -> tuple[set[str], list[str]]:
+    try:
+        found, words = getopt.gnu_getopt(list(argv), short, list(long))
+    except getopt.GetoptError as error:
+        raise UsageError(
+            f"{name}: unrecognized option '--{error.opt}'"
+            if len(error.opt) > 1
+            else f"{name}: invalid option -- '{error.opt}'"
+        ) from None
+    return {option.lstrip("-") for option, _ in found}, words
+
+
+def _now(name: str, argv: Sequence[str]) -> int:
+    given, words = _options(name, argv, "pfd", ("help", "halt", "poweroff", "reboot", "force", "no-wtmp", "no-wall"))
+    if "help" in given:
+        titles = {"reboot": "Reboot", "poweroff": "Power off", "halt": "Halt"}
+        print(_HELP.format(name=name, title=titles[name]))
+        return 0
+    if words:
+        raise UsageError("Too many arguments.")
+    verb = next((verb for verb in _METHODS if verb in given), "poweroff" if "p" in given else name)
+    Bus().call(_METHODS[verb], force=bool(given & {"f", "force"}))
+    return 0
+
+
+def _shutdown(argv: Sequence[str]) -> int:
+    given, words = _options("shutdown", argv, "HPrhc", ("help", "halt", "poweroff", "reboot", "no-wall", "show"))
+    if "help" in given:
+        print(_SHUTDOWN_HELP)
+        return 0
+    bus = Bus()
+    if "show" in given:
+        unit = bus.call("GetUnit", name=SCHEDULED)
+        if unit["ActiveState"] != "active":
+            print("No scheduled shutdown.", file=sys.stderr)
+            return 1
+        print(unit["Description"], file=sys.stderr)
+        return 0
+    if "c" in given:
+        _cancel(bus)
+        return 0
+    if len(words) > 1:
+        raise UsageError("Too many arguments.")  # upstream's further words are a message for those logged in
+    verb = "reboot" if given & {"r", "reboot"} else "halt" if given & {"H", "halt"} else "poweroff"
+    now = datetime.fromtimestamp(SYSTEM_CLOCK.wall(), UTC).astimezone()
+    delay = delay_of(words[0] if words else "+1", now)
+    _cancel(bus)
+    if not delay:
+        bus.call(_METHODS[verb])
+        return 0
+    when = (now + delay).strftime("%a %Y-%m-%d %H:%M:%S %Z")
+    description = f"{_TITLES[verb]} scheduled for {when}, use 'shutdown -c' to cancel."
+    command = ["/bin/sh", "-c", f"sleep {delay.total_seconds():.0f}; exec systemctl {verb}"]
+    bus.call("StartTransientUnit", name=SCHEDULED, properties={"Description": description, "ExecStart": command})
+    print(description, file=sys.stderr)
+    return 0
+
+
+def _cancel(bus: Bus) -> None:
+    if bus.call("GetUnit", name=SCHEDULED)["LoadState"] != "not-found":
+        bus.call("StopUnit", name=SCHEDULED, wait=True)
+        bus.call("ResetFailedUnit", name=SCHEDULED)
+
+
+def delay_of(time: str, now: datetime) -> timedelta:
+    """`now`, `+MINUTES` or `HH:MM`, the next time it is that late."""
+    if time in ("now", "+0"):
+        return timedelta()
+    if match := re.fullmatch(r"\+?([0-9]{1,6})", time):
+        return timedelta(minutes=int(match[1]))
+    if (match := re.fullmatch(r"([0-9]{1,2}):([0-9]{2})", time)) and int(match[1]) < 24 and int(match[2]) < 60:
+        then = now.replace(hour=int(match[1]), minute=int(match[2]), second=0, microsecond=0)
+        return then - now if then > now else then + timedelta(days=1) - now
+    raise UsageError(f"Failed to parse time specification: {time}")
+
+
+if __name__ == "__main__":
+    sys.exit(main(sys.argv[1], sys.argv[2:]))

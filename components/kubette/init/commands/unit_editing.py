@@ -1,0 +1,140 @@
+"""`systemctl edit` and `systemctl revert`: what an administrator changes in units that others brought (systemctl(1)).
+
+An editor gets a file of its own with the present text to look at; what it leaves between the marks is installed,
+nothing when it is empty.
+"""
+
+import os
+import shutil
+import subprocess
+import tempfile
+from collections.abc import Iterable, Sequence
+from pathlib import Path
+
+from kubette.init.unit_files.loader import CONFIG_DIRECTORY, CONTROL_DIRECTORIES, RUNTIME_DIRECTORY, VENDOR_DIRECTORY
+from kubette.init.unit_files.resource_settings import SETTINGS
+from kubette.stdx import files, saved_text
+
+DROP_IN = "override.conf"
+_BEGIN = "### Anything between here and the comment below will become the new contents of the file"
+_END = "### Lines below this comment will be discarded"
+
+
+class EditError(Exception):
+    """Nothing was changed; the text says why."""
+
+
+def editor() -> list[str]:
+    """The command of the administrator's editor. Raises EditError."""
+    wishes = (os.environ.get(name) for name in ("SYSTEMD_EDITOR", "EDITOR", "VISUAL"))
+    for each in (*filter(None, wishes), "editor", "nano", "vim", "vi"):
+        if shutil.which(each.split()[0]):
+            return each.split()
+    raise EditError("Cannot edit units: no editor available. Please set either $SYSTEMD_EDITOR, $EDITOR or $VISUAL.")
+
+
+def draft(target: Path, present: str, shown: Iterable[tuple[str, str]]) -> str:
+    """What the editor opens for a drop-in; `shown` are the unit's files as they are, as comments."""
+    lines = [f"### Editing {target}", _BEGIN, "", present.rstrip("\n"), "", _END]
+    for path, text in shown:
+        lines += ["", f"### {path}", *(f"# {line}" if line else "#" for line in text.splitlines())]
+    return "\n".join(lines) + "\n"
+
+
+def wanted(text: str) -> str:
+    """What stands between the marks of a draft; all of it when they are gone."""
+    body = (text.partition(_BEGIN)[2] if _BEGIN in text else text).partition(_END)[0].strip()
+    return f"{body}\n" if body else ""
+
+
+def edit(command: Sequence[str], target: Path, text: str) -> str:
+    """What the editor makes of `text`. Raises EditError."""
+    with tempfile.TemporaryDirectory() as folder:
+        path = Path(folder, target.name)
+        path.write_text(text)
+        if subprocess.run([*command, str(path)], check=False).returncode:
+            raise EditError(f"Editing {target} failed: the editor {command[0]} ended with an error.")
+        try:
+            return saved_text.decode(path.read_bytes())
+        except (OSError, saved_text.TextError) as error:
+            raise EditError(f"Editing {target} failed: {error}") from None
+
+
+def change(name: str, paths: Sequence[str], full: bool, runtime: bool = False, drop_in: str = DROP_IN) -> Path:
+    """Have one unit edited; `paths` are its files, the fragment first.
+
+    Returns what was written. Raises EditError, OSError.
+    """
+    directory = Path(RUNTIME_DIRECTORY if runtime else CONFIG_DIRECTORY)
+    target = (
+        directory / name
+        if full
+        else directory / f"{name}.d" / (drop_in if drop_in.endswith(".conf") else f"{drop_in}.conf")
+    )
+    texts = [(path, saved_text.decode(Path(path).read_bytes())) for path in paths if Path(path).exists()]
+    present = dict(texts).get(str(target), "")
+    if full:
+        made = edit(editor(), target, present or (texts[0][1] if texts else "")).rstrip() + "\n"
+    else:
+        made = wanted(
+            edit(editor(), target, draft(target, present, [each for each in texts if each[0] != str(target)]))
+        )
+    if not made.strip():
+        raise EditError(f'Editing "{target}" canceled: temporary file is empty.')
+    target.parent.mkdir(parents=True, exist_ok=True)
+    if target.is_symlink():
+        target.unlink()  # an alias or a link to the vendor's file is not to be written through
+    files.write_atomic(target, made)
+    return target
+
+
+def set_properties(name: str, assignments: Sequence[str], runtime: bool) -> list[str]:
+    """A drop-in for each, or for none. Returns the keys that are set now; raises EditError."""
+    values = {}
+    for assignment in assignments:
+        key, has_value, value = assignment.partition("=")
+        if not has_value:
+            raise EditError(f"Not an assignment: {assignment}")
+        if key not in SETTINGS:
+            raise EditError(
+                f"Failed to set unit properties on {name}: Cannot set property {key}, or unknown property. There are "
+                f"{', '.join(SETTINGS)}."
+            )
+        try:
+            if value:
+                SETTINGS[key].parse(value)
+        except ValueError:
+            raise EditError(f"Failed to parse {assignment}: Invalid argument") from None
+        values[key] = value
+    folder = Path(CONTROL_DIRECTORIES[runtime], f"{name}.d")
+    folder.mkdir(parents=True, exist_ok=True)
+    for key, value in values.items():
+        # A file of /etc hides one of the same name in /run, but what was set last has to hold: until the next boot it
+        # stands behind it.
+        lasting = Path(CONTROL_DIRECTORIES[0], folder.name, f"50-{key}.conf")
+        overriding = Path(CONTROL_DIRECTORIES[1], folder.name, f"51-{key}.conf")
+        overriding.unlink(missing_ok=True)
+        target = overriding if runtime and lasting.exists() else folder / lasting.name
+        target.write_text(f'# Written by "systemctl set-property". Do not edit.\n[Service]\n{key}={value}\n')
+    return [key for key, value in values.items() if value]
+
+
+def revert(
+    name: str,
+    directories: Sequence[str] = (CONFIG_DIRECTORY, RUNTIME_DIRECTORY, *CONTROL_DIRECTORIES),
+    vendor: str = VENDOR_DIRECTORY,
+) -> list[str]:
+    """Take away the drop-ins of a unit, its mask, and a file that stands before the vendor's; returns what is gone."""
+    gone = []
+    for directory in directories:
+        folder = Path(directory, f"{name}.d")
+        if folder.is_dir():
+            gone += [*(str(path) for path in sorted(folder.iterdir())), str(folder)]
+            shutil.rmtree(folder)
+    for directory in directories:
+        path = Path(directory, name)
+        is_masked = path.is_symlink() and os.readlink(path) == "/dev/null"
+        if is_masked or (os.path.lexists(path) and Path(vendor, name).exists()):
+            path.unlink()
+            gone.append(str(path))
+    return gone

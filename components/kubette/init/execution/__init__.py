@@ -1,0 +1,1 @@
+"""How init starts the processes of a unit, and finds them again."""

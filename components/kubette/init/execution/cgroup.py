@@ -1,0 +1,125 @@
+"""A unit's cgroup: the one mark of its processes that they cannot shed.
+
+Used where the machine's /sys/fs/cgroup is cgroup v2 and ours to write; elsewhere `processes` finds a unit's processes
+by their other marks. Beside hierarchies of version 1 it is /sys/fs/cgroup/unified, as with systemd.
+"""
+
+import contextlib
+import itertools
+import os
+from collections.abc import Callable, Iterable, Mapping
+from dataclasses import dataclass
+from pathlib import Path
+
+from kubette.init.unit_files.resource_settings import SETTINGS, Amount
+from kubette.stdx import control_groups
+
+MOUNT_POINT = "/sys/fs/cgroup"
+QUOTA_US_MIN = 1000  # the kernel's
+
+
+def find_root(mount_point: str = MOUNT_POINT) -> Path | None:
+    """The directory below which init may make groups, or None. Tried for real: permissions do not tell."""
+    if control_groups.Tree.of_machine().controllers and os.path.ismount(f"{mount_point}/unified"):
+        mount_point += "/unified"
+    try:
+        with open("/proc/self/mountinfo") as file:
+            mounts = [line.split() for line in file]
+        # The last mount on a place is the one that is seen.
+        here = [fields for fields in mounts if fields[4] == mount_point]
+        if not here or here[-1][here[-1].index("-") + 1] != "cgroup2":
+            return None
+        probe = Path(mount_point, "system.slice")
+        probe.mkdir(exist_ok=True)
+        return Path(mount_point) if os.access(probe / "cgroup.procs", os.W_OK) else None
+    except (OSError, ValueError):
+        return None
+
+
+def limits(resources: Mapping[str, Amount]) -> control_groups.Limits:
+    """A unit's settings as numbers for this machine."""
+    cpu = resources.get("CPUQuota", Amount())
+    weight = resources.get("CPUWeight", Amount())
+    memory = resources.get("MemoryMax", Amount())
+    tasks = resources.get("TasksMax", Amount())
+    return control_groups.Limits(
+        cpu_weight=weight.number,
+        cpu_quota_us=max(cpu.of(control_groups.CPU_PERIOD_US), QUOTA_US_MIN) if cpu.percent else 0,
+        memory_bytes=memory.of(os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE")),
+        tasks=tasks.of(int(Path("/proc/sys/kernel/pid_max").read_text())),
+    )
+
+
+class Limiter:
+    """The limits of one unit. A unit that never had any is in no controller's group."""
+
+    def __init__(self, tree: control_groups.Tree) -> None:
+        self._tree = tree
+        self._group = ""
+
+    @property
+    def procs_files(self) -> list[str]:
+        return [str(folder / "cgroup.procs") for folder in self._tree.folders(self._group)] if self._group else []
+
+    def apply(self, group: str, resources: Mapping[str, Amount], pids: Callable[[], list[int]]) -> list[str]:
+        """Also to the processes that it has already. Returns what does not hold, and why."""
+        if not resources and not self._group:
+            return []
+        try:
+            self._tree.make(self._group or group, limits(resources))
+        except OSError as error:
+            return [f"Failed to apply limits: {error.strerror}"]
+        self._group = self._group or group
+        for file, pid in itertools.product(self.procs_files, pids()):
+            with contextlib.suppress(OSError):  # it has ended
+                Path(file).write_text(str(pid))
+        return without_controller(resources, self._tree)
+
+    def release(self) -> None:
+        if self._group:
+            self._tree.remove(self._group)
+            self._group = ""
+
+
+def without_controller(keys: Iterable[str], tree: control_groups.Tree) -> list[str]:
+    lacking = {key: SETTINGS[key].controller for key in keys if SETTINGS[key].controller not in tree.controllers}
+    return [
+        f"{key}= has no effect on this machine, which has no {controller} controller."
+        for key, controller in lacking.items()
+    ]
+
+
+@dataclass(frozen=True, slots=True)
+class Group:
+    """The group of one unit."""
+
+    path: Path
+
+    @property
+    def procs_file(self) -> str:
+        return str(self.path / "cgroup.procs")
+
+    def create(self) -> bool:
+        try:
+            self.path.mkdir(parents=True, exist_ok=True)
+        except OSError:
+            return False
+        return True
+
+    def pids(self) -> list[int]:
+        """The processes in the group and below it."""
+        found: list[int] = []
+        for folder, _, _ in os.walk(self.path):
+            try:
+                with open(os.path.join(folder, "cgroup.procs")) as file:
+                    found.extend(int(line) for line in file)
+            except OSError:
+                continue
+        return found
+
+    def remove(self) -> None:
+        for folder, _, _ in os.walk(self.path, topdown=False):
+            try:
+                os.rmdir(folder)
+            except OSError:
+                return  # somebody is still in it

@@ -1,0 +1,20 @@
+"""Which executables are programs of ours, and so can be started warm: forked from init, which has their imports,
+instead of executed.
+"""
+
+import os
+from collections.abc import Mapping
+
+from kubette.component_base.installation import programs
+
+
+def entry_point_of(executable: str, known: Mapping[str, str]) -> str:
+    """`module:function` when `executable` is the script of one of the `known` programs; else the empty string."""
+    entry = known.get(os.path.basename(executable), "")
+    if not entry:
+        return ""
+    try:
+        with open(executable, "rb") as file:
+            return entry if programs.is_script_of(file.read(programs.HEAD_BYTES), entry) else ""
+    except OSError:
+        return ""

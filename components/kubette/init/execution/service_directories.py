@@ -1,0 +1,82 @@
+"""The directories that a service asks for: RuntimeDirectory=, StateDirectory= and their like (systemd.exec(5),
+"Sandboxing").
+"""
+
+import contextlib
+import os
+from collections.abc import Mapping, Sequence
+from pathlib import Path
+
+from kubette.init.execution import accounts
+from kubette.init.unit_files.service_spec import ServiceSpec
+from kubette.stdx import tree_removal
+
+_BASES = {
+    "RuntimeDirectory": "/run",
+    "StateDirectory": "/var/lib",
+    "CacheDirectory": "/var/cache",
+    "LogsDirectory": "/var/log",
+    "ConfigurationDirectory": "/etc",
+}
+_VARIABLES = {
+    "RuntimeDirectory": "RUNTIME_DIRECTORY",
+    "StateDirectory": "STATE_DIRECTORY",
+    "CacheDirectory": "CACHE_DIRECTORY",
+    "LogsDirectory": "LOGS_DIRECTORY",
+    "ConfigurationDirectory": "CONFIGURATION_DIRECTORY",
+}
+
+
+def environment(spec: ServiceSpec) -> dict[str, str]:
+    return {
+        _VARIABLES[kind]: ":".join(f"{_BASES[kind]}/{name}" for name in names)
+        for kind, names in spec.directories.items()
+    }
+
+
+def prepare(spec: ServiceSpec, bases: Mapping[str, str] = _BASES) -> None:
+    """They are the service's user's, with all that is in them; its configuration stays root's. Raises OSError."""
+    owner = accounts.owner(spec.user, spec.group)
+    for kind, names in spec.directories.items():
+        for name in names:
+            path = Path(bases[kind], name)
+            path.mkdir(parents=True, exist_ok=True)
+            path.chmod(spec.directory_modes[kind])
+            if owner is not None and kind != "ConfigurationDirectory":
+                _give(path, *owner)
+
+
+def _give(path: Path, uid: int, gid: int) -> None:
+    """Looks below the directory only when it was another's: that is what costs."""
+    status = path.stat()
+    if (status.st_uid, status.st_gid) == (uid, gid):
+        return
+    for folder, _, files in os.walk(path):
+        for each in (folder, *(os.path.join(folder, file) for file in files)):
+            os.chown(each, uid, gid, follow_symlinks=False)
+
+
+def remove(spec: ServiceSpec, will_run_again: bool) -> None:
+    """What the end of a run leaves of its runtime directories: nothing, unless RuntimeDirectoryPreserve= says
+    otherwise.
+    """
+    if spec.preserve_runtime_directory == "yes" or (spec.preserve_runtime_directory == "restart" and will_run_again):
+        return
+    for name in spec.directories.get("RuntimeDirectory", ()):
+        with contextlib.suppress(OSError):
+            tree_removal.remove(Path(_BASES["RuntimeDirectory"], name))
+
+
+def clean(spec: ServiceSpec, what: Sequence[str]) -> bool:
+    """Remove those of some kinds (`cache`, `state`, …, `all`); returns whether the service has any of them.
+
+    Raises ValueError, OSError.
+    """
+    kinds = [kind for word in what for kind in (_BASES if word == "all" else [f"{word.capitalize()}Directory"])]
+    if not _BASES.keys() >= set(kinds):
+        raise ValueError(f"Invalid resource type: {','.join(what)}")
+    named = [(Path(_BASES[kind]), name) for kind in kinds for name in spec.directories.get(kind, ())]
+    for base, name in named:
+        if (base / name).is_dir() and base.resolve() in (base / name).resolve().parents:
+            tree_removal.remove(base / name)
+    return bool(named)

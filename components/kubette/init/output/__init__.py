@@ -1,0 +1,1 @@
+"""Where the output of units goes: the journal and the logs of containers."""

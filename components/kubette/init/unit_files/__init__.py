@@ -1,0 +1,1 @@
+"""Where unit files are found, and what their settings mean."""

@@ -1,0 +1,150 @@
+"""Pure: typed reading of one section of a unit. A value that makes no sense is passed over, with systemd's words and
+the place where it stands; what was assigned before it stays in force.
+"""
+
+import re
+import signal
+from collections.abc import Callable, Collection
+from dataclasses import dataclass, field
+from typing import TypeVar
+
+from kubette.init.unit_files import unit_file
+from kubette.init.unit_files.unit_file import Assignment, UnitFileError
+
+T = TypeVar("T")
+
+
+@dataclass(frozen=True, slots=True)
+class ExitStatusSet:
+    """Exit codes and signals that count as success (or prevent or force a restart)."""
+
+    codes: frozenset[int] = frozenset()
+    signals: frozenset[int] = frozenset()
+
+    def __contains__(self, exit_: tuple[str, int]) -> bool:
+        code, status = exit_
+        return status in (self.codes if code == "exited" else self.signals)
+
+
+NO_STATUS = ExitStatusSet()
+
+
+@dataclass(slots=True)
+class Reader:
+    """`warnings` collects what the journal is told."""
+
+    unit: unit_file.UnitFile
+    section: str
+    warnings: list[str] = field(default_factory=list)
+
+    def warn(self, entry: Assignment, text: str) -> None:
+        self.warnings.append(f"{entry.path}:{entry.line}: {text}" if entry.path else text)
+
+    def entries(self, key: str) -> list[Assignment]:
+        """The assignments of a list setting; an empty one resets it."""
+        found: list[Assignment] = []
+        for entry in self.unit.assignments:
+            if entry.section == self.section and entry.key == key:
+                found = [*found, entry] if entry.value else []
+        return found
+
+    def value(self, key: str, parse: Callable[[str], T], default: T, complaint: str) -> T:
+        """A setting given once, its last assignment that can be read; `complaint` has a `{}` for the value."""
+        result = default
+        for entry in self.unit.assignments:
+            if entry.section != self.section or entry.key != key:
+                continue
+            try:
+                result = parse(entry.value) if entry.value else default
+            except (ValueError, IndexError):
+                self.warn(entry, complaint.format(entry.value))
+        return result
+
+    def words(self, key: str) -> list[str]:
+        """A list of words, first mention first, each once."""
+        found: dict[str, None] = {}
+        for entry in self.entries(key):
+            try:
+                found.update(dict.fromkeys(unit_file.split_words(entry.value)))
+            except UnitFileError:
+                self.warn(entry, f"Invalid syntax {key}={entry.value}, ignoring: Invalid argument")
+        return list(found)
+
+    def boolean(self, key: str, default: bool) -> bool:
+        return self.value(key, unit_file.parse_boolean, default, "Failed to parse boolean value, ignoring: {}")
+
+    def span(self, key: str, default: float, complaint: str = "Failed to parse sec value, ignoring: {}") -> float:
+        return self.value(key, unit_file.parse_time_span, default, complaint)
+
+    def choice(self, key: str, choices: Collection[str], default: str, what: str) -> str:
+        def parse(text: str) -> str:
+            if text not in choices:
+                raise ValueError(text)
+            return text
+
+        return self.value(key, parse, default, f"Failed to parse {what}, ignoring: {{}}")
+
+    def mode(self, key: str, default: int) -> int:
+        def parse(text: str) -> int:
+            if not re.fullmatch("[0-7]{1,5}", text):
+                raise ValueError(text)
+            return int(text, 8)
+
+        return self.value(key, parse, default, "Failed to parse mode value, ignoring: {}")
+
+    def signal(self, key: str, default: int) -> int:
+        def parse(text: str) -> int:
+            if (number := signal_number(text)) is None:
+                raise ValueError(text)
+            return number
+
+        return self.value(key, parse, default, "Failed to parse signal name, ignoring: {}")
+
+    def exit_statuses(self, key: str) -> ExitStatusSet:
+        codes = set()
+        signals = set()
+        for entry in self.entries(key):
+            for word in entry.value.split():
+                number = signal_number(word) if not word.isdigit() else None
+                if number is not None:
+                    signals.add(number)
+                elif word.isdigit() and int(word) <= 255:
+                    codes.add(int(word))
+                elif word in EXIT_STATUSES:
+                    codes.add(EXIT_STATUSES[word])
+                else:
+                    self.warn(entry, f"Failed to parse value, ignoring: {word}")
+        return ExitStatusSet(frozenset(codes), frozenset(signals))
+
+    def note_unknown(self, applied: Collection[str], without_effect: Collection[str] = ()) -> None:
+        """Settings that nobody reads: those that systemd knows would be a sandbox or a limit that is not there."""
+        for entry in self.unit.assignments:
+            if entry.section != self.section or entry.key in applied or entry.key.startswith("X-"):
+                continue
+            if entry.key in without_effect:
+                self.warn(entry, f"{entry.key}= has no effect on this machine, ignoring.")
+            else:
+                self.warn(entry, f"Unknown key '{entry.key}' in section [{self.section}], ignoring.")
+
+
+# systemd.exec(5), "Process Exit Codes", as far as they have names of their own: C's, sysexits.h's.
+EXIT_STATUSES = {
+    "SUCCESS": 0, "FAILURE": 1, "INVALIDARGUMENT": 2, "NOTIMPLEMENTED": 3, "NOPERMISSION": 4, "NOTINSTALLED": 5,
+    "NOTCONFIGURED": 6, "NOTRUNNING": 7, "USAGE": 64, "DATAERR": 65, "NOINPUT": 66, "NOUSER": 67, "NOHOST": 68,
+    "UNAVAILABLE": 69, "SOFTWARE": 70, "OSERR": 71, "OSFILE": 72, "CANTCREAT": 73, "IOERR": 74, "TEMPFAIL": 75,
+    "PROTOCOL": 76, "NOPERM": 77, "CONFIG": 78,
+}  # fmt: skip
+
+
+def signal_number(text: str) -> int | None:
+    """`SIGTERM`, `TERM`, `15` or `SIGRTMIN+4` as a number; None when there is no such signal."""
+    name = text.strip().upper()
+    if name.isdigit():
+        return int(name) if 0 < int(name) <= signal.SIGRTMAX else None
+    if not name.startswith("SIG"):
+        name = "SIG" + name
+    match = re.fullmatch(r"SIGRTMIN\+(\d+)", name)
+    if match:
+        return signal.SIGRTMIN + int(match[1])
+    found = getattr(signal, name, None)
+    return int(found) if isinstance(found, signal.Signals) else None

@@ -1,0 +1,90 @@
+"""Pure: [Timer] of a unit (systemd.timer(5)), and when it is due."""
+
+import datetime
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass
+
+from kubette.init.unit_files import calendar_events, unit_file
+from kubette.init.unit_files.calendar_events import Calendar
+from kubette.init.unit_files.settings_reader import Reader
+from kubette.init.unit_files.unit_file import UnitFileError
+
+# From when a span counts: the timer's start, the machine's, the last start or end of the unit that it starts.
+SPANS = ("OnActiveSec", "OnBootSec", "OnStartupSec", "OnUnitActiveSec", "OnUnitInactiveSec")
+_ONCE = SPANS[:3]
+_WITHOUT_EFFECT = ("AccuracySec", "WakeSystem", "OnClockChange", "OnTimezoneChange", "FixedRandomDelay")
+
+
+@dataclass(frozen=True, slots=True)
+class TimerSpec:
+    """A timer is always on the second: systemd's AccuracySec= may put it off, to save power."""
+
+    unit: str
+    calendars: tuple[Calendar, ...] = ()
+    spans: tuple[tuple[str, float], ...] = ()
+    is_persistent: bool = False
+    delay_s_max: float = 0.0
+    remain_after_elapse: bool = True
+    warnings: tuple[str, ...] = ()
+
+
+@dataclass(frozen=True, slots=True)
+class Past:
+    """What has happened, in Unix seconds; 0 when it has not."""
+
+    last_trigger: float
+    from_when: Mapping[str, float]  # by the names of SPANS
+
+
+def read(name: str, unit: unit_file.UnitFile, specifiers: Mapping[str, str]) -> TimerSpec:
+    """Raises UnitFileError for a timer that would never be due."""
+    reader = Reader(unit, "Timer")
+    calendars = []
+    for entry in reader.entries("OnCalendar"):
+        try:
+            calendars.append(calendar_events.parse(unit_file.expand_specifiers(entry.value, specifiers)))
+        except ValueError:
+            reader.warn(entry, f"Failed to parse calendar specification, ignoring: {entry.value}")
+    spans = []
+    for key in SPANS:
+        for entry in reader.entries(key):
+            try:
+                spans.append((key, unit_file.parse_time_span(entry.value)))
+            except UnitFileError:
+                reader.warn(entry, f"Failed to parse timer value, ignoring: {entry.value}")
+    if not calendars and not spans:
+        raise UnitFileError("Timer unit lacks value setting. Refusing.")
+    known = {"OnCalendar", *SPANS, "Unit", "Persistent", "RandomizedDelaySec", "RemainAfterElapse", "AccuracySec"}
+    reader.note_unknown(known, _WITHOUT_EFFECT)
+    return TimerSpec(
+        unit=unit_file.expand_specifiers(unit.value("Timer", "Unit"), specifiers)
+        or f"{name.rpartition('.')[0]}.service",
+        calendars=tuple(calendars),
+        spans=tuple(spans),
+        is_persistent=reader.boolean("Persistent", False),
+        delay_s_max=reader.span("RandomizedDelaySec", 0.0),
+        remain_after_elapse=reader.boolean("RemainAfterElapse", True),
+        warnings=tuple(reader.warnings),
+    )
+
+
+def next_due(spec: TimerSpec, past: Past, now: float, zone: datetime.tzinfo | None = None) -> float | None:
+    """In Unix seconds, perhaps already past; None when it is never due again."""
+    return min(_dues(spec, past, now, zone), default=None)
+
+
+def _dues(spec: TimerSpec, past: Past, now: float, zone: datetime.tzinfo | None) -> Iterator[float]:
+    for calendar in spec.calendars:
+        # One that was missed while the machine was off is due at once if it is persistent.
+        since = past.last_trigger if spec.is_persistent and past.last_trigger else now
+        moment = calendar.next_after(datetime.datetime.fromtimestamp(since, zone).astimezone(zone))
+        if moment is not None:
+            yield moment.timestamp()
+    for key, span_s in spec.spans:
+        base = past.from_when.get(key, 0.0)
+        if key in _ONCE:
+            # Each is due once: what it has triggered it does not trigger again. OnActiveSec= cannot have been missed.
+            if base and base + span_s > past.last_trigger:
+                yield base + span_s
+        elif base:
+            yield max(base, past.last_trigger) + span_s

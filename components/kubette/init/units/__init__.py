@@ -1,0 +1,1 @@
+"""The states of loaded units, and the jobs that change them."""

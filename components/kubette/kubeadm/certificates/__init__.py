@@ -1,0 +1,1 @@
+"""Makes, checks and renews certificates, keys and kubeconfig files."""

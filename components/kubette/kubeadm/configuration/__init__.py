@@ -1,0 +1,1 @@
+"""Reads, checks and migrates kubeadm's configuration."""

@@ -1,0 +1,329 @@
+"""Pure: what kubeadm was asked to build, validated once.
+
+`Cluster` is upstream's ClusterConfiguration, `Local` the part of InitConfiguration/JoinConfiguration that is about this
+machine.
+"""
+
+import ipaddress
+import re
+from collections.abc import Iterable, Iterator, Mapping
+from dataclasses import dataclass, field, replace
+from typing import Any
+
+from kubette.kubeadm.configuration import feature_gates, schemas, validation
+from kubette.kubeadm.control_plane import images
+from kubette.stdx.mappings import get_in
+
+API_PORT = 6443
+KUBERNETES_DIR = "/etc/kubernetes"
+PKI_DIR = "/etc/kubernetes/pki"
+MANIFESTS_DIR = "/etc/kubernetes/manifests"
+ETCD_DATA_DIR = "/var/lib/etcd"
+KUBELET_DIR = "/var/lib/kubelet"
+CRI_SOCKET = "unix:///var/run/containerd/containerd.sock"  # where upstream looks; /var/run is /run
+ENCRYPTION_ALGORITHMS = ("RSA-2048", "RSA-3072", "RSA-4096", "ECDSA-P256", "ECDSA-P384")  # the first is the default
+DEFAULT_TOKEN_TTL_S = 24 * 3600.0
+CONTROL_PLANE_TAINT = {"effect": "NoSchedule", "key": "node-role.kubernetes.io/control-plane"}
+
+_TOKEN = re.compile(r"([a-z0-9]{6})\.([a-z0-9]{16})")
+_CA_HASH = re.compile(r"sha256:[0-9a-fA-F]{64}")
+
+
+class ConfigError(Exception):
+    """The request cannot be carried out; the text is what kubeadm prints."""
+
+
+Arguments = tuple[tuple[str, str], ...]
+"""Flags by name and value; one that is given several times is passed on as often."""
+
+
+def arguments(listed: Iterable[Mapping[str, str]] | None) -> Arguments:
+    """What `extraArgs` says."""
+    return tuple((each["name"], each["value"]) for each in listed or ())
+
+
+def command_flags(defaults: Mapping[str, str], extra: Arguments = ()) -> list[str]:
+    """The flags of a command line: a name among the extra ones replaces the default; by name and value, as kubeadm
+    orders them.
+    """
+    named = {name for name, _ in extra}
+    return [
+        f"--{name}={value}"
+        for name, value in sorted([*((n, v) for n, v in defaults.items() if n not in named), *extra])
+    ]
+
+
+def refuse(problems: Iterable[str]) -> None:
+    """Raises ConfigError that names them all, if there are any."""
+    found = list(dict.fromkeys(problems))
+    if found:
+        raise ConfigError(found[0] if len(found) == 1 else f"[{', '.join(found)}]")
+
+
+@dataclass(frozen=True, slots=True)
+class Cluster:
+    """The same on every machine of the cluster; stored in the ConfigMap `kubeadm-config`."""
+
+    kubernetes_version: str
+    cluster_name: str = "kubernetes"
+    control_plane_endpoint: str = ""
+    pod_subnet: str = ""
+    service_subnet: str = "10.96.0.0/12"
+    dns_domain: str = "cluster.local"
+    image_repository: str = images.REPOSITORY
+    api_server_cert_sans: tuple[str, ...] = ()
+    certificates_dir: str = PKI_DIR
+    ca_validity: str = "87600h0m0s"
+    certificate_validity: str = "8760h0m0s"
+    encryption_algorithm: str = ENCRYPTION_ALGORITHMS[0]
+    feature_gates: Mapping[str, bool] = field(default_factory=dict)
+    # etcd that is not kubeadm's: endpoints, caFile, certFile, keyFile (`etcd.external`).
+    etcd_external: Mapping[str, Any] = field(default_factory=dict)
+    # What --config says of single components, in v1beta4's form: apiServer, controllerManager, scheduler, etcd (the
+    # local one), dns, proxy.
+    components: Mapping[str, Mapping[str, Any]] = field(default_factory=dict)
+
+    def extra_args(self, component: str) -> Arguments:
+        """Flags that overrule ours."""
+        return arguments(self.components.get(component, {}).get("extraArgs"))
+
+    def extra_volumes(self, component: str) -> list[Mapping[str, Any]]:
+        return list(self.components.get(component, {}).get("extraVolumes") or ())
+
+    def extra_envs(self, component: str) -> list[Mapping[str, Any]]:
+        return sorted(self.components.get(component, {}).get("extraEnvs") or (), key=lambda one: str(one["name"]))
+
+    @property
+    def key_algorithm(self) -> str:
+        return "ECDSA-P256" if self.feature_gates.get(feature_gates.ECDSA) else self.encryption_algorithm
+
+    @property
+    def has_local_kubelets(self) -> bool:
+        """Whether the kubelet of a control plane asks the API server beside it: through the balancer it may meet an
+        older one.
+        """
+        return self.feature_gates.get(feature_gates.LOCAL_KUBELET, images.minor_of(self.kubernetes_version) >= 33)
+
+    @property
+    def is_rootless(self) -> bool:
+        """Whether the static Pods of the control plane run as users of their own."""
+        return bool(self.feature_gates.get(feature_gates.ROOTLESS))
+
+    @property
+    def etcd_data_dir(self) -> str:
+        return str(self.components.get("etcd", {}).get("dataDir") or ETCD_DATA_DIR)
+
+    def image_of(self, component: str) -> tuple[str, str]:
+        """(repository, tag) of etcd's or dns's image where the configuration names them."""
+        wanted = self.components.get(component, {})
+        return str(wanted.get("imageRepository") or ""), str(wanted.get("imageTag") or "")
+
+    def required_images(self) -> list[str]:
+        """What `kubeadm config images list` prints, in its order."""
+        version = self.kubernetes_version
+        repository = self.image_repository
+        own = [*images.CONTROL_PLANE, *([] if self.disabled("proxy") else ["kube-proxy"])]
+        return [
+            *(images.component(name, version, repository) for name in own),
+            *([] if self.disabled("dns") else [images.coredns(version, repository, *self.image_of("dns"))]),
+            images.pause(version, repository),
+            *([] if self.etcd_external else [images.etcd(version, repository, *self.image_of("etcd"))]),
+        ]
+
+    def external_etcd_files(self) -> list[str]:
+        """Its CA, and the API server's certificate and key for it; none without TLS."""
+        return [
+            path
+            for path in (str(self.etcd_external.get(name) or "") for name in ("caFile", "certFile", "keyFile"))
+            if path
+        ]
+
+    def disabled(self, addon: str) -> bool:
+        return bool(self.components.get(addon, {}).get("disabled"))
+
+    def settled(self, bind_port: int = API_PORT) -> "Cluster":
+        """With what follows from the rest filled in, and checked. Raises ConfigError in upstream's words."""
+        endpoint = self.control_plane_endpoint
+        if against := self._against_version() or validation.endpoint(endpoint):
+            raise ConfigError(against)
+        found = replace(
+            self,
+            control_plane_endpoint=f"{endpoint}:{bind_port}" if endpoint and ":" not in endpoint else endpoint,
+            # balancers of clouds have capitals in their names
+            api_server_cert_sans=tuple(name.lower() for name in self.api_server_cert_sans),
+        )
+        refuse(found._problems())
+        return found
+
+    def _against_version(self) -> str:
+        found = re.fullmatch(r"v1\.(\d+)\.\d+(-[\w.]+)?", self.kubernetes_version)
+        known = images.supported_minors()
+        if found is None:
+            wrong = self.kubernetes_version.removeprefix("v")
+            return (
+                f'version "{wrong}" doesn\'t match patterns for neither semantic version nor labels '
+                "(stable, latest, ...)"
+            )
+        if int(found[1]) < known[0]:
+            return (
+                "this version of kubeadm only supports deploying clusters with the control plane version >= "
+                f"1.{known[0]}.0. Current version: {self.kubernetes_version}"
+            )
+        if int(found[1]) > known[-1]:
+            return (
+                "Kubernetes version is greater than kubeadm version. Please consider to upgrade kubeadm. "
+                f"Kubernetes version: {self.kubernetes_version[1:]}. Kubeadm version: 1.{known[-1]}.x"
+            )
+        return ""
+
+    def _problems(self) -> Iterator[str]:
+        yield from validation.subdomain("networking.dnsDomain", self.dns_domain)
+        yield from validation.service_subnet("networking.serviceSubnet", self.service_subnet)
+        manager = dict(self.extra_args("controllerManager"))
+        if self.pod_subnet and manager.get("allocate-node-cidrs") != "false":
+            mask = manager.get("node-cidr-mask-size-ipv4") or manager.get("node-cidr-mask-size") or "24"
+            yield from validation.pod_subnet(
+                "networking.podSubnet", self.pod_subnet, int(mask) if mask.isdigit() else 24
+            )
+        yield from validation.alternative_names("apiServer.certSANs", self.api_server_cert_sans)
+        yield from validation.absolute("certificatesDir", self.certificates_dir)
+        yield from feature_gates.problems(self.feature_gates, images.minor_of(self.kubernetes_version))
+        yield from validation.repository("imageRepository", self.image_repository)
+        if self.etcd_external:
+            yield from validation.external_etcd(self.etcd_external)
+        else:
+            yield from validation.absolute("etcd.local.dataDir", self.etcd_data_dir)
+            for name in ("serverCertSANs", "peerCertSANs"):
+                yield from validation.alternative_names(
+                    f"etcd.local.{name}", tuple(self.components.get("etcd", {}).get(name) or ())
+                )
+        if self.encryption_algorithm not in ENCRYPTION_ALGORITHMS:
+            wrong = self.encryption_algorithm
+            known = " ".join(sorted(ENCRYPTION_ALGORITHMS))
+            yield validation.invalid(
+                "encryptionAlgorithm", wrong, f'Invalid encryption algorithm "{wrong}". Must be one of [{known}]'
+            )
+        yield from validation.positive("caCertificateValidityPeriod", self.ca_validity)
+        yield from validation.positive("certificateValidityPeriod", self.certificate_validity)
+
+    @property
+    def service_ip(self) -> str:
+        """The ClusterIP of the service `kubernetes`."""
+        return str(ipaddress.ip_network(self.service_subnet, strict=False)[1])
+
+    @property
+    def dns_ip(self) -> str:
+        return str(ipaddress.ip_network(self.service_subnet, strict=False)[10])
+
+    def to_dict(self) -> dict[str, Any]:
+        """The ClusterConfiguration document, kubeadm.k8s.io/v1beta4."""
+        parts = {name: dict(part) for name, part in self.components.items()}
+        sans = {"certSANs": list(self.api_server_cert_sans)} if self.api_server_cert_sans else {}
+        document: dict[str, Any] = {
+            "apiServer": parts.get("apiServer", {}) | sans,
+            "apiVersion": "kubeadm.k8s.io/v1beta4",
+            "caCertificateValidityPeriod": self.ca_validity,
+            "certificateValidityPeriod": self.certificate_validity,
+            "certificatesDir": self.certificates_dir,
+            "clusterName": self.cluster_name,
+            "controllerManager": parts.get("controllerManager", {}),
+            "dns": parts.get("dns", {}),
+            "encryptionAlgorithm": self.encryption_algorithm,
+            "etcd": {"external": dict(self.etcd_external)}
+            if self.etcd_external
+            else {"local": parts.get("etcd", {}) | {"dataDir": self.etcd_data_dir}},
+            "imageRepository": self.image_repository,
+            "kind": "ClusterConfiguration",
+            "kubernetesVersion": self.kubernetes_version,
+            "networking": {"dnsDomain": self.dns_domain, "serviceSubnet": self.service_subnet},
+            "proxy": parts.get("proxy", {}),
+            "scheduler": parts.get("scheduler", {}),
+        }
+        if self.feature_gates:
+            document["featureGates"] = dict(self.feature_gates)
+        if self.control_plane_endpoint:
+            document["controlPlaneEndpoint"] = self.control_plane_endpoint
+        if self.pod_subnet:
+            document["networking"]["podSubnet"] = self.pod_subnet
+        return document
+
+    @classmethod
+    def from_dict(cls, document: dict[str, Any]) -> "Cluster":
+        """From what `to_dict` stored, or the document of a checked `--config` file."""
+        if document.get("apiVersion") == "kubeadm.k8s.io/v1beta3":
+            document = schemas.to_latest(document, "v1beta3")
+        networking = document.get("networking") or {}
+        api_server = dict(document.get("apiServer") or {})
+        sans = tuple(api_server.pop("certSANs", None) or ())
+        parts = {name: document.get(name) for name in ("controllerManager", "scheduler", "dns", "proxy")}
+        parts |= {"apiServer": api_server, "etcd": get_in(document, "etcd", "local")}
+        return cls(
+            kubernetes_version=document["kubernetesVersion"],
+            cluster_name=document.get("clusterName") or "kubernetes",
+            control_plane_endpoint=document.get("controlPlaneEndpoint") or "",
+            pod_subnet=networking.get("podSubnet") or "",
+            service_subnet=networking.get("serviceSubnet") or "10.96.0.0/12",
+            dns_domain=networking.get("dnsDomain") or "cluster.local",
+            image_repository=document.get("imageRepository") or images.REPOSITORY,
+            api_server_cert_sans=sans,
+            certificates_dir=document.get("certificatesDir") or PKI_DIR,
+            ca_validity=document.get("caCertificateValidityPeriod") or "87600h0m0s",
+            certificate_validity=document.get("certificateValidityPeriod") or "8760h0m0s",
+            encryption_algorithm=document.get("encryptionAlgorithm") or ENCRYPTION_ALGORITHMS[0],
+            feature_gates=document.get("featureGates") or {},
+            etcd_external=get_in(document, "etcd", "external") or {},
+            components={name: part for name, part in parts.items() if part},
+        )
+
+
+@dataclass(frozen=True, slots=True)
+class Local:
+    """This machine: its name, address and how its kubelet is started."""
+
+    node_name: str
+    advertise_address: str
+    bind_port: int = API_PORT
+    cri_socket: str = CRI_SOCKET
+    ignore_preflight_errors: frozenset[str] = field(default_factory=frozenset)
+    # None: a control plane gets its usual taint, a worker none.
+    taints: tuple[Mapping[str, str], ...] | None = None
+    kubelet_extra_args: Arguments = ()
+    image_pull_policy: str = "IfNotPresent"
+    image_pull_serial: bool = True
+
+    def registered_taints(self, *, control_plane: bool) -> list[dict[str, str]]:
+        """The taints of this machine's Node."""
+        if self.taints is not None:
+            return [dict(taint) for taint in self.taints]
+        return [dict(CONTROL_PLANE_TAINT)] if control_plane else []
+
+    def endpoint(self, cluster: Cluster) -> str:
+        """`host:port` that clients of the cluster use: the shared endpoint if there is one."""
+        endpoint = cluster.control_plane_endpoint
+        if not endpoint:
+            return f"{self.advertise_address}:{self.bind_port}"
+        return endpoint if ":" in endpoint else f"{endpoint}:{self.bind_port}"
+
+    def local_endpoint(self) -> str:
+        """The API server of this machine itself."""
+        return f"{self.advertise_address}:{self.bind_port}"
+
+
+def parse_token(token: str) -> tuple[str, str]:
+    """(id, secret). Raises ConfigError."""
+    match = _TOKEN.fullmatch(token)
+    if match is None:
+        raise ConfigError(
+            f'the bootstrap token "{token}" was not of the form "\\\\A([a-z0-9]{{6}})\\\\.([a-z0-9]{{16}})\\\\z"'
+        )
+    return match[1], match[2]
+
+
+def check_ca_hashes(hashes: list[str]) -> None:
+    """Raises ConfigError for a pin that is not `sha256:<hex>`."""
+    for text in hashes:
+        if not _CA_HASH.fullmatch(text):
+            raise ConfigError(
+                f'discovery.bootstrapToken.caCertHashes: Invalid value: "{text}": invalid public key hash, expected '
+                '"format:hex-value"'
+            )

@@ -1,0 +1,256 @@
+"""Pure: the file of `--config`: read, checked strictly, brought to v1beta4; and the defaults that `config print` shows.
+
+Every field that is read means something; a value that this kubeadm cannot carry out is refused by name, never read and
+forgotten.
+"""
+
+from collections.abc import Iterator
+from dataclasses import dataclass, field
+from typing import Any
+
+from kubette.api import releases
+from kubette.api.releases import Release
+from kubette.kubeadm.configuration import config, schemas, timeouts, validation
+from kubette.kubeadm.configuration.config import API_PORT, Cluster, ConfigError
+from kubette.stdx import go_yaml, nesting
+from kubette.stdx.mappings import get_in
+
+_COMPONENT_API_VERSIONS = {
+    "KubeletConfiguration": "kubelet.config.k8s.io/v1beta1",
+    "KubeProxyConfiguration": "kubeproxy.config.k8s.io/v1alpha1",
+}
+PULL_POLICIES = ("Always", "IfNotPresent", "Never")
+DEFAULT_VERSION = "stable-1"
+PLACEHOLDER_TOKEN = "abcdef.0123456789abcdef"
+
+
+@dataclass(frozen=True, slots=True)
+class Documents:
+    """The documents of a file by kind, kubeadm's own in v1beta4."""
+
+    by_kind: dict[str, dict[str, Any]]
+    warnings: list[str] = field(default_factory=list)
+    unknown: list[str] = field(default_factory=list)  # documents that are for somebody else, as Go shows what they are
+
+    def cluster(self, own: Release | None = None) -> Cluster:
+        """Of a kubeadm of release `own`. Raises ConfigError for values that no cluster can have."""
+        document = dict(self.by_kind.get("ClusterConfiguration") or {})
+        document["kubernetesVersion"] = resolve_version(document.get("kubernetesVersion") or DEFAULT_VERSION, own)
+        endpoint = get_in(self.by_kind, "InitConfiguration", "localAPIEndpoint") or {}
+        return Cluster.from_dict(document).settled(endpoint.get("bindPort") or API_PORT)
+
+
+def resolve_version(text: str, own: Release | None = None) -> str:
+    """`v1.37.0` for itself, `1.37.0`, and the labels stable, stable-1, stable-1.37, latest, latest-1.37 of the release
+    list.
+
+    A kubeadm of release `own` installs no newer minor: there the newest stable one is the newest of its own.
+    """
+    label, _, line = text.partition("-")
+    if label not in ("stable", "latest"):
+        return text if text.startswith("v") else f"v{text}"
+    try:
+        found = releases.latest(None if line in ("", "1") else f"v{line}")
+        return str(releases.latest(own.line) if own and label == "stable" and found.minor > own.minor else found)
+    except ValueError:
+        raise ConfigError(
+            f'could not fetch a Kubernetes version from the list of releases: no release for label "{text}"'
+        ) from None
+
+
+def load(text: str, newest: str = schemas.LATEST, path: str = "") -> Documents:
+    """`newest`: the version that this kubeadm writes; `path`: whose text it is.
+
+    Raises ConfigError for what is not a configuration, in the words of strict decoding.
+    """
+    try:
+        parts = go_yaml.load_all(text, strict=True)
+    except go_yaml.YamlError as error:
+        raise ConfigError(f"{path and f'{path}: '}error converting YAML to JSON: {error}") from error
+    if any(map(nesting.is_too_deep, parts)):
+        raise ConfigError(f"{path or 'the configuration'} is {nesting.TOO_DEEP}")
+    found: dict[str, dict[str, Any]] = {}
+    warnings: list[str] = []
+    unknown: list[str] = []
+    wait = ""
+    for part in parts:
+        kind, group, version = _identify(part)
+        if kind in found:
+            raise ConfigError(f'invalid configuration: kind "{kind}" is specified twice in YAML file')
+        if group == schemas.GROUP and kind in schemas.KINDS:
+            if version > newest and version in schemas.VERSIONS:
+                raise ConfigError(
+                    f'experimental API spec: "{group}/{version}" (kind: "{kind}") is not allowed. '
+                    "You can use the --allow-experimental-api flag if the command supports it."
+                )
+            if version != newest:
+                warnings.append(
+                    f'your configuration file uses a deprecated API spec: "{group}/{version}" (kind: '
+                    f'"{kind}"). Please use '
+                    "'kubeadm config migrate --old-config old-config-file --new-config new-config-file', "
+                    "which will write the new, similar spec using a newer API version."
+                )
+            if version not in schemas.versions_of(kind):
+                raise ConfigError(f'no kind "{kind}" is registered for version "{group}/{version}"')
+            found[kind] = _decode(part, kind, version)
+            warnings += _validity_warnings(part)
+            wait = wait or get_in(part, "apiServer", "timeoutForControlPlane", default="")
+        elif (supported := _COMPONENT_API_VERSIONS.get(kind, "")).startswith(f"{group}/"):
+            if part["apiVersion"] != supported:
+                raise ConfigError(
+                    f'unsupported apiVersion "{part["apiVersion"]}", '
+                    f'you may have to do manual conversion to "{supported}" and run kubeadm again'
+                )
+            found[kind] = part
+        else:
+            warnings.append(
+                f"[config] WARNING: Ignored configuration document with GroupVersionKind {group}/{version}, Kind={kind}"
+            )
+            unknown.append(f'schema.GroupVersionKind{{Group:"{group}", Version:"{version}", Kind:"{kind}"}}')
+    if not found:
+        raise ConfigError(
+            "no InitConfiguration, ClusterConfiguration or JoinConfiguration kind was found in the YAML file"
+        )
+    if wait:  # v1beta4 has it among the timeouts of the InitConfiguration
+        init = found.setdefault(
+            "InitConfiguration", {"apiVersion": f"{schemas.GROUP}/{schemas.LATEST}", "kind": "InitConfiguration"}
+        )
+        init["timeouts"] = {"controlPlaneComponentHealthCheck": wait} | (init.get("timeouts") or {})
+    return Documents(found, warnings, unknown)
+
+
+def _identify(part: Any) -> tuple[str, str, str]:
+    if (
+        not isinstance(part, dict)
+        or not isinstance(part.get("kind"), str)
+        or not isinstance(part.get("apiVersion"), str)
+    ):
+        raise ConfigError("invalid configuration: kind and apiVersion is mandatory information that must be specified")
+    group, _, version = part["apiVersion"].rpartition("/")
+    if group == schemas.GROUP and version in schemas.LAST_READ_BY:
+        raise ConfigError(
+            f'your configuration file uses an old API spec: "{part["apiVersion"]}" (kind: "{part["kind"]}"). '
+            f"Please use kubeadm {schemas.LAST_READ_BY[version]} instead and run "
+            "'kubeadm config migrate --old-config old-config-file --new-config new-config-file', which will write the "
+            "new, similar spec using a newer API version."
+        )
+    return part["kind"], group, version
+
+
+def _decode(part: dict[str, Any], kind: str, version: str) -> dict[str, Any]:
+    problems = schemas.problems(part, version, kind)
+    if problems:
+        identity = f'schema.GroupVersionKind{{Group:"{schemas.GROUP}", Version:"{version}", Kind:"{kind}"}}'
+        raise ConfigError(f"error unmarshaling configuration {identity}: strict decoding error: {', '.join(problems)}")
+    if get_in(part, "etcd", "local") is not None and part["etcd"].get("external") is not None:
+        raise ConfigError('etcd: Invalid value: "": .Etcd.Local and .Etcd.External are mutually exclusive')
+    config.refuse(_problems(part))
+    return schemas.to_latest(part, version)
+
+
+_ARGUMENT_PATHS = (
+    "apiServer.extraArgs",
+    "controllerManager.extraArgs",
+    "scheduler.extraArgs",
+    "etcd.local.extraArgs",
+    "nodeRegistration.kubeletExtraArgs",
+)
+
+
+def _validity_warnings(part: dict[str, Any]) -> Iterator[str]:
+    leaf = part.get("certificateValidityPeriod") or ""
+    authority = part.get("caCertificateValidityPeriod") or ""
+    for warning in validation.validity_warnings(leaf, authority):
+        yield f"WARNING: {warning}"
+
+
+def _problems(part: dict[str, Any]) -> Iterator[str]:
+    for owner in ("nodeRegistration", "apply", "node"):
+        policy = get_in(part, owner, "imagePullPolicy")
+        if policy and policy not in PULL_POLICIES:
+            yield validation.invalid(f"{owner}.imagePullPolicy", policy, "invalid pull policy")
+    for path in _ARGUMENT_PATHS:
+        yield from validation.extra_args(path, get_in(part, *path.split(".")))
+    for path in ("dns.imageRepository", "etcd.local.imageRepository"):
+        if repository := get_in(part, *path.split(".")):
+            yield from validation.repository(path, repository)
+    for index, token in enumerate(part.get("bootstrapTokens") or ()):
+        yield from validation.token_settings(f"bootstrapTokens[{index}]", token or {})
+    authority = part.get("caCertPath")
+    if authority and not (authority.startswith("/") and authority.endswith(".crt")):
+        yield validation.invalid("caCertPath", authority, "the ca certificate path must be an absolute path")
+    for index, flag in enumerate(part.get("unmountFlags") or ()):
+        if flag not in schemas.UNMOUNT_FLAGS:
+            yield validation.invalid("unmountFlags", f"index {index}", f"unknown unmount flag {flag}")
+
+
+def registration(name: str) -> dict[str, Any]:
+    return {
+        "criSocket": config.CRI_SOCKET,
+        "imagePullPolicy": "IfNotPresent",
+        "imagePullSerial": True,
+        "name": name,
+        "taints": None,
+    }
+
+
+def init_defaults(kubernetes_version: str) -> list[dict[str, Any]]:
+    """InitConfiguration and ClusterConfiguration of `kubeadm config print init-defaults`."""
+    token = {
+        "groups": ["system:bootstrappers:kubeadm:default-node-token"],
+        "token": PLACEHOLDER_TOKEN,
+        "ttl": "24h0m0s",
+    }
+    init = {
+        "apiVersion": f"{schemas.GROUP}/{schemas.LATEST}",
+        "bootstrapTokens": [token | {"usages": ["signing", "authentication"]}],
+        "kind": "InitConfiguration",
+        "localAPIEndpoint": {"advertiseAddress": "1.2.3.4", "bindPort": config.API_PORT},
+        "nodeRegistration": registration("node"),
+        "timeouts": timeouts.DEFAULTS,
+    }
+    cluster = Cluster(
+        f"v{releases.parse(kubernetes_version).major}.{releases.parse(kubernetes_version).minor}.0"
+    ).to_dict()
+    return [init, cluster | {"kubernetesVersion": cluster["kubernetesVersion"].removeprefix("v")}]
+
+
+def join_defaults(node_name: str) -> list[dict[str, Any]]:
+    """JoinConfiguration of `kubeadm config print join-defaults`."""
+    token = {"apiServerEndpoint": "kube-apiserver:6443", "token": PLACEHOLDER_TOKEN, "unsafeSkipCAVerification": True}
+    return [
+        {
+            "apiVersion": f"{schemas.GROUP}/{schemas.LATEST}",
+            "caCertPath": f"{config.PKI_DIR}/ca.crt",
+            "discovery": {"bootstrapToken": token, "tlsBootstrapToken": PLACEHOLDER_TOKEN},
+            "kind": "JoinConfiguration",
+            "nodeRegistration": registration(node_name),
+            "timeouts": timeouts.DEFAULTS,
+        }
+    ]
+
+
+def reset_defaults() -> list[dict[str, Any]]:
+    """ResetConfiguration of `kubeadm config print reset-defaults`."""
+    head = {"apiVersion": f"{schemas.GROUP}/{schemas.LATEST}", "kind": "ResetConfiguration"}
+    return [head | {"certificatesDir": config.PKI_DIR, "criSocket": config.CRI_SOCKET, "timeouts": timeouts.DEFAULTS}]
+
+
+def upgrade_defaults() -> list[dict[str, Any]]:
+    """UpgradeConfiguration of `kubeadm config print upgrade-defaults`."""
+    work = {"certificateRenewal": True, "etcdUpgrade": True, "imagePullPolicy": "IfNotPresent", "imagePullSerial": True}
+    head = {"apiVersion": f"{schemas.GROUP}/{schemas.LATEST}", "kind": "UpgradeConfiguration"}
+    return [
+        head
+        | {"apply": work, "diff": {}, "node": dict(work), "plan": {"etcdUpgrade": True}, "timeouts": timeouts.DEFAULTS}
+    ]
+
+
+def dump(documents: list[dict[str, Any]], version: str = schemas.LATEST) -> str:
+    """As the kubeadm that writes this version prints them: keys in order, one after the other."""
+    waits = dict(timeouts.DEFAULTS)
+    texts = []
+    for document in documents:
+        waits |= document.get("timeouts") or {}  # InitConfiguration's are for the ClusterConfiguration that follows it
+        texts.append(go_yaml.dump(schemas.to_version(document, version, waits)))
+    return "---\n".join(texts)

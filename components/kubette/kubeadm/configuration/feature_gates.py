@@ -1,0 +1,104 @@
+"""Pure: kubeadm's feature gates, which there are in a release and what they may be set to (upstream: app/features).
+
+A gate that is set to what it is anyway changes nothing. PublicKeysECDSA is the older spelling of
+`encryptionAlgorithm: ECDSA-P256`; it, ControlPlaneKubeletLocalMode and RootlessControlPlane may be either. The other
+value of any other gate is refused: this kubeadm has one way to do it.
+"""
+
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass
+
+from kubette.component_base.cli import flags
+from kubette.component_base.upstream import support
+
+
+@dataclass(frozen=True, slots=True)
+class Gate:
+    """`stages`: the minor from which on, how mature, and whether it is on by default.
+
+    `until` is the last minor that has it.
+    """
+
+    stages: tuple[tuple[int, str, bool], ...]
+    until: int = 99
+
+    def at(self, minor: int) -> tuple[str, bool] | None:
+        """(stage, default)."""
+        reached = [stage[1:] for stage in self.stages if stage[0] <= minor <= self.until]
+        return reached[-1] if reached else None
+
+
+ECDSA = "PublicKeysECDSA"
+LOCAL_KUBELET = "ControlPlaneKubeletLocalMode"
+ROOTLESS = "RootlessControlPlane"
+REFUSAL = "this feature cannot be switched"
+_BOTH_WAYS = {ECDSA, LOCAL_KUBELET, ROOTLESS}
+GATES = {
+    LOCAL_KUBELET: Gate(((31, "ALPHA", False), (33, "BETA", True), (35, "", True)), until=35),
+    "EtcdLearnerMode": Gate(((27, "ALPHA", False), (29, "BETA", True), (32, "", True)), until=32),
+    "NodeLocalCRISocket": Gate(((32, "ALPHA", False), (34, "BETA", True), (36, "", True)), until=36),
+    ECDSA: Gate(((30, "DEPRECATED", False),), until=36),
+    ROOTLESS: Gate(((22, "ALPHA", False),)),
+    "UpgradeAddonsBeforeControlPlane": Gate(((28, "DEPRECATED", False),), until=31),
+    "WaitForAllControlPlaneComponents": Gate(((30, "ALPHA", False), (33, "BETA", True), (34, "", True)), until=34),
+}
+_ADVICE = {
+    ECDSA: "The PublicKeysECDSA feature gate is deprecated and will be removed when v1beta3 is removed. "
+    "v1beta4 supports a new option 'ClusterConfiguration.EncryptionAlgorithm'.",
+}
+
+
+def fixed() -> list[str]:
+    """Return the gates that may be set to their default only."""
+    return sorted(set(GATES) - _BOTH_WAYS)
+
+
+def explained(minor: int) -> str:
+    """What --help says of --feature-gates."""
+    options = [
+        f"{name}=true|false ({f'{found[0]} - ' if found[0] else ''}default={str(found[1]).lower()})"
+        for name, gate in sorted(GATES.items())
+        if (found := gate.at(minor))
+    ]
+    return "\n".join(
+        ("A set of key=value pairs that describe feature gates for various features. Options are:", *options)
+    )
+
+
+def parse(text: str, minor: int) -> dict[str, bool]:
+    """Raises ValueError in upstream's words."""
+    found = {}
+    for part in filter(None, text.split(",")):
+        name, separator, value = (word.strip() for word in part.partition("="))
+        if not separator:
+            raise ValueError(f"missing bool value for feature-gate key:{part}")
+        if name not in GATES or GATES[name].at(minor) is None:
+            raise ValueError(f"unrecognized feature-gate key: {name}")
+        try:
+            found[name] = flags.parse_bool(value)
+        except ValueError:
+            raise ValueError(f"invalid value {value} for feature-gate key: {name}, use true|false instead") from None
+    return found
+
+
+def outdated(wanted: Mapping[str, bool], minor: int) -> Iterator[str]:
+    """What an upgrade says of gates that a cluster was made with."""
+    for name in sorted(wanted):
+        if name not in GATES or GATES[name].at(minor) is None:
+            yield f"Unknown feature gate flag: {name}"
+        elif name in _ADVICE:
+            yield _ADVICE[name]
+
+
+def problems(wanted: Mapping[str, bool], minor: int) -> Iterator[str]:
+    """What is wrong with the gates of a configuration."""
+    for name, value in wanted.items():
+        known = GATES[name].at(minor) if name in GATES else None
+        if known is None:
+            shown = " ".join(f"{each}:{str(on).lower()}" for each, on in sorted(wanted.items()))
+            yield f'featureGates: Invalid value: "map[string]bool{{{shown}}}": {name} is not a valid feature name.'
+        elif value != known[1] and name not in _BOTH_WAYS:
+            yield (
+                f'featureGates.{name}: Unsupported value: "{str(value).lower()}": supported values: '
+                f'"{str(known[1]).lower()}" (it is {support.refusal(REFUSAL)})'
+            )

@@ -1,0 +1,97 @@
+"""Pure: what the kubelet of a kubeadm cluster is told (upstream: cmd/kubeadm/app/componentconfigs/kubelet.go)."""
+
+from typing import Any
+
+from kubette.kubeadm.configuration import config
+from kubette.kubeadm.configuration.config import Cluster, Local
+from kubette.kubeadm.control_plane import images
+
+# The two flags of every kubelet that went away: since v1.34 a file has the runtime's socket, v1.35's kubelet leaves the
+# pause image to the runtime.
+ENDPOINT = "container-runtime-endpoint"
+PAUSE_IMAGE = "pod-infra-container-image"
+ENDPOINT_UNTIL_MINOR = 34
+PAUSE_IMAGE_UNTIL_MINOR = 35
+
+
+def kubelet_configuration(cluster: Cluster) -> dict[str, Any]:
+    """The KubeletConfiguration shared by all machines; stored in the ConfigMap `kubelet-config`.
+
+    What is nothing here is a field that who edits it finds at its place: the kubelet takes its own default for it.
+    """
+    return {
+        "apiVersion": "kubelet.config.k8s.io/v1beta1",
+        "authentication": {
+            "anonymous": {"enabled": False},
+            "webhook": {"cacheTTL": "0s", "enabled": True},
+            "x509": {"clientCAFile": f"{cluster.certificates_dir}/ca.crt"},
+        },
+        "authorization": {"mode": "Webhook", "webhook": {"cacheAuthorizedTTL": "0s", "cacheUnauthorizedTTL": "0s"}},
+        "cgroupDriver": "cgroupfs",
+        "clusterDNS": [cluster.dns_ip],
+        "clusterDomain": cluster.dns_domain,
+        "containerRuntimeEndpoint": "",
+        "cpuManagerReconcilePeriod": "0s",
+        **({"crashLoopBackOff": {}} if images.minor_of(cluster.kubernetes_version) >= 32 else {}),
+        "evictionPressureTransitionPeriod": "0s",
+        "fileCheckFrequency": "0s",
+        "healthzBindAddress": "127.0.0.1",
+        "healthzPort": 10248,
+        "httpCheckFrequency": "0s",
+        "imageMaximumGCAge": "0s",
+        "imageMinimumGCAge": "0s",
+        "kind": "KubeletConfiguration",
+        "logging": {
+            "flushFrequency": 0,
+            "options": {"json": {"infoBufferSize": "0"}, "text": {"infoBufferSize": "0"}},
+            "verbosity": 0,
+        },
+        "memorySwap": {},
+        "nodeStatusReportFrequency": "0s",
+        "nodeStatusUpdateFrequency": "0s",
+        "rotateCertificates": True,
+        "runtimeRequestTimeout": "0s",
+        "shutdownGracePeriod": "0s",
+        "shutdownGracePeriodCriticalPods": "0s",
+        "staticPodPath": config.MANIFESTS_DIR,
+        "streamingConnectionIdleTimeout": "0s",
+        "syncFrequency": "0s",
+        "volumeStatsAggPeriod": "0s",
+    }
+
+
+def instance(local: Local) -> dict[str, Any]:
+    """What differs from machine to machine; since v1.34 also `/var/lib/kubelet/instance-config.yaml`
+    (NodeLocalCRISocket).
+    """
+    return {
+        "apiVersion": "kubelet.config.k8s.io/v1beta1",
+        "containerRuntimeEndpoint": local.cri_socket,
+        "kind": "KubeletConfiguration",
+    }
+
+
+def kubeadm_flags_env(cluster: Cluster, local: Local, minor: int, *, hostname: str, control_plane: bool) -> str:
+    """`/var/lib/kubelet/kubeadm-flags.env` as the kubeadm of a minor writes it:
+    what differs from machine to machine.
+    """
+    flags = {"hostname-override": local.node_name} if local.node_name != hostname else {}
+    if minor < ENDPOINT_UNTIL_MINOR:
+        flags[ENDPOINT] = local.cri_socket
+    if minor < PAUSE_IMAGE_UNTIL_MINOR:
+        flags[PAUSE_IMAGE] = images.pause(cluster.kubernetes_version, cluster.image_repository)
+    taints = local.registered_taints(control_plane=control_plane)
+    if taints:
+        flags["register-with-taints"] = ",".join(
+            f"{taint['key']}={taint.get('value', '')}:{taint['effect']}" for taint in taints
+        )
+    return f'KUBELET_KUBEADM_ARGS="{" ".join(config.command_flags(flags, local.kubelet_extra_args))}"\n'
+
+
+def without_flag(environment: str, name: str) -> tuple[str, str]:
+    """(the content of kubeadm-flags.env without a flag, the value that it had)."""
+    variable, _, value = environment.strip().partition("=")
+    words = value.strip('"').split()
+    gone = [word for word in words if word.startswith(f"--{name}=")]
+    kept = " ".join(word for word in words if word not in gone)
+    return (f'{variable}="{kept}"\n', gone[-1].partition("=")[2]) if gone else (environment, "")

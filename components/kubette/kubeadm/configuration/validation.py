@@ -1,0 +1,261 @@
+"""Pure: values that a configuration cannot have, in upstream's words (upstream: app/apis/kubeadm/validation).
+
+Each check answers what is wrong, or nothing.
+"""
+
+import ipaddress
+import re
+import string
+from collections.abc import Iterator, Mapping
+from typing import Any
+from urllib.parse import urlsplit
+
+from kubette.apimachinery import names
+from kubette.component_base.cli import flags
+
+_MIN_SERVICES = 10
+_MIN_PODS = 14
+_SERVICE_BITS_MAX = 20
+_NODE_MASK_DIFFERENCE_MAX = 16
+_TOKEN = re.compile(r"[a-z0-9]{6}\.[a-z0-9]{16}")
+_USAGES = ("signing", "authentication")
+_GROUP = r"\Asystem:bootstrappers:[a-z0-9:-]{0,255}[a-z0-9]\Z"
+_YEAR_S = 365 * 86400.0
+_REPOSITORY = re.compile(r"[a-zA-Z0-9][\w.-]*(:\d+)?(/[a-z0-9]+([._-]+[a-z0-9]+)*)*")
+
+
+def invalid(field: str, value: object, reason: str) -> str:
+    shown = value if isinstance(value, int) else f'"{value}"'
+    return f"{field}: Invalid value: {shown}: {reason}"
+
+
+def subdomain(field: str, text: str) -> Iterator[str]:
+    yield from (invalid(field, text, problem) for problem in names.dns1123_subdomain(text))
+
+
+def absolute(field: str, path: str) -> Iterator[str]:
+    if not path.startswith("/"):
+        yield invalid(field, path, "path is not absolute")
+
+
+def repository(field: str, text: str) -> Iterator[str]:
+    if not _REPOSITORY.fullmatch(text):
+        yield invalid(field, text, "invalid image repository format")
+
+
+def port(field: str, number: int) -> Iterator[str]:
+    if not 0 < number < 65536:
+        yield invalid(field, number, "port number is not valid")
+
+
+def endpoint(text: str) -> str:
+    """What is wrong with `host` or `host:port`; nothing is allowed too."""
+    host, _, number = text.partition(":") if text.count(":") == 1 else (text, "", "")
+    if number and not (number.isdigit() and 0 < int(number) < 65536):
+        return f"hostport {text}: port {number} must be a valid number between 1 and 65535, inclusive"
+    if text and not _is_address(host) and names.dns1123_subdomain(host):
+        return f"hostport {text}: host '{host}' must be a valid IP address or a valid RFC-1123 DNS subdomain"
+    return ""
+
+
+def alternative_names(field: str, wanted: tuple[str, ...]) -> Iterator[str]:
+    for name in wanted:
+        as_name = names.dns1123_subdomain(name)
+        as_wildcard = names.wildcard_subdomain(name)
+        if as_name and as_wildcard and not _is_address(name):
+            causes = f"{'; '.join(as_name)}; {'; '.join(as_wildcard)}"
+            yield invalid(
+                field,
+                name,
+                f"altname is not a valid IP address, DNS label or a DNS label with subdomain wildcards: {causes}",
+            )
+
+
+def service_subnet(field: str, text: str) -> Iterator[str]:
+    network = _network(text)
+    if isinstance(network, str):
+        yield invalid(field, text, network)
+        return
+    yield from _size(field, network, _MIN_SERVICES)
+    if network.max_prefixlen - network.prefixlen > _SERVICE_BITS_MAX:
+        least = network.max_prefixlen - _SERVICE_BITS_MAX
+        reason = (
+            f"specified service subnet is too large; for {network.max_prefixlen}-bit addresses, the mask "
+            f"must be >= {least}"
+        )
+        yield invalid(field, network, reason)
+
+
+def pod_subnet(field: str, text: str, node_mask: int) -> Iterator[str]:
+    """Every node gets a part with `node_mask` of it."""
+    network = _network(text)
+    if isinstance(network, str):
+        yield invalid(field, text, network)
+        return
+    yield from _size(field, network, _MIN_PODS)
+    mask = network.prefixlen
+    if mask > node_mask:
+        yield invalid(
+            field,
+            network,
+            f"the size of pod subnet with mask {mask} is smaller than the size of node subnet with mask {node_mask}",
+        )
+    elif node_mask - mask > _NODE_MASK_DIFFERENCE_MAX:
+        yield invalid(
+            field,
+            network,
+            (
+                f"pod subnet mask ({mask}) and node-mask ({node_mask}) difference is greater than "
+                f"{_NODE_MASK_DIFFERENCE_MAX}"
+            ),
+        )
+
+
+def cri_socket(field: str, text: str) -> Iterator[str]:
+    scheme = urlsplit(text).scheme
+    if scheme != "unix":
+        yield invalid(field, text, f'only URL scheme "unix" is supported, got "{scheme}"')
+
+
+def node_registration(name: str, socket: str) -> Iterator[str]:
+    yield from subdomain("nodeRegistration.name", name)
+    yield from cri_socket("nodeRegistration.criSocket", socket)
+
+
+def certificate_key(field: str, text: str) -> Iterator[str]:
+    """64 hexadecimal digits, or nothing."""
+    wrong = next((digit for digit in text if digit not in string.hexdigits), "")
+    if wrong:
+        yield invalid(
+            field, text, f"certificate key decoding error: encoding/hex: invalid byte: U+{ord(wrong):04X} '{wrong}'"
+        )
+    elif len(text) % 2:
+        yield invalid(field, text, "certificate key decoding error: encoding/hex: odd length hex string")
+    elif text and len(text) != 64:
+        yield invalid(
+            field, text, f"invalid certificate key size {len(text) // 2}, the key must be an AES key of size 32"
+        )
+
+
+def _is_address(text: str) -> bool:
+    try:
+        return bool(ipaddress.ip_address(text))
+    except ValueError:
+        return False
+
+
+def _network(text: str) -> ipaddress.IPv4Network | str:
+    """The subnet, or what is wrong with it: upstream's objections, then the one that is ours."""
+    parts = text.split(",")
+    try:
+        found = [ipaddress.ip_network(part, strict=False) for part in parts]
+    except ValueError:
+        found = []
+    if not found or not all("/" in part for part in parts):
+        return "couldn't parse subnet"
+    if len(found) > 2 or len({network.version for network in found}) < len(found):
+        return "expected one (IPv4 or IPv6) CIDR or two CIDRs from each family for dual-stack networking"
+    first = found[0]
+    if len(found) == 2 or isinstance(first, ipaddress.IPv6Network):
+        return "this cluster is IPv4 only: IPv6 and dual-stack networking are not supported"
+    return first
+
+
+def _size(field: str, network: ipaddress.IPv4Network, least: int) -> Iterator[str]:
+    if network.num_addresses < least:
+        yield invalid(
+            field, network, f"subnet with {network.num_addresses} address(es) is too small, the minimum is {least}"
+        )
+
+
+def positive(field: str, duration: str) -> Iterator[str]:
+    try:
+        is_positive = flags.parse_duration(duration) > 0
+    except ValueError:
+        is_positive = False
+    if not is_positive:
+        yield invalid(field, duration, "the value must be a positive duration")
+
+
+def external_etcd(wanted: Mapping[str, Any]) -> Iterator[str]:
+    """`etcd.external` of a ClusterConfiguration."""
+    ca = str(wanted.get("caFile") or "")
+    cert = str(wanted.get("certFile") or "")
+    key = str(wanted.get("keyFile") or "")
+    if bool(cert) != bool(key):
+        yield invalid(
+            "etcd.external", "", "either both or none of .Etcd.External.CertFile and .Etcd.External.KeyFile must be set"
+        )
+    elif cert and not ca:
+        yield invalid(
+            "etcd.external",
+            "",
+            "setting .Etcd.External.CertFile and .Etcd.External.KeyFile requires .Etcd.External.CAFile",
+        )
+    if not wanted.get("endpoints"):
+        yield invalid("etcd.external.endpoints", "", "at least one endpoint must be specified")
+    for url in wanted.get("endpoints") or ():
+        scheme = urlsplit(url).scheme
+        if not scheme and ":" in url.partition("/")[0]:
+            yield invalid(
+                "etcd.external.endpoints",
+                url,
+                f'URL parse error: parse "{url}": first path segment in URL cannot contain colon',
+            )
+            continue
+        if (ca or cert or key) and scheme != "https":
+            yield invalid("etcd.external.endpoints", url, "the URL must be using the HTTPS scheme")
+        if scheme not in ("http", "https"):
+            yield invalid("etcd.external.endpoints", url, "the URL without scheme is not allowed")
+    for name, path in (("caFile", ca), ("certFile", cert), ("keyFile", key)):
+        if path:
+            yield from absolute(f"etcd.external.{name}", path)
+
+
+def extra_args(field: str, arguments: object) -> Iterator[str]:
+    """The list form of `extraArgs`. In the older mapping form every argument has a name."""
+    for index, argument in enumerate(arguments if isinstance(arguments, list) else ()):
+        if not (argument or {}).get("name"):
+            yield invalid(field, f"index {index}", "argument has no name")
+
+
+def token_settings(field: str, token: Mapping[str, Any]) -> Iterator[str]:
+    """An entry of `bootstrapTokens`."""
+    usages = token.get("usages") or _USAGES
+    groups = token.get("groups") or ()
+    shown_groups = ",".join(groups)
+    if unknown := sorted(set(usages) - set(_USAGES)):
+        reason = f"invalid bootstrap token usage string: {','.join(unknown)}, valid usage options: {','.join(_USAGES)}"
+        yield invalid(f"{field}.usages", ",".join(usages), reason)
+    if groups and "authentication" not in usages:
+        reason = 'token groups cannot be specified unless --usages includes "authentication"'
+        yield invalid(f"{field}.groups", shown_groups, reason)
+    for group in groups:
+        if not re.match(_GROUP, group):
+            yield invalid(
+                f"{field}.groups", shown_groups, f'bootstrap group "{group}" is invalid (must match {_GROUP})'
+            )
+    if token.get("ttl") and token.get("expires"):
+        yield invalid(field, "", "the BootstrapToken .TTL and .Expires fields are mutually exclusive")
+
+
+def validity_warnings(leaf: str, authority: str) -> Iterator[str]:
+    """What is unusual about the validity periods of certificates. An empty period is the default."""
+    try:
+        leaf_s = flags.parse_duration(leaf) if leaf else _YEAR_S
+        authority_s = flags.parse_duration(authority) if authority else 10 * _YEAR_S
+    except ValueError:
+        return  # `positive` reports it.
+    for field, seconds, limit_s, limit_name in (
+        ("certificateValidityPeriod", leaf_s, _YEAR_S, "recommended default for certificate expiration"),
+        ("caCertificateValidityPeriod", authority_s, 10 * _YEAR_S, "recommended default for CA certificate expiration"),
+        ("certificateValidityPeriod", leaf_s, authority_s, "caCertificateValidityPeriod"),
+    ):
+        if seconds > limit_s:
+            value = flags.format_duration(seconds)
+            yield f"{field}: the value {value} is more than the {limit_name}: {flags.format_duration(limit_s)}"
+
+
+def bootstrap_token(field: str, token: str) -> Iterator[str]:
+    if not _TOKEN.fullmatch(token):
+        yield invalid(field, token, "the bootstrap token is invalid")

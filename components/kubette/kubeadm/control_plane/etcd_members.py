@@ -1,0 +1,176 @@
+"""etcd's membership as kubeadm handles it: a joining control plane becomes a learner, then a voter; a reset one is
+removed.
+"""
+
+import asyncio
+from pathlib import Path
+from typing import Any
+
+from kubette.client import resources
+from kubette.client.rest import FAILURES, Client
+from kubette.etcd_api.errors import UNHEALTHY
+from kubette.etcd_client.client import Client as EtcdClient
+from kubette.etcd_client.errors import EtcdError
+from kubette.kubeadm.configuration import timeouts
+from kubette.kubeadm.phases import control_plane
+from kubette.kubeadm.phases.context import Context, PhaseError
+from kubette.stdx import patience
+
+_ANNOTATION = "kubeadm.kubernetes.io/etcd.advertise-client-urls"
+_PAUSE_S = 0.1
+_HEALTH_TIMEOUT_S = 30.0
+_ANSWER_TIMEOUT_S = 5.0
+_LEAVE_TIMEOUT_S = 15.0
+
+
+async def endpoints(client: Client) -> list[str]:
+    """The client URLs of the members, read from their mirror Pods."""
+    pods, _ = await client.list_all(resources.PODS, "kube-system", label_selector="component=etcd,tier=control-plane")
+    urls = [pod["metadata"].get("annotations", {}).get(_ANNOTATION, "") for pod in pods]
+    return sorted(filter(None, urls))
+
+
+def connect(pki: Path, urls: list[str]) -> EtcdClient:
+    """As the API server of this machine does it: with the apiserver-etcd-client certificate."""
+    return EtcdClient(
+        urls,
+        ca_file=str(pki / "etcd/ca.crt"),
+        cert_file=str(pki / "etcd/healthcheck-client.crt"),
+        key_file=str(pki / "etcd/healthcheck-client.key"),
+    )
+
+
+async def check_health(
+    pki: Path, client: Client, timeout_s: float = _HEALTH_TIMEOUT_S, *, joining: bool = False
+) -> None:
+    """Every member answers: only then may one be restarted or added without a risk to the quorum. Raises TimeoutError
+    that names the ones that do not.
+
+    While machines join, a member that has not started yet is one that is about to: nothing is said against it.
+    """
+    deadline = patience.Deadline(timeout_s)
+    while True:
+        try:
+            sick = await _sick(pki, await endpoints(client), joining)
+        except FAILURES as error:  # the API server lost its etcd with the member that was just restarted
+            sick = [str(error)]
+        if not sick:
+            return
+        if deadline.has_passed():
+            raise TimeoutError(f"etcd cluster is not healthy: {', '.join(sick)}")
+        await deadline.pause(_PAUSE_S)
+
+
+async def _sick(pki: Path, urls: list[str], joining: bool) -> list[str]:
+    """The members that do not answer, by etcd's own list of them: one that is away has no mirror Pod either."""
+    if not urls:
+        return ["no etcd Pod carries the annotation of its client URL"]
+    sick: list[str] = []
+    try:
+        async with asyncio.timeout(_ANSWER_TIMEOUT_S), connect(pki, urls) as etcd:
+            members = list((await etcd.member_list()).members)
+    except (EtcdError, OSError, TimeoutError) as error:
+        return [str(error) or "no answer"]
+    for member in members:
+        if not member.clientURLs:
+            sick += [] if joining else [f"{member.name or member.peerURLs[0]} (not started)"]
+            continue
+        try:
+            async with asyncio.timeout(_ANSWER_TIMEOUT_S), connect(pki, [member.clientURLs[0]]) as etcd:
+                await etcd.status()
+        except (EtcdError, OSError, TimeoutError) as error:
+            sick.append(f"{member.name} at {member.clientURLs[0]} ({str(error) or 'no answer'})")
+    return sick
+
+
+async def join(context: Context, client: Client) -> None:
+    """Add this machine as a learner, start its etcd, promote it once it has caught up. Raises PhaseError."""
+    deadline = patience.Deadline(context.timeouts["etcdAPICall"])
+    address = context.local.advertise_address
+    urls = [url for url in await endpoints(client) if address not in url]
+    if not urls:
+        raise PhaseError(
+            "etcd-join", "could not find any etcd endpoints: no etcd Pod carries the annotation of its client URL"
+        )
+    peer_url = f"https://{address}:2380"
+    async with connect(context.pki, urls) as etcd:
+        member_id, members = await _add_learner(etcd, peer_url, context.local.node_name, deadline)
+        context.say("[etcd] Announced new etcd member joining to the existing etcd cluster")
+        control_plane.run_etcd(context, members)
+        context.say(
+            "[etcd] Waiting for the new etcd member to join the cluster. This can take up to "
+            + timeouts.text(context.timeouts["etcdAPICall"])
+        )
+        await _promote(etcd, member_id, deadline)
+
+
+async def _members(etcd: EtcdClient, deadline: patience.Deadline) -> list[Any]:
+    """Return etcd's members. A busy member may not answer at the first try."""
+    while True:
+        try:
+            return list((await etcd.member_list()).members)
+        except EtcdError:
+            if deadline.has_passed():
+                raise
+        await deadline.pause(_PAUSE_S)
+
+
+async def _add_learner(
+    etcd: EtcdClient, peer_url: str, name: str, deadline: patience.Deadline
+) -> tuple[int, dict[str, str]]:
+    """(member id, initial cluster). A member that an interrupted join left behind is used again."""
+    while True:
+        members = await _members(etcd, deadline)
+        own = next((m for m in members if peer_url in m.peerURLs), None)
+        if own is None:
+            try:
+                added = await etcd.member_add([peer_url], is_learner=True)
+            except EtcdError as error:
+                # One learner at a time, and only when the voters have been together for five seconds: another machine
+                # may have joined just now.
+                if deadline.has_passed():
+                    raise PhaseError("etcd-join", f"error adding a learner member: {error}") from error
+                await deadline.pause(_PAUSE_S)
+                continue
+            own = added.member
+            members = list(added.members)
+        # A member that has not said its name yet counts all the same; peer URLs are what etcd compares.
+        initial = {(name if m.ID == own.ID else m.name or f"{m.ID:x}"): m.peerURLs[0] for m in members}
+        return own.ID, initial
+
+
+async def _promote(etcd: EtcdClient, member_id: int, deadline: patience.Deadline) -> None:
+    while True:
+        own = next((m for m in await _members(etcd, deadline) if member_id == m.ID), None)
+        if own is None:
+            raise PhaseError("etcd-join", f"etcd member {member_id:x} was removed while it was joining")
+        if not own.isLearner:
+            return
+        try:
+            await etcd.member_promote(member_id)
+            return
+        except EtcdError as error:
+            if deadline.has_passed():
+                raise PhaseError("etcd-join", f"error promoting the learner {member_id:x}: {error}") from error
+        await deadline.pause(_PAUSE_S)
+
+
+async def leave(pki: Path, peer_address: str, others: list[str]) -> None:
+    """Remove this machine's member; the last one stays, because then the cluster ends with it."""
+    async with connect(pki, ["https://127.0.0.1:2379", *others]) as etcd:
+        listed = await etcd.member_list()
+        own = next((m for m in listed.members if any(peer_address in url for url in m.peerURLs)), None)
+        if own is not None and len(listed.members) > 1:
+            await _remove(etcd, own.ID, patience.Deadline(_LEAVE_TIMEOUT_S))
+
+
+async def _remove(etcd: EtcdClient, member_id: int, deadline: patience.Deadline) -> None:
+    while True:
+        try:
+            await etcd.member_remove(member_id)
+            return
+        except EtcdError as error:
+            # Members that have only just found each other again do not let one go yet.
+            if error.message != UNHEALTHY[1] or deadline.has_passed():
+                raise
+        await deadline.pause(_PAUSE_S)

@@ -1,0 +1,1 @@
+"""What kubeadm asks of the machine that it runs on."""

@@ -1,0 +1,61 @@
+"""Runs the programs that kubeadm asks for help, such as `systemctl`.
+
+The kubeadm of a boot is a fork of the warm parent, and has our `systemctl` in memory. It calls that, because a new
+interpreter would take longer to start than the kubelet does.
+"""
+
+import asyncio
+import concurrent.futures
+import contextlib
+import io
+import shutil
+import sys
+import threading
+from collections.abc import Callable, Sequence
+
+from kubette.component_base.installation import programs
+
+Main = Callable[[Sequence[str]], int]
+
+
+async def run(name: str, *arguments: str) -> tuple[int, str]:
+    """Return the exit code of a program on the PATH, and all that it printed. Nothing else may print meanwhile."""
+    if main := _loaded_main(name):
+        return await _call(main, arguments)
+    process = await asyncio.create_subprocess_exec(
+        name, *arguments, stdout=asyncio.subprocess.PIPE, stderr=asyncio.subprocess.STDOUT
+    )
+    output, _ = await process.communicate()
+    return await process.wait(), output.decode(errors="replace")
+
+
+def _loaded_main(name: str) -> Main | None:
+    """Return the function that the program would call, if it is one of ours and already imported."""
+    target = programs.PROGRAMS.get(name, "")
+    module, _, function = target.partition(":")
+    path = shutil.which(name)
+    if module not in sys.modules or path is None:
+        return None
+    with contextlib.suppress(OSError), open(path, "rb") as file:
+        if programs.is_script_of(file.read(programs.HEAD_BYTES), target):
+            main: Main = getattr(sys.modules[module], function)
+            return main
+    return None
+
+
+async def _call(main: Main, arguments: Sequence[str]) -> tuple[int, str]:
+    ended: concurrent.futures.Future[int] = concurrent.futures.Future()
+    ended.set_running_or_notify_cancel()
+
+    def work() -> None:
+        try:
+            ended.set_result(main(arguments))
+        except Exception as error:
+            ended.set_exception(error)
+
+    output = io.StringIO()
+    with contextlib.redirect_stdout(output), contextlib.redirect_stderr(output):
+        # After a timeout, an executor's thread would keep kubeadm from exiting.
+        threading.Thread(target=work, daemon=True).start()
+        code = await asyncio.wrap_future(ended)
+    return code, output.getvalue()

@@ -1,0 +1,53 @@
+"""Which address of this machine the API server advertises."""
+
+import ipaddress
+import socket
+
+from kubette.component_base import logs
+from kubette.kubeadm.configuration.config import ConfigError
+
+UNSPECIFIED = "0.0.0.0"
+
+log = logs.logger(__name__)
+
+
+def chosen(wanted: str) -> str:
+    """What was asked for; `0.0.0.0` asks for the default as nothing does. Raises ConfigError."""
+    if not wanted:
+        return default()
+    try:
+        address = ipaddress.ip_address(wanted)
+    except ValueError:
+        raise ConfigError(
+            f'couldn\'t use "{wanted}" as "apiserver-advertise-address", must be ipv4 or ipv6 address'
+        ) from None
+    if address.is_loopback:
+        raise ConfigError("unable to select an IP from lo network interface")
+    return default() if address.is_unspecified else wanted
+
+
+def check(address: str) -> None:
+    """Raises ConfigError for one under which no other machine could reach an API server."""
+    found = ipaddress.ip_address(address)
+    if found.is_unspecified or found.is_multicast or found.is_link_local or address == "255.255.255.255":
+        raise ConfigError(f'cannot use "{address}" as the bind address for the API Server')
+
+
+def default() -> str:
+    """The address of the interface with the default route; nothing is sent.
+
+    A machine without one gets a warning, as upstream's.
+    """
+    with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as probe:
+        try:
+            probe.connect(("192.0.2.1", 9))
+        except OSError as error:
+            log.line(
+                "W",
+                (
+                    "WARNING: could not obtain a bind address for the API Server: "
+                    f"{(error.strerror or str(error)).lower()}; using: {UNSPECIFIED}"
+                ),
+            )
+            return UNSPECIFIED
+        return str(probe.getsockname()[0])

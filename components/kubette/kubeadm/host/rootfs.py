@@ -1,0 +1,40 @@
+"""`--rootfs`: kubeadm inside a container works on the machine whose root is mounted there (upstream:
+app/util/chroot_unix.go).
+"""
+
+import importlib
+import os
+import pkgutil
+
+from kubette import client, cri, etcd_client, kubeadm
+from kubette.kubeadm.configuration.config import ConfigError
+from kubette.kubeadm.control_plane import addons
+
+# Modules that are imported when they are first needed.
+_LATER = (
+    "concurrent.futures.thread",
+    "encodings.idna",
+    "grpc.aio",
+    "yaml",
+    "kubette.apimachinery.go_template",
+    "kubette.apimachinery.jsonpath",
+)
+
+
+def enter(path: str) -> None:
+    """Make `path` the root of this process. Raises ConfigError."""
+    # What is imported or read from then on would be looked for in there.
+    parts = (
+        module.name
+        for package in (kubeadm, client, etcd_client, cri)
+        for module in pkgutil.walk_packages(package.__path__, f"{package.__name__}.")
+    )
+    for name in (*_LATER, *parts):
+        if not name.endswith("__main__"):
+            importlib.import_module(name)
+    addons.templates()
+    try:
+        os.chroot(path)
+        os.chdir("/")
+    except OSError as error:
+        raise ConfigError(f"unable to chroot to {path}: {(error.strerror or str(error)).lower()}") from error

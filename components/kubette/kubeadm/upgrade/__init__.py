@@ -1,0 +1,1 @@
+"""Finds out which upgrades a cluster allows, and reports them."""

@@ -1,0 +1,1 @@
+"""The files and programs that a machine finds in its root directory."""

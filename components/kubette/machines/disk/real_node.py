@@ -1,0 +1,95 @@
+"""What a machine needs beyond the usual so that real node programs run on it: containerd and runc, upstream's kubelet
+and kube-proxy.
+
+For root only.
+"""
+
+import os
+import shutil
+from pathlib import Path
+
+from kubette.machines.disk import containerd_files
+from kubette.machines.isolation import namespaces
+
+# With Debian's packages. A machine has a /usr/local/bin of its own, so those of the host do not count.
+PROGRAMS = {
+    "containerd": "containerd",
+    "containerd-shim-runc-v2": "containerd",
+    "ctr": "containerd",
+    "runc": "runc",
+    "iptables": "iptables",
+}
+SEARCH_PATH = "/usr/sbin:/usr/bin:/sbin:/bin"
+CNI_FOLDERS = ("/usr/lib/cni", "/usr/libexec/cni", "/opt/cni/bin")
+# The kubelet and kube-proxy insist on these, and the kernel has each of them once, for the host. A machine gets plain
+# files in their place.
+OWN_SETTINGS = {
+    "proc/sys/vm/overcommit_memory": 1,
+    "proc/sys/vm/panic_on_oom": 0,
+    "proc/sys/kernel/panic": 10,
+    "proc/sys/kernel/panic_on_oops": 1,
+    "proc/sys/kernel/keys/root_maxkeys": 1_000_000,
+    "proc/sys/kernel/keys/root_maxbytes": 25_000_000,
+    "proc/sys/net/netfilter/nf_conntrack_max": 131_072,
+    "sys/module/nf_conntrack/parameters/hashsize": 1 << 24,
+}
+
+
+def _cni_folder() -> Path | None:
+    return next(
+        (
+            Path(folder)
+            for folder in CNI_FOLDERS
+            if all(Path(folder, name).exists() for name in containerd_files.CNI_PLUGINS)
+        ),
+        None,
+    )
+
+
+def refusal() -> str:
+    """Why this host cannot give machines the real containerd; nothing if it can."""
+    if os.geteuid() != 0:
+        return "--runtime=containerd needs root; the embedded runtime does not"
+    missing = {name: package for name, package in PROGRAMS.items() if not shutil.which(name, path=SEARCH_PATH)}
+    if _cni_folder() is None:
+        missing["the CNI plugins"] = "containernetworking-plugins"
+    if missing:
+        packages = " ".join(dict.fromkeys(missing.values()))
+        return (
+            f"--runtime=containerd needs {', '.join(missing)} in the system's directories; on Debian and "
+            f"Ubuntu: apt install {packages}"
+        )
+    return ""
+
+
+def snapshotter(root: Path) -> str:
+    """No overlay writes to another one, and the disk of a container is one."""
+    device = root.stat().st_dev
+    lines = Path("/proc/self/mountinfo").read_text().splitlines()
+    is_overlay = any(
+        line.split()[2] == f"{os.major(device)}:{os.minor(device)}" and " - overlay " in line for line in lines
+    )
+    return "native" if is_overlay else "overlayfs"
+
+
+def install_plugins(root: Path, is_complete: bool = False) -> None:
+    """Into the machine's own /opt/cni/bin, where a network add-on puts its plugins too.
+
+    An add-on may rely on any of the reference plugins. The default network needs only a few.
+    """
+    source = _cni_folder()
+    target = root / "opt/cni/bin"
+    if source is not None and not target.exists():
+        target.mkdir(parents=True)
+        for name in os.listdir(source) if is_complete else containerd_files.CNI_PLUGINS:
+            shutil.copy(source / name, target)
+
+
+def equip() -> None:
+    """By PID 1, in the machine's finished tree."""
+    folder = Path("/run/kubette/settings")
+    folder.mkdir(parents=True)
+    for path, value in OWN_SETTINGS.items():
+        if (setting := Path("/", path)).exists():
+            (folder / setting.name).write_text(f"{value}\n")
+            namespaces.bind(folder / setting.name, setting)

@@ -1,0 +1,1 @@
+"""The namespaces, cgroups and links that separate a machine from the host."""

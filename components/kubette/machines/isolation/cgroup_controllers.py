@@ -1,0 +1,130 @@
+"""Cgroups with controllers (memory, cpu, …): each machine sees its own part of the host's hierarchies as the whole.
+
+With version 2 that is the machine's group of `cgroups`. With version 1 it is one more group in each hierarchy, under
+the same name.
+"""
+
+import contextlib
+import os
+from collections.abc import Sequence
+from dataclasses import dataclass
+from pathlib import Path
+
+from kubette.kernel import syscalls
+from kubette.machines.isolation import namespaces
+from kubette.stdx import control_groups
+
+NEEDED = ("cpu", "memory", "pids")
+CPU_SHARES = 4 * 1024  # a cluster is many processes; on a busy host its group would count as one
+_QUIET = syscalls.MS_NOSUID | syscalls.MS_NODEV | syscalls.MS_NOEXEC
+
+
+@dataclass(frozen=True, slots=True)
+class Hierarchy:
+    """One of version 1, and a process's group in it."""
+
+    controllers: str  # "cpu,cpuacct", "name=systemd"
+    mount_point: Path
+    group: Path
+
+    @property
+    def has_limits(self) -> bool:
+        """Whether the embedded runtime sets or reads anything in it."""
+        return any(name in control_groups.CONTROLLERS.values() for name in self.controllers.split(","))
+
+
+def parse_hierarchies(mountinfo: str, membership: str) -> list[Hierarchy]:
+    """From /proc/self/mountinfo and /proc/PID/cgroup; none on a host whose controllers are of version 2."""
+    mounts = [line.split() for line in mountinfo.splitlines() if " - cgroup " in line]
+    found = {}
+    for _, controllers, path in (line.split(":", 2) for line in membership.splitlines()):
+        for _, _, _, shown, mount_point, *_, options in mounts:
+            if {*controllers.split(",")} <= {*options.split(",")} and Path(path).is_relative_to(shown):
+                found[controllers] = Hierarchy(
+                    controllers, Path(mount_point), mount_point / Path(path).relative_to(shown)
+                )
+    return list(found.values()) if "memory" in found else []
+
+
+def hierarchies(pid: int | str = "self") -> list[Hierarchy]:
+    return parse_hierarchies(Path("/proc/self/mountinfo").read_text(), Path(f"/proc/{pid}/cgroup").read_text())
+
+
+def wanted(for_runc: bool) -> list[Hierarchy]:
+    """Version 1: the hierarchies that a machine gets. Without runc it can do with fewer, or with none."""
+    if for_runc:
+        return hierarchies()
+    writable = []
+    for hierarchy in hierarchies():
+        if os.access(hierarchy.group, os.W_OK):
+            writable.append(hierarchy)
+        elif hierarchy.has_limits:
+            return []
+    return writable
+
+
+def handed_down(group: Path) -> list[str]:
+    """Version 2: the controllers that the groups inside this one have."""
+    try:
+        return (group / "cgroup.subtree_control").read_text().split()
+    except OSError:
+        return []
+
+
+def hand_down(group: Path) -> list[str]:
+    """Version 2: let them have all of this one's. Returns which they have."""
+    own = (group / "cgroup.controllers").read_text().split()
+    for name in own if "memory" in own else ():
+        with contextlib.suppress(OSError):
+            (group / "cgroup.subtree_control").write_text(f"+{name}")
+    return handed_down(group)
+
+
+def join(hierarchy: Hierarchy, *names: str) -> None:
+    """Version 1: move the calling process that far below the hierarchy's group."""
+    group = hierarchy.group
+    for name in names:
+        group /= name
+        group.mkdir(exist_ok=True)
+        if (group / "cpu.shares").exists():
+            (group / "cpu.shares").write_text(str(CPU_SHARES))
+        control_groups.inherit_cpuset(group)
+    (group / "cgroup.procs").write_text("0")
+
+
+def join_wanted(names: Sequence[str], for_runc: bool) -> list[Hierarchy]:
+    """Version 1: enter a machine's cgroups, and return their hierarchies. Raises OSError for one that it needs."""
+    joined = []
+    for hierarchy in wanted(for_runc):
+        try:
+            join(hierarchy, *names)
+        except OSError:
+            if for_runc or hierarchy.has_limits:
+                raise
+        else:
+            joined.append(hierarchy)
+    return joined
+
+
+def mount_own(shown: list[Hierarchy], has_namespace: bool) -> None:
+    """By PID 1 of the machine: its own groups, laid out as the host's are."""
+    target = control_groups.MOUNT_POINT
+    if not shown:
+        with contextlib.suppress(OSError):  # a machine does without
+            namespaces.mount("cgroup2", target, "cgroup2", _QUIET)
+            if has_namespace:
+                (target / "init.scope").mkdir(exist_ok=True)
+                # a group with a process of its own hands nothing down
+                (target / "init.scope/cgroup.procs").write_text("0")
+                hand_down(target)
+        return
+    namespaces.mount("tmpfs", target, "tmpfs", _QUIET, "mode=755")
+    for hierarchy in shown:
+        point = target / hierarchy.mount_point.name
+        point.mkdir()
+        namespaces.mount("cgroup", point, "cgroup", _QUIET, hierarchy.controllers)
+        for name in point.name.split(","):
+            if name != point.name:
+                (target / name).symlink_to(point.name)
+    (target / "unified").mkdir()
+    namespaces.mount("cgroup2", target / "unified", "cgroup2", _QUIET)

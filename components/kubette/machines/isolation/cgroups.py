@@ -1,0 +1,182 @@
+"""The cgroup of a machine (cgroup v2), where the host lets us make one: it freezes, counts and ends a machine as a
+whole.
+
+Everything works without it too; then processes are found by their namespaces.
+"""
+
+import contextlib
+import os
+import stat
+from pathlib import Path
+
+from kubette.machines.isolation import cgroup_controllers
+
+# A cgroup cannot hold a file of ours, so the sticky bit marks the ones that we made.
+_MARK = stat.S_ISVTX
+
+
+def hierarchy() -> Path | None:
+    """Where cgroup v2 is mounted (on a hybrid host: /sys/fs/cgroup/unified)."""
+    for line in Path("/proc/self/mountinfo").read_text().splitlines():
+        left, _, right = line.partition(" - ")
+        if right.startswith("cgroup2 "):
+            return Path(left.split()[4])
+    return None
+
+
+def _own(base: Path) -> Path:
+    """The group this process is in."""
+    for line in Path("/proc/self/cgroup").read_text().splitlines():
+        if line.startswith("0::"):
+            return base / line[3:].strip().lstrip("/")
+    return base
+
+
+def _ancestry(base: Path) -> list[Path]:
+    """The group this process is in, and those above it."""
+    own = _own(base)
+    return [group for group in (own, *own.parents) if group.is_relative_to(base)]
+
+
+def make_with_controllers(cluster: str) -> Path:
+    """`make` for machines that run runc, which cannot do without.
+
+    Of version 2 they are taken from the top, as Docker does. Raises OSError.
+    """
+    base = hierarchy()
+    if base is not None and not cgroup_controllers.hierarchies():
+        if missing := [name for name in cgroup_controllers.NEEDED if name not in cgroup_controllers.hand_down(base)]:
+            raise OSError(
+                f"cannot enable {', '.join(missing)} in {base}; in a container, first move that cgroup's "
+                "processes into a child cgroup"
+            )
+        group = _make_in(base, cluster)
+    else:
+        group = make(cluster)
+    if group is None:
+        raise OSError("containerd's machines need cgroups, and kubette cannot create a cgroup v2 on this host")
+    return group
+
+
+def make(cluster: str) -> Path | None:
+    """A group for a cluster's machines; None where that is forbidden.
+
+    The caller's own group has processes, and so hands no controllers down: the nearest above it that does, and is ours,
+    is preferred.
+    """
+    base = hierarchy()
+    if base is None:
+        return None
+    giving = [group for group in _ancestry(base) if can_give_memory(group)]
+    return _make_in(choose_parent(giving) if giving else _own(base), cluster)
+
+
+def can_give_memory(group: Path) -> bool:
+    """Return whether this user can make a child of `group` that has the memory controller."""
+    if not os.access(group / "cgroup.procs", os.W_OK):
+        return False
+    if "memory" in cgroup_controllers.handed_down(group):
+        return True
+    # Without systemd, nobody may have turned any controller on. Only the kernel's root cgroup, which has no type,
+    # can do that while it has processes.
+    is_root = not (group / "cgroup.type").exists()
+    return is_root and "memory" in (group / "cgroup.controllers").read_text().split()
+
+
+def choose_parent(candidates: list[Path]) -> Path:
+    """Return the first cgroup that can give its children every needed controller, or else the very first.
+
+    systemd turns the CPU controller on only where a unit asks for it, so we may have to do that ourselves.
+    """
+    for group in candidates:
+        missing = [name for name in cgroup_controllers.NEEDED if name not in cgroup_controllers.handed_down(group)]
+        if not set(missing) <= set((group / "cgroup.controllers").read_text().split()):
+            continue
+        with contextlib.suppress(OSError):
+            if missing:
+                (group / "cgroup.subtree_control").write_text(" ".join(f"+{name}" for name in missing))
+            return group
+    return candidates[0]
+
+
+def _make_in(parent: Path, cluster: str) -> Path | None:
+    group = parent / f"kubette-{cluster}-{os.getpid()}"
+    try:
+        group.mkdir(mode=_MARK | 0o777)
+    except OSError:  # A group that has this name already is somebody else's, and must not be cleaned up.
+        return None
+    try:
+        probe = group / "probe"
+        probe.mkdir()
+        if not os.access(probe / "cgroup.procs", os.W_OK):
+            raise PermissionError
+        probe.rmdir()
+    except OSError:
+        with contextlib.suppress(OSError):
+            (group / "probe").rmdir()
+        with contextlib.suppress(OSError):
+            group.rmdir()
+        return None
+    cgroup_controllers.hand_down(group)
+    return group
+
+
+def join(group: Path) -> bool:
+    """Move the calling process into `group`, making it."""
+    try:
+        group.mkdir(exist_ok=True)
+        (group / "cgroup.procs").write_text("0")
+    except OSError:
+        return False
+    return True
+
+
+def freeze(group: Path, frozen: bool) -> bool:
+    """Stop (or continue) everything in the group at once."""
+    try:
+        (group / "cgroup.freeze").write_text("1" if frozen else "0")
+    except OSError:
+        return False
+    return True
+
+
+def remove(cluster_group: Path, machine: str = "") -> None:
+    """Remove the groups of a cluster, or of one machine, that have no process any more: in every hierarchy, and with
+    the groups inside.
+    """
+    for group in (cluster_group, *(each.group / cluster_group.name for each in cgroup_controllers.hierarchies())):
+        for folder, _, _ in os.walk(group / machine, topdown=False):
+            with contextlib.suppress(OSError):
+                os.rmdir(folder)
+
+
+def remove_leftovers(cluster: str) -> None:
+    """Remove the groups that killed supervisors of clusters of this name could not remove themselves; those of the
+    living stay.
+    """
+    base = hierarchy()
+    if base is None:
+        return
+    prefix = f"kubette-{cluster}-"
+    for group in [found for parent in _ancestry(base) for found in parent.glob(f"{prefix}[0-9]*")]:
+        pid = group.name.removeprefix(prefix)
+        if pid.isdigit() and not _is_alive(int(pid)) and _is_leftover(group):
+            remove(group)
+
+
+def _is_leftover(group: Path) -> bool:
+    """The name is no proof: anybody can choose it, and a supervisor in another PID namespace only seems dead."""
+    try:
+        # Earlier releases set no mark, so their groups are recognised by the machines in them.
+        is_ours = bool(group.stat().st_mode & _MARK) or any(group.glob("*/system.slice"))
+        return is_ours and "populated 0" in (group / "cgroup.events").read_text()
+    except OSError:
+        return False
+
+
+def _is_alive(pid: int) -> bool:
+    """A zombie is not: it only waits for its parent to look."""
+    try:
+        return Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[0] != "Z"
+    except (OSError, IndexError):
+        return False

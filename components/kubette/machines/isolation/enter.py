@@ -1,0 +1,266 @@
+"""Enters a machine: run a program in all namespaces of its PID 1 (what `nsenter -t PID -a` does, with ssh's manners).
+
+The program gets a terminal of the machine's own when ours is one, a login environment, and its exit status is passed
+on.
+"""
+
+import contextlib
+import errno
+import fcntl
+import io
+import os
+import select
+import signal
+import socket
+import sys
+import termios
+import tty
+from collections.abc import Callable, Mapping, Sequence
+from pathlib import Path
+
+from kubette.machines.disk import etc_files
+from kubette.machines.errors import ClusterError
+from kubette.machines.isolation import namespaces
+from kubette.stdx import files, forking, interpreter_signals, saved_text
+
+NOT_ENTERED = 126  # exit code of a program whose machine can no longer be entered
+
+# The user namespace first: it gives the rights to enter the others.
+_ORDER = (
+    ("user", namespaces.CLONE_NEWUSER),
+    ("cgroup", namespaces.CLONE_NEWCGROUP),
+    ("ipc", namespaces.CLONE_NEWIPC),
+    ("uts", namespaces.CLONE_NEWUTS),
+    ("net", namespaces.CLONE_NEWNET),
+    ("pid", namespaces.CLONE_NEWPID),
+    ("mnt", namespaces.CLONE_NEWNS),
+)
+_COPY_BYTES = 1 << 16
+TRACER_SOCKET = "/run/kubette/tracer.sock"  # there only while `kubette chaos disk` lasts
+TRACER_TIMEOUT_S = 10.0
+
+Command = Sequence[str] | Callable[[], int]  # a program, or what this one does itself once it is there
+
+
+class EnterError(ClusterError):
+    """The machine cannot be entered; the text says why."""
+
+
+def join(pid: int) -> None:
+    """Move the calling process into the namespaces of `pid`. Its next children are in the machine."""
+    fds = []
+    try:
+        for kind, flag in _ORDER:
+            path = f"/proc/{pid}/ns/{kind}"
+            if os.stat(path).st_ino != os.stat(f"/proc/self/ns/{kind}").st_ino:
+                fds.append((os.open(path, os.O_RDONLY | os.O_CLOEXEC), flag))
+        _join_cgroup(pid)
+        for fd, flag in fds:
+            namespaces.setns(fd, flag)
+    except OSError as error:
+        raise EnterError(f"cannot enter the machine: {error.strerror or error}") from error
+    finally:
+        for fd, _ in fds:
+            os.close(fd)
+
+
+def _join_cgroup(pid: int) -> None:
+    """Be in the machine's cgroup too (where it has one), so that a pause stops this process with the others."""
+    from kubette.machines.isolation import cgroup_controllers, cgroups
+
+    base = cgroups.hierarchy()
+    if base is None:
+        return
+    for line in Path(f"/proc/{pid}/cgroup").read_text().splitlines():
+        group = base / line[3:].strip().lstrip("/")
+        if line.startswith("0::") and "kubette-" in line:
+            cgroups.join(group)
+    for hierarchy in cgroup_controllers.hierarchies(pid):
+        if hierarchy.group.parent.name.startswith("kubette-"):
+            cgroups.join(hierarchy.group)
+
+
+def _meet_tracer() -> None:
+    """Let a disk fault affect this process too. Its tracer closes the connection once it traces us."""
+    with contextlib.suppress(OSError), socket.socket(socket.AF_UNIX, socket.SOCK_STREAM) as tracer:
+        tracer.settimeout(TRACER_TIMEOUT_S)
+        tracer.connect(TRACER_SOCKET)
+        tracer.recv(1)
+
+
+def login_shell() -> str:
+    """Return the path of bash, or that of sh on a host without bash."""
+    return next((path for path in ("/bin/bash", "/usr/bin/bash") if os.path.exists(path)), "/bin/sh")
+
+
+def environment(term: str) -> dict[str, str]:
+    """A login's environment, once inside the machine."""
+    pairs = {
+        "PATH": etc_files.PATH,
+        "HOME": "/root",
+        "USER": "root",
+        "LOGNAME": "root",
+        "SHELL": login_shell(),
+        "LANG": "C.UTF-8",
+        "TERM": term,
+    }
+    try:
+        return pairs | etc_files.environment(saved_text.decode_leniently(Path("/etc/environment").read_bytes()))
+    except OSError:
+        return pairs
+
+
+def command_line(command: Sequence[str]) -> tuple[str, list[str]]:
+    """The program and its arguments.
+
+    No command is a login shell; one word is a shell's line, as with ssh; several are taken exactly as they are.
+    """
+    shell = login_shell()
+    if not command:
+        return shell, ["-" + os.path.basename(shell)]
+    if len(command) == 1:
+        return shell, [shell, "-c", command[0]]
+    return command[0], list(command)
+
+
+def _exec(command: Command, extra: Mapping[str, str]) -> None:
+    """Become the program. Never returns."""
+    code = 127
+    try:
+        forking.reset_handlers()
+        variables = environment(os.environ.get("TERM", "dumb")) | dict(extra)
+        os.chdir("/root")
+        os.umask(0o022)
+        if callable(command):
+            code = _call(command, variables)
+            return
+        program, argv = command_line(command)
+        os.environ["PATH"] = variables["PATH"]
+        os.execvpe(program, argv, variables)
+    except OSError as error:
+        assert not callable(command)
+        code = 126 if error.errno == errno.EACCES else 127
+        os.write(
+            2,
+            (
+                f"{command[0] if command else 'sh'}: "
+                f"{os.strerror(error.errno or 0) if code == 126 else 'command not found'}\n"
+            ).encode(),
+        )
+    finally:
+        os._exit(code)
+
+
+def _call(work: Callable[[], int], variables: Mapping[str, str]) -> int:
+    interpreter_signals.ignore()
+    os.environ.clear()
+    os.environ.update(variables)
+    for stream in (sys.stdout, sys.stderr):
+        if isinstance(stream, io.TextIOWrapper):
+            stream.reconfigure(encoding="utf-8", errors="surrogateescape")  # whatever the host's language is
+    try:
+        return work()
+    except SystemExit as ended:
+        return ended.code if isinstance(ended.code, int) else 1
+    except Exception as error:
+        import traceback
+
+        sys.stderr.write(f"error: {error}\n" if files.is_unwritable_disk(error) else traceback.format_exc())
+        return 1
+    finally:
+        sys.stdout.flush()
+        sys.stderr.flush()
+
+
+def run(pid: int, command: Command, extra_environment: Mapping[str, str] | None = None, terminal: bool = True) -> int:
+    """Run `command` with this process's own standard streams and return its exit status.
+
+    The calling process stays in the machine.
+    """
+    join(pid)
+    _meet_tracer()
+    extra = extra_environment or {}
+    if terminal and os.isatty(0) and os.isatty(1):
+        return _run_on_terminal(command, extra)
+    child = forking.fork()
+    if child == 0:
+        namespaces.die_with_parent(signal.SIGHUP)
+        _exec(command, extra)
+    for which in (signal.SIGTERM, signal.SIGINT, signal.SIGHUP):
+        signal.signal(which, lambda number, _: os.kill(child, number))
+    return forking.wait(child)
+
+
+def spawn(pid: int, command: Command, stdin: int, stdout: int, stderr: int) -> int:
+    """Start `command` in the machine and return the pid of a child of ours whose exit status will be the command's."""
+    return forking.start(lambda: _run_detached(pid, command, (stdin, stdout, stderr)), NOT_ENTERED)
+
+
+def _run_detached(pid: int, command: Command, streams: Sequence[int]) -> int:
+    try:
+        forking.set_streams(*streams)
+        forking.close_all_but({0, 1, 2})
+        os.setsid()  # a Ctrl-C at the terminal is for the caller to act on
+        namespaces.die_with_parent(signal.SIGTERM)
+        return run(pid, command)
+    except EnterError as error:
+        os.write(2, f"error: {error}\n".encode())
+    except OSError as error:
+        os.write(2, f"error: cannot run a program on the machine: {error.strerror or error}\n".encode())
+    return NOT_ENTERED
+
+
+def _run_on_terminal(command: Command, extra: Mapping[str, str]) -> int:
+    # The machine's own /dev/ptmx (we are inside its mount namespace): so `tty` and job control work in there.
+    master, slave = os.openpty()
+    child = forking.fork()
+    if child == 0:
+        os.setsid()
+        fcntl.ioctl(slave, termios.TIOCSCTTY, 0)
+        forking.set_streams(slave, slave, slave)
+        forking.close_all_but({0, 1, 2})
+        _exec(command, extra)
+    os.close(slave)
+    _copy_size(master)
+    signal.signal(signal.SIGWINCH, lambda *_: _copy_size(master))
+    saved = termios.tcgetattr(0)
+    tty.setraw(0, termios.TCSADRAIN)  # what was typed ahead is kept, as ssh does
+    try:
+        _pump(master)
+    finally:
+        termios.tcsetattr(0, termios.TCSADRAIN, saved)
+    os.close(master)
+    return forking.wait(child)
+
+
+def _copy_size(master: int) -> None:
+    try:
+        fcntl.ioctl(master, termios.TIOCSWINSZ, fcntl.ioctl(1, termios.TIOCGWINSZ, b"\0" * 8))
+    except OSError:
+        return
+
+
+def _pump(master: int) -> None:
+    """Copy between our terminal and the machine's until the machine's side is closed."""
+    sources = [0, master]
+    while True:
+        readable, _, _ = select.select(sources, [], [])
+        if master in readable:
+            try:
+                data = os.read(master, _COPY_BYTES)
+            except OSError:  # EIO: the last process with the terminal open has gone
+                return
+            if not data:
+                return
+            sys.stdout.flush()
+            os.write(1, data)
+        if 0 in readable:
+            data = os.read(0, _COPY_BYTES)
+            if data:
+                os.write(master, data)
+            else:
+                sources.remove(0)
+
+
+TRACER_DOOR = TRACER_SOCKET  # its former name
+SIGNALLED = forking.SIGNALLED  # its former place

@@ -1,0 +1,119 @@
+"""The cluster's switch and each machine's place on it, by netlink (no `ip` program).
+
+The switch is a network namespace of its own with the bridge `switch0`; a machine's `eth0` is one end of a veth pair,
+the other end is a port of that bridge. The functions act on the network namespace of the calling thread, or on the one
+whose socket they are given.
+"""
+
+import contextlib
+import errno
+from pathlib import Path
+from typing import Any
+
+from kubette.component_base.node import load_balancer_network
+from kubette.machines import spec
+from kubette.stdx.netlink import LOOPBACK, TABLE_LOCAL, Netlink, split_network
+
+BRIDGE = "switch0"
+# Without one of its own a bridge has the lowest of its ports': when that machine goes, the others lose their gateway
+# until they ask for it anew.
+BRIDGE_MAC_ADDRESS = "02:6b:00:a8:38:01"
+
+# A router between pod networks that never tells machines of shortcuts; a reply may come back another way (rp_filter
+# loose).
+SWITCH_SYSCTLS = {
+    "ipv4/ip_forward": "1",
+    "ipv4/conf/all/send_redirects": "0",
+    "ipv4/conf/default/send_redirects": "0",
+    "ipv4/conf/all/rp_filter": "2",
+    "ipv4/conf/default/rp_filter": "2",
+}
+# What kubeadm's preflight asks of a machine, and the same rules for redirects.
+MACHINE_SYSCTLS = {
+    "ipv4/ip_forward": "1",
+    "ipv4/conf/all/accept_redirects": "0",
+    "ipv4/conf/default/accept_redirects": "0",
+    "ipv4/conf/all/rp_filter": "2",
+    "ipv4/conf/default/rp_filter": "2",
+    "ipv4/ping_group_range": "0 0",
+}
+
+
+def open_netlink() -> Any:
+    """Return pyroute2's client for the current network namespace. It is slow to import, so no boot uses it."""
+    from pyroute2 import IPRoute
+
+    return IPRoute()
+
+
+def hardware_address(text: str) -> bytes:
+    return bytes.fromhex(text.replace(":", ""))
+
+
+def write_sysctls(settings: dict[str, str]) -> None:
+    for name, value in settings.items():
+        with contextlib.suppress(OSError):  # a kernel without an option has nothing to set
+            Path("/proc/sys/net", name).write_text(value)
+
+
+def build_switch(cluster: spec.Cluster) -> None:
+    """Make the bridge with the cluster's two addresses, in the current network namespace."""
+    write_sysctls(SWITCH_SYSCTLS)
+    with Netlink() as netlink:
+        netlink.set_up(LOOPBACK)
+        netlink.add_bridge(BRIDGE)
+        bridge = netlink.existing_index(BRIDGE)
+        netlink.set_hardware_address(bridge, hardware_address(BRIDGE_MAC_ADDRESS))
+        netlink.add_address(bridge, spec.SWITCH_ADDRESS, cluster.network.prefixlen)
+        netlink.add_address(bridge, spec.LOAD_BALANCER_ADDRESS, 32)
+        netlink.set_up(bridge)
+        # A service's address comes out of a machine only while nobody there has rules for it yet (kube-proxy is
+        # starting). The connection is refused here, by a reset: one that waited in silence would stay unanswered also
+        # after the rules are made, until its own timeout.
+        netlink.add_local_route(*split_network(cluster.service_network))
+
+
+def port_name(machine: spec.Machine) -> str:
+    """The bridge's port of a machine (15 characters at most)."""
+    return f"port{machine.index}"
+
+
+def connect(switch: Netlink, machine: spec.Machine, pid: int) -> None:
+    """Plug a cable between the switch (a netlink socket there) and the network namespace of process
+    `pid`, as its eth0.
+    """
+    port = port_name(machine)
+    # The kernel takes a dead machine's network down in its own time; its port must not be in the way. It may be done
+    # just now.
+    try:
+        switch.delete(port)
+    except OSError as error:
+        if error.errno != errno.ENODEV:
+            raise
+    switch.add_veth(port, "eth0", f"/proc/{pid}/ns/net")
+    switch.set_up(switch.existing_index(port), master=switch.existing_index(BRIDGE))
+
+
+def configure(cluster: spec.Cluster, machine: spec.Machine) -> None:
+    """Give the machine its addresses and default route, in its own network namespace."""
+    write_sysctls(MACHINE_SYSCTLS)
+    with Netlink() as netlink:
+        netlink.set_up(LOOPBACK)
+        eth0 = netlink.existing_index("eth0")
+        netlink.set_hardware_address(eth0, hardware_address(machine.mac_address))
+        netlink.add_address(eth0, machine.address, cluster.network.prefixlen, str(cluster.network.broadcast_address))
+        netlink.set_up(eth0)
+        # A machine needs a default route: the kernel routes before it rewrites a service address.
+        netlink.add_route("0.0.0.0", 0, eth0, spec.SWITCH_ADDRESS)
+        # The same holds for the addresses of load balancers, which would otherwise be the machine's own loopback.
+        netlink.add_route(*split_network(str(load_balancer_network.NETWORK)), eth0, spec.SWITCH_ADDRESS, TABLE_LOCAL)
+
+
+def replace_route(netlink: Netlink, destination: str, gateway: str) -> None:
+    netlink.add_route(*split_network(destination), 0, gateway)
+
+
+def delete_route(netlink: Netlink, destination: str) -> None:
+    """Remove a route; one that is gone already is fine."""
+    with contextlib.suppress(OSError):
+        netlink.delete_route(*split_network(destination))

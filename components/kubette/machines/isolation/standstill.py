@@ -1,0 +1,96 @@
+"""All machines of a cluster stand still for a moment, so that their disks are those of one instant.
+
+They need not stop together: what a machine has heard from one that stopped earlier was sent, and so written, before
+that one stopped.
+"""
+
+import contextlib
+import re
+import time
+from collections.abc import Iterator
+from pathlib import Path
+
+from kubette.machines import client
+from kubette.machines.isolation import cgroups, processes
+
+SETTLE_TRIES = 3000
+SETTLE_PAUSE_S = 0.01
+_SHARED_MAPPING = re.compile(rb"^\S+ .w.s \S+ \S+ (\d+)", re.MULTILINE)
+
+
+@contextlib.contextmanager
+def of_cluster(control: client.Control) -> Iterator[set[int]]:
+    """Returns the inodes that its processes can write through memory.
+
+    A machine that was paused stays so. Raises ControlError.
+    """
+    machines = control.status()["machines"]
+    with contextlib.ExitStack() as afterwards:
+        for machine in machines:
+            if machine["state"] not in ("paused", "off"):
+                afterwards.callback(_resume, control, machine["name"])
+                control.call("PauseMachine", name=machine["name"])
+        mapped: set[int] = set()
+        for machine in machines:
+            if machine["pid"]:
+                pids = processes.of_machine(machine["pid"])
+                _wait_still(machine["name"], pids)
+                mapped.update(
+                    int(inode) for pid in pids for inode in _SHARED_MAPPING.findall(_read(Path(f"/proc/{pid}/maps")))
+                )
+        yield mapped
+
+
+def _resume(control: client.Control, name: str) -> None:
+    """Also after a Ctrl-C between a request and its answer, when the answers are out of step."""
+    asked = control.send("ResumeMachine", name=name)
+    while control.receive()["id"] != asked:
+        pass
+
+
+def _wait_still(name: str, pids: list[int]) -> None:
+    """A pause takes effect when a process leaves its system call, which may be a write.
+
+    The kernel tells only parents of that.
+    """
+    for _ in range(SETTLE_TRIES):
+        if _is_frozen(pids[0]) or all(_is_stopped(task) for pid in pids for task in _tasks(pid)):
+            return
+        time.sleep(SETTLE_PAUSE_S)
+    raise client.ControlError(f'cannot pause machine "{name}" for the copy')
+
+
+def _is_frozen(init_pid: int) -> bool:
+    base = cgroups.hierarchy()
+    line = re.search(rb"^0::/(.+)", _read(Path(f"/proc/{init_pid}/cgroup")), re.MULTILINE)
+    if base is None or line is None:
+        return False
+    own = base / line[1].decode()
+    # PID 1 has a group of its own inside the machine's, and that one is frozen sooner.
+    return any(
+        _read(group / "cgroup.freeze") == b"1\n" and b"frozen 1" in _read(group / "cgroup.events")
+        for group in (own, *own.parents)
+    )
+
+
+def _tasks(pid: int) -> list[Path]:
+    try:
+        return list(Path(f"/proc/{pid}/task").iterdir())
+    except OSError:
+        return []
+
+
+def _is_stopped(task: Path) -> bool:
+    """So is one that waits in vfork for a child that was stopped."""
+    return _read(task / "stat").rpartition(b") ")[2][:1] in b"TtZX" or _read(task / "wchan") in (
+        b"kernel_clone",
+        b"wait_for_vfork_done",
+    )
+
+
+def _read(path: Path) -> bytes:
+    """Nothing of a process that is gone."""
+    try:
+        return path.read_bytes()
+    except OSError:
+        return b""

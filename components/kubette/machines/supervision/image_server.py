@@ -1,0 +1,128 @@
+"""What answers a machine's runtime when it wants an image (`oci/store_protocol.py`), in a child of the supervisor that
+lives for one request.
+
+So a pull has the host's network, names, proxies and logins, none of which a machine sees, and costs no memory when it
+is over.
+"""
+
+import contextlib
+import functools
+import ipaddress
+import json
+import os
+import signal
+import socket
+import struct
+import threading
+from concurrent import futures
+from dataclasses import asdict
+from typing import Any
+
+from kubette.machines import layout, spec
+from kubette.machines.isolation import namespaces
+from kubette.machines.supervision import image_users
+from kubette.oci import errors, hosts, network, pull, reference, store, transport
+from kubette.oci.credentials import Credentials
+
+REQUEST_BYTES_MAX = 4 << 20
+SWEEP_WAIT_S = 1.0  # a kubelet looks at the disk after each removal; but a sweep may have to wait for a long pull
+
+
+def answer(connection: socket.socket, cluster_dir: layout.Layout, cluster: spec.Cluster) -> None:
+    """Serve one request; the process is this function's alone."""
+    signal.signal(signal.SIGPIPE, signal.SIG_IGN)
+    with connection.makefile("rb") as lines:
+        request = json.loads(lines.readline(REQUEST_BYTES_MAX))
+    connection.settimeout(None)
+    if request["method"] == "why_stand_in":
+        connection.sendall(json.dumps({"reason": _why_stand_in(cluster_dir, cluster, request)}).encode() + b"\n")
+        return
+    answered = threading.Event()
+    threading.Thread(target=_end_with_client, args=(connection, answered), daemon=True).start()
+    kept = store.Store(cluster_dir.image_store)
+    pulling = request["method"] == "pull"
+    try:
+        result = asdict(_pull(kept, request, connection, cluster)) if pulling else _remove(kept, request)
+    except (errors.ImageError, OSError) as error:
+        result = {"error": errors.cause(error), "kind": _kind(error)}
+    except Exception as error:  # the pod's event is where someone looks
+        result = {"error": repr(error), "kind": ""}
+    answered.set()
+    with futures.ThreadPoolExecutor(1) as afterwards:
+        futures.wait([afterwards.submit(kept.sync if pulling else kept.sweep)], 0 if pulling else SWEEP_WAIT_S)
+        connection.sendall(json.dumps(result).encode() + b"\n")
+
+
+def _kind(error: Exception) -> str:
+    """Return the name of the nearest class in `errors`."""
+    return next((kind.__name__ for kind in type(error).__mro__ if kind.__module__ == errors.__name__), "")
+
+
+def _why_stand_in(cluster_dir: layout.Layout, cluster: spec.Cluster, request: dict[str, Any]) -> str:
+    reason = network.why_stand_ins(cluster.offline)
+    if reason and request["image"]:
+        with contextlib.suppress(errors.ImageError, OSError):
+            if pull.may_be_at_hand(
+                store.Store(cluster_dir.image_store), reference.parse(request["image"]), request["urls"]
+            ):
+                return ""
+    return reason
+
+
+def _end_with_client(connection: socket.socket, answered: threading.Event) -> None:
+    with contextlib.suppress(OSError):
+        connection.recv(1)
+    if not answered.is_set():
+        os._exit(0)  # the store is made for being left at any moment
+
+
+def _pull(kept: store.Store, request: dict[str, Any], connection: socket.socket, cluster: spec.Cluster) -> pull.Outcome:
+    image = reference.parse(request["image"])
+    if request["silence"]:
+        with contextlib.suppress(errors.Unreachable):  # Without a copy the registry is asked again.
+            return pull.stored_copy(kept, image, request["machine"], errors.Unreachable(request["silence"]))
+    pid, _, _ = struct.unpack("3i", connection.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, 12))
+    inner = functools.partial(_inner, cluster, pid, request["names"])
+    way = transport.Transport(cluster.offline, request["patience_s"], inner, functools.partial(_socket_of, pid))
+    places = pull.repositories(
+        image, way, [hosts.Host(**host) for host in request["hosts"]], Credentials(**request["credentials"])
+    )
+    return pull.pull(kept, image, places, request["machine"])
+
+
+def _inner(cluster: spec.Cluster, pid: int, names: dict[str, str], name: str) -> tuple[socket.socket, str] | None:
+    """A registry that runs in the cluster is reached from the machine that asks."""
+    try:
+        address = ipaddress.ip_address(names.get(name, name))
+    except ValueError:
+        return None
+    if not any(
+        address in ipaddress.ip_network(network, strict=False)
+        for network in (cluster.network, cluster.pod_network, cluster.service_network)
+    ):
+        return None
+    return _socket_of(pid), str(address)
+
+
+def _socket_of(pid: int) -> socket.socket:
+    """Return a new socket in the network of a process."""
+
+    def make() -> socket.socket:
+        with open(f"/proc/{pid}/ns/net") as namespace:
+            namespaces.setns(namespace.fileno(), namespaces.CLONE_NEWNET)
+        return socket.socket()
+
+    with futures.ThreadPoolExecutor(1) as once:  # an ordinary user's thread cannot come back to the host's network
+        return once.submit(make).result()
+
+
+def _remove(kept: store.Store, request: dict[str, Any]) -> dict[str, Any]:
+    """With its last machine an image leaves the disk, unless it could not be fetched again."""
+    image_id = request["image_id"]
+    users = image_users.everywhere(kept.root.parent)
+    with kept.editing() as contents:
+        contents.machines.get(request["machine"], {}).pop(image_id, None)
+        wanted = any(image_id in user.in_use or image_id in contents.machines.get(user.id, {}) for user in users)
+        if not wanted and image_id in contents.images and not contents.images[image_id].loaded:
+            contents.remove(image_id)
+    return {}

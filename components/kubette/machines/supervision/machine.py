@@ -1,0 +1,184 @@
+"""Booting one machine: from a fork of the warm parent to its PID 1.
+
+    supervisor ──fork──► builder: plugs in the network cable, makes the namespaces
+        ──fork──► PID 1: assembles the root tree, becomes init
+
+The builder is needed since a pid namespace begins with the *next* child. When it has ended, PID 1 is the supervisor's
+own child (it adopts orphans). Both report over one socket, a line each: `pid N`, then `up` (when init answers) or
+`error TEXT`. PID 1 waits for `go` before it goes on, which the supervisor sends once it has reaped the builder: only
+then is the supervisor the parent whose death is to be PID 1's.
+"""
+
+import functools
+import importlib
+import os
+import signal
+import socket
+import sys
+from collections.abc import Callable
+from dataclasses import dataclass
+from pathlib import Path
+
+from kubette.component_base.node import hostname
+from kubette.machines import layout, spec
+from kubette.machines.commands import ssh
+from kubette.machines.disk import clocks, etc_files, real_node, root_tree
+from kubette.machines.isolation import cgroup_controllers, cgroups, namespaces, network
+from kubette.oci import store_protocol
+from kubette.stdx import files, forking, moved, netlink, saved_text
+
+__getattr__ = moved.names(__name__)
+
+CONSOLE_LOG_BYTES_MAX = 1 << 20  # the console starts anew at a boot that finds it larger
+OPEN_FILES = 1048576  # what systemd gives its services
+
+
+@dataclass(frozen=True, slots=True)
+class Boot:
+    """What a boot needs to know."""
+
+    machine: spec.Machine
+    cluster: spec.Cluster
+    layout: layout.Layout
+    switch_fd: int
+    cgroup: Path | None
+    init: str  # "module:function"; called with its arguments and with whom to tell that it is ready
+
+
+def fork_builder(boot: Boot) -> tuple[int, socket.socket]:
+    """Start a machine. Returns the builder's pid and the socket of its reports."""
+    ours, theirs = socket.socketpair()
+
+    def build() -> None:
+        try:
+            forking.reset({theirs.fileno(), boot.switch_fd})
+            _build(boot, theirs)
+        except BaseException as error:
+            _report_error(theirs, error)
+            raise
+
+    builder = forking.start(build)
+    theirs.close()
+    ours.setblocking(False)
+    return builder, ours
+
+
+def _report_error(channel: socket.socket, error: BaseException) -> None:
+    text = " ".join(str(error).split()) or type(error).__name__
+    channel.sendall(f"error {text}\n".encode())
+
+
+def _build(boot: Boot, channel: socket.socket) -> None:
+    """Make the machine's namespaces, connect it to the switch and fork its PID 1."""
+    namespaces.setns(boot.switch_fd, namespaces.CLONE_NEWNET)
+    switch = netlink.Netlink()  # stays in the switch when this process moves on
+    kinds = (
+        namespaces.CLONE_NEWNS
+        | namespaces.CLONE_NEWUTS
+        | namespaces.CLONE_NEWIPC
+        | namespaces.CLONE_NEWNET
+        | namespaces.CLONE_NEWPID
+    )
+    hierarchies = []
+    if boot.cgroup is not None and cgroups.join(boot.cgroup):
+        kinds |= namespaces.CLONE_NEWCGROUP
+        hierarchies = cgroup_controllers.join_wanted(boot.cgroup.parts[-2:], for_runc=boot.cluster.has_containerd)
+    elif boot.cluster.has_containerd:  # runc would make its groups among the host's
+        raise OSError(f"cannot enter the cgroup {boot.cgroup}")
+    namespaces.unshare(kinds)
+    network.connect(switch, boot.machine, os.getpid())
+    switch.close()
+    mount_groups = functools.partial(
+        cgroup_controllers.mount_own, hierarchies, bool(kinds & namespaces.CLONE_NEWCGROUP)
+    )
+    pid = forking.start(lambda: _run_pid_1(boot, channel, mount_groups))
+    channel.sendall(f"pid {pid}\n".encode())
+
+
+def _run_pid_1(boot: Boot, channel: socket.socket, mount_groups: Callable[[], None]) -> int:
+    try:
+        return _pid_1(boot, channel, mount_groups)
+    except BaseException as error:
+        # After `up` the socket is closed and the console is where PID 1 complains.
+        try:
+            _report_error(channel, error)
+        except OSError:
+            import traceback
+
+            if not files.is_unwritable_disk(error):
+                traceback.print_exception(error)
+        return 1
+
+
+def _pid_1(boot: Boot, channel: socket.socket, mount_groups: Callable[[], None]) -> int:
+    if channel.recv(2) != b"go":
+        return 1
+    # Machines have no power without their supervisor: nothing of a cluster can be left behind.
+    namespaces.die_with_parent(signal.SIGKILL)
+    module, _, function = boot.init.partition(":")
+    main = getattr(importlib.import_module(module), function)
+    console = open_log(boot.layout.console_log(boot.machine.name))
+    root = boot.layout.machine_root(boot.machine.name)
+    root.mkdir(parents=True, exist_ok=True)
+    root_tree.seed(root, boot.machine, boot.cluster)
+    sockets = {ssh.SOCKET: boot.layout.ssh_socket, store_protocol.SOCKET: boot.layout.image_socket}
+    own_clock = clocks.prepare(boot.layout, boot.machine.name)
+    root_tree.assemble(root, boot.layout, sockets, own_clock, boot.cluster.mounts + boot.machine.mounts)
+    mount_groups()
+    if boot.cluster.has_containerd:
+        real_node.equip()
+    root_tree.drop_capabilities(but="CAP_MKNOD")  # Runtimes and privileged pods create devices.
+    namespaces.set_hostname(
+        hostname.of_file(saved_text.decode_leniently(Path("/etc/hostname").read_bytes())) or boot.machine.name
+    )
+    network.configure(boot.cluster, boot.machine)
+    _become_init()
+    redirect_output(console)
+    forking.close_all_but({0, 1, 2, channel.fileno()})
+
+    def ready() -> None:
+        channel.sendall(b"up\n")
+        channel.close()
+
+    code: int = main([], ready)
+    return code
+
+
+def _become_init() -> None:
+    """Set the environment, limits and title of a PID 1."""
+    import resource
+
+    import setproctitle
+
+    os.umask(0o022)
+    _, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
+    limit = OPEN_FILES if hard == resource.RLIM_INFINITY else min(hard, OPEN_FILES)
+    resource.setrlimit(resource.RLIMIT_NOFILE, (limit, hard))
+    environment = {"PATH": etc_files.PATH, "HOME": "/root", "TERM": "linux", "LANG": "C.UTF-8", "container": "kubette"}
+    os.environ.clear()
+    os.environ.update(
+        environment | etc_files.environment(saved_text.decode_leniently(Path("/etc/environment").read_bytes()))
+    )
+    sys.argv = ["/sbin/init"]
+    setproctitle.setproctitle("/sbin/init")
+    setproctitle.setthreadtitle("init")
+
+
+def open_log(path: Path) -> int:
+    """A log for standard output: appended to, begun anew when large."""
+    path.parent.mkdir(parents=True, exist_ok=True)
+    flags = os.O_WRONLY | os.O_CREAT | os.O_APPEND | os.O_CLOEXEC
+    if path.exists() and path.stat().st_size > CONSOLE_LOG_BYTES_MAX:
+        flags |= os.O_TRUNC
+    return os.open(path, flags, 0o600)
+
+
+def redirect_output(fd: int) -> None:
+    """Read standard input from /dev/null, and write output and errors to `fd`."""
+    sys.stdout.flush()
+    sys.stderr.flush()
+    null = os.open("/dev/null", os.O_RDONLY)
+    forking.set_streams(null, fd, fd)
+    for extra in (null, fd):
+        if extra > 2:
+            os.close(extra)

@@ -1,0 +1,86 @@
+"""What answers `ssh node01` on a machine: the supervisor's side of ssh between the machines of one cluster.
+
+A socket of the supervisor's lies on every machine, for its root alone. Who connects hands over standard streams and a
+command; a child of the supervisor enters the other machine with them, as `kubette ssh` does from the host, and answers
+the command's exit status. No key is needed: whoever is root of one machine of a practice cluster is meant to reach the
+others. A machine without power is not reached, nor one of another cluster.
+"""
+
+import contextlib
+import json
+import os
+import select
+import signal
+import socket
+from collections.abc import Callable
+
+from kubette.kernel import descriptors
+from kubette.machines.disk import root_tree
+from kubette.machines.isolation import enter, namespaces
+from kubette.stdx import forking
+
+REQUEST_BYTES_MAX = 1 << 17
+STREAMS = 3
+HUNG_UP = 255  # ssh's own exit status
+
+
+def answer(connection: socket.socket, init_pid: Callable[[str], int]) -> None:
+    """One client. `init_pid` answers PID 1 of a machine by its name; 0 for one that is off, LookupError for none."""
+    text, descriptors, _, _ = socket.recv_fds(connection, REQUEST_BYTES_MAX, STREAMS)
+    request = json.loads(text)
+    name = str(request["machine"])
+    command = [str(word) for word in request["command"]]
+    term = str(request["term"])
+    if len(descriptors) != STREAMS:
+        raise ValueError("no streams")
+    try:
+        pid = init_pid(name)
+    except LookupError:
+        _say(connection, error="resolve")
+        return
+    if not pid:
+        _say(connection, error="route")
+        return
+    terminal = bool(request["terminal"])
+    child = forking.start(lambda: _enter(descriptors, pid, command, term, terminal), HUNG_UP)
+    for descriptor in descriptors:
+        os.close(descriptor)
+    connection.settimeout(None)
+    _say(connection, code=_watch(child, connection))
+
+
+def _say(connection: socket.socket, **answer: object) -> None:
+    with contextlib.suppress(OSError):
+        connection.sendall(json.dumps(answer).encode() + b"\n")
+
+
+def _enter(descriptors: list[int], pid: int, command: list[str], term: str, terminal: bool) -> int:
+    """Run the command on the machine with the client's streams, and return its exit code."""
+    try:
+        os.setsid()
+        namespaces.die_with_parent(signal.SIGKILL)
+        forking.set_streams(*descriptors)
+        forking.close_all_but({0, 1, 2})
+        os.environ["TERM"] = term
+        # Whoever came through another machine has the same rights as there.
+        root_tree.drop_capabilities(but="CAP_MKNOD")
+        return enter.run(pid, command, terminal=terminal)
+    except enter.EnterError as error:
+        os.write(2, f"ssh: {error}\n".encode())
+        return HUNG_UP
+
+
+def _watch(child: int, connection: socket.socket) -> int:
+    """Until the command has ended, or its client: then it is hung up on."""
+    ended = descriptors.pidfd_open(child)
+    hung_up = False
+    while True:
+        readable, _, _ = select.select([ended] if hung_up else [ended, connection.fileno()], [], [])
+        if ended in readable:
+            return os.waitstatus_to_exitcode(os.waitpid(child, 0)[1])
+        try:
+            word = connection.recv(64)
+        except OSError:
+            word = b""
+        hung_up = not word
+        os.kill(child, signal.SIGHUP if hung_up else signal.SIGWINCH)

@@ -1,0 +1,41 @@
+"""The supervisor's sockets in /run/kubette of every machine, for its root alone.
+
+Each client is answered by a child of the supervisor: warm, with the host's network and files, and no cost while nobody
+connects.
+"""
+
+import contextlib
+import json
+import signal
+import socket
+from collections.abc import Callable, Mapping
+from typing import Any
+
+from kubette.machines.isolation import namespaces
+from kubette.stdx import forking
+
+REQUEST_TIMEOUT_S = 5.0
+SEND_TIMEOUT_S = 2.0
+
+
+def serve(connection: socket.socket, answer: Callable[[socket.socket], None]) -> None:
+    """Fork a child that answers one client. It ends silently if the client sends nonsense or goes away."""
+
+    def work() -> None:
+        forking.reset({connection.fileno()})
+        namespaces.die_with_parent(signal.SIGKILL)
+        connection.settimeout(REQUEST_TIMEOUT_S)
+        answer(connection)
+
+    forking.start(work)
+    connection.close()
+
+
+def send_line(sock: socket.socket, message: Mapping[str, Any]) -> None:
+    """Send a message whole, even one that is larger than the socket's buffer, unless the peer does not read it."""
+    with contextlib.suppress(OSError):
+        sock.settimeout(SEND_TIMEOUT_S)
+        try:
+            sock.sendall(json.dumps(message).encode() + b"\n", socket.MSG_NOSIGNAL)
+        finally:
+            sock.setblocking(False)

@@ -1,0 +1,152 @@
+"""The warm parent's memory: modules imported once, shared by every process forked from it.
+
+Importing asyncio, aiohttp, grpc and cryptography costs half a second and 60 MB in every process. `kubette up` imports
+them and all of our programs before it forks the supervisor, which forks the machines. `kernel/shared_heap.py` keeps the
+children from copying more of those pages than they must.
+"""
+
+import contextlib
+import functools
+import gc
+import importlib
+import importlib.util
+import os
+import subprocess
+import sys
+from collections.abc import Iterator
+from pathlib import Path
+
+from kubette.component_base import logs
+from kubette.component_base.installation import programs
+from kubette.kernel import shared_heap
+from kubette.machines.supervision import fresh_randomness
+from kubette.stdx import dataclass_cache, package
+
+log = logs.logger(__name__)
+
+LIBRARIES = (
+    "asyncio",
+    "concurrent.futures",
+    "encodings.ascii",
+    "encodings.idna",
+    "multiprocessing.connection",
+    "ssl",
+    "uvloop",
+    "aiohttp",
+    "aiohttp.web",
+    "grpc",
+    "grpc.aio",
+    "google.protobuf.message",
+    "google.protobuf.json_format",
+    "orjson",
+    "yaml",
+    "psutil",
+    "setproctitle",
+    "jwt",
+    "cryptography.x509",
+    "cryptography.hazmat.backends.openssl.backend",
+    "cryptography.hazmat.primitives.serialization",
+    "cryptography.hazmat.primitives.asymmetric.rsa",
+    "cryptography.hazmat.primitives.asymmetric.ec",
+)
+# What our programs import only when they have work, so that their --help is quick. Each machine would do it anew, into
+# pages of its own.
+AT_WORK = (
+    "kubette.etcd.app",
+    "kubette.kube_apiserver.app",
+    "kubette.kubeadm.cli.init_join",
+    "kubette.kubeadm.phases.init",
+    "kubette.kubeadm.phases.join",
+    "kubette.kubelet.app",
+    "kubette.kubelet.serving.server",
+    "kubette.machines.gateway.api_session",
+    "kubette.machines.gateway.local_path.provisioner",
+    "kubette.machines.gateway.resource_metrics.server",
+    "kubette.machines.gateway.service_balancers.controller",
+    "kubette.runtime.app",
+)
+
+# Never imported here: its bytecode is there when the package was compiled as a whole.
+_LATE_MODULE = "runtime/stand_ins/wget.py"
+_DATACLASS_CACHE = Path(importlib.util.cache_from_source(__file__)).with_suffix(".dataclasses")
+# A cache drops what its block does not use, so each block has its own.
+_EARLY_DATACLASS_CACHE = _DATACLASS_CACHE.with_suffix(".early-dataclasses")
+
+
+def compile_sources() -> None:
+    """pip compiles what it installs, uv leaves it to the first import.
+
+    Machines see the source read-only, so that each process there would compile anew what is not compiled now.
+    """
+    source = Path(package.DIRECTORY)
+    if (
+        sys.dont_write_bytecode
+        or Path(importlib.util.cache_from_source(str(source / _LATE_MODULE))).exists()
+        or not os.access(source, os.W_OK)
+    ):
+        return
+    done = subprocess.run(
+        [sys.executable, "-m", "compileall", "-q", "-j0", str(source)], capture_output=True, text=True, check=False
+    )
+    if done.returncode:
+        log.warning("Compiling failed", output=done.stdout or done.stderr)
+
+
+def import_http() -> None:
+    """Import aiohttp in the quick way. This must come before the first import of an API client."""
+    with _without_ca_bundle():
+        _import("aiohttp")
+
+
+def load_early(module: str) -> None:
+    """Import the module that a boot begins with, in the quick way of `load`. The rest follows after its checks."""
+    if module in sys.modules:
+        return
+    gc.disable()
+    try:
+        with dataclass_cache.in_use(_EARLY_DATACLASS_CACHE):
+            import_http()
+            importlib.import_module(module)
+    finally:
+        gc.freeze()  # Otherwise the next collection would examine all that was imported.
+        gc.enable()
+
+
+@functools.cache
+def load() -> None:
+    """Import everything, once. A program that cannot be imported is named in the log and starts cold."""
+    compile_sources()
+    # Collecting would leave holes between the objects, which every child fills with its own, and so copies the page.
+    gc.disable()
+    import_http()
+    entry_modules = sorted({target.partition(":")[0] for target in programs.PROGRAMS.values()})
+    with dataclass_cache.in_use(_DATACLASS_CACHE):
+        for module in (*LIBRARIES, *AT_WORK, *entry_modules):
+            _import(module)
+    fresh_randomness.after_every_fork()
+    shared_heap.seal()
+    gc.enable()
+
+
+def _import(module: str) -> None:
+    try:
+        importlib.import_module(module)
+    except Exception as error:
+        log.warning("Warm import failed", module=module, err=error)
+
+
+@contextlib.contextmanager
+def _without_ca_bundle() -> Iterator[None]:
+    """aiohttp parses the host's CA bundle twice when it is imported, for two default TLS contexts.
+
+    That takes longer than the rest of its import. Our programs always pass a context of their own.
+    """
+    previous = os.environ.get("SSL_CERT_FILE")
+    os.environ["SSL_CERT_FILE"] = os.devnull
+    try:
+        yield
+    finally:
+        if previous is None:
+            del os.environ["SSL_CERT_FILE"]
+        else:
+            os.environ["SSL_CERT_FILE"] = previous

@@ -1,0 +1,249 @@
+"""The images that are on this machine, and the rule by which a name becomes one (counterpart of containerd's image
+store).
+
+1. The cluster's own images are the catalogue's, always.
+2. Every other image is asked of its registry, and the registry's answer counts.
+3. Where the registry cannot be reached: the copy in the host's store.
+4. Only if the cluster is offline or the host has no route: the catalogue's stand-in. Otherwise the pull fails.
+
+Which of the store's images this machine has is written in the store; which of the catalogue's, in one file here.
+"""
+
+import json
+from collections import deque
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass, replace
+from pathlib import Path
+
+from kubette.component_base.installation import replacement
+from kubette.cri import api_pb2, services
+from kubette.oci import errors, index, network, reference
+from kubette.oci.credentials import Credentials
+from kubette.runtime.errors import CriError
+from kubette.runtime.image import host_store, image_catalogue
+from kubette.stdx import files
+
+IMAGES_MAX = 1000  # more than the kubelet's garbage collection ever leaves
+
+
+@dataclass(frozen=True, slots=True)
+class Pulled:
+    """An image on the machine.
+
+    `stored` and `layers` are a real one's; `tag` is the one that an entry of the catalogue was pulled by.
+    """
+
+    id: str
+    names: Sequence[str]
+    entry: image_catalogue.Image
+    tag: str = ""
+    stored: index.Image | None = None
+    layers: Sequence[str] = ()
+
+    @property
+    def tags(self) -> list[str]:
+        return [name for name in self.names if "@" not in name]
+
+    @property
+    def digests(self) -> list[str]:
+        return [name for name in self.names if "@" in name]
+
+    @property
+    def name_by_digest(self) -> str:
+        return next(iter(self.digests), self.id)
+
+    def name_for(self, asked: str) -> str:
+        """Of several tags the one that was asked for."""
+        return _key(asked) if _key(asked) in self.tags else next(iter(self.tags), self.id)
+
+    def _provider(self) -> str:
+        component = self.entry.repository.rpartition("/")[2]
+        is_own = self.stored is None and image_catalogue.is_the_clusters_own(self.entry)
+        program = replacement.find(component) if is_own else None
+        return self.entry.described if program is None else f"the catalogue ({component} is {program})"
+
+    def message(self) -> api_pb2.Image:
+        """As CRI shows it."""
+        user = self.entry.user.partition(":")[0] or "0"
+        is_number = user.isdecimal() and len(user) <= 10
+        words = [
+            *([f"provided by {self._provider()}"] if self.entry.described else []),
+            *(self.stored.notes if self.stored else ()),
+        ]
+        told = "; ".join(words).encode(errors="replace").decode()  # names of files are any bytes
+        annotations = {services.PROVIDED_BY: told} if told else {}
+        if self.stored is None and not image_catalogue.is_the_clusters_own(self.entry):
+            annotations[services.STAND_IN] = self.entry.described
+        return api_pb2.Image(
+            id=self.id,
+            repo_tags=self.tags,
+            repo_digests=self.digests,
+            size=self.entry.size,
+            uid=api_pb2.Int64Value(value=int(user)) if is_number else None,
+            username="" if is_number else user,
+            spec=api_pb2.ImageSpec(image=self.name_for(""), annotations=annotations),
+            pinned=self.entry.pinned,
+        )
+
+
+def _key(text: str) -> str:
+    try:
+        return reference.parse(text).key
+    except reference.InvalidReference:
+        return ""
+
+
+def _of_catalogue(entry: image_catalogue.Image, repository: str, tag: str, why: str = "") -> Pulled:
+    names = [f"{repository}:{tag}", f"{repository}@{entry.digest(tag)}"]
+    return Pulled(entry.id(tag), names, replace(entry, described=entry.described + why), tag)
+
+
+class Images:
+    """`path` is the file that remembers what was pulled from `catalogue`."""
+
+    def __init__(self, path: Path, catalogue: dict[str, image_catalogue.Image], host: host_store.HostStore) -> None:
+        self._path = path
+        self._catalogue = catalogue
+        self.host = host
+        self._played: dict[str, Pulled] = {}
+        self._real: list[Pulled] = []
+        self._real_of: object = None
+        self._sources: dict[str, str] = {}  # of real images, by id: where the last pull found it
+        self._missed: deque[str] = deque(maxlen=IMAGES_MAX)  # names whose pull timed out
+        self._saved = ""
+        self._load()
+
+    def _load(self) -> None:
+        """The host replaces the file when it rolls the cluster back, as it does with the store's index."""
+        try:
+            saved = self._path.read_text()
+        except FileNotFoundError:
+            return
+        if saved == self._saved:
+            return
+        self._saved = saved
+        self._played = {}
+        for name in json.loads(saved):
+            repository, _, tag = name.rpartition(":")
+            if repository in self._catalogue:
+                self._played[name] = _of_catalogue(self._catalogue[repository], repository, tag)
+
+    def __iter__(self) -> Iterator[Pulled]:
+        self._load()
+        if (held := self.host.images()) is not self._real_of:
+            self._real_of, self._real = held, [self._of_store(image, names) for image, names in held]
+            # A stand-in gives way to the real image, pulled or loaded.
+            self._forget([name for pulled in self._real for name in pulled.names if name in self._played])
+        return iter([*self._real, *self._played.values()])
+
+    def _of_store(self, image: index.Image, names: list[str]) -> Pulled:
+        given = image.configuration
+        entry = image_catalogue.Image(
+            repository="",
+            entrypoint=tuple(given.entrypoint),
+            command=tuple(given.command),
+            env=tuple((name, value) for name, _, value in (pair.partition("=") for pair in given.env) if name),
+            working_dir=given.working_dir,
+            user=given.user,
+            stop_signal=given.stop_signal or "SIGTERM",
+            size=image.size,
+            described=self._sources.get(image.id, ""),
+        )
+        return Pulled(image.id, names, entry, stored=image, layers=self.host.layers(image))
+
+    def find(self, text: str) -> Pulled | None:
+        """By id (whole, or a prefix of at least 12 digits as crictl shows), name or digest;
+        None when it is not here.
+        """
+        bare = text.removeprefix("sha256:")
+        key = _key(text)
+        return next(
+            (
+                one
+                for one in self
+                if key in one.names or (len(bare) >= 12 and one.id.removeprefix("sha256:").startswith(bare))
+            ),
+            None,
+        )
+
+    async def pull(self, text: str, credentials: Credentials = Credentials()) -> str:
+        """Returns the image's id. Raises CriError in containerd's words."""
+        try:
+            wanted = reference.parse(text)
+        except reference.InvalidReference as error:
+            raise CriError("INVALID_ARGUMENT", f'failed to parse image reference "{text}": {error}') from error
+        try:
+            return await self._choose(wanted, credentials)
+        except errors.ImageError as error:
+            code = "NOT_FOUND" if isinstance(error, errors.NotFound) else "UNKNOWN"
+            told = str(error).encode(errors="replace").decode()
+            raise CriError(code, f'failed to pull and unpack image "{wanted}": {told:.2000}') from error
+
+    async def _choose(self, wanted: reference.Reference, credentials: Credentials) -> str:
+        known = self._catalogue.get(wanted.repository)
+        if known is not None and image_catalogue.is_the_clusters_own(known):
+            return self._play(wanted, "")
+        try:
+            image_id, source = await self.host.pull(wanted, credentials, insisting=wanted.key in self._missed)
+        except errors.Offline:
+            return self._play(wanted, network.OFFLINE)
+        except errors.NoRoute:
+            if known is None:
+                raise
+            return self._play(wanted, network.NO_ROUTE)
+        except errors.ImageError as error:
+            self._forget([wanted.key] if wanted.key in self._played else [])
+            if isinstance(error, errors.Silent):
+                self._missed.append(wanted.key)
+            raise
+        self._sources[image_id] = source
+        return image_id
+
+    def _entry(self, wanted: reference.Reference) -> image_catalogue.Image | None:
+        entry = image_catalogue.find(self._catalogue, wanted)
+        return entry if entry is not None and wanted.digest in ("", entry.digest(wanted.tag or "latest")) else None
+
+    def _play(self, wanted: reference.Reference, why: str) -> str:
+        entry = self._entry(wanted)
+        known = self._catalogue.get(wanted.repository)
+        if entry is None:
+            has = (
+                f"has these tags: {known.tags}" if known is not None and known.tags is not None else "does not have it"
+            )
+            raise errors.NotFound(
+                f'failed to resolve reference "{wanted}": {wanted}: not found ({why and f"{why}, and "}the image '
+                f"catalogue {has})"
+            )
+        if len(self._played) >= IMAGES_MAX:
+            raise CriError(
+                "RESOURCE_EXHAUSTED", f"failed to pull image: {IMAGES_MAX} images are on this machine already"
+            )
+        pulled = _of_catalogue(entry, wanted.repository, wanted.tag or "latest", why and f", because {why}")
+        self._load()
+        self._played[pulled.tags[0]] = pulled
+        self._save()
+        return pulled.id
+
+    async def remove(self, text: str) -> None:
+        """Forget an image with all its names; one that is not here is no error."""
+        pulled = self.find(text)
+        if pulled is None:
+            return
+        self._forget([name for name, other in self._played.items() if other.id == pulled.id])
+        self._sources.pop(pulled.id, None)
+        if pulled.stored is not None:
+            try:
+                await self.host.remove(pulled.id)
+            except errors.ImageError as error:
+                raise CriError("UNKNOWN", f'failed to delete image "{pulled.id}": {error}') from error
+
+    def _forget(self, names: list[str]) -> None:
+        if names:
+            self._played = {name: pulled for name, pulled in self._played.items() if name not in names}
+            self._save()
+
+    def _save(self) -> None:
+        self._path.parent.mkdir(parents=True, exist_ok=True)
+        saved = json.dumps(sorted(self._played))
+        files.write_atomic(self._path, saved)
+        self._saved = saved

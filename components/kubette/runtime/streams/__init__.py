@@ -1,0 +1,1 @@
+"""The server and the protocols of exec, attach and port-forward."""

@@ -1,0 +1,260 @@
+"""Upgraded connections: the HTTP head, then messages of a WebSocket or the bytes of a SPDY connection.
+
+A `Request` answers 101 and gives a `Bytes` (SPDY, plain or tunnelled in a WebSocket) or a `Messages` (WebSocket); both
+have back-pressure by `drain`.
+"""
+
+import asyncio
+import contextlib
+from collections.abc import AsyncIterator, Sequence
+
+from wsproto import events
+from wsproto.connection import Connection, ConnectionState, ConnectionType
+from wsproto.frame_protocol import CloseReason
+from wsproto.utilities import generate_accept_token
+
+from kubette.component_base import logs
+from kubette.component_base.http import http1
+from kubette.runtime.streams import spdy
+from kubette.stdx import transports
+
+log = logs.logger(__name__)
+
+READ_BYTES = 64 << 10
+# What upstream's server takes (the limit of golang.org/x/net/websocket): the Python client sends what it is given as
+# one message.
+MESSAGE_BYTES_MAX = 32 << 20
+PROTOCOL_ERRORS = (spdy.ProtocolError, ValueError)
+
+
+class Request:
+    """A request to upgrade, and the three answers to it."""
+
+    def __init__(self, client: http1.Answering, head: http1.RequestHead) -> None:
+        self._client = client
+        self._head = head
+        self.method = head.method
+        self.target = head.target
+        self.listed = head.listed
+        wanted = [name.lower() for name in head.listed("upgrade")]
+        self.is_websocket = "websocket" in wanted
+        self.is_spdy = "spdy/3.1" in wanted
+
+    async def refuse(self, status: int, text: str) -> None:
+        body = text.encode() + b"\n"
+        headers = {"Content-Type": "text/plain; charset=utf-8", "Content-Length": str(len(body)), "Connection": "close"}
+        await self._client.answer(status, headers.items(), body)
+
+    async def accept_websocket(self, protocol: str) -> "Messages":
+        key = generate_accept_token(self._head.get("sec-websocket-key").encode()).decode()
+        await self._switch({"Upgrade": "websocket", "Sec-WebSocket-Accept": key, "Sec-WebSocket-Protocol": protocol})
+        return Messages(self._client.reader, self._client.writer)
+
+    async def accept_spdy(self, protocol: str) -> "Bytes":
+        await self._switch({"Upgrade": "SPDY/3.1", "X-Stream-Protocol-Version": protocol})
+        return Bytes(self._client.reader, self._client.writer)
+
+    async def _switch(self, headers: dict[str, str]) -> None:
+        await self._client.answer(
+            101, [("Connection", "Upgrade"), *((name, value) for name, value in headers.items() if value)]
+        )
+
+
+def report(error: BaseException) -> None:
+    """One direction or stream of a connection has failed; the others may still have something to deliver."""
+    log.info("Stream ended", err=error)
+
+
+def choose(offered: Sequence[str], supported: Sequence[str]) -> str | None:
+    """The client's first choice that is supported; nothing offered means the oldest, the empty name."""
+    if not offered:
+        return "" if "" in supported else None
+    return next((name for name in offered if name in supported), None)
+
+
+class Messages:
+    """A WebSocket's messages. Pings are answered, a close ends the iteration."""
+
+    def __init__(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        self._reader = reader
+        self._writer = writer
+        self._frames = Connection(ConnectionType.SERVER)
+
+    async def __aiter__(self) -> AsyncIterator[bytes]:
+        message = bytearray()
+        while data := await self._reader.read(READ_BYTES):
+            self._frames.receive_data(data)
+            for event in self._frames.events():
+                if isinstance(event, events.CloseConnection):  # the client's, or the parser's verdict on a broken frame
+                    await self.close(event.code, event.reason or "")
+                    return
+                if isinstance(event, events.Ping) and self._frames.state is ConnectionState.OPEN:
+                    transports.write(self._writer, self._frames.send(event.response()))
+                elif isinstance(event, events.Message):
+                    message += event.data.encode() if isinstance(event.data, str) else event.data
+                    if len(message) > MESSAGE_BYTES_MAX:
+                        await self.close(CloseReason.MESSAGE_TOO_BIG, "message too big")
+                        return
+                    if event.message_finished:
+                        yield bytes(message)
+                        message.clear()
+
+    async def send(self, data: bytes, text: bool = False) -> None:
+        if self._frames.state is ConnectionState.OPEN:
+            transports.write(
+                self._writer,
+                self._frames.send(events.TextMessage(data.decode()) if text else events.BytesMessage(data)),
+            )
+            await self._writer.drain()
+
+    async def close(self, code: int = CloseReason.NORMAL_CLOSURE, reason: str = "") -> None:
+        """Send the close frame, once."""
+        if self._frames.state in (ConnectionState.OPEN, ConnectionState.REMOTE_CLOSING):
+            with contextlib.suppress(ConnectionError):
+                transports.write(self._writer, self._frames.send(events.CloseConnection(code, reason or None)))
+                await self._writer.drain()
+
+
+class Bytes:
+    """A connection's raw bytes."""
+
+    def __init__(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        self._reader = reader
+        self._writer = writer
+
+    async def __aiter__(self) -> AsyncIterator[bytes]:
+        while data := await self._reader.read(READ_BYTES):
+            yield data
+
+    async def send(self, data: bytes) -> None:
+        transports.write(self._writer, data)
+        await self._writer.drain()
+
+    async def close(self) -> None:
+        self._writer.close()
+
+
+class SpdyStream:
+    """One stream of a SPDY connection: what it brings is queued, what is sent goes out at once."""
+
+    # Frames waiting for a slow consumer; beyond it the whole connection waits (there is no flow control per stream).
+    FRAMES_MAX = 64
+
+    def __init__(self, connection: "SpdyServer", number: int, headers: dict[str, str]) -> None:
+        self._connection = connection
+        self.number = number
+        self.headers = headers
+        # The end has no need of room, so that it never takes the place of data.
+        self._incoming: asyncio.Queue[bytes | None] = asyncio.Queue()
+        self._room = asyncio.Semaphore(self.FRAMES_MAX)
+        self._is_abandoned = False
+        self._ended = False
+        self.is_reset = False  # by the client
+
+    async def __aiter__(self) -> AsyncIterator[bytes]:
+        while (data := await self._incoming.get()) is not None:
+            self._room.release()
+            yield data
+
+    async def take(self, data: bytes) -> None:
+        """Data from the client; waits while there is no room for it."""
+        if not self._is_abandoned:
+            await self._room.acquire()
+            self._incoming.put_nowait(data)
+
+    def take_end(self) -> None:
+        """Nothing more comes from the client."""
+        self._incoming.put_nowait(None)
+
+    def take_reset(self) -> None:
+        """The client neither sends nor reads any more."""
+        self.is_reset = True
+        self.take_end()
+
+    def abandon(self) -> None:
+        """Nobody reads this stream any more: what comes is dropped, and holds nothing up."""
+        self._is_abandoned = True
+        self._room.release()
+
+    async def send(self, data: bytes) -> None:
+        """Raises ConnectionError if the client has gone, or has reset the stream."""
+        if self.is_reset:
+            raise ConnectionResetError("the client has reset the stream")
+        if not self._ended and data:
+            await self._connection.send_data(self.number, data)
+
+    async def close(self) -> None:
+        """Half-close: nothing more comes from us."""
+        if not self._ended:
+            self._ended = True
+            await self._connection.send_data(self.number, b"", finished=True)
+
+    async def reset(self) -> None:
+        self._ended = True
+        await self._connection.reset(self.number)
+
+
+class SpdyServer:
+    """The server's end of a SPDY connection over raw or tunnelled bytes.
+
+    Iterating reads the connection and yields the streams the client opens.
+    """
+
+    def __init__(self, transport: Bytes | Messages) -> None:
+        self._transport = transport
+        self._codec = spdy.Connection()
+        self._streams: dict[int, SpdyStream] = {}
+
+    async def send_data(self, stream: int, data: bytes, finished: bool = False) -> None:
+        await self._transport.send(self._codec.data(stream, data, finished))
+
+    async def reset(self, stream: int) -> None:
+        await self._transport.send(self._codec.reset(stream))
+
+    async def close(self) -> None:
+        await self._transport.close()
+
+    async def __aiter__(self) -> AsyncIterator[SpdyStream]:
+        try:
+            async for data in self._transport:
+                for event in self._codec.feed(data):
+                    opened = await self._handle(event)
+                    if opened is not None:
+                        yield opened
+        finally:
+            for stream in self._streams.values():
+                stream.take_end()
+
+    async def _handle(self, event: spdy.Event) -> SpdyStream | None:
+        match event:
+            case spdy.StreamOpened():
+                if len(self._streams) >= spdy.STREAMS_MAX:
+                    await self.reset(event.stream)
+                    return None
+                stream = SpdyStream(self, event.stream, event.headers)
+                self._streams[event.stream] = stream
+                await self._transport.send(self._codec.reply(event.stream))
+                if event.finished:
+                    stream.take_end()
+                return stream
+            case spdy.Data():
+                known = self._streams.get(event.stream)
+                if known is not None:
+                    if event.data:
+                        await known.take(event.data)
+                    if event.finished:
+                        known.take_end()
+            case spdy.Reset():
+                known = self._streams.pop(event.stream, None)
+                if known is not None:
+                    known.take_reset()
+            case spdy.Ping():
+                await self._transport.send(event.reply)
+            case spdy.GoAway():
+                pass
+        return None
+
+    def forget(self, stream: SpdyStream) -> None:
+        """A stream that is over for us."""
+        stream.abandon()
+        self._streams.pop(stream.number, None)
