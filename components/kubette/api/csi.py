@@ -2,7 +2,7 @@
 
 import hashlib
 
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s
 from kubette.stdx.mappings import get_in
 
 
@@ -15,6 +15,6 @@ def attachment_name(driver: str, handle: str, node: str) -> str:
     return "csi-" + hashlib.sha256(f"{handle}{driver}{node}".encode()).hexdigest()
 
 
-def requires_attachment(driver: Object | None) -> bool:
+def requires_attachment(driver: k8s.CSIDriver | None) -> bool:
     """Volumes are attached unless the driver's CSIDriver object says otherwise."""
-    return get_in(driver or {}, "spec", "attachRequired") is not False
+    return get_in(driver, "spec", "attachRequired") is not False

@@ -3,9 +3,9 @@ resourceclaim package).
 """
 
 from collections.abc import Iterable
+from typing import cast
 
-from kubette.apimachinery import meta
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, meta
 from kubette.stdx.mappings import get_in
 
 FINALIZER = "resource.kubernetes.io/delete-protection"
@@ -22,11 +22,11 @@ class NotCreated(ClaimError):
     """The claim has not been made from its template yet."""
 
 
-def entries(pod: Object) -> list[Object]:
+def entries(pod: k8s.Pod) -> list[k8s.PodResourceClaim]:
     return pod["spec"].get("resourceClaims") or []
 
 
-def name_of(pod: Object, entry: Object) -> str | None:
+def name_of(pod: k8s.Pod, entry: k8s.PodResourceClaim) -> str | None:
     """The name of the claim behind an entry of `spec.resourceClaims`, or None if none is needed. Raises NotCreated."""
     if entry.get("resourceClaimName"):
         return str(entry["resourceClaimName"])
@@ -36,7 +36,7 @@ def name_of(pod: Object, entry: Object) -> str | None:
     raise NotCreated(f'pod "{meta.key(pod)}": ResourceClaim not created yet')
 
 
-def known_names(pod: Object) -> list[str]:
+def known_names(pod: k8s.Pod) -> list[str]:
     """The names of all claims that the pod is known to use, with the one for its extended resources."""
     holders = [
         *entries(pod),
@@ -46,61 +46,62 @@ def known_names(pod: Object) -> list[str]:
     return [holder["resourceClaimName"] for holder in holders if holder.get("resourceClaimName")]
 
 
-def extended_status(pod: Object) -> Object:
+def extended_status(pod: k8s.Pod) -> k8s.PodExtendedResourceClaimStatus:
     """Which claim serves the pod's extended resources, and which container gets which of its requests."""
     return get_in(pod, "status", "extendedResourceClaimStatus") or {}
 
 
-def is_for_extended_resources(claim: Object) -> bool:
+def is_for_extended_resources(claim: k8s.ResourceClaim) -> bool:
     return meta.annotations(claim).get(EXTENDED_RESOURCE_CLAIM) == "true"
 
 
-def check_owner(pod: Object, entry: Object, claim: Object) -> None:
+def check_owner(pod: k8s.Pod, entry: k8s.PodResourceClaim, claim: k8s.ResourceClaim) -> None:
     """A claim that was made from a template must belong to the pod. Raises ClaimError."""
     if not entry.get("resourceClaimName") and not meta.is_controlled_by(claim, pod):
         raise ClaimError(f"ResourceClaim {meta.key(claim)} was not created for Pod {meta.key(pod)} (Pod is not owner)")
 
 
-def allocation(claim: Object) -> Object | None:
-    found: Object | None = get_in(claim, "status", "allocation")
+def allocation(claim: k8s.ResourceClaim) -> k8s.AllocationResult | None:
+    found: k8s.AllocationResult | None = get_in(claim, "status", "allocation")
     return found
 
 
-def results(claim: Object) -> list[Object]:
+def results(claim: k8s.ResourceClaim) -> list[k8s.DeviceRequestAllocationResult]:
     """One entry for each device that is allocated to the claim."""
     return get_in(claim, "status", "allocation", "devices", "results") or []
 
 
-def reservations(claim: Object) -> list[Object]:
+def reservations(claim: k8s.ResourceClaim) -> list[k8s.ResourceClaimConsumerReference]:
     return get_in(claim, "status", "reservedFor") or []
 
 
-def is_reserved_for(claim: Object, pod: Object) -> bool:
+def is_reserved_for(claim: k8s.ResourceClaim, pod: k8s.Pod) -> bool:
     return any(consumer["uid"] == meta.uid(pod) for consumer in reservations(claim))
 
 
-def reserved_for(claim: Object, pod: Object) -> Object:
+def reserved_for(claim: k8s.ResourceClaim, pod: k8s.Pod) -> k8s.ResourceClaim:
     consumer = {"resource": "pods", "name": meta.name(pod), "uid": meta.uid(pod)}
     return with_status(claim, reservedFor=[*reservations(claim), consumer])
 
 
-def with_status(claim: Object, **fields: object) -> Object:
+def with_status(claim: k8s.ResourceClaim, **fields: object) -> k8s.ResourceClaim:
     """A copy with these fields of the status. None removes a field."""
     status = {**(claim.get("status") or {}), **fields}
-    return {**claim, "status": {name: value for name, value in status.items() if value is not None}}
+    kept = {name: value for name, value in status.items() if value is not None}
+    return {**claim, "status": cast(k8s.ResourceClaimStatus, kept)}
 
 
-def deallocated(claim: Object) -> Object:
+def deallocated(claim: k8s.ResourceClaim) -> k8s.ResourceClaim:
     return with_status(claim, allocation=None, reservedFor=None, devices=None)
 
 
-def with_finalizer(claim: Object, is_wanted: bool) -> Object:
+def with_finalizer(claim: k8s.ResourceClaim, is_wanted: bool) -> k8s.ResourceClaim:
     others = [name for name in meta.finalizers(claim) if name != FINALIZER]
     finalizers = [*others, FINALIZER] if is_wanted else others
     return {**claim, "metadata": {**claim["metadata"], "finalizers": finalizers}}
 
 
-def tolerates(toleration: Object, taint: Object) -> bool:
+def tolerates(toleration: k8s.DeviceToleration, taint: k8s.DeviceTaint) -> bool:
     if toleration.get("effect") and toleration["effect"] != taint["effect"]:
         return False
     if toleration.get("key") and toleration["key"] != taint["key"]:
@@ -108,7 +109,7 @@ def tolerates(toleration: Object, taint: Object) -> bool:
     return toleration.get("operator") == "Exists" or toleration.get("value", "") == taint.get("value", "")
 
 
-def rule_taints(rules: Iterable[Object], driver: str, pool: str, device: str) -> list[Object]:
+def rule_taints(rules: Iterable[k8s.DeviceTaintRule], driver: str, pool: str, device: str) -> list[k8s.DeviceTaint]:
     """The taints that DeviceTaintRules put on a device. A rule without a selector selects nothing."""
     identity = {"driver": driver, "pool": pool, "device": device}
     taints = []

@@ -9,8 +9,7 @@ from dataclasses import dataclass
 
 from kubette.api import device_claims, quota
 from kubette.api.pod_resources import Amounts
-from kubette.apimachinery import meta, quantity
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, meta, quantity
 
 _IMPLICIT = "requests.deviceclass.resource.kubernetes.io/"
 
@@ -19,9 +18,9 @@ _IMPLICIT = "requests.deviceclass.resource.kubernetes.io/"
 class Surroundings:
     """The device classes, and the claims of the namespace. `find_pod` returns a pod of the namespace by its name."""
 
-    classes: Sequence[Object]
-    claims: Sequence[Object]
-    find_pod: Callable[[str], Object | None]
+    classes: Sequence[k8s.DeviceClass]
+    claims: Sequence[k8s.ResourceClaim]
+    find_pod: Callable[[str], k8s.Pod | None]
 
 
 def is_extended(name: str) -> bool:
@@ -29,7 +28,7 @@ def is_extended(name: str) -> bool:
     return name.startswith("requests.") and "/" in name
 
 
-def counts_claims(hard: Iterable[str], classes: Sequence[Object]) -> bool:
+def counts_claims(hard: Iterable[str], classes: Sequence[k8s.DeviceClass]) -> bool:
     """Whether a quota with these names looks at claims at all."""
     names = {f"count/{quota.CLAIMS}"}
     for class_name, resource in _resource_names(classes).items():
@@ -37,7 +36,7 @@ def counts_claims(hard: Iterable[str], classes: Sequence[Object]) -> bool:
     return any(name in names or name.endswith(quota.DEVICES_OF_CLASS) for name in hard)
 
 
-def usage(claim: Object, around: Surroundings) -> Amounts:
+def usage(claim: k8s.ResourceClaim, around: Surroundings) -> Amounts:
     """The claim's devices as extended resources, less what its pod has already paid for them."""
     resource_names = _resource_names(around.classes)
     asked: Amounts = {}
@@ -53,12 +52,12 @@ def usage(claim: Object, around: Surroundings) -> Amounts:
     return {name: amount for name, amount in rest.items() if amount.nanos > 0}
 
 
-def _resource_names(classes: Sequence[Object]) -> dict[str, str]:
+def _resource_names(classes: Sequence[k8s.DeviceClass]) -> dict[str, str]:
     named = [one for one in classes if one["spec"].get("extendedResourceName")]
     return {meta.name(one): one["spec"]["extendedResourceName"] for one in named}
 
 
-def owner_name(claim: Object) -> str:
+def owner_name(claim: k8s.ResourceClaim) -> str:
     """The name of the pod whose extended resources the claim says it serves, if there is one."""
     owner = meta.controller_of(claim)
     if owner is None or not device_claims.is_for_extended_resources(claim):
@@ -66,7 +65,7 @@ def owner_name(claim: Object) -> str:
     return str(owner["name"]) if (owner["apiVersion"], owner["kind"]) == ("v1", "Pod") else ""
 
 
-def _paying_pod(claim: Object, around: Surroundings) -> Object | None:
+def _paying_pod(claim: k8s.ResourceClaim, around: Surroundings) -> k8s.Pod | None:
     """Anyone can annotate a claim, so a pod pays for one only: the claim in its status, or else its oldest."""
     name = owner_name(claim)
     pod = around.find_pod(name) if name else None
@@ -78,5 +77,5 @@ def _paying_pod(claim: Object, around: Surroundings) -> Object | None:
     return None if any(_age_order(one) < _age_order(claim) for one in rivals) else pod
 
 
-def _age_order(claim: Object) -> tuple[str, str]:
+def _age_order(claim: k8s.ResourceClaim) -> tuple[str, str]:
     return meta.creation_timestamp(claim), meta.name(claim)

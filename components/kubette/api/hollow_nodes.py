@@ -12,7 +12,7 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from typing import Any
 
-from kubette.apimachinery import meta, names, quantity, selectors, timestamps
+from kubette.apimachinery import k8s, meta, names, quantity, selectors, timestamps
 from kubette.apimachinery.objects import Object
 from kubette.component_base.configuration.config_shape import Between, Required, ShapeError, decode, duration
 
@@ -100,7 +100,7 @@ _FILE = {
 class Node:
     name: str
     labels: dict[str, str]
-    taints: list[Object]
+    taints: list[k8s.Taint]
     capacity: dict[str, str]
     devices: Sequence[Object] = ()  # Groups of alike devices, which are published in ResourceSlices.
 
@@ -119,10 +119,10 @@ class Plan:
     node_stages: Sequence[Object]
     has_events: bool
 
-    def of_pod(self, pod: Object, now: float) -> Behaviour:
+    def of_pod(self, pod: k8s.Pod, now: float) -> Behaviour:
         return _behaviour(pod, self.pod_stages, POD_SETTINGS, now)
 
-    def of_node(self, node: Object, now: float) -> Behaviour:
+    def of_node(self, node: k8s.Node, now: float) -> Behaviour:
         return _behaviour(node, self.node_stages, NODE_SETTINGS, now)
 
 
@@ -169,7 +169,7 @@ def _node(pool: Object, number: int) -> Node:
     return Node(name, labels, pool.get("taints", []), CAPACITY | pool.get("capacity", {}), pool.get("devices", ()))
 
 
-def _behaviour(subject: Object, stages: Sequence[Object], known: Object, now: float) -> Behaviour:
+def _behaviour(subject: k8s.KubeObject, stages: Sequence[Object], known: Object, now: float) -> Behaviour:
     settings: Object = {}
     until = math.inf
     mistakes = []

@@ -2,11 +2,11 @@
 
 from collections.abc import Mapping
 
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s
 from kubette.stdx.mappings import get_in
 
 
-def required_matches(pod: Object, labels: Mapping[str, str], name: str) -> bool:
+def required_matches(pod: k8s.Pod, labels: Mapping[str, str], name: str) -> bool:
     """Whether a node satisfies the pod's nodeSelector and required node affinity."""
     spec = pod["spec"]
     selector = spec.get("nodeSelector") or {}
@@ -19,7 +19,7 @@ def required_matches(pod: Object, labels: Mapping[str, str], name: str) -> bool:
     return any(term_matches(term, labels, name) for term in required.get("nodeSelectorTerms") or ())
 
 
-def term_matches(term: Object, labels: Mapping[str, str], name: str) -> bool:
+def term_matches(term: k8s.NodeSelectorTerm, labels: Mapping[str, str], name: str) -> bool:
     """All requirements of a term hold; an empty term matches nothing."""
     expressions = term.get("matchExpressions") or ()
     fields = term.get("matchFields") or ()
@@ -28,7 +28,7 @@ def term_matches(term: Object, labels: Mapping[str, str], name: str) -> bool:
     return all(_matches(e, labels) for e in expressions) and all(_matches(f, {"metadata.name": name}) for f in fields)
 
 
-def _matches(requirement: Object, values: Mapping[str, str]) -> bool:
+def _matches(requirement: k8s.NodeSelectorRequirement, values: Mapping[str, str]) -> bool:
     key = requirement["key"]
     operator = requirement["operator"]
     wanted: list[str] = requirement.get("values") or []

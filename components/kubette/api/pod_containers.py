@@ -2,15 +2,15 @@
 
 from collections.abc import Iterator
 
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s
 
 
-def all_containers(spec: Object) -> Iterator[Object]:
+def all_containers(spec: k8s.PodSpec) -> Iterator[k8s.Container]:
     yield from without_ephemeral(spec)
     yield from spec.get("ephemeralContainers") or ()
 
 
-def without_ephemeral(spec: Object) -> Iterator[Object]:
+def without_ephemeral(spec: k8s.PodSpec) -> Iterator[k8s.Container]:
     """Those that the pod was made with, whose resources count."""
     yield from spec.get("initContainers") or ()
     yield from spec.get("containers") or ()

@@ -6,11 +6,11 @@ from collections.abc import Iterator
 
 from kubette.api.pod_containers import all_containers
 from kubette.api.volumes import ephemeral_claim
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s
 from kubette.stdx.mappings import get_in
 
 
-def references(pod: Object) -> Iterator[tuple[str, str]]:
+def references(pod: k8s.Pod) -> Iterator[tuple[str, str]]:
     """(resource, name) of every Secret, ConfigMap and claim that a pod's spec names."""
     spec = pod.get("spec") or {}
     for secret in spec.get("imagePullSecrets") or ():
@@ -21,17 +21,16 @@ def references(pod: Object) -> Iterator[tuple[str, str]]:
         yield from _volume_references(pod, volume)
 
 
-def _container_references(container: Object) -> Iterator[tuple[str, str]]:
+def _container_references(container: k8s.Container) -> Iterator[tuple[str, str]]:
     for source in container.get("envFrom") or ():
         yield "configmaps", get_in(source, "configMapRef", "name", default="")
         yield "secrets", get_in(source, "secretRef", "name", default="")
     for variable in container.get("env") or ():
-        source = variable.get("valueFrom") or {}
-        yield "configmaps", get_in(source, "configMapKeyRef", "name", default="")
-        yield "secrets", get_in(source, "secretKeyRef", "name", default="")
+        yield "configmaps", get_in(variable, "valueFrom", "configMapKeyRef", "name", default="")
+        yield "secrets", get_in(variable, "valueFrom", "secretKeyRef", "name", default="")
 
 
-def _volume_references(pod: Object, volume: Object) -> Iterator[tuple[str, str]]:
+def _volume_references(pod: k8s.Pod, volume: k8s.Volume) -> Iterator[tuple[str, str]]:
     yield "secrets", get_in(volume, "secret", "secretName", default="")
     yield "configmaps", get_in(volume, "configMap", "name", default="")
     yield "persistentvolumeclaims", get_in(volume, "persistentVolumeClaim", "claimName", default="")

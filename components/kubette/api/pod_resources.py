@@ -1,17 +1,15 @@
 """Pure: what a pod asks for as a whole (component-helpers' resource.PodRequests and PodLimits)."""
 
 from collections.abc import Mapping
-from typing import Any
 
-from kubette.apimachinery import meta, quantity
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, meta, quantity
 from kubette.apimachinery.quantity import Quantity
 from kubette.stdx.mappings import get_in
 
 Amounts = dict[str, Quantity]
 
 
-def amounts(given: Mapping[str, Any] | None) -> Amounts:
+def amounts(given: Mapping[str, str] | None) -> Amounts:
     """A resource list, parsed."""
     return {name: quantity.parse(value) for name, value in (given or {}).items()}
 
@@ -21,7 +19,7 @@ def add(total: Amounts, more: Amounts) -> None:
         total[name] = total[name] + amount if name in total else amount
 
 
-def total(spec: Object, field: str, *, with_overhead: bool = True) -> Amounts:
+def total(spec: k8s.PodSpec, field: str, *, with_overhead: bool = True) -> Amounts:
     """`requests` or `limits` of a pod's spec: its containers and sidecars together, or the hungriest moment of its init
     containers if that is more.
 
@@ -51,7 +49,7 @@ def total(spec: Object, field: str, *, with_overhead: bool = True) -> Amounts:
     return found
 
 
-def held(pod: Object, field: str) -> Amounts:
+def held(pod: k8s.Pod, field: str) -> Amounts:
     """Like `total`, for a pod that may be in the middle of a resize.
 
     A container holds the larger of what it has and what it asks for.
@@ -62,7 +60,7 @@ def held(pod: Object, field: str) -> Amounts:
     # The node will never grant an infeasible request, so it takes no room.
     is_infeasible = (meta.condition(pod, "PodResizePending") or {}).get("reason") == "Infeasible"
 
-    def as_held(container: Object) -> Object:
+    def as_held(container: k8s.Container) -> k8s.Container:
         current = statuses.get(container["name"])
         if current is None:
             return container
@@ -70,9 +68,10 @@ def held(pod: Object, field: str) -> Amounts:
         _raise_to(found, _of(current, field))
         if field == "requests":
             _raise_to(found, amounts(current.get("allocatedResources")))
-        return {**container, "resources": {field: {name: str(amount) for name, amount in found.items()}}}
+        texts = {name: str(amount) for name, amount in found.items()}
+        return {**container, "resources": {"requests": texts} if field == "requests" else {"limits": texts}}
 
-    spec = dict(pod["spec"])
+    spec = pod["spec"].copy()
     spec["containers"] = [as_held(one) for one in spec.get("containers") or ()]
     spec["initContainers"] = [
         as_held(one) if one.get("restartPolicy") == "Always" else one for one in spec.get("initContainers") or ()
@@ -80,7 +79,7 @@ def held(pod: Object, field: str) -> Amounts:
     return total(spec, field)
 
 
-def reported(pod: Object) -> list[object]:
+def reported(pod: k8s.Pod) -> list[object]:
     """Return the parts of a pod's status that `held` reads. Comparing them is cheaper than adding them up."""
     found: list[object] = []
     for one in _container_statuses(pod):
@@ -91,7 +90,7 @@ def reported(pod: Object) -> list[object]:
     return found
 
 
-def _container_statuses(pod: Object) -> list[Object]:
+def _container_statuses(pod: k8s.Pod) -> list[k8s.ContainerStatus]:
     status = pod.get("status") or {}
     return [*(status.get("containerStatuses") or ()), *(status.get("initContainerStatuses") or ())]
 
@@ -102,5 +101,5 @@ def _raise_to(found: Amounts, floor: Amounts) -> None:
             found[name] = amount
 
 
-def _of(owner: Object, field: str) -> Amounts:
+def _of(owner: k8s.PodSpec | k8s.Container | k8s.ContainerStatus, field: str) -> Amounts:
     return amounts(get_in(owner, "resources", field))

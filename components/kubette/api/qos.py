@@ -1,15 +1,14 @@
 """Pure: the quality of service of a pod, by what it asks for (pkg/apis/core/v1/helper/qos)."""
 
 from kubette.api.pod_containers import without_ephemeral
-from kubette.apimachinery import quantity
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, quantity
 
 GUARANTEED = "Guaranteed"
 BURSTABLE = "Burstable"
 BEST_EFFORT = "BestEffort"
 
 
-def qos_class(pod: Object) -> str:
+def qos_class(pod: k8s.Pod) -> str:
     """`status.qosClass`, by cpu and memory of all containers;
     resources of the pod as a whole take the place of theirs.
     """
@@ -21,12 +20,12 @@ def qos_class(pod: Object) -> str:
     guaranteed = True
     for resources in sources:
         limited = set()
-        for kind, totals in (("requests", requests), ("limits", limits)):
-            for name, amount in (resources.get(kind) or {}).items():
+        for given, totals in ((resources.get("requests"), requests), (resources.get("limits"), limits)):
+            for name, amount in (given or {}).items():
                 parsed = quantity.parse(amount)
                 if name in ("cpu", "memory") and parsed:
                     totals[name] = totals[name] + parsed if name in totals else parsed
-                    if kind == "limits":
+                    if totals is limits:
                         limited.add(name)
         guaranteed = guaranteed and limited == {"cpu", "memory"}
     if not requests and not limits:

@@ -5,12 +5,12 @@ The API server asks before an object is stored, the quota controller afterwards:
 """
 
 from collections.abc import Collection, Mapping
-from typing import Any
+from typing import Any, cast
 
 from kubette.api import pod_resources, volumes
+from kubette.api.pod_containers import without_ephemeral
 from kubette.api.pod_resources import Amounts
-from kubette.apimachinery import meta, quantity, timestamps
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, meta, quantity, timestamps
 from kubette.stdx.mappings import get_in
 
 # Resources that quotas knew before `count/…`: also by their bare name.
@@ -30,7 +30,7 @@ DEVICES_OF_CLASS = ".deviceclass.resource.k8s.io/devices"
 _ALL_DEVICES = 32  # The most that a claim can get.
 
 
-def usage(group_resource: str, obj: Object, now: float | None = None) -> Amounts:
+def usage(group_resource: str, obj: Mapping[str, Any], now: float | None = None) -> Amounts:
     """What one object counts, by the names that a quota's `hard` has.
 
     With `now`, a pod that is stuck terminating holds no resources.
@@ -38,25 +38,24 @@ def usage(group_resource: str, obj: Object, now: float | None = None) -> Amounts
     found: Amounts = {f"count/{group_resource}": _ONE}
     if group_resource in _BARE:
         found[group_resource] = _ONE
-    spec = obj.get("spec") or {}
-    if group_resource == "pods":
-        if _holds_resources(obj, now):
-            found |= _pod(obj)
+    spec: Any = obj.get("spec") or {}
+    if group_resource == "pods" and _holds_resources(pod := cast(k8s.Pod, obj), now):
+        found |= _pod(pod)
     elif group_resource == "services":
         found |= _service(spec)
     elif group_resource == "persistentvolumeclaims":
-        found |= _claim(obj)
+        found |= _claim(cast(k8s.PersistentVolumeClaim, obj))
     elif group_resource == CLAIMS:
         found |= _devices(spec)
     return found
 
 
-def _devices(spec: Object) -> Amounts:
+def _devices(spec: k8s.ResourceClaimSpec) -> Amounts:
     """The most that the claim can get of each device class."""
     found: Amounts = {}
     for request in get_in(spec, "devices", "requests") or ():
         most: Amounts = {}
-        for option in request.get("firstAvailable") or [request.get("exactly") or {}]:
+        for option in request.get("firstAvailable") or (request.get("exactly", {}),):
             name = f"{option.get('deviceClassName')}{DEVICES_OF_CLASS}"
             count = _ALL_DEVICES if option.get("allocationMode") == "All" else option.get("count", 0)
             most[name] = max(most.get(name, quantity.zero()), quantity.of(count))
@@ -64,17 +63,17 @@ def _devices(spec: Object) -> Amounts:
     return found
 
 
-def _holds_resources(pod: Object, now: float | None) -> bool:
+def _holds_resources(pod: k8s.Pod, now: float | None) -> bool:
     if get_in(pod, "status", "phase") in ("Succeeded", "Failed"):
         return False
-    grace_period_s = meta.metadata(pod).get("deletionGracePeriodSeconds")
+    grace_period_s = get_in(pod, "metadata", "deletionGracePeriodSeconds")
     if now is None or grace_period_s is None or not meta.is_being_deleted(pod):
         return True
     # The pods of a lost node never end. They must not keep their replacements out.
     return bool(now <= timestamps.parse_time(meta.deletion_timestamp(pod)) + grace_period_s)
 
 
-def _pod(pod: Object) -> Amounts:
+def _pod(pod: k8s.Pod) -> Amounts:
     found: Amounts = {"pods": _ONE}
     for name, amount in pod_resources.held(pod, "requests").items():
         found[f"requests.{name}"] = amount
@@ -84,7 +83,7 @@ def _pod(pod: Object) -> Amounts:
     return found | {f"limits.{name}": amount for name, amount in limits.items() if name in _COMPUTE}
 
 
-def _service(spec: Object) -> Amounts:
+def _service(spec: k8s.ServiceSpec) -> Amounts:
     """Always with all three, so that a change of type is a difference."""
     kind = spec.get("type")
     ports = (spec.get("ports") or []) if kind in ("NodePort", "LoadBalancer") else []
@@ -96,7 +95,7 @@ def _service(spec: Object) -> Amounts:
     }
 
 
-def _claim(claim: Object) -> Amounts:
+def _claim(claim: k8s.PersistentVolumeClaim) -> Amounts:
     """What was asked for, or, while a volume grows, what was allocated for it. Fractions of a byte are rounded up."""
     status = claim.get("status") or {}
     allocated = pod_resources.amounts(status.get("allocatedResources")).get("storage", quantity.zero())
@@ -110,25 +109,20 @@ def _claim(claim: Object) -> Amounts:
     return found
 
 
-def unsaid(names: Collection[str], spec: Object) -> str:
+def unsaid(names: Collection[str], spec: k8s.PodSpec) -> str:
     """The compute resources of these names that containers leave open: `cpu for: a,b; limits.memory for: a`."""
     pod_level = spec.get("resources") or {}
     if pod_level.get("requests") or pod_level.get("limits"):
         return ""
     found = []
     for name in sorted(_MUST_BE_SAID.keys() & set(names)):
-        silent = [
-            one["name"]
-            for field in ("containers", "initContainers")
-            for one in spec.get(field) or ()
-            if not _says(one, name)
-        ]
+        silent = [one["name"] for one in without_ephemeral(spec) if not _says(one, name)]
         if silent:
             found.append(f"{name} for: {','.join(sorted(silent))}")
     return "; ".join(found)
 
 
-def _says(owner: Object, name: str) -> bool:
+def _says(owner: k8s.Container, name: str) -> bool:
     field, resource = _MUST_BE_SAID[name]
     return resource in (get_in(owner, "resources", field) or {})
 
@@ -136,26 +130,30 @@ def _says(owner: Object, name: str) -> bool:
 # -- scopes
 
 
-def selectors(quota: Object) -> list[Object]:
+def selectors(quota: k8s.ResourceQuota) -> list[k8s.ScopedResourceSelectorRequirement]:
     """A quota's scopes, all as match expressions."""
     spec = quota.get("spec") or {}
-    plain = [{"scopeName": name, "operator": "Exists"} for name in spec.get("scopes") or ()]
+    plain = [
+        k8s.ScopedResourceSelectorRequirement(scopeName=name, operator="Exists") for name in spec.get("scopes") or ()
+    ]
     return plain + list(get_in(spec, "scopeSelector", "matchExpressions") or ())
 
 
-def covers(quota: Object, group_resource: str, obj: Object) -> bool:
+def covers(quota: k8s.ResourceQuota, group_resource: str, obj: Mapping[str, Any]) -> bool:
     """Whether an object falls under a quota."""
     return all(matches(expression, group_resource, obj) for expression in selectors(quota))
 
 
-def matches(expression: Mapping[str, Any], group_resource: str, obj: Object) -> bool:
+def matches(expression: k8s.ScopedResourceSelectorRequirement, group_resource: str, obj: Mapping[str, Any]) -> bool:
     """Whether an object is in a scope. Only pods, and claims of a VolumeAttributesClass, are in any."""
     name = expression["scopeName"]
-    spec = obj.get("spec") or {}
     if group_resource == "persistentvolumeclaims" and name == "VolumeAttributesClass":
-        return any(_selects(expression, one) for one in attributes_classes(obj) or {""})
+        return any(
+            _selects(expression, one) for one in attributes_classes(cast(k8s.PersistentVolumeClaim, obj)) or {""}
+        )
     if group_resource != "pods":
         return False
+    spec = cast(k8s.Pod, obj).get("spec") or {}
     match name:
         case "PriorityClass":
             return _selects(expression, spec.get("priorityClassName") or "")
@@ -170,7 +168,7 @@ def matches(expression: Mapping[str, Any], group_resource: str, obj: Object) -> 
     return False
 
 
-def attributes_classes(claim: Object) -> set[str]:
+def attributes_classes(claim: k8s.PersistentVolumeClaim) -> set[str]:
     """Return the VolumeAttributesClasses that a claim counts for: the one it wants, the one it has and the one it is
     changing to.
     """
@@ -183,7 +181,7 @@ def attributes_classes(claim: Object) -> set[str]:
     return {name for name in names if name}
 
 
-def _is_best_effort(spec: Object) -> bool:
+def _is_best_effort(spec: k8s.PodSpec) -> bool:
     for field in ("requests", "limits"):
         found = pod_resources.total(spec, field, with_overhead=False)
         if found.get("cpu") or found.get("memory"):
@@ -191,8 +189,8 @@ def _is_best_effort(spec: Object) -> bool:
     return True
 
 
-def _affinity_terms(spec: Object) -> list[Object]:
-    found: list[Object] = []
+def _affinity_terms(spec: k8s.PodSpec) -> list[k8s.PodAffinityTerm]:
+    found: list[k8s.PodAffinityTerm] = []
     for kind in ("podAffinity", "podAntiAffinity"):
         affinity = get_in(spec, "affinity", kind) or {}
         found += affinity.get("requiredDuringSchedulingIgnoredDuringExecution") or ()
@@ -202,7 +200,7 @@ def _affinity_terms(spec: Object) -> list[Object]:
     return found
 
 
-def _selects(expression: Mapping[str, Any], value: str) -> bool:
+def _selects(expression: k8s.ScopedResourceSelectorRequirement, value: str) -> bool:
     match expression.get("operator", "Exists"):
         case "In":
             return value in expression.get("values", ())

@@ -1,10 +1,10 @@
 """Pure: which taints a pod tolerates."""
 
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s
 from kubette.stdx.mappings import get_in
 
 
-def toleration_matches(toleration: Object, taint: Object) -> bool:
+def toleration_matches(toleration: k8s.Toleration, taint: k8s.Taint) -> bool:
     """core/v1's Toleration.ToleratesTaint."""
     if toleration.get("effect") and toleration["effect"] != taint.get("effect"):
         return False
@@ -15,5 +15,5 @@ def toleration_matches(toleration: Object, taint: Object) -> bool:
     return bool(toleration.get("key")) and (toleration.get("value") or "") == (taint.get("value") or "")
 
 
-def tolerates(pod: Object, taint: Object) -> bool:
+def tolerates(pod: k8s.Pod, taint: k8s.Taint) -> bool:
     return any(toleration_matches(t, taint) for t in get_in(pod, "spec", "tolerations") or ())

@@ -3,10 +3,8 @@ util/pv_helpers.go).
 """
 
 from collections.abc import Callable, Iterable, Mapping
-from typing import Any
 
-from kubette.apimachinery import meta, quantity, selectors
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, meta, quantity, selectors
 from kubette.stdx.mappings import get_in
 
 BIND_COMPLETED = "pv.kubernetes.io/bind-completed"
@@ -20,12 +18,12 @@ _DEFAULT_CLASS_BEFORE_1_6 = "storageclass.beta.kubernetes.io/is-default-class"
 _CLASS_BEFORE_1_6 = "volume.beta.kubernetes.io/storage-class"
 
 
-def class_of(obj: Object) -> str:
+def class_of(obj: k8s.PersistentVolume | k8s.PersistentVolumeClaim) -> str:
     """The storage class of a claim or a volume; empty when it has none."""
     return meta.annotations(obj).get(_CLASS_BEFORE_1_6) or get_in(obj, "spec", "storageClassName") or ""
 
 
-def default_class(classes: Iterable[Object]) -> str:
+def default_class(classes: Iterable[k8s.StorageClass]) -> str:
     """The newest of those that are marked as the default, by name if that says nothing; empty without one."""
     marked = [
         one
@@ -36,11 +34,11 @@ def default_class(classes: Iterable[Object]) -> str:
     return meta.name(max(marked, key=meta.creation_timestamp)) if marked else ""
 
 
-def waits_for_consumer(storage_class: Object | None) -> bool:
+def waits_for_consumer(storage_class: k8s.StorageClass | None) -> bool:
     return storage_class is not None and storage_class.get("volumeBindingMode") == "WaitForFirstConsumer"
 
 
-def is_for(volume: Object, claim: Object) -> bool:
+def is_for(volume: k8s.PersistentVolume, claim: k8s.PersistentVolumeClaim) -> bool:
     """Whether the volume is kept for this claim, by the binder or by who made it."""
     reference = volume["spec"].get("claimRef")
     if not reference or (reference.get("namespace"), reference.get("name")) != (
@@ -51,7 +49,7 @@ def is_for(volume: Object, claim: Object) -> bool:
     return reference.get("uid") in (None, "", meta.uid(claim))
 
 
-def shortcoming(volume: Object, claim: Object) -> str:
+def shortcoming(volume: k8s.PersistentVolume, claim: k8s.PersistentVolumeClaim) -> str:
     """Why the volume cannot be what the claim asks for; empty when it can."""
     if meta.is_being_deleted(volume):
         return f'the volume is marked for deletion "{meta.name(volume)}"'
@@ -68,28 +66,28 @@ def shortcoming(volume: Object, claim: Object) -> str:
     return ""
 
 
-def has_mode_of(volume: Object, claim: Object) -> bool:
+def has_mode_of(volume: k8s.PersistentVolume, claim: k8s.PersistentVolumeClaim) -> bool:
     return _mode(volume) == _mode(claim)
 
 
-def has_access_modes_of(volume: Object, claim: Object) -> bool:
+def has_access_modes_of(volume: k8s.PersistentVolume, claim: k8s.PersistentVolumeClaim) -> bool:
     return set(claim["spec"].get("accessModes") or ()) <= set(volume["spec"].get("accessModes") or ())
 
 
 def best_match(
-    claim: Object,
-    volumes: Iterable[Object],
-    on_node: Callable[[Object], bool] | None = None,
+    claim: k8s.PersistentVolumeClaim,
+    volumes: Iterable[k8s.PersistentVolume],
+    on_node: Callable[[k8s.PersistentVolume], bool] | None = None,
     waits: bool = False,
     taken: Iterable[str] = (),
-) -> Object | None:
+) -> k8s.PersistentVolume | None:
     """The volume made for this claim, or else the smallest free one that will do.
 
     With `waits` only the former counts until a node is chosen.
     """
     wanted = claim["spec"].get("selector")
     selector = selectors.from_label_selector(wanted) if wanted else None
-    best: Object | None = None
+    best: k8s.PersistentVolume | None = None
     for volume in volumes:
         if meta.name(volume) in taken or meta.is_being_deleted(volume):
             continue
@@ -113,22 +111,22 @@ def best_match(
     return best
 
 
-def requested(claim: Object) -> quantity.Quantity:
+def requested(claim: k8s.PersistentVolumeClaim) -> quantity.Quantity:
     return _storage(get_in(claim["spec"], "resources", "requests"))
 
 
-def reserved_for(volume: Object, claim: Object) -> Object:
+def reserved_for(volume: k8s.PersistentVolume, claim: k8s.PersistentVolumeClaim) -> k8s.PersistentVolume:
     """The volume with the reference that keeps it for the claim; marked as ours to undo unless somebody had reserved it
     already.
     """
-    metadata = dict(volume["metadata"])
+    metadata = volume["metadata"].copy()
     reference = volume["spec"].get("claimRef")
     if not reference:
         metadata["annotations"] = {**(metadata.get("annotations") or {}), BOUND_BY_CONTROLLER: "yes"}
     return {**volume, "metadata": metadata, "spec": {**volume["spec"], "claimRef": claim_ref(claim)}}
 
 
-def claim_ref(claim: Object) -> Object:
+def claim_ref(claim: k8s.PersistentVolumeClaim) -> k8s.ObjectReference:
     """`spec.claimRef` of the volume that is the claim's."""
     return {
         "kind": "PersistentVolumeClaim",
@@ -140,7 +138,7 @@ def claim_ref(claim: Object) -> Object:
     }
 
 
-def claims_of(pod: Object) -> list[str]:
+def claims_of(pod: k8s.Pod) -> list[str]:
     """The names of the claims that a pod mounts; of its ephemeral volumes those that are made for it."""
     named = [
         str(volume["persistentVolumeClaim"]["claimName"])
@@ -150,15 +148,15 @@ def claims_of(pod: Object) -> list[str]:
     return named + ephemeral_claims(pod)
 
 
-def ephemeral_claims(pod: Object) -> list[str]:
+def ephemeral_claims(pod: k8s.Pod) -> list[str]:
     return [ephemeral_claim(pod, volume) for volume in pod["spec"].get("volumes") or () if volume.get("ephemeral")]
 
 
-def ephemeral_claim(pod: Object, volume: Object) -> str:
+def ephemeral_claim(pod: k8s.Pod, volume: k8s.Volume) -> str:
     return f"{meta.name(pod)}-{volume['name']}"
 
 
-def not_made_for(pod: Object, claim: Object) -> str:
+def not_made_for(pod: k8s.Pod, claim: k8s.PersistentVolumeClaim) -> str:
     """Why a claim with the name of the pod's ephemeral volume is not that one; empty when it is.
 
     A claim of somebody's own is never taken.
@@ -170,13 +168,13 @@ def not_made_for(pod: Object, claim: Object) -> str:
     )
 
 
-def _attributes_class(obj: Object) -> str:
+def _attributes_class(obj: k8s.PersistentVolume | k8s.PersistentVolumeClaim) -> str:
     return obj["spec"].get("volumeAttributesClassName") or ""
 
 
-def _mode(obj: Object) -> str:
+def _mode(obj: k8s.PersistentVolume | k8s.PersistentVolumeClaim) -> str:
     return obj["spec"].get("volumeMode") or "Filesystem"
 
 
-def _storage(amounts: Mapping[str, Any] | None) -> quantity.Quantity:
+def _storage(amounts: Mapping[str, str] | None) -> quantity.Quantity:
     return quantity.parse((amounts or {}).get("storage", "0"))

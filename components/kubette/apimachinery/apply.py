@@ -175,7 +175,7 @@ def track_update(
     decides. `reset_fields` are paths this endpoint ignores (`("status",)`).
     """
     given = get_in(new, "metadata", "managedFields")
-    recorded = get_in(old or {}, "metadata", "managedFields")
+    recorded = get_in(old, "metadata", "managedFields")
     if old is not None and given is not None and given in ([], [{}]):
         _set_managed(new, {})  # the documented way to clear them
         return
@@ -314,7 +314,7 @@ def apply(
     identity = Manager(manager, APPLY, api_version, subresource)
     live_seen = _without_managed_fields(live) if live is not None else {}
     try:
-        managed = decode(get_in(live or {}, "metadata", "managedFields"))
+        managed = decode(get_in(live, "metadata", "managedFields"))
     except (ValueError, AttributeError, TypeError):
         managed = {}
     kept: Trie = {}

@@ -13,6 +13,7 @@ from typing import Any
 import orjson
 
 from kubette.apimachinery import go_json, go_values
+from kubette.apimachinery.objects import Kind
 from kubette.stdx import go_yaml
 
 # Upstream's --max-request-body-bytes; its decoder refuses deeper nesting than Go's encoding/json does.
@@ -35,12 +36,12 @@ class Decoded:
     duplicates: tuple[str, ...] = field(default_factory=tuple)
 
 
-def encode(obj: Any) -> bytes:
+def encode(obj: object) -> bytes:
     """The bytes every list and watcher shares."""
     return orjson.dumps(obj)
 
 
-def to_yaml(obj: Any) -> str:
+def to_yaml(obj: object) -> str:
     """sigs.k8s.io/yaml's form: keys sorted, two spaces, block style."""
     return go_yaml.dump(obj)
 
@@ -126,9 +127,9 @@ def decode_object(body: bytes, media_type: str = JSON, *, find_duplicates: bool 
     return Decoded(obj, tuple(repeated))
 
 
-def clone(obj: dict[str, Any]) -> dict[str, Any]:
+def clone(obj: Kind) -> Kind:
     """A deep copy of what is fit to be stored: writing and reading it takes a third of the time of a walk."""
-    cloned: dict[str, Any] = orjson.loads(orjson.dumps(obj))
+    cloned: Kind = orjson.loads(orjson.dumps(obj))
     return cloned
 
 

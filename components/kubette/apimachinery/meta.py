@@ -1,7 +1,9 @@
 """Pure: typed reading of `metadata` on plain dicts: names, keys, labels, owners, finalizers, deletion."""
 
+from collections.abc import Mapping
 from typing import Any
 
+from kubette.apimachinery import k8s
 from kubette.apimachinery.objects import Object
 
 ORPHAN_DEPENDENTS = "orphan"
@@ -16,19 +18,19 @@ def metadata(obj: Object) -> dict[str, Any]:
     return found
 
 
-def name(obj: Object) -> str:
+def name(obj: Mapping[str, Any]) -> str:
     return str((obj.get("metadata") or {}).get("name") or "")
 
 
-def namespace(obj: Object) -> str:
+def namespace(obj: Mapping[str, Any]) -> str:
     return str((obj.get("metadata") or {}).get("namespace") or "")
 
 
-def uid(obj: Object) -> str:
+def uid(obj: Mapping[str, Any]) -> str:
     return str((obj.get("metadata") or {}).get("uid") or "")
 
 
-def key(obj: Object) -> str:
+def key(obj: Mapping[str, Any]) -> str:
     """`namespace/name`, or `name` for cluster-scoped objects (client-go's MetaNamespaceKeyFunc)."""
     space = namespace(obj)
     return f"{space}/{name(obj)}" if space else name(obj)
@@ -40,54 +42,54 @@ def split_key(key: str) -> tuple[str, str]:
     return (space, rest) if slash else ("", key)
 
 
-def labels(obj: Object) -> dict[str, str]:
+def labels(obj: Mapping[str, Any]) -> dict[str, str]:
     """Never None; do not write to it (see `metadata`)."""
     return (obj.get("metadata") or {}).get("labels") or {}
 
 
-def annotations(obj: Object) -> dict[str, str]:
+def annotations(obj: Mapping[str, Any]) -> dict[str, str]:
     return (obj.get("metadata") or {}).get("annotations") or {}
 
 
-def resource_version(obj: Object) -> str:
+def resource_version(obj: Mapping[str, Any]) -> str:
     return str((obj.get("metadata") or {}).get("resourceVersion") or "")
 
 
-def generation(obj: Object) -> int:
+def generation(obj: Mapping[str, Any]) -> int:
     return int((obj.get("metadata") or {}).get("generation") or 0)
 
 
-def creation_timestamp(obj: Object) -> str:
+def creation_timestamp(obj: Mapping[str, Any]) -> str:
     return str((obj.get("metadata") or {}).get("creationTimestamp") or "")
 
 
-def deletion_timestamp(obj: Object) -> str:
+def deletion_timestamp(obj: Mapping[str, Any]) -> str:
     return str((obj.get("metadata") or {}).get("deletionTimestamp") or "")
 
 
-def is_being_deleted(obj: Object) -> bool:
+def is_being_deleted(obj: Mapping[str, Any]) -> bool:
     return bool((obj.get("metadata") or {}).get("deletionTimestamp"))
 
 
-def finalizers(obj: Object) -> list[str]:
+def finalizers(obj: Mapping[str, Any]) -> list[str]:
     return (obj.get("metadata") or {}).get("finalizers") or []
 
 
-def owner_references(obj: Object) -> list[dict[str, Any]]:
+def owner_references(obj: Mapping[str, Any]) -> list[k8s.OwnerReference]:
     return (obj.get("metadata") or {}).get("ownerReferences") or []
 
 
-def controller_of(obj: Object) -> dict[str, Any] | None:
+def controller_of(obj: Mapping[str, Any]) -> k8s.OwnerReference | None:
     """The owner reference whose `controller` is true."""
     return next((ref for ref in owner_references(obj) if ref.get("controller")), None)
 
 
-def is_controlled_by(obj: Object, owner: Object) -> bool:
+def is_controlled_by(obj: Mapping[str, Any], owner: Mapping[str, Any]) -> bool:
     ref = controller_of(obj)
     return ref is not None and ref.get("uid") == uid(owner)
 
 
-def controller_reference(owner: Object, api_version: str, kind: str) -> dict[str, Any]:
+def controller_reference(owner: Mapping[str, Any], api_version: str, kind: str) -> k8s.OwnerReference:
     """The reference a controller puts on what it makes (metav1.NewControllerRef)."""
     return {
         "apiVersion": api_version,
@@ -99,12 +101,12 @@ def controller_reference(owner: Object, api_version: str, kind: str) -> dict[str
     }
 
 
-def condition(obj: Object, type: str) -> dict[str, Any] | None:
+def condition(obj: Mapping[str, Any], type: str) -> k8s.AnyCondition | None:
     """The entry of `status.conditions` of that type."""
     conditions = (obj.get("status") or {}).get("conditions") or []
     return next((one for one in conditions if one.get("type") == type), None)
 
 
-def is_condition_true(obj: Object, type: str) -> bool:
+def is_condition_true(obj: Mapping[str, Any], type: str) -> bool:
     found = condition(obj, type)
     return found is not None and found.get("status") == "True"

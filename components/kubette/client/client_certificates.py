@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from typing import Any
 from urllib.parse import unquote
 
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s
 from kubette.client import resources
 from kubette.client.reflector import Reflector
 from kubette.client.rest import Client
@@ -105,11 +105,11 @@ class ClientCertificates:
                 client, resources.CONFIGMAPS, self, NAMESPACE, field_selector=f"metadata.name={CONFIG_MAP}"
             ).run()
 
-    def replace(self, objects: list[Object]) -> None:
+    def replace(self, objects: list[k8s.ConfigMap]) -> None:
         for obj in objects:
             self.apply("ADDED", obj)
 
-    def apply(self, kind: str, obj: Object) -> None:
+    def apply(self, kind: str, obj: k8s.ConfigMap) -> None:
         """What was published last stays in force while the config map is gone or broken."""
         data = obj.get("data") or {}
         try:

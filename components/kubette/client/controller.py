@@ -6,7 +6,7 @@ again. One key is never reconciled twice at once; different keys are, up to `wor
 
 import asyncio
 import traceback
-from collections.abc import Awaitable, Callable, Iterable
+from collections.abc import Awaitable, Callable, Iterable, Mapping
 from dataclasses import dataclass
 from typing import Any
 
@@ -52,7 +52,7 @@ class Controller:
         self,
         name: str,
         reconcile: Reconcile,
-        caches: Iterable[informers.Informer] = (),
+        caches: Iterable[informers.Informer[Any]] = (),
         workers: int = 5,
         backoff: Backoff = DEFAULT_BACKOFF,
         clock: Clock = SYSTEM_CLOCK,
@@ -91,7 +91,7 @@ class Controller:
         self.queue.add(key)
         self._wake.set()
 
-    def enqueue(self, obj: dict[str, Any]) -> None:
+    def enqueue(self, obj: Mapping[str, object]) -> None:
         """Have the object reconciled."""
         self.enqueue_key(key_of(obj))
 

@@ -8,11 +8,11 @@ SubjectAccessReview. Answers are remembered for ten seconds by default. `/health
 import hashlib
 from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import dataclass
-from typing import Any, NamedTuple
+from typing import Any, NamedTuple, cast
 
 from aiohttp import web
 
-from kubette.apimachinery import status
+from kubette.apimachinery import k8s, status
 from kubette.client import resources
 from kubette.client.client_certificates import ClientCertificates, User
 from kubette.client.rest import FAILURES, Client
@@ -132,7 +132,8 @@ class DelegatedAuth:
         key = (user, *attributes.items())
         allowed = self._verdicts.get(key, self._clock.monotonic())
         if allowed is None and self._reviewer is not None:
-            spec: dict[str, Any] = {"user": user.name, "uid": user.uid, "groups": list(user.groups), field: attributes}
+            spec = cast(k8s.SubjectAccessReviewSpec, {field: attributes})
+            spec |= {"user": user.name, "uid": user.uid, "groups": list(user.groups)}
             for name, value in user.extra:
                 spec.setdefault("extra", {}).setdefault(name, []).append(value)
             review = await self._reviewer.create(resources.SUBJECTACCESSREVIEWS, "", {"spec": spec})
@@ -142,7 +143,7 @@ class DelegatedAuth:
         return bool(allowed)
 
 
-def _reviewed_user(review_status: dict[str, Any]) -> User:
+def _reviewed_user(review_status: k8s.TokenReviewStatus) -> User:
     if not review_status.get("authenticated"):
         return _NOBODY
     found = review_status.get("user") or {}

@@ -10,8 +10,7 @@ from collections import OrderedDict
 from dataclasses import dataclass, field
 from typing import Generic, TypeVar
 
-from kubette.apimachinery import timestamps
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, timestamps
 from kubette.stdx.token_bucket import TokenBucket
 
 V = TypeVar("V")
@@ -63,8 +62,8 @@ class _Sent:
 class Decision:
     """Create `event`, or (when `patch` is set) patch the existing event of that name. `key` is for `forget`."""
 
-    event: Object
-    patch: Object | None
+    event: k8s.Event
+    patch: k8s.Event | None
     key: tuple[str, ...]
 
 
@@ -76,7 +75,7 @@ class Correlator:
         self._similar: _Recent[_Similar] = _Recent(entries)
         self._sent: _Recent[_Sent] = _Recent(entries)
 
-    def correlate(self, event: Object, now: float) -> Decision | None:
+    def correlate(self, event: k8s.Event, now: float) -> Decision | None:
         """`now` is the wall time of the event."""
         if self._is_spam(event, now):
             return None
@@ -92,20 +91,20 @@ class Correlator:
             "count": sent.count,
             "firstTimestamp": sent.first_timestamp,
         }
-        patch = {"count": sent.count, "lastTimestamp": event["lastTimestamp"], "message": event["message"]}
+        patch: k8s.Event = {"count": sent.count, "lastTimestamp": event["lastTimestamp"], "message": event["message"]}
         return Decision(event, patch, key)
 
     def forget(self, key: tuple[str, ...]) -> None:
         """The event that was counted onto is gone from the server: the next one is a new one."""
         self._sent.drop(key)
 
-    def _is_spam(self, event: Object, now: float) -> bool:
+    def _is_spam(self, event: k8s.Event, now: float) -> bool:
         key = (*_source(event), *_involved(event))
         bucket = self._buckets.get(key) or TokenBucket(1 / SPAM_REFILL_S, SPAM_BURST, now)
         self._buckets.put(key, bucket)
         return not bucket.accepts(now)
 
-    def _aggregate(self, event: Object, now: float) -> tuple[Object, tuple[str, ...]]:
+    def _aggregate(self, event: k8s.Event, now: float) -> tuple[k8s.Event, tuple[str, ...]]:
         group = (*_source(event), *_involved(event), event["type"], event["reason"])
         similar = self._similar.get(group)
         if similar is None or now - similar.last_at > AGGREGATE_INTERVAL_S:
@@ -118,7 +117,7 @@ class Correlator:
         if len(similar.messages) > AGGREGATE_MESSAGES:
             similar.messages.discard(min(similar.messages - {event["message"]}))
         stamp = timestamps.format_time(now)
-        combined = {
+        combined: k8s.Event = {
             **event,
             "message": f"(combined from similar events): {event['message']}",
             "firstTimestamp": stamp,
@@ -127,11 +126,11 @@ class Correlator:
         return combined, group
 
 
-def _source(event: Object) -> tuple[str, str]:
+def _source(event: k8s.Event) -> tuple[str, str]:
     source = event.get("source") or {}
     return source.get("component", ""), source.get("host", "")
 
 
-def _involved(event: Object) -> tuple[str, ...]:
+def _involved(event: k8s.Event) -> tuple[str, ...]:
     involved = event["involvedObject"]
     return tuple(str(involved.get(f, "")) for f in ("kind", "namespace", "name", "uid", "apiVersion", "fieldPath"))

@@ -6,15 +6,17 @@ scheduler does. `event` never waits and never fails: it puts the event into a bo
 
 import asyncio
 from collections import OrderedDict
+from collections.abc import Mapping
+from typing import Generic, cast
 
-from kubette.apimachinery import meta, status, timestamps
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, meta, status, timestamps
+from kubette.apimachinery.objects import Kind
 from kubette.client import resources
 from kubette.client.event_correlator import Correlator
-from kubette.client.resources import Resource
 from kubette.client.rest import FAILURES, Client, PatchType
 from kubette.client.transport import TransportError
 from kubette.component_base import logs
+from kubette.stdx import polling
 from kubette.stdx.backoff import Backoff
 from kubette.stdx.clock import SYSTEM_CLOCK, Clock
 
@@ -32,8 +34,8 @@ SERIES_REFRESH_S = 360.0  # a series that stays quiet for this long is over
 log = logs.logger(__name__)
 
 
-def reference(obj: Object, field_path: str = "") -> Object:
-    """The ObjectReference of an object that names its kind."""
+def reference(obj: Mapping[str, object], field_path: str = "") -> k8s.ObjectReference:
+    """Return a reference to an object that names its kind."""
     found = {
         "kind": obj.get("kind", ""),
         "namespace": meta.namespace(obj),
@@ -43,7 +45,11 @@ def reference(obj: Object, field_path: str = "") -> Object:
         "resourceVersion": meta.resource_version(obj),
         "fieldPath": field_path,
     }
-    return {k: v for k, v in found.items() if v}
+    return cast(k8s.ObjectReference, {k: v for k, v in found.items() if v})
+
+
+def _as_reference(subject: Mapping[str, object]) -> k8s.ObjectReference:
+    return reference(subject) if "metadata" in subject else cast(k8s.ObjectReference, dict(subject))
 
 
 def event_name(name: str, wall: float) -> str:
@@ -51,14 +57,14 @@ def event_name(name: str, wall: float) -> str:
     return f"{name}.{int(wall * 1e9):x}"
 
 
-class _Sender:
+class _Sender(Generic[Kind]):
     """The queue and the task that both recorders share."""
 
     def __init__(self, client: Client) -> None:
         self._client = client
-        self._queue: asyncio.Queue[Object] = asyncio.Queue(QUEUE_EVENTS_MAX)
+        self._queue: asyncio.Queue[Kind] = asyncio.Queue(QUEUE_EVENTS_MAX)
 
-    def _put(self, event: Object) -> None:
+    def _put(self, event: Kind) -> None:
         try:
             self._queue.put_nowait(event)
         except asyncio.QueueFull:
@@ -68,15 +74,14 @@ class _Sender:
         """Send events until cancelled."""
         while True:
             event = await self._queue.get()
-            for attempt in range(1, SEND_ATTEMPTS + 1):
+            async for attempt in polling.Attempts(pause=SEND_RETRIES):
                 try:
                     await self._send(event)
                     break
                 except TransportError as error:
-                    if attempt == SEND_ATTEMPTS:
+                    if attempt + 1 == SEND_ATTEMPTS:
                         log.error("Unable to write event (retry limit exceeded!)", err=error)
                         break
-                    await asyncio.sleep(SEND_RETRIES.delay(attempt - 1))
                 except status.ApiError as error:
                     # The server understood and refused: for instance a namespace that is going away.
                     log.v(2, "Server rejected event", err=error, event=meta.key(event))
@@ -93,22 +98,22 @@ class _Sender:
             except FAILURES:
                 return
 
-    async def _send(self, event: Object) -> None:
+    async def _send(self, event: Kind) -> None:
         raise NotImplementedError
 
 
-class Recorder(_Sender):
+class Recorder(_Sender[k8s.Event]):
     """Writes core/v1 Events in the name of one component."""
 
     def __init__(self, client: Client, component: str, host: str = "", clock: Clock = SYSTEM_CLOCK) -> None:
         super().__init__(client)
-        self._source = {"component": component, "host": host} if host else {"component": component}
+        self._source: k8s.EventSource = {"component": component, "host": host} if host else {"component": component}
         self._clock = clock
         self._correlator = Correlator()
 
     def event(
         self,
-        obj: Object,
+        obj: Mapping[str, object],
         type: str,
         reason: str,
         message: str,
@@ -116,14 +121,12 @@ class Recorder(_Sender):
         field_path: str = "",
     ) -> None:
         """Something happened to `obj` (an object with kind and metadata, or an ObjectReference)."""
-        involved = (
-            reference(obj, field_path)
-            if "metadata" in obj
-            else {**obj, **({"fieldPath": field_path} if field_path else {})}
-        )
+        involved = _as_reference(obj)
+        if field_path:
+            involved["fieldPath"] = field_path
         wall = self._clock.wall()
         stamp = timestamps.format_time(wall)
-        metadata: Object = {
+        metadata: k8s.ObjectMeta = {
             "name": event_name(involved.get("name", ""), wall),
             "namespace": involved.get("namespace") or "default",
         }
@@ -142,13 +145,12 @@ class Recorder(_Sender):
                 "lastTimestamp": stamp,
                 "count": 1,
                 "type": type,
-                "eventTime": None,
                 "reportingComponent": self._source["component"],
                 "reportingInstance": self._source.get("host", ""),
             }
         )
 
-    async def _send(self, event: Object) -> None:
+    async def _send(self, event: k8s.Event) -> None:
         decision = self._correlator.correlate(event, self._clock.wall())
         if decision is None:
             return
@@ -178,7 +180,7 @@ class Recorder(_Sender):
             raise
 
 
-class NewRecorder(_Sender):
+class NewRecorder(_Sender[k8s.EventsEvent]):
     """Writes events.k8s.io/v1 Events; repetitions become a series on the first."""
 
     def __init__(
@@ -191,12 +193,18 @@ class NewRecorder(_Sender):
         self._sent: OrderedDict[tuple[str, ...], tuple[str, int, float]] = OrderedDict()  # name, count, last time
 
     def event(
-        self, regarding: Object, type: str, reason: str, action: str, note: str, related: Object | None = None
+        self,
+        regarding: Mapping[str, object],
+        type: str,
+        reason: str,
+        action: str,
+        note: str,
+        related: k8s.KubeObject | None = None,
     ) -> None:
         """Something was done (`action`) to `regarding`, for `reason`."""
-        about = reference(regarding) if "metadata" in regarding else dict(regarding)
+        about = _as_reference(regarding)
         wall = self._clock.wall()
-        event: Object = {
+        event: k8s.EventsEvent = {
             "apiVersion": "events.k8s.io/v1",
             "kind": "Event",
             "metadata": {
@@ -213,21 +221,21 @@ class NewRecorder(_Sender):
             "type": type,
         }
         if related is not None:
-            event["related"] = reference(related) if "metadata" in related else dict(related)
+            event["related"] = _as_reference(related)
         self._put(event)
 
-    async def _send(self, event: Object) -> None:
+    async def _send(self, event: k8s.EventsEvent) -> None:
         about = event["regarding"]
         key = (
             event["action"],
             event["reason"],
             event["type"],
             event["note"],
-            *(about.get(f, "") for f in ("kind", "namespace", "name", "uid", "fieldPath")),
+            *(str(about.get(f, "")) for f in ("kind", "namespace", "name", "uid", "fieldPath")),
         )
         wall = self._clock.wall()
         earlier = self._sent.get(key)
-        resource: Resource = resources.NEW_EVENTS
+        resource = resources.NEW_EVENTS
         if earlier is not None and wall - earlier[2] < SERIES_REFRESH_S:
             name = earlier[0]
             count = earlier[1] + 1

@@ -7,56 +7,57 @@ it first.
 """
 
 import asyncio
+import builtins
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass
-from typing import Any
+from typing import Any, Generic
 
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery.objects import Kind
 from kubette.client.reflector import Reflector
 from kubette.client.resources import Resource
 from kubette.client.rest import Client
-from kubette.client.store import IndexFunction, Objects, Store, key_of
+from kubette.client.store import IndexFunction, Store, key_of
 from kubette.component_base import logs
 from kubette.stdx.tasks import Scope
 
-Transform = Callable[[Object], Object]
+Transform = Callable[[Kind], Kind]
 
 log = logs.logger(__name__)
 
 
 @dataclass(frozen=True, slots=True)
-class Handler:
+class Handler(Generic[Kind]):
     """What to call on a change. `on_update` gets (old, new)."""
 
-    on_add: Callable[[Object], None] | None = None
-    on_update: Callable[[Object, Object], None] | None = None
-    on_delete: Callable[[Object], None] | None = None
+    on_add: Callable[[Kind], None] | None = None
+    on_update: Callable[[Kind, Kind], None] | None = None
+    on_delete: Callable[[Kind], None] | None = None
 
 
-def drop_managed_fields(obj: Object) -> Object:
+def drop_managed_fields(obj: Kind) -> Kind:
     """The default transform: no controller reads managedFields, and they are half of a small object."""
     obj["metadata"].pop("managedFields", None)
     return obj
 
 
-class Informer:
+class Informer(Generic[Kind]):
     """A cache of one resource (or a selection of it) and its handlers."""
 
     def __init__(
         self,
         client: Client,
-        resource: Resource,
+        resource: Resource[Kind],
         namespace: str = "",
         label_selector: str = "",
         field_selector: str = "",
-        indexers: dict[str, IndexFunction] | None = None,
-        transform: Transform = drop_managed_fields,
+        indexers: dict[str, IndexFunction[Kind]] | None = None,
+        transform: Transform[Kind] = drop_managed_fields,
         metadata_only: bool = False,
     ) -> None:
         self.resource = resource
-        self.store = Store(indexers)
+        self.store: Store[Kind] = Store(indexers)
         self._transform = transform
-        self._handlers: list[Handler] = []
+        self._handlers: list[Handler[Kind]] = []
         self._synced = asyncio.Event()
         self._reflector = Reflector(
             client, resource, self, namespace, label_selector, field_selector, metadata_only=metadata_only
@@ -70,20 +71,20 @@ class Informer:
     async def wait_synced(self) -> None:
         await self._synced.wait()
 
-    def add_handler(self, handler: Handler) -> None:
+    def add_handler(self, handler: Handler[Kind]) -> None:
         self._handlers.append(handler)
         if handler.on_add is not None:
             for obj in self.store.list():
                 self._call(handler.on_add, obj)
 
-    def on_change(self, function: Callable[[Object], None]) -> None:
+    def on_change(self, function: Callable[[Kind], None]) -> None:
         """One function for additions, updates (the new object) and deletions (the last known object)."""
         self.add_handler(Handler(function, lambda _old, new: function(new), function))
 
-    def get(self, key: str) -> Object | None:
+    def get(self, key: str) -> Kind | None:
         return self.store.get(key)
 
-    def list(self) -> Objects:
+    def list(self) -> builtins.list[Kind]:
         return self.store.list()
 
     async def run(self) -> None:
@@ -92,7 +93,7 @@ class Informer:
 
     # The reflector's sink
 
-    def replace(self, objects: Objects) -> None:
+    def replace(self, objects: builtins.list[Kind]) -> None:
         present = {key_of(o) for o in objects}
         for key in set(self.store.keys()) - present:
             self._remove(key)
@@ -100,7 +101,7 @@ class Informer:
             self._put(obj)
         self._synced.set()
 
-    def apply(self, kind: str, obj: Object) -> None:
+    def apply(self, kind: str, obj: Kind) -> None:
         if kind == "DELETED":
             # The event carries the object's last state, newer than the cached one.
             self.store.put(self._transform(obj))
@@ -108,7 +109,7 @@ class Informer:
         else:
             self._put(obj)
 
-    def _put(self, obj: Object) -> None:
+    def _put(self, obj: Kind) -> None:
         obj = self._transform(obj)
         old = self.store.put(obj)
         if old is None:
@@ -132,12 +133,12 @@ class Informer:
         if old is not None:
             self._notify_delete(old)
 
-    def _notify_delete(self, obj: Object) -> None:
+    def _notify_delete(self, obj: Kind) -> None:
         for handler in self._handlers:
             if handler.on_delete is not None:
                 self._call(handler.on_delete, obj)
 
-    def _call(self, function: Callable[..., None], *objects: Object) -> None:
+    def _call(self, function: Callable[..., None], *objects: Kind) -> None:
         try:
             function(*objects)
         except Exception as error:
@@ -150,18 +151,18 @@ class InformerFactory:
 
     def __init__(self, client: Client) -> None:
         self._client = client
-        self._informers: dict[tuple[Any, ...], Informer] = {}
-        self._started: set[tuple[Any, ...]] = set()
+        self._informers: dict[tuple[Resource, str, str, str], Informer[Any]] = {}
+        self._started: set[tuple[Resource, str, str, str]] = set()
 
     def informer(
         self,
-        resource: Resource,
+        resource: Resource[Kind],
         namespace: str = "",
         label_selector: str = "",
         field_selector: str = "",
-        indexers: dict[str, IndexFunction] | None = None,
-        transform: Transform | None = None,
-    ) -> Informer:
+        indexers: dict[str, IndexFunction[Kind]] | None = None,
+        transform: Transform[Kind] | None = None,
+    ) -> Informer[Kind]:
         """The shared informer of this selection; missing indexes are added.
 
         Only the first caller's `transform` counts.
@@ -182,7 +183,7 @@ class InformerFactory:
             informer.store.add_index(name, function)
         return informer
 
-    def find(self, resource: Resource) -> Informer | None:
+    def find(self, resource: Resource[Kind]) -> Informer[Kind] | None:
         """The informer of all objects of a resource, if someone asked for it."""
         return self._informers.get((resource, "", "", ""))
 
@@ -198,7 +199,7 @@ class InformerFactory:
         await wait_synced(self._informers.values())
 
 
-async def wait_synced(informers: Iterable[Informer]) -> None:
+async def wait_synced(informers: Iterable[Informer[Any]]) -> None:
     """Until all of them have their first list."""
     for informer in list(informers):
         await informer.wait_synced()

@@ -11,12 +11,12 @@ import random
 import uuid
 from collections.abc import Awaitable, Callable, Iterator
 from dataclasses import dataclass, field
-from typing import Any
 
-from kubette.apimachinery import status, timestamps
+from kubette.apimachinery import k8s, status, timestamps
 from kubette.client import reflector, resources
 from kubette.client.rest import FAILURES, Client
 from kubette.component_base import logs
+from kubette.stdx import polling
 from kubette.stdx.clock import SYSTEM_CLOCK, Clock
 from kubette.stdx.tasks import Scope
 
@@ -62,12 +62,12 @@ class Config:
 class Observation:
     """Pure part: the lease as last seen, and when we saw it change."""
 
-    spec: dict[str, Any] = field(default_factory=dict)
+    spec: k8s.LeaseSpec = field(default_factory=k8s.LeaseSpec)
     changed_at: float = float("-inf")
 
-    def see(self, spec: dict[str, Any], now: float) -> None:
+    def see(self, spec: k8s.LeaseSpec, now: float) -> None:
         if spec != self.spec:
-            self.spec = dict(spec)
+            self.spec = spec.copy()
             self.changed_at = now
 
     @property
@@ -83,10 +83,10 @@ class Observation:
         return self.holder in ("", identity) or self.stale_at <= now
 
 
-def next_spec(old: dict[str, Any] | None, config: Config, wall: float) -> dict[str, Any]:
+def next_spec(old: k8s.LeaseSpec | None, config: Config, wall: float) -> k8s.LeaseSpec:
     """The lease's spec when `config.identity` takes or renews it."""
     now = timestamps.format_micro_time(wall)
-    spec: dict[str, Any] = {
+    spec: k8s.LeaseSpec = {
         "holderIdentity": config.identity,
         "leaseDurationSeconds": int(config.lease_duration_s),
         "acquireTime": now,
@@ -115,7 +115,7 @@ class LeaderElector:
         self._clock = clock
         self._rng = rng or random.Random()
         self._observed = Observation()
-        self._lease: dict[str, Any] | None = None
+        self._lease: k8s.Lease | None = None
         self._errors = 0  # since the API server last gave a response to go by
         self.is_leader = False
         self.on_new_leader: Callable[[str], None] | None = None
@@ -169,10 +169,9 @@ class LeaderElector:
             await asyncio.sleep(config.retry_period_s)
             try:
                 async with asyncio.timeout(config.renew_deadline_s):
-                    while True:
+                    async for _ in polling.Attempts(pause=config.retry_period_s):
                         if await self._try_acquire_or_renew():
                             break
-                        await asyncio.sleep(config.retry_period_s)
             except TimeoutError:
                 self.is_leader = False
                 log.info(
@@ -200,7 +199,7 @@ class LeaderElector:
             with self._logging("Error retrieving lease lock"):
                 lease = await self._read()
             if lease is None:
-                body = {
+                body: k8s.Lease = {
                     "metadata": {"name": config.name, "namespace": config.namespace},
                     "spec": next_spec(None, config, self._clock.wall()),
                 }
@@ -212,12 +211,13 @@ class LeaderElector:
             return False
         if self.is_leader and self._observed.holder != config.identity:
             return False  # someone took it: never take it back, the led work is to end
-        spec = {**(lease.get("spec") or {}), **next_spec(lease.get("spec") or {}, config, self._clock.wall())}
+        old = lease.get("spec") or {}
+        spec = old | next_spec(old, config, self._clock.wall())
         with self._logging("Failed to update lease"):
             self._saw(await self._client.update(resources.LEASES, {**lease, "spec": spec}))
         return True
 
-    async def _read(self) -> dict[str, Any] | None:
+    async def _read(self) -> k8s.Lease | None:
         try:
             return await self._client.get(resources.LEASES, self._config.namespace, self._config.name)
         except status.ApiError as error:
@@ -235,7 +235,7 @@ class LeaderElector:
                 log.error(message, err=error, lock=f"{self._config.namespace}/{self._config.name}")
             raise
 
-    def _saw(self, lease: dict[str, Any]) -> None:
+    def _saw(self, lease: k8s.Lease) -> None:
         before = self._observed.holder
         self._lease = lease
         self._observed.see(lease.get("spec") or {}, self._clock.monotonic())
@@ -258,7 +258,12 @@ class LeaderElector:
                 if spec.get("holderIdentity") != config.identity:
                     return
                 now = timestamps.format_micro_time(self._clock.wall())
-                given_up = {"holderIdentity": "", "leaseDurationSeconds": 1, "renewTime": now, "acquireTime": now}
+                given_up: k8s.LeaseSpec = {
+                    "holderIdentity": "",
+                    "leaseDurationSeconds": 1,
+                    "renewTime": now,
+                    "acquireTime": now,
+                }
                 await self._client.update(resources.LEASES, {**lease, "spec": {**spec, **given_up}})
         except (*FAILURES, TimeoutError) as error:
             log.error("Failed to release lease", err=error)

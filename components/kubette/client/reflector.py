@@ -11,9 +11,9 @@ restore.)
 
 import asyncio
 import random
-from typing import Protocol
+from typing import Generic, Protocol
 
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery.objects import Kind
 from kubette.apimachinery.status import ApiError
 from kubette.client.resources import Resource
 from kubette.client.rest import Client
@@ -29,24 +29,24 @@ RETRY = Backoff(base_s=0.1, cap_s=5.0, factor=2.0, jitter=0.5)
 WATCH_TIMEOUT_S_MIN = 300.0  # the server ends a watch after this to twice this, spread so that not all return at once
 
 
-class Sink(Protocol):
+class Sink(Protocol[Kind]):
     """What a reflector fills."""
 
-    def replace(self, objects: list[Object]) -> None:
+    def replace(self, objects: list[Kind]) -> None:
         """The whole truth, after a list."""
 
-    def apply(self, kind: str, obj: Object) -> None:
+    def apply(self, kind: str, obj: Kind) -> None:
         """One event: ADDED, MODIFIED or DELETED."""
 
 
-class Reflector:
+class Reflector(Generic[Kind]):
     """Lists and watches one resource for ever; `run` is a task's whole work."""
 
     def __init__(
         self,
         client: Client,
-        resource: Resource,
-        sink: Sink,
+        resource: Resource[Kind],
+        sink: Sink[Kind],
         namespace: str = "",
         label_selector: str = "",
         field_selector: str = "",

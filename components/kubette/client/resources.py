@@ -5,12 +5,26 @@ that our processes use; any other is made on the spot: `Resource("example.com", 
 """
 
 from dataclasses import dataclass
+from typing import TYPE_CHECKING, Any, Generic, cast
 from urllib.parse import quote
+
+from kubette.apimachinery import k8s
+from kubette.apimachinery.objects import Kind
+
+if TYPE_CHECKING:
+    from typing_extensions import TypeVar  # Defaults need Python 3.13.
+
+    _Body = TypeVar("_Body", default=Any)
+else:
+    _Body = Kind
 
 
 @dataclass(frozen=True, slots=True)
-class Resource:
-    """One resource of the API. `namespaced` decides whether a namespace belongs into the path."""
+class Resource(Generic[_Body]):
+    """One resource of the API. `namespaced` decides whether a namespace belongs into the path.
+
+    A `Resource[k8s.Pod]` gives clients and informers their types. The kind of a bare `Resource` is not checked.
+    """
 
     group: str
     version: str
@@ -27,6 +41,10 @@ class Resource:
     def group_resource(self) -> str:
         """As in messages and metrics: `pods`, `deployments.apps`."""
         return f"{self.resource}.{self.group}" if self.group else self.resource
+
+    def carrying(self, body: type[Kind]) -> "Resource[Kind]":
+        """Return this resource for a subresource whose body has another kind, such as `k8s.Binding`."""
+        return cast("Resource[Kind]", self)
 
     def path(self, namespace: str = "", name: str = "", subresource: str = "") -> str:
         """The request path; without a namespace a namespaced resource means all namespaces."""
@@ -49,61 +67,97 @@ class Discovered:
     verbs: frozenset[str]
 
 
-CONFIGMAPS = Resource("", "v1", "configmaps", "ConfigMap")
-ENDPOINTS = Resource("", "v1", "endpoints", "Endpoints")
-EVENTS = Resource("", "v1", "events", "Event")
-NAMESPACES = Resource("", "v1", "namespaces", "Namespace", namespaced=False)
-NODES = Resource("", "v1", "nodes", "Node", namespaced=False)
-PERSISTENTVOLUMECLAIMS = Resource("", "v1", "persistentvolumeclaims", "PersistentVolumeClaim")
-PERSISTENTVOLUMES = Resource("", "v1", "persistentvolumes", "PersistentVolume", namespaced=False)
-PODS = Resource("", "v1", "pods", "Pod")
-REPLICATIONCONTROLLERS = Resource("", "v1", "replicationcontrollers", "ReplicationController")
-RESOURCEQUOTAS = Resource("", "v1", "resourcequotas", "ResourceQuota")
-SECRETS = Resource("", "v1", "secrets", "Secret")
-SERVICEACCOUNTS = Resource("", "v1", "serviceaccounts", "ServiceAccount")
-SERVICES = Resource("", "v1", "services", "Service")
-CUSTOMRESOURCEDEFINITIONS = Resource(
+CONFIGMAPS: Resource[k8s.ConfigMap] = Resource("", "v1", "configmaps", "ConfigMap")
+ENDPOINTS: Resource[k8s.Endpoints] = Resource("", "v1", "endpoints", "Endpoints")
+EVENTS: Resource[k8s.Event] = Resource("", "v1", "events", "Event")
+NAMESPACES: Resource[k8s.Namespace] = Resource("", "v1", "namespaces", "Namespace", namespaced=False)
+NODES: Resource[k8s.Node] = Resource("", "v1", "nodes", "Node", namespaced=False)
+PERSISTENTVOLUMECLAIMS: Resource[k8s.PersistentVolumeClaim] = Resource(
+    "", "v1", "persistentvolumeclaims", "PersistentVolumeClaim"
+)
+PERSISTENTVOLUMES: Resource[k8s.PersistentVolume] = Resource(
+    "", "v1", "persistentvolumes", "PersistentVolume", namespaced=False
+)
+PODS: Resource[k8s.Pod] = Resource("", "v1", "pods", "Pod")
+REPLICATIONCONTROLLERS: Resource[k8s.ReplicationController] = Resource(
+    "", "v1", "replicationcontrollers", "ReplicationController"
+)
+RESOURCEQUOTAS: Resource[k8s.ResourceQuota] = Resource("", "v1", "resourcequotas", "ResourceQuota")
+SECRETS: Resource[k8s.Secret] = Resource("", "v1", "secrets", "Secret")
+SERVICEACCOUNTS: Resource[k8s.ServiceAccount] = Resource("", "v1", "serviceaccounts", "ServiceAccount")
+SERVICES: Resource[k8s.Service] = Resource("", "v1", "services", "Service")
+CUSTOMRESOURCEDEFINITIONS: Resource[k8s.CustomResourceDefinition] = Resource(
     "apiextensions.k8s.io", "v1", "customresourcedefinitions", "CustomResourceDefinition", namespaced=False
 )
-APISERVICES = Resource("apiregistration.k8s.io", "v1", "apiservices", "APIService", namespaced=False)
-CONTROLLERREVISIONS = Resource("apps", "v1", "controllerrevisions", "ControllerRevision")
-DAEMONSETS = Resource("apps", "v1", "daemonsets", "DaemonSet")
-DEPLOYMENTS = Resource("apps", "v1", "deployments", "Deployment")
-REPLICASETS = Resource("apps", "v1", "replicasets", "ReplicaSet")
-STATEFULSETS = Resource("apps", "v1", "statefulsets", "StatefulSet")
-HORIZONTALPODAUTOSCALERS = Resource("autoscaling", "v2", "horizontalpodautoscalers", "HorizontalPodAutoscaler")
-CRONJOBS = Resource("batch", "v1", "cronjobs", "CronJob")
-JOBS = Resource("batch", "v1", "jobs", "Job")
-CERTIFICATESIGNINGREQUESTS = Resource(
+APISERVICES: Resource[k8s.APIService] = Resource(
+    "apiregistration.k8s.io", "v1", "apiservices", "APIService", namespaced=False
+)
+CONTROLLERREVISIONS: Resource[k8s.ControllerRevision] = Resource(
+    "apps", "v1", "controllerrevisions", "ControllerRevision"
+)
+DAEMONSETS: Resource[k8s.DaemonSet] = Resource("apps", "v1", "daemonsets", "DaemonSet")
+DEPLOYMENTS: Resource[k8s.Deployment] = Resource("apps", "v1", "deployments", "Deployment")
+REPLICASETS: Resource[k8s.ReplicaSet] = Resource("apps", "v1", "replicasets", "ReplicaSet")
+STATEFULSETS: Resource[k8s.StatefulSet] = Resource("apps", "v1", "statefulsets", "StatefulSet")
+HORIZONTALPODAUTOSCALERS: Resource[k8s.HorizontalPodAutoscaler] = Resource(
+    "autoscaling", "v2", "horizontalpodautoscalers", "HorizontalPodAutoscaler"
+)
+CRONJOBS: Resource[k8s.CronJob] = Resource("batch", "v1", "cronjobs", "CronJob")
+JOBS: Resource[k8s.Job] = Resource("batch", "v1", "jobs", "Job")
+CERTIFICATESIGNINGREQUESTS: Resource[k8s.CertificateSigningRequest] = Resource(
     "certificates.k8s.io", "v1", "certificatesigningrequests", "CertificateSigningRequest", namespaced=False
 )
-LEASES = Resource("coordination.k8s.io", "v1", "leases", "Lease")
-ENDPOINTSLICES = Resource("discovery.k8s.io", "v1", "endpointslices", "EndpointSlice")
-IPADDRESSES = Resource("networking.k8s.io", "v1", "ipaddresses", "IPAddress", namespaced=False)
-SERVICECIDRS = Resource("networking.k8s.io", "v1", "servicecidrs", "ServiceCIDR", namespaced=False)
-RUNTIMECLASSES = Resource("node.k8s.io", "v1", "runtimeclasses", "RuntimeClass", namespaced=False)
-NEW_EVENTS = Resource("events.k8s.io", "v1", "events", "Event")
-PODDISRUPTIONBUDGETS = Resource("policy", "v1", "poddisruptionbudgets", "PodDisruptionBudget")
-CLUSTERROLES = Resource("rbac.authorization.k8s.io", "v1", "clusterroles", "ClusterRole", namespaced=False)
-CLUSTERROLEBINDINGS = Resource(
+LEASES: Resource[k8s.Lease] = Resource("coordination.k8s.io", "v1", "leases", "Lease")
+ENDPOINTSLICES: Resource[k8s.EndpointSlice] = Resource("discovery.k8s.io", "v1", "endpointslices", "EndpointSlice")
+IPADDRESSES: Resource[k8s.IPAddress] = Resource("networking.k8s.io", "v1", "ipaddresses", "IPAddress", namespaced=False)
+SERVICECIDRS: Resource[k8s.ServiceCIDR] = Resource(
+    "networking.k8s.io", "v1", "servicecidrs", "ServiceCIDR", namespaced=False
+)
+RUNTIMECLASSES: Resource[k8s.RuntimeClass] = Resource(
+    "node.k8s.io", "v1", "runtimeclasses", "RuntimeClass", namespaced=False
+)
+NEW_EVENTS: Resource[k8s.EventsEvent] = Resource("events.k8s.io", "v1", "events", "Event")
+PODDISRUPTIONBUDGETS: Resource[k8s.PodDisruptionBudget] = Resource(
+    "policy", "v1", "poddisruptionbudgets", "PodDisruptionBudget"
+)
+CLUSTERROLES: Resource[k8s.ClusterRole] = Resource(
+    "rbac.authorization.k8s.io", "v1", "clusterroles", "ClusterRole", namespaced=False
+)
+CLUSTERROLEBINDINGS: Resource[k8s.ClusterRoleBinding] = Resource(
     "rbac.authorization.k8s.io", "v1", "clusterrolebindings", "ClusterRoleBinding", namespaced=False
 )
-ROLEBINDINGS = Resource("rbac.authorization.k8s.io", "v1", "rolebindings", "RoleBinding")
-ROLES = Resource("rbac.authorization.k8s.io", "v1", "roles", "Role")
-DEVICECLASSES = Resource("resource.k8s.io", "v1", "deviceclasses", "DeviceClass", namespaced=False)
-DEVICETAINTRULES = Resource("resource.k8s.io", "v1", "devicetaintrules", "DeviceTaintRule", namespaced=False)
-RESOURCECLAIMS = Resource("resource.k8s.io", "v1", "resourceclaims", "ResourceClaim")
-RESOURCECLAIMTEMPLATES = Resource("resource.k8s.io", "v1", "resourceclaimtemplates", "ResourceClaimTemplate")
-RESOURCESLICES = Resource("resource.k8s.io", "v1", "resourceslices", "ResourceSlice", namespaced=False)
-CSIDRIVERS = Resource("storage.k8s.io", "v1", "csidrivers", "CSIDriver", namespaced=False)
-CSINODES = Resource("storage.k8s.io", "v1", "csinodes", "CSINode", namespaced=False)
-CSISTORAGECAPACITIES = Resource("storage.k8s.io", "v1", "csistoragecapacities", "CSIStorageCapacity")
-VOLUMEATTACHMENTS = Resource("storage.k8s.io", "v1", "volumeattachments", "VolumeAttachment", namespaced=False)
-VOLUMEATTRIBUTESCLASSES = Resource(
+ROLEBINDINGS: Resource[k8s.RoleBinding] = Resource("rbac.authorization.k8s.io", "v1", "rolebindings", "RoleBinding")
+ROLES: Resource[k8s.Role] = Resource("rbac.authorization.k8s.io", "v1", "roles", "Role")
+DEVICECLASSES: Resource[k8s.DeviceClass] = Resource(
+    "resource.k8s.io", "v1", "deviceclasses", "DeviceClass", namespaced=False
+)
+DEVICETAINTRULES: Resource[k8s.DeviceTaintRule] = Resource(
+    "resource.k8s.io", "v1", "devicetaintrules", "DeviceTaintRule", namespaced=False
+)
+RESOURCECLAIMS: Resource[k8s.ResourceClaim] = Resource("resource.k8s.io", "v1", "resourceclaims", "ResourceClaim")
+RESOURCECLAIMTEMPLATES: Resource[k8s.ResourceClaimTemplate] = Resource(
+    "resource.k8s.io", "v1", "resourceclaimtemplates", "ResourceClaimTemplate"
+)
+RESOURCESLICES: Resource[k8s.ResourceSlice] = Resource(
+    "resource.k8s.io", "v1", "resourceslices", "ResourceSlice", namespaced=False
+)
+CSIDRIVERS: Resource[k8s.CSIDriver] = Resource("storage.k8s.io", "v1", "csidrivers", "CSIDriver", namespaced=False)
+CSINODES: Resource[k8s.CSINode] = Resource("storage.k8s.io", "v1", "csinodes", "CSINode", namespaced=False)
+CSISTORAGECAPACITIES: Resource[k8s.CSIStorageCapacity] = Resource(
+    "storage.k8s.io", "v1", "csistoragecapacities", "CSIStorageCapacity"
+)
+VOLUMEATTACHMENTS: Resource[k8s.VolumeAttachment] = Resource(
+    "storage.k8s.io", "v1", "volumeattachments", "VolumeAttachment", namespaced=False
+)
+VOLUMEATTRIBUTESCLASSES: Resource[k8s.VolumeAttributesClass] = Resource(
     "storage.k8s.io", "v1", "volumeattributesclasses", "VolumeAttributesClass", namespaced=False
 )
-STORAGECLASSES = Resource("storage.k8s.io", "v1", "storageclasses", "StorageClass", namespaced=False)
-TOKENREVIEWS = Resource("authentication.k8s.io", "v1", "tokenreviews", "TokenReview", namespaced=False)
-SUBJECTACCESSREVIEWS = Resource(
+STORAGECLASSES: Resource[k8s.StorageClass] = Resource(
+    "storage.k8s.io", "v1", "storageclasses", "StorageClass", namespaced=False
+)
+TOKENREVIEWS: Resource[k8s.TokenReview] = Resource(
+    "authentication.k8s.io", "v1", "tokenreviews", "TokenReview", namespaced=False
+)
+SUBJECTACCESSREVIEWS: Resource[k8s.SubjectAccessReview] = Resource(
     "authorization.k8s.io", "v1", "subjectaccessreviews", "SubjectAccessReview", namespaced=False
 )

@@ -10,23 +10,24 @@ client-side rate limit: the server's priority and fairness decides, and a 429 is
 """
 
 import asyncio
+import builtins
 from collections.abc import AsyncIterator, Mapping
 from enum import StrEnum
 from types import TracebackType
-from typing import Any, Protocol
+from typing import Any, Generic, Protocol, Self, cast
 
 import aiohttp
 import orjson
 
-from kubette.apimachinery import status
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, status
+from kubette.apimachinery.objects import Kind, Object
 from kubette.apimachinery.status import ApiError
 from kubette.client.kubeconfig import ClientConfig
 from kubette.client.request_metrics import RequestMetrics
 from kubette.client.resources import Resource
 from kubette.client.transport import MAX_CONNECTIONS, Transport, TransportError
 
-Objects = list[Object]  # `list` is a verb inside Client
+Objects = list[Object]
 
 REQUEST_TIMEOUT_S = 30.0
 RETRIES_MAX = 10  # of requests the server asked to send again (client-go's withRetry)
@@ -102,16 +103,18 @@ class Client:
 
     # Reads
 
-    async def get(self, resource: Resource, namespace: str, name: str, subresource: str = "", **params: str) -> Object:
+    async def get(
+        self, resource: Resource[Kind], namespace: str, name: str, subresource: str = "", **params: str
+    ) -> Kind:
         """One object; `namespace` is "" for a cluster-scoped one.
 
         `params` are query parameters in upstream's spelling.
         """
-        return await self.request("GET", resource.path(namespace, name, subresource), params)
+        return cast(Kind, await self.request("GET", resource.path(namespace, name, subresource), params))
 
     async def list(
         self,
-        resource: Resource,
+        resource: Resource[Kind],
         namespace: str = "",
         *,
         label_selector: str = "",
@@ -120,7 +123,7 @@ class Client:
         limit: int = 0,
         continue_token: str = "",
         metadata_only: bool = False,
-    ) -> Object:
+    ) -> k8s.List[Kind]:
         """One list answer (`metadata.continue` says whether there is more). Items carry apiVersion and kind."""
         params = _selectors(label_selector, field_selector)
         if limit:
@@ -136,22 +139,22 @@ class Client:
         for item in answer.get("items") or []:
             item.setdefault("apiVersion", resource.api_version)
             item.setdefault("kind", resource.kind)
-        return answer
+        return cast("k8s.List[Kind]", answer)
 
     async def list_all(
         self,
-        resource: Resource,
+        resource: Resource[Kind],
         namespace: str = "",
         *,
         label_selector: str = "",
         field_selector: str = "",
         metadata_only: bool = False,
-    ) -> tuple[Objects, str]:
+    ) -> tuple[builtins.list[Kind], str]:
         """All pages of a consistent list, and the resourceVersion they show.
 
         A continue token that expired (410) starts again, unpaged.
         """
-        items: Objects = []
+        items: builtins.list[Kind] = []
         token = ""
         limit = PAGE_SIZE
         while True:
@@ -180,39 +183,50 @@ class Client:
     # Writes
 
     async def create(
-        self, resource: Resource, namespace: str, body: Object, *, name: str = "", subresource: str = "", **params: str
-    ) -> Object:
+        self,
+        resource: Resource[Kind],
+        namespace: str,
+        body: Kind,
+        *,
+        name: str = "",
+        subresource: str = "",
+        **params: str,
+    ) -> Kind:
         """POST. `name` and `subresource` are for `pods/binding`, `pods/eviction`, `serviceaccounts/token`."""
-        return await self.request(
-            "POST",
-            resource.path(namespace, name, subresource),
-            self._managed(params),
-            _with_kind(resource, body, subresource),
-        )
+        path = resource.path(namespace, name, subresource)
+        sent = _with_kind(resource, body, subresource)
+        return cast(Kind, await self.request("POST", path, self._managed(params), sent))
 
-    async def update(self, resource: Resource, body: Object, subresource: str = "", **params: str) -> Object:
+    async def update(self, resource: Resource[Kind], body: Kind, subresource: str = "", **params: str) -> Kind:
         """PUT of the object named in the body; its resourceVersion makes it a compare-and-swap."""
         metadata = body["metadata"]
         path = resource.path(metadata.get("namespace", ""), metadata["name"], subresource)
-        return await self.request("PUT", path, self._managed(params), _with_kind(resource, body, subresource))
+        sent = _with_kind(resource, body, subresource)
+        return cast(Kind, await self.request("PUT", path, self._managed(params), sent))
 
     async def patch(
         self,
-        resource: Resource,
+        resource: Resource[Kind],
         namespace: str,
         name: str,
-        patch: Any,
+        patch: object,
         type: PatchType = PatchType.MERGE,
         subresource: str = "",
         **params: str,
-    ) -> Object:
+    ) -> Kind:
         """PATCH with a merge patch (or the type given); `patch` is the value to encode."""
         path = resource.path(namespace, name, subresource)
-        return await self.request("PATCH", path, self._managed(params), patch, content_type=type.value)
+        return cast(Kind, await self.request("PATCH", path, self._managed(params), patch, content_type=type.value))
 
     async def apply(
-        self, resource: Resource, body: Object, *, field_manager: str = "", force: bool = False, subresource: str = ""
-    ) -> Object:
+        self,
+        resource: Resource[Kind],
+        body: Kind,
+        *,
+        field_manager: str = "",
+        force: bool = False,
+        subresource: str = "",
+    ) -> Kind:
         """Server-side apply of the object named in the body."""
         metadata = body["metadata"]
         params = {
@@ -220,9 +234,8 @@ class Client:
             "force": "true" if force else "false",
         }
         path = resource.path(metadata.get("namespace", ""), metadata["name"], subresource)
-        return await self.request(
-            "PATCH", path, params, _with_kind(resource, body, ""), content_type=PatchType.APPLY.value
-        )
+        sent = _with_kind(resource, body, "")
+        return cast(Kind, await self.request("PATCH", path, params, sent, content_type=PatchType.APPLY.value))
 
     async def delete(
         self,
@@ -239,7 +252,7 @@ class Client:
         options = _delete_options(grace_period_s, propagation_policy)
         preconditions = {k: v for k, v in (("uid", uid), ("resourceVersion", resource_version)) if v}
         if preconditions:
-            options["preconditions"] = preconditions
+            options["preconditions"] = cast(k8s.Preconditions, preconditions)
         return await self.request("DELETE", resource.path(namespace, name), {}, options)
 
     async def delete_collection(
@@ -262,7 +275,7 @@ class Client:
 
     def watch(
         self,
-        resource: Resource,
+        resource: Resource[Kind],
         namespace: str = "",
         *,
         resource_version: str = "",
@@ -271,7 +284,7 @@ class Client:
         timeout_s: float = 0,
         bookmarks: bool = True,
         metadata_only: bool = False,
-    ) -> "Watch":
+    ) -> "Watch[Kind]":
         """Events after `resource_version`; an async context manager that yields an async iterator."""
         params = {"watch": "true", **_selectors(label_selector, field_selector)}
         if resource_version:
@@ -296,7 +309,7 @@ class Client:
         method: str,
         path: str,
         params: Mapping[str, str] | None = None,
-        body: Any = None,
+        body: object = None,
         *,
         content_type: str = "application/json",
         timeout_s: float = 0,
@@ -324,7 +337,7 @@ class Client:
         method: str,
         path: str,
         params: Mapping[str, str] | None = None,
-        body: Any = None,
+        body: object = None,
         *,
         content_type: str = "application/json",
         timeout_s: float = 0,
@@ -405,7 +418,7 @@ class Client:
         return {"fieldManager": self._field_manager, **params} if self._field_manager else dict(params)
 
 
-class Watch:
+class Watch(Generic[Kind]):
     """An open watch: `async with` opens it, `async for` yields (event type, object).
 
     An ERROR event is raised as ApiError.
@@ -421,7 +434,7 @@ class Watch:
         self._accept = accept
         self._response: aiohttp.ClientResponse | None = None
 
-    async def __aenter__(self) -> "Watch":
+    async def __aenter__(self) -> Self:
         self._response = await self._client.open_stream(
             "GET", self._path, self._params, self._idle_timeout_s, self._accept
         )
@@ -433,7 +446,7 @@ class Watch:
         assert self._response is not None
         self._response.close()  # not released: the rest of the stream is of no interest
 
-    async def __aiter__(self) -> AsyncIterator[tuple[str, Object]]:
+    async def __aiter__(self) -> AsyncIterator[tuple[str, Kind]]:
         assert self._response is not None, "iterate inside `async with`"
         rest = b""
         try:
@@ -452,7 +465,7 @@ class Watch:
             ) from error
 
 
-def _decode_event(line: bytes) -> tuple[str, Object]:
+def _decode_event(line: bytes) -> tuple[str, Any]:
     event = orjson.loads(line)
     kind = event["type"]
     obj = event["object"]
@@ -495,15 +508,15 @@ def _selectors(label_selector: str, field_selector: str) -> dict[str, str]:
     return {k: v for k, v in (("labelSelector", label_selector), ("fieldSelector", field_selector)) if v}
 
 
-def _with_kind(resource: Resource, body: Object, subresource: str) -> Object:
+def _with_kind(resource: Resource, body: Mapping[str, object], subresource: str) -> Mapping[str, object]:
     """Bodies name their kind; a subresource's body (Scale, Binding) has a kind of its own and names it itself."""
     if "kind" in body or subresource not in ("", "status"):
         return body
     return {"apiVersion": resource.api_version, "kind": resource.kind, **body}
 
 
-def _delete_options(grace_period_s: int | None, propagation_policy: str) -> Object:
-    options: Object = {"apiVersion": "v1", "kind": "DeleteOptions"}
+def _delete_options(grace_period_s: int | None, propagation_policy: str) -> k8s.DeleteOptions:
+    options: k8s.DeleteOptions = {"apiVersion": "v1", "kind": "DeleteOptions"}
     if grace_period_s is not None:
         options["gracePeriodSeconds"] = grace_period_s
     if propagation_policy:

@@ -4,11 +4,14 @@ A key is `namespace/name`, or `name` for a cluster-scoped object. Objects handed
 contract.
 """
 
+import builtins
 from collections.abc import Callable, Iterable
+from typing import Generic
 
+from kubette.apimachinery import k8s
 from kubette.apimachinery.meta import key as key_of
 from kubette.apimachinery.meta import split_key
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery.objects import Kind, Object
 from kubette.stdx.mappings import get_in
 
 __all__ = [
@@ -23,33 +26,33 @@ __all__ = [
     "split_key",
 ]
 
-Objects = list[Object]  # `list` is a verb inside Store
-IndexFunction = Callable[[Object], Iterable[str]]
+Objects = list[Object]
+IndexFunction = Callable[[Kind], Iterable[str]]
 
 
-def by_namespace(obj: Object) -> Iterable[str]:
+def by_namespace(obj: k8s.KubeObject) -> Iterable[str]:
     """The index that most listers want."""
     return (obj["metadata"].get("namespace", ""),)
 
 
-def by_controller_uid(obj: Object) -> Iterable[str]:
+def by_controller_uid(obj: k8s.KubeObject) -> Iterable[str]:
     """The uid of the controlling owner."""
     return [r["uid"] for r in obj["metadata"].get("ownerReferences") or () if r.get("controller")]
 
 
-def by_node(obj: Object) -> Iterable[str]:
+def by_node(obj: k8s.Pod) -> Iterable[str]:
     """The node a pod is bound to."""
     name = get_in(obj, "spec", "nodeName")
     return (name,) if name else ()
 
 
-class Store:
+class Store(Generic[Kind]):
     """Objects by key, and keys by the values of each index. Index functions must depend on the object alone."""
 
     __slots__ = ("_index_functions", "_indexes", "_objects")
 
-    def __init__(self, indexers: dict[str, IndexFunction] | None = None) -> None:
-        self._objects: dict[str, Object] = {}
+    def __init__(self, indexers: dict[str, IndexFunction[Kind]] | None = None) -> None:
+        self._objects: dict[str, Kind] = {}
         self._index_functions = dict(indexers or {})
         self._indexes: dict[str, dict[str, dict[str, None]]] = {name: {} for name in self._index_functions}
 
@@ -59,20 +62,20 @@ class Store:
     def __contains__(self, key: str) -> bool:
         return key in self._objects
 
-    def get(self, key: str) -> Object | None:
+    def get(self, key: str) -> Kind | None:
         return self._objects.get(key)
 
     def keys(self) -> tuple[str, ...]:
         return tuple(self._objects)
 
-    def list(self) -> Objects:
+    def list(self) -> builtins.list[Kind]:
         return [*self._objects.values()]
 
-    def by_index(self, index: str, value: str) -> Objects:
+    def by_index(self, index: str, value: str) -> builtins.list[Kind]:
         """The objects whose index function yields `value`, in the order they came."""
         return [self._objects[key] for key in self._indexes[index].get(value, ())]
 
-    def add_index(self, name: str, function: IndexFunction) -> None:
+    def add_index(self, name: str, function: IndexFunction[Kind]) -> None:
         """Add an index, also over the objects that are there. The same name twice is the same index."""
         if name in self._index_functions:
             return
@@ -82,7 +85,7 @@ class Store:
             for value in function(obj):
                 self._indexes[name].setdefault(value, {})[key] = None
 
-    def put(self, obj: Object) -> Object | None:
+    def put(self, obj: Kind) -> Kind | None:
         """Insert or replace; returns what was there before."""
         key = key_of(obj)
         old = self._objects.get(key)
@@ -96,7 +99,7 @@ class Store:
                     self._indexes[name].setdefault(value, {})[key] = None
         return old
 
-    def remove(self, key: str) -> Object | None:
+    def remove(self, key: str) -> Kind | None:
         """Remove; returns what was there."""
         old = self._objects.pop(key, None)
         if old is not None:

@@ -10,9 +10,8 @@ import json
 from pathlib import Path
 from typing import Any
 
-from kubette.cluster.access import polling
 from kubette.machines import client, layout
-from kubette.stdx import files
+from kubette.stdx import files, polling
 
 Record = dict[str, Any]
 HIT = "hit"

@@ -8,7 +8,6 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from kubette.cluster import causes, fault_journal
-from kubette.cluster.access import polling
 from kubette.cluster.errors import ClusterError, CommandError
 from kubette.cluster.operations.operation import Operation, Steps
 from kubette.kernel import descriptors
@@ -17,6 +16,7 @@ from kubette.machines.disk import clocks
 from kubette.machines.host import cluster_contents, ownership
 from kubette.machines.isolation import cgroups
 from kubette.machines.supervision import power
+from kubette.stdx import polling
 
 END_TIMEOUT_S = 10.0
 

@@ -4,13 +4,13 @@ from collections.abc import Mapping
 from typing import Any
 
 
-def get_in(mapping: Mapping[Any, Any], outer: Any, inner: Any, *deeper: Any, default: Any = None) -> Any:
+def get_in(mapping: Mapping[Any, Any] | None, outer: Any, inner: Any, *deeper: Any, default: Any = None) -> Any:
     """Return `mapping[outer][inner]...`, or `default` if a key on the way is missing.
 
     A level on the way that is null or empty counts as missing, as it does in an API object. The last value is returned
-    as it is, even if it is None: `get_in(pod, "status", "phase")`.
+    as it is, even if it is None: `get_in(pod, "status", "phase")`. `scripts/mypy_fields.py` checks the keys.
     """
-    level = mapping.get(outer)
+    level = mapping.get(outer) if mapping else None
     for key in deeper:
         if not level:
             return default

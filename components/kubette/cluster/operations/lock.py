@@ -6,12 +6,12 @@ It is an flock on the cluster's directory. That needs no space on the disk, and 
 import fcntl
 import os
 
-from kubette.cluster.access import polling
 from kubette.cluster.errors import CommandError
 from kubette.cluster.operations import journal
 from kubette.cluster.progress import Progress
 from kubette.machines import layout
 from kubette.machines.host import ownership
+from kubette.stdx import polling
 
 WAIT_S_MAX = 900.0
 _SILENT_WAIT_S = 0.5  # `kubette status` holds the lock for an instant, which is not worth a message.

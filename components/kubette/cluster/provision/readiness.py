@@ -46,12 +46,12 @@ def is_ready(
 
     Without `needs_network`, a node also counts that waits for a network plugin.
     """
-    conditions = get_in(node or {}, "status", "conditions") or []
+    conditions = get_in(node, "status", "conditions") or []
     ready: dict[str, Any] = next((c for c in conditions if c.get("type") == "Ready"), {})
     lacks_network = "NetworkPluginNotReady" in ready.get("message", "")
     if ready.get("status") != "True" and (needs_network or not lacks_network):
         return False
-    renewed = get_in(lease or {}, "spec", "renewTime")
+    renewed = get_in(lease, "spec", "renewTime")
     return bool(renewed) and datetime.datetime.fromisoformat(str(renewed)).timestamp() >= since
 
 

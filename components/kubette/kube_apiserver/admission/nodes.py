@@ -231,11 +231,11 @@ class NodeRestriction(Plugin):
             claim_name = ephemeral_claim(pod, volume)
         if claim_name:
             claim = await self._lister.get("", "persistentvolumeclaims", pod["metadata"]["namespace"], claim_name)
-            volume_name = get_in(claim or {}, "spec", "volumeName") or ""
+            volume_name = get_in(claim, "spec", "volumeName") or ""
             bound = await self._lister.get("", "persistentvolumes", "", volume_name)
-            driver_name = get_in(bound or {}, "spec", "csi", "driver")
+            driver_name = get_in(bound, "spec", "csi", "driver")
         driver = await self._lister.get("storage.k8s.io", "csidrivers", "", driver_name or "")
-        return [request.get("audience", "") for request in get_in(driver or {}, "spec", "tokenRequests") or ()]
+        return [request.get("audience", "") for request in get_in(driver, "spec", "tokenRequests") or ()]
 
     def _lease(self, attrs: AdmissionAttributes, node: str) -> None:
         if attrs.namespace != "kube-node-lease":
@@ -246,4 +246,4 @@ class NodeRestriction(Plugin):
 
 
 def _taints(node: dict[str, Any] | None) -> list[Any]:
-    return get_in(node or {}, "spec", "taints") or []
+    return get_in(node, "spec", "taints") or []

@@ -26,7 +26,7 @@ class RuntimeClass(OnPodCreate):
             found = await self._lister.get("node.k8s.io", "runtimeclasses", "", name)
             if found is None:
                 raise forbidden(attrs, f'pod rejected: RuntimeClass "{name}" not found')
-        overhead = get_in(found or {}, "overhead", "podFixed")
+        overhead = get_in(found, "overhead", "podFixed")
         if overhead:
             if spec.get("overhead") and pod_resources.amounts(spec["overhead"]) != pod_resources.amounts(overhead):
                 raise forbidden(attrs, "pod rejected: Pod's Overhead doesn't match RuntimeClass's defined Overhead")

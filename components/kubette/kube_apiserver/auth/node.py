@@ -175,10 +175,10 @@ class NodeAuthorizer:
     async def _is_related(self, attrs: AuthzAttributes, node: str) -> bool:
         if attrs.resource in ("pods", "resourceslices", "volumeattachments", "podcertificaterequests"):
             found = await self._lister.get(attrs.group, attrs.resource, attrs.namespace, attrs.name)
-            return bool(get_in(found or {}, "spec", "nodeName") == node)
+            return bool(get_in(found, "spec", "nodeName") == node)
         if attrs.resource == "persistentvolumes":
             volume = await self._lister.get("", "persistentvolumes", "", attrs.name)
-            claim = get_in(volume or {}, "spec", "claimRef") or {}
+            claim = get_in(volume, "spec", "claimRef") or {}
             return await self._is_used(node, "persistentvolumeclaims", claim.get("namespace"), claim.get("name"))
         if await self._is_used(node, attrs.resource, attrs.namespace, attrs.name):
             return True

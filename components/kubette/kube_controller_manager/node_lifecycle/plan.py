@@ -51,7 +51,7 @@ def observe(
     """Any change of the lease, or of what the node says of its readiness, is a sign of life. `now` is monotonic."""
     ready = meta.condition(node, "Ready")
     heartbeat = (ready.get("lastHeartbeatTime") or "") + str(ready.get("status")) if ready else ""
-    renewed = str(get_in(lease or {}, "spec", "renewTime") or "")
+    renewed = str(get_in(lease, "spec", "renewTime") or "")
     if health is None:
         # A node that never posted anything has its grace from its creation, one we do not know yet from now.
         created = meta.creation_timestamp(node)

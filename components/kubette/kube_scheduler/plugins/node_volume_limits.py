@@ -49,7 +49,7 @@ class NodeVolumeLimits(Plugin):
         for attachment in storage.attachments.values():
             spec = attachment["spec"]
             volume = storage.volumes.get(spec["source"].get("persistentVolumeName") or "")
-            if handle := get_in(volume or {}, "spec", "csi", "volumeHandle"):
+            if handle := get_in(volume, "spec", "csi", "volumeHandle"):
                 attached[spec["nodeName"]].add(_Volume(spec["attacher"], handle))
         return _State(storage, wanted, attached)
 

@@ -81,7 +81,7 @@ def describe(pod: Object, entry: Object, held: Claimed | None, driver: Object | 
 
 
 def _check_lifecycle(identity: Identity, driver: Object | None) -> None:
-    modes = get_in(driver or {}, "spec", "volumeLifecycleModes") or [PERSISTENT]
+    modes = get_in(driver, "spec", "volumeLifecycleModes") or [PERSISTENT]
     if identity.lifecycle in modes:
         return
     listed = " ".join(f'"{mode}"' for mode in modes)

@@ -10,11 +10,11 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, TypeVar
 
-from kubette.cluster.access.polling import POLL_S_MAX as POLL_S_MAX
-from kubette.cluster.access.polling import POLL_S_MIN as POLL_S_MIN
-from kubette.cluster.access.polling import wait_for as wait_for
 from kubette.machines import client, layout, spec
 from kubette.machines.isolation import namespaces, processes
+from kubette.stdx.polling import POLL_S_MAX as POLL_S_MAX
+from kubette.stdx.polling import POLL_S_MIN as POLL_S_MIN
+from kubette.stdx.polling import wait_for as wait_for
 from kubette.tools.chaos import names, sides
 
 T = TypeVar("T")

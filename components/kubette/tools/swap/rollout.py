@@ -11,7 +11,6 @@ from pathlib import Path
 from typing import Any
 
 from kubette.cluster import causes, child_process
-from kubette.cluster.access import polling
 from kubette.cluster.errors import CommandError, PhaseError
 from kubette.cluster.operations import session
 from kubette.cluster.operations.operation import TRANSIENT, Operation, Steps
@@ -23,6 +22,7 @@ from kubette.machines import layout, spec
 from kubette.machines.disk import clocks, replacements
 from kubette.machines.isolation import namespaces
 from kubette.machines.supervision import power
+from kubette.stdx import polling
 from kubette.tools.chaos import names, questions
 from kubette.tools.chaos.targets import Site
 from kubette.tools.swap import health, refusals, runners

@@ -8,11 +8,12 @@ import json
 import signal
 from typing import Any, Protocol
 
-from kubette.cluster.access import calls, journal, on_machines, polling
+from kubette.cluster.access import calls, journal, on_machines
 from kubette.cluster.errors import CommandError
 from kubette.component_base.installation import programs
 from kubette.component_base.node import init_client
 from kubette.machines import layout, spec
+from kubette.stdx import polling
 
 # Upstream's API server stops listening at once, but then waits a minute for its watches. It keeps no data of its own.
 GRACE_S = {"kube-apiserver": 2, "etcd": 30}

@@ -157,7 +157,7 @@ def _hosts(container: Object) -> set[str]:
     hooks = container.get("lifecycle") or {}
     handlers = [container.get(probe) for probe in ("livenessProbe", "readinessProbe", "startupProbe")]
     handlers += [hooks.get(hook) for hook in ("postStart", "preStop")]
-    found = {get_in(handler or {}, way, "host") or "" for handler in handlers for way in ("httpGet", "tcpSocket")}
+    found = {get_in(handler, way, "host") or "" for handler in handlers for way in ("httpGet", "tcpSocket")}
     return found - {""}
 
 

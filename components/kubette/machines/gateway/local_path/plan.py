@@ -133,7 +133,7 @@ def volume_for(claim: Object, storage_class: Object, node: Object | None) -> Obj
 
 def machine_of(node: Object | None, name: str, machines: Iterable[spec.Machine]) -> spec.Machine | None:
     """The machine that is a node: by its name, or by its address when it was joined under another one."""
-    addresses = [one.get("address") for one in get_in(node or {}, "status", "addresses") or ()]
+    addresses = [one.get("address") for one in get_in(node, "status", "addresses") or ()]
     found = list(machines)
     return next((m for m in found if m.name == name), None) or next((m for m in found if m.address in addresses), None)
 

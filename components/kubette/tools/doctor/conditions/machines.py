@@ -248,7 +248,7 @@ def static_pod_path(facts: Facts) -> Iterator[Seen]:
 
 def cluster_dns(facts: Facts) -> Iterator[Seen]:
     service = next((s for s in facts.listed("services") if reading.name(s) == "kube-system/kube-dns"), None)
-    address = get_in(service or {}, "spec", "clusterIP")
+    address = get_in(service, "spec", "clusterIP")
     for machine in facts.machines:
         for path in ("/var/lib/kubelet/config.yaml", "/var/lib/kubelet/kubelet-config.yaml"):
             text = machine.files[path].text if path in machine.files else ""
