@@ -3,11 +3,14 @@
 import asyncio
 import base64
 import contextlib
+import gc
 import json
+import socket
 
 import pytest
 
 from kubette.component_base.node import init_client
+from kubette.stdx import tasks
 
 CHUNK = bytes(64 << 10)
 CHUNKS = 512
@@ -44,3 +47,19 @@ async def test_unread_output_stays_with_init_and_output_that_breaks_off_is_an_er
             assert await anext(chunks) == ("stdout", CHUNK)
         with pytest.raises(init_client.InitUnavailable):
             await anext(chunks)
+
+
+async def test_a_call_on_a_connection_that_is_closing_fails_without_a_warning():
+    reports = []
+    asyncio.get_running_loop().set_exception_handler(lambda _, context: reports.append(context["message"]))
+    ours, theirs = socket.socketpair()
+    reader, writer = await asyncio.open_unix_connection(sock=ours)
+    async with tasks.Scope() as scope:
+        connection = init_client.Connection(reader, writer, scope)
+        theirs.close()
+        reader.feed_eof()
+        with pytest.raises(init_client.InitUnavailable):
+            await connection.call("ListUnits")
+    del connection, reader, writer
+    gc.collect()
+    assert reports == []

@@ -81,6 +81,8 @@ class Connection:
             raise InitUnavailable(f"cannot call init: {error}") from error
         finally:
             self._calls.pop(call_id, None)
+            if not answer.cancel() and not answer.cancelled():
+                answer.exception()  # A failed write never awaits it, and asyncio would log its exception as lost.
 
     async def subscribe(self) -> AsyncIterator[tuple[str, dict[str, Any]]]:
         """`(event, params)` from now on: every UnitChanged and UnitRemoved. Ends with the connection."""

@@ -256,6 +256,7 @@ class _Server:
             server.close()
         if gracefully:
             await self._idle.wait()
+        signal.set_wakeup_fd(-1)  # asyncio closes that socket first, and a late signal would print a traceback.
 
     async def _connection(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         try:

@@ -24,6 +24,7 @@ _OF_INTERPRETER = (
     "Fatal Python error: ",
     "Future exception was never retrieved",
     "Task exception was never retrieved",
+    "future: <Future finished exception=",  # It names the exception, which may have no traceback.
     "Task was destroyed but it is pending",
     "Unclosed client session",
     "Unclosed connect",
