@@ -8,6 +8,8 @@ from collections.abc import Callable, Mapping, Sequence
 from typing import Any, Literal, TypeVar
 
 from kubette.cluster.errors import ConfigError
+from kubette.component_base.configuration import config_shape
+from kubette.component_base.configuration.config_shape import Adapted, Dialect, Flaw, Problem
 from kubette.stdx import nesting
 
 T = TypeVar("T")
@@ -15,7 +17,6 @@ T = TypeVar("T")
 Text = str | int | bool
 Spelling = Callable[[str], str]
 
-_TYPE_NAMES = {int: "an integer", bool: "true or false", str: "a string"}
 _JSON_TYPES = {int: "integer", bool: "boolean", str: "string", types.NoneType: "null"}
 
 
@@ -60,15 +61,13 @@ def checked_fields(owner: Any, given: Mapping[Any, Any], prefix: str = "", spell
 
     `spell` turns the name of a field into its key. Raises ConfigError.
     """
-    fields = {spell(field.name): field for field in dataclasses.fields(owner)}
-    result = {}
     for key, value in given.items():
-        if key not in fields:
-            raise ConfigError(unknown_key(f"{prefix}{key}", list(fields)))
         if nesting.is_too_deep(value):
             raise ConfigError(f"invalid value for {prefix}{key}: it is {nesting.TOO_DEEP}")
-        result[fields[key].name] = _checked(f"{prefix}{key}", value, fields[key].type, spell)
-    return result
+    checked, problems = config_shape.check(given, _shape(owner, spell), prefix.removesuffix("."), Dialect.PYTHON)
+    if problems:
+        raise ConfigError(_message(problems[0], spell))
+    return dict(checked)
 
 
 def unknown_key(path: str, known: Sequence[str]) -> str:
@@ -78,46 +77,34 @@ def unknown_key(path: str, known: Sequence[str]) -> str:
     return f'unknown setting "{path}"; the settings are {", ".join(known)}{hint}'
 
 
-def _checked(path: str, value: Any, declared: Any, spell: Spelling) -> Any:
+def _shape(declared: object, spell: Spelling) -> object:
+    """Return the shape that an annotation stands for."""
     origin = typing.get_origin(declared)
     arguments = typing.get_args(declared)
-    if declared is Any or (value is None and types.NoneType in arguments):
-        return value
     if origin is Literal:
-        if value not in arguments:
-            raise ConfigError(_not_a_choice(path, value, arguments, spell))
-        return value
+        return arguments
     if origin is Sequence:
-        _require(isinstance(value, list | tuple), path, value, "a list")
-        return tuple(_checked(f"{path}[{i}]", item, arguments[0], spell) for i, item in enumerate(value))
+        return Adapted([_shape(arguments[0], spell)], convert=tuple)
     if origin is Mapping:
-        _require(isinstance(value, Mapping), path, value, "a mapping")
-        for key in value:
-            _checked(f"a key of {path}", key, arguments[0], camel_case)
-        return {key: _checked(f"{path}.{key}", item, arguments[1], spell) for key, item in value.items()}
+        return {_shape(arguments[0], spell): _shape(arguments[1], spell)}
+    if arguments:  # It is a union, and errors name its first member.
+        return Adapted(_shape(arguments[0], spell), tuple(kind for kind in arguments[1:] if kind in _JSON_TYPES))
     if isinstance(declared, type) and dataclasses.is_dataclass(declared):
-        if isinstance(value, declared):
-            return value
-        _require(isinstance(value, Mapping), path, value, "a mapping")
-        return checked_fields(declared, value, f"{path}.", spell)
-    allowed = arguments or (declared,)
-    if allowed[0] not in _TYPE_NAMES:
-        return _checked(path, value, allowed[0], spell)
-    is_bool_for_int = isinstance(value, bool) and bool not in allowed
-    _require(isinstance(value, allowed) and not is_bool_for_int, path, value, _TYPE_NAMES[allowed[0]])
-    return value
+        fields = {spell(field.name): field for field in dataclasses.fields(declared)}
+        shapes = {key: _shape(field.type, spell) for key, field in fields.items()}
+        return Adapted(shapes, (declared,), lambda given: {fields[key].name: value for key, value in given.items()})
+    return object if declared is Any else declared
 
 
-def _not_a_choice(path: str, value: object, choices: Sequence[str], spell: Spelling) -> str:
-    what = (
-        f'argument "{value}" for "--{path}" flag' if spell is str and path.isalpha() else f'value "{value}" for {path}'
-    )
-    return f"invalid {what}: must be one of {', '.join(choices)}"
-
-
-def _require(holds: bool, path: str, value: object, expected: str) -> None:
-    if not holds:
-        raise ConfigError(f"invalid value {value!r} for {path}: must be {expected}")
+def _message(problem: Problem, spell: Spelling) -> str:
+    path = problem.place.path
+    if problem.flaw is Flaw.UNKNOWN:
+        return unknown_key(path, list(problem.shape))
+    if problem.flaw is Flaw.TYPE:
+        return f"invalid value {problem.value!r} for {path}: {problem.cause}"
+    if spell is str and path.isalpha():
+        return f'invalid argument "{problem.value}" for "--{path}" flag: {problem.cause}'
+    return f'invalid value "{problem.value}" for {path}: {problem.cause}'
 
 
 def json_schema(declared: Any) -> dict[str, Any]:

@@ -9,8 +9,9 @@ from kubette.component_base import logs, version
 from kubette.component_base.cli import common_options, option
 from kubette.component_base.cli.common_options import ComponentOptions
 from kubette.component_base.cli.flags import FlagSet, parse_duration
-from kubette.component_base.configuration import config_file
+from kubette.component_base.configuration import config_file, config_shape
 from kubette.component_base.configuration.config_file import ConfigFileError
+from kubette.component_base.configuration.versioned_config import strict_decoding_error
 from kubette.component_base.feature_gates import FeatureGates
 from kubette.component_base.run import StartupError, log_notices
 from kubette.kube_proxy import conntrack, field_types, node_port_addresses
@@ -22,72 +23,23 @@ _METRICS_ADDRESS = "127.0.0.1:10249"
 
 log = logs.logger(__name__)
 
-# Upstream's fields. Most files have them all, and in most of them nothing. One that means something here, or in another
-# mode, may have any value; of one that does not the values are named that change nothing: another is taken too, with a
-# line in the log.
-_ANY = None
+# These fields have no effect here. Most files have them with one of these values, and any other value is logged.
 _NOTHING = (None, "", 0, "0s", False)
-_FIELDS: dict[str, Any] = {
-    **dict.fromkeys(
-        (
-            "apiVersion",
-            "kind",
-            "clusterCIDR",
-            "healthzBindAddress",
-            "metricsBindAddress",
-            "mode",
-            "hostnameOverride",
-            "featureGates",
-        ),
-        _ANY,
-    ),
+_IPVS = ("excludeCIDRs", "minSyncPeriod", "scheduler", "strictARP", "syncPeriod")
+_IDLE: dict[str, object] = {
     "bindAddress": ("", "0.0.0.0"),
-    "bindAddressHardFail": _ANY,
-    "clientConnection": {
-        "kubeconfig": _ANY,
-        **dict.fromkeys(("acceptContentTypes", "burst", "contentType", "qps"), _NOTHING),
-    },
+    "clientConnection": dict.fromkeys(("acceptContentTypes", "burst", "contentType", "qps"), _NOTHING),
     "configSyncPeriod": (*_NOTHING, "15m0s", "15m"),
-    "conntrack": {
-        **dict.fromkeys(("maxPerCore", "min", "tcpBeLiberal"), _NOTHING),
-        **{timeout.field: _ANY for timeout in conntrack.TIMEOUTS},
-    },
+    "conntrack": dict.fromkeys(("maxPerCore", "min", "tcpBeLiberal"), _NOTHING),
     "detectLocal": dict.fromkeys(("bridgeInterface", "interfaceNamePrefix"), _NOTHING),
     "detectLocalMode": ("", "ClusterCIDR"),
     "enableProfiling": _NOTHING,
-    "iptables": {
-        **dict.fromkeys(("masqueradeAll", "minSyncPeriod", "syncPeriod"), _ANY),
-        "localhostNodePorts": _ANY,
-        "masqueradeBit": (None, 14),
-    },
-    "ipvs": dict.fromkeys(
-        (
-            "excludeCIDRs",
-            "minSyncPeriod",
-            "scheduler",
-            "strictARP",
-            "syncPeriod",
-            "tcpFinTimeout",
-            "tcpTimeout",
-            "udpTimeout",
-        ),
-        _NOTHING,
-    ),
-    "logging": {
-        "flushFrequency": _ANY,
-        "format": _ANY,
-        "options": _ANY,
-        "verbosity": _ANY,
-        "vmodule": _NOTHING,
-    },
-    "nftables": dict.fromkeys(("masqueradeAll", "masqueradeBit", "minSyncPeriod", "syncPeriod"), _ANY),
-    "nodePortAddresses": _ANY,
-    "oomScoreAdj": (None, -999),
+    "iptables": {"masqueradeBit": (14,)},
+    "ipvs": dict.fromkeys((*_IPVS, "tcpFinTimeout", "tcpTimeout", "udpTimeout"), _NOTHING),
+    "logging": {"vmodule": _NOTHING},
+    "oomScoreAdj": (-999,),
     "portRange": _NOTHING,
     "showHiddenMetricsForVersion": _NOTHING,
-    "winkernel": dict.fromkeys(
-        ("enableDSR", "forwardHealthCheckVip", "networkName", "rootHnsEndpointName", "sourceVip"), _ANY
-    ),
 }
 
 
@@ -167,14 +119,10 @@ def flag_set() -> FlagSet:
 def load(options: Options) -> Config:
     """Raises StartupError in upstream's words. A configuration file wins over flags, as upstream's does."""
     document = _read(options.config) if options.config else {}
-    unknown, without_effect = _unused(document, _FIELDS, "")
-    field_types.check(document)
-    if unknown:
-        log.info(
-            "Using lenient decoding as strict decoding failed",
-            err="strict decoding error: " + ", ".join(f'unknown field "{each}"' for each in unknown),
-        )
-    if without_effect:
+    if unknown := field_types.check(document):
+        log.info("Using lenient decoding as strict decoding failed", err=strict_decoding_error(unknown))
+    _, problems = config_shape.check(document, _IDLE)
+    if without_effect := [each.place.path for each in problems if each.flaw is config_shape.Flaw.VALUE]:
         log.info("These fields of the configuration have no effect here", fields=",".join(without_effect))
     mode = document.get("mode") or options.proxy_mode
     connection = document.get("clientConnection") or {}
@@ -245,31 +193,12 @@ def _conntrack_timeouts(section: dict[str, Any], options: Options) -> dict[str, 
     return seconds
 
 
-def _unused(document: dict[str, Any], table: dict[str, Any], prefix: str) -> tuple[list[str], list[str]]:
-    """The fields that upstream does not know, and those whose value changes nothing here."""
-    unknown = []
-    without_effect = []
-    for name, value in document.items():
-        path = f"{prefix}{name}"
-        if name not in table:
-            unknown.append(path)
-        elif isinstance(table[name], dict):
-            if value is not None and not isinstance(value, dict):
-                raise StartupError(f"failed complete: failed to decode: {path} must be an object")
-            inner = _unused(value or {}, table[name], f"{path}.")
-            unknown += inner[0]
-            without_effect += inner[1]
-        elif table[name] is not _ANY and value not in table[name]:
-            without_effect.append(path)
-    return unknown, without_effect
-
-
-def idle_fields(table: dict[str, Any] = _FIELDS, prefix: str = "") -> Iterator[str]:
+def idle_fields(table: Mapping[str, object] = _IDLE, prefix: str = "") -> Iterator[str]:
     """Yield the paths of the fields that are reported when they ask for something."""
     for name, entry in table.items():
         if isinstance(entry, dict):
             yield from idle_fields(entry, f"{prefix}{name}.")
-        elif entry is not _ANY:
+        else:
             yield prefix + name
 
 

@@ -47,7 +47,7 @@ INIT = "apiVersion: kubeadm.k8s.io/v1beta4\nkind: InitConfiguration\n"
         ),
         (
             HEAD + "apiServer: {extraArgs: {v: '4'}}\n",
-            "json: cannot unmarshal object into Go struct field ClusterConfiguration.apiServer.extraArgs of type slice",
+            ".apiServer.extraArgs of type []v1beta4.Arg",
         ),
         (
             HEAD + "clusterName: 5\n",

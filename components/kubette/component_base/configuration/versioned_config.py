@@ -4,28 +4,26 @@ Every error has upstream's message, followed by the file and the lines of the fi
 """
 
 import re
-from collections.abc import Collection, Iterable, Mapping, Sequence
+from collections.abc import Collection, Iterable, Sequence
 from dataclasses import dataclass
 from typing import Any
 
 from kubette.component_base.cli import flags
+from kubette.component_base.configuration import config_shape
+from kubette.component_base.configuration.config_shape import Between, Dialect, Flaw, Problem, ShapeError
+from kubette.component_base.configuration.config_shape import Struct as Struct
 from kubette.stdx import go_yaml, saved_text
 
-DURATION = "duration"  # the shape of a text such as `1m30s`, which is decoded to seconds
+DURATION = flags.parse_duration  # This is the shape of a text such as `1m30s`, which is decoded to seconds.
+INT32 = Between(-(2**31), 2**31 - 1)
+INT64 = Between(-(2**63), 2**63 - 1)
+_GO_TYPES = {bool: "bool", float: "float64", INT32: "int32", INT64: "int64", dict: "struct"}
 _JSON_TYPES = {str: "string", bool: "bool", int: "number", float: "number", list: "array", dict: "object"}
 _PATH_STEP = re.compile(r"\[(\d+)\]|([^.\[\]]+)")
 
 
 class ConfigError(Exception):
     """The configuration cannot be used."""
-
-
-@dataclass(frozen=True, slots=True)
-class Struct:
-    """A mapping with known fields. A field's shape is `str`, `bool`, `DURATION`, a Struct, or a list of one shape."""
-
-    go_name: str
-    fields: Mapping[str, Any]
 
 
 @dataclass(frozen=True, slots=True)
@@ -94,64 +92,46 @@ def decode(source: Source, shape: Struct, api_versions: Collection[str]) -> dict
     if kind != shape.go_name or not isinstance(api_version, str) or api_version not in api_versions:
         field = "kind" if kind != shape.go_name else "apiVersion"
         raise source.error(f'no kind "{kind}" is registered for version "{api_version}"', [field])
-    decoder = _Decoder(source, go_package=api_version.rpartition("/")[2])
-    whole = Struct(shape.go_name, {"kind": str, "apiVersion": str, **shape.fields})
-    decoded: dict[str, Any] = decoder.decode(document, whole, "", whole)
-    if decoder.unknown:
-        listed = ", ".join(f'unknown field "{field}"' for field in decoder.unknown)
-        raise source.error(f"strict decoding error: {listed}", decoder.unknown)
+    try:
+        decoded, unknown = unmarshal(document, shape, api_version.rpartition("/")[2])
+    except ShapeError as error:
+        raise source.error(str(error), error.fields) from None
+    if unknown:
+        raise source.error(strict_decoding_error(unknown), unknown)
     return decoded
 
 
-class _Decoder:
-    def __init__(self, source: Source, go_package: str) -> None:
-        self._source = source
-        self._go_package = go_package
-        self.unknown: list[str] = []
-
-    def decode(self, value: Any, shape: Any, path: str, parent: Struct) -> Any:
-        expected: Any = _python_type(shape)
-        if value is None:  # Go decodes null in a list to the zero value
-            value = expected()
-        if type(value) is not expected:
-            go_field = parent.go_name + "." + re.sub(r"\[\d+\]", "", path)
-            raise self._source.error(
-                f"json: cannot unmarshal {_JSON_TYPES[type(value)]} into Go struct field {go_field} "
-                f"of type {self._go_type(shape)}",
-                [path],
-            )
-        if isinstance(shape, Struct):
-            return self._struct(value, shape, path)
-        if isinstance(shape, list):
-            return [self.decode(item, shape[0], f"{path}[{index}]", parent) for index, item in enumerate(value)]
-        if shape == DURATION:
-            try:
-                return flags.parse_duration(value)
-            except ValueError as error:
-                raise self._source.error(str(error), [path]) from None
-        return value
-
-    def _struct(self, given: dict[str, Any], shape: Struct, path: str) -> dict[str, Any]:
-        decoded = {}
-        for name, value in sorted(given.items()):
-            field = f"{path}.{name}" if path else name
-            if name not in shape.fields:
-                self.unknown.append(field)
-            elif value is not None:
-                decoded[name] = self.decode(value, shape.fields[name], field, shape)
-        return decoded
-
-    def _go_type(self, shape: Any) -> str:
-        if isinstance(shape, Struct):
-            return f"{self._go_package}.{shape.go_name}"
-        if isinstance(shape, list):
-            return f"[]{self._go_type(shape[0])}"
-        return "bool" if shape is bool else "string"
+def unmarshal(document: object, shape: Struct, go_package: str) -> tuple[dict[str, Any], list[str]]:
+    """Return what Go's decoder makes of a document, and the paths of its unknown fields. Raises ShapeError."""
+    whole = Struct(shape.go_name, {"kind": str, "apiVersion": str, **shape.fields})
+    decoded, problems = config_shape.check(document, whole, dialect=Dialect.GO)
+    problems.sort(key=lambda problem: problem.place.path)  # Upstream's conversion from YAML sorts the keys.
+    for problem in problems:
+        if problem.flaw is not Flaw.UNKNOWN:
+            raise ShapeError(_in_gos_words(problem, go_package), problem.place.path)
+    return decoded, [problem.place.path for problem in problems]
 
 
-def _python_type(shape: Any) -> type:
-    if isinstance(shape, Struct):
-        return dict
-    if isinstance(shape, list):
-        return list
-    return bool if shape is bool else str
+def strict_decoding_error(unknown: Iterable[str]) -> str:
+    return "strict decoding error: " + ", ".join(f'unknown field "{field}"' for field in unknown)
+
+
+def _in_gos_words(problem: Problem, go_package: str) -> str:
+    found = _JSON_TYPES.get(type(problem.value), "value")
+    if found == "number" and isinstance(problem.shape, Between):
+        found = f"number {problem.value}"
+    elif problem.flaw is Flaw.VALUE:
+        return problem.cause
+    field = ".".join([problem.place.struct, *problem.place.fields])
+    return f"json: cannot unmarshal {found} into Go struct field {field} of type {_go_type(problem.shape, go_package)}"
+
+
+def _go_type(shape: object, package: str) -> str:
+    match shape:
+        case Struct():
+            return f"{package}.{shape.go_name}"
+        case list():
+            return f"[]{_go_type(shape[0], package)}"
+        case dict():
+            return f"map[string]{_go_type(shape[str], package)}" if str in shape else "struct"
+    return _GO_TYPES.get(shape, "string")

@@ -10,8 +10,10 @@ from dataclasses import dataclass
 from enum import IntEnum
 from typing import Any
 
-from kubette.apimachinery import field_errors, names, validation
+from kubette.apimachinery import field_errors, names
 from kubette.apimachinery.field_errors import FieldError, child
+from kubette.component_base.configuration import versioned_config
+from kubette.component_base.configuration.config_shape import ShapeError, Struct
 from kubette.kube_apiserver.auth.interfaces import AuthzAttributes
 
 GROUP = "audit.k8s.io"
@@ -38,10 +40,10 @@ class Level(IntEnum):
 
 _LEVEL_NAMES = ("None", "Metadata", "Request", "RequestResponse")
 _LEVELS = {name: Level(number) for number, name in enumerate(_LEVEL_NAMES)}
-_LISTS = ("users", "userGroups", "verbs", "namespaces", "nonResourceURLs", "omitStages")
-_POLICY_FIELDS = frozenset({"apiVersion", "kind", "metadata", "rules", "omitStages", "omitManagedFields"})
-_RULE_FIELDS = frozenset({"level", "resources", "omitManagedFields", *_LISTS})
-_RESOURCE_FIELDS = ("group", "resources", "resourceNames")
+_RESOURCES = Struct("GroupResources", {"group": str, "resources": [str], "resourceNames": [str]})
+_LISTS = {name: [str] for name in ("users", "userGroups", "verbs", "namespaces", "nonResourceURLs", "omitStages")}
+_RULE = Struct("PolicyRule", {"level": str, "resources": [_RESOURCES], "omitManagedFields": bool, **_LISTS})
+_POLICY = Struct("Policy", {"metadata": object, "rules": [_RULE], "omitStages": [str], "omitManagedFields": bool})
 
 
 class PolicyError(ValueError):
@@ -131,7 +133,7 @@ def _path_matches(path: str, pattern: str) -> bool:
     return pattern in ("*", path) or (pattern.endswith("*") and path.startswith(pattern.rstrip("*")))
 
 
-def load(document: Any) -> tuple[Policy, list[str]]:
+def load(document: object) -> tuple[Policy, list[str]]:
     """The policy that a file's document is, and the fields in it that nobody knows. Raises PolicyError."""
     if not isinstance(document, dict):
         raise PolicyError("loaded illegal policy with 0 rules")
@@ -145,15 +147,17 @@ def load(document: Any) -> tuple[Policy, list[str]]:
             '"k8s.io/apiserver/pkg/audit/scheme.go"',
             ["kind" if kind != "Policy" else "apiVersion"],
         )
-    unknown = _check_types(document)
+    try:
+        document, unknown = versioned_config.unmarshal(document, _POLICY, "v1")
+    except ShapeError as error:
+        raise PolicyError(f"failed decoding: {error}", error.fields) from None
     errors = [
         error
         for number, rule in enumerate(document.get("rules") or ())
         for error in _validate(rule, child("rules", number))
     ]
     if errors:
-        texts = [str(error) for error in errors]
-        raise PolicyError(texts[0] if len(texts) == 1 else f"[{', '.join(texts)}]", [error.field for error in errors])
+        raise PolicyError(versioned_config.aggregate(errors), [error.field for error in errors])
     if not document.get("rules"):
         raise PolicyError("loaded illegal policy with 0 rules")
     omitted = frozenset(document.get("omitStages") or ())
@@ -176,73 +180,6 @@ def _rule(rule: dict[str, Any], omitted: frozenset[str], no_managed: bool) -> Ru
     verbs = frozenset(rule.get("verbs") or ())
     namespaces = frozenset(rule.get("namespaces") or ())
     return Rule(outcome, users, groups, verbs, namespaces, resources, tuple(rule.get("nonResourceURLs") or ()))
-
-
-def _check_types(document: dict[str, Any]) -> list[str]:
-    """Go's decoder would refuse another type; a field it does not know it only complains about. Returns the latter."""
-    unknown = [name for name in document if name not in _POLICY_FIELDS]
-    _expect(document, "Policy", ("omitManagedFields",), bool)
-    _expect_strings(document, "Policy", ("omitStages",))
-    for number, rule in enumerate(_objects(document, "rules", "Policy")):
-        unknown += [f"rules[{number}].{name}" for name in rule if name not in _RULE_FIELDS]
-        try:
-            unknown += _check_rule_types(rule, f"rules[{number}]")
-        except PolicyError as error:
-            raise PolicyError(str(error), [f"rules[{number}].{field}" for field in error.fields]) from None
-    return unknown
-
-
-def _check_rule_types(rule: dict[str, Any], path: str) -> list[str]:
-    unknown = []
-    _expect(rule, "PolicyRule", ("omitManagedFields",), bool)
-    _expect(rule, "PolicyRule", ("level",), str)
-    _expect_strings(rule, "PolicyRule", _LISTS)
-    for position, one in enumerate(_objects(rule, "resources", "PolicyRule")):
-        unknown += [f"{path}.resources[{position}].{name}" for name in one if name not in _RESOURCE_FIELDS]
-        try:
-            _expect(one, "GroupResources", ("group",), str)
-            _expect_strings(one, "GroupResources", _RESOURCE_FIELDS[1:])
-        except PolicyError as error:
-            raise PolicyError(str(error), [f"resources[{position}].{field}" for field in error.fields]) from None
-    return unknown
-
-
-def _cannot(value: Any, owner: str, name: str, wanted: str) -> PolicyError:
-    found = {"str": "string", "int": "number", "float": "number", "list": "array", "dict": "object"}.get(
-        type(value).__name__, "bool"
-    )
-    return PolicyError(
-        f"failed decoding: json: cannot unmarshal {found} into Go struct field {owner}.{name} of type {wanted}", [name]
-    )
-
-
-def _expect(owner: dict[str, Any], kind: str, fields: Sequence[str], wanted: type) -> None:
-    for name in fields:
-        value = owner.get(name)
-        if value is not None and not isinstance(value, wanted):
-            raise _cannot(value, kind, name, "bool" if wanted is bool else "string")
-
-
-def _expect_strings(owner: dict[str, Any], kind: str, fields: Sequence[str]) -> None:
-    for name in fields:
-        value = owner.get(name)
-        if value is not None and not isinstance(value, list):
-            raise _cannot(value, kind, name, "[]string")
-        for one in value or ():
-            if not isinstance(one, str):
-                raise _cannot(one, kind, name, "string")
-
-
-def _objects(owner: dict[str, Any], name: str, kind: str) -> list[dict[str, Any]]:
-    found = owner.get(name)
-    if found is None:
-        return []
-    if not isinstance(found, list):
-        raise _cannot(found, kind, name, "[]object")
-    for one in found:
-        if not isinstance(one, dict):
-            raise _cannot(one, kind, name, "object")
-    return found
 
 
 def _validate(rule: dict[str, Any], path: str) -> list[FieldError]:
@@ -308,5 +245,5 @@ def _validate_resources(resources: Sequence[dict[str, Any]], path: str) -> list[
 
 def lenient_warning(unknown: Sequence[str]) -> str:
     """What is said of fields that nobody knows; the policy is used without them."""
-    text = validation.strict_decoding_error(validation.strict_errors(list(unknown)))
+    text = versioned_config.strict_decoding_error(unknown)
     return f"Audit policy contains errors, falling back to lenient decoding: {text}"

@@ -12,9 +12,11 @@ from dataclasses import dataclass, field
 from typing import Any
 from urllib.parse import urlsplit
 
-from kubette.apimachinery import field_errors, validation
+from kubette.apimachinery import field_errors
 from kubette.apimachinery.field_errors import FieldError, child
 from kubette.component_base.cli import flags
+from kubette.component_base.configuration import versioned_config
+from kubette.component_base.configuration.config_shape import ShapeError, Struct
 
 # Also as EncryptionConfig in v1: a mistake of upstream's documentation once, and in many files since.
 KINDS = (("apiserver.config.k8s.io/v1", "EncryptionConfiguration"), ("v1", "EncryptionConfig"))
@@ -24,20 +26,17 @@ KMS_TIMEOUT = "3s"
 ANY = "*"
 _WITHOUT_API = ("apiserveripinfo", "serviceipallocations", "servicenodeportallocations")
 
-# The fields of each type, with Go's type and the fields of what is in them: for strict decoding.
-_Fields = dict[str, tuple[str, "_Fields | None"]]
-_TEXT: tuple[str, "_Fields | None"] = ("string", None)
-_KEYS: _Fields = {"keys": ("[]v1.Key", {"name": _TEXT, "secret": _TEXT})}
-_KMS: _Fields = {"apiVersion": _TEXT, "name": _TEXT, "endpoint": _TEXT, "timeout": _TEXT, "cachesize": ("int32", None)}
-_PROVIDER: _Fields = {
-    "aesgcm": ("v1.AESConfiguration", _KEYS),
-    "aescbc": ("v1.AESConfiguration", _KEYS),
-    "secretbox": ("v1.SecretboxConfiguration", _KEYS),
-    "identity": ("v1.IdentityConfiguration", {}),
-    "kms": ("v1.KMSConfiguration", _KMS),
+_KEYS = {"keys": [Struct("Key", {"name": str, "secret": str})]}
+_KMS = {"apiVersion": str, "name": str, "endpoint": str, "timeout": str, "cachesize": versioned_config.INT32}
+_PROVIDER = {
+    "aesgcm": Struct("AESConfiguration", _KEYS),
+    "aescbc": Struct("AESConfiguration", _KEYS),
+    "secretbox": Struct("SecretboxConfiguration", _KEYS),
+    "identity": Struct("IdentityConfiguration", {}),
+    "kms": Struct("KMSConfiguration", _KMS),
 }
-_RULE: _Fields = {"resources": ("[]string", None), "providers": ("[]v1.ProviderConfiguration", _PROVIDER)}
-_DOCUMENT: _Fields = {"apiVersion": _TEXT, "kind": _TEXT, "resources": ("[]v1.ResourceConfiguration", _RULE)}
+_RULE = Struct("ResourceConfiguration", {"resources": [str], "providers": [Struct("ProviderConfiguration", _PROVIDER)]})
+_DOCUMENT = Struct("EncryptionConfiguration", {"resources": [_RULE]})
 
 
 class ConfigurationError(ValueError):
@@ -96,15 +95,17 @@ class Rule:
     providers: tuple[Provider, ...]
 
 
-def load(document: Any, is_reloaded: bool = False) -> list[Rule]:
+def load(document: object, is_reloaded: bool = False) -> list[Rule]:
     """The rules of a file's document. Raises ConfigurationError."""
     _check_type(document)
-    problems = validation.strict_errors(_unknown_fields(document, _DOCUMENT, "", "EncryptionConfiguration"))
-    if problems:
-        raise ConfigurationError(validation.strict_decoding_error(problems))
-    errors = [str(error) for error in _validate(document.get("resources") or [], is_reloaded)]
-    if errors:
-        raise ConfigurationError(errors[0] if len(errors) == 1 else f"[{', '.join(errors)}]")
+    try:
+        document, unknown = versioned_config.unmarshal(document, _DOCUMENT, "v1")
+    except ShapeError as error:
+        raise ConfigurationError(str(error)) from None
+    if unknown:
+        raise ConfigurationError(versioned_config.strict_decoding_error(unknown))
+    if errors := _validate(document.get("resources") or [], is_reloaded):
+        raise ConfigurationError(versioned_config.aggregate(errors))
     return [_rule(one) for one in document["resources"]]
 
 
@@ -128,7 +129,7 @@ def _rule(rule: dict[str, Any]) -> Rule:
 
 
 def _provider(provider: dict[str, Any]) -> Provider:
-    ((kind, given),) = ((kind, given) for kind, given in provider.items() if given is not None)
+    ((kind, given),) = provider.items()
     if kind == "kms":
         api_version = given.get("apiVersion") or "v1"
         timeout_s = flags.parse_duration(given.get("timeout") or KMS_TIMEOUT)
@@ -136,11 +137,7 @@ def _provider(provider: dict[str, Any]) -> Provider:
     return Provider(kind, tuple(Key(key["name"], base64.b64decode(key["secret"])) for key in given.get("keys", ())))
 
 
-# --- what Go's decoder would refuse
-# -----------------------------------------------------------------------------------------------
-
-
-def _check_type(document: Any) -> None:
+def _check_type(document: object) -> None:
     found = document if isinstance(document, dict) else {}
     api_version = found.get("apiVersion")
     kind = found.get("kind")
@@ -149,43 +146,6 @@ def _check_type(document: Any) -> None:
             raise ConfigurationError(f"Object '{name}' is missing in the configuration")
     if (api_version, kind) not in KINDS:
         raise ConfigurationError(f'no kind "{kind}" is registered for version "{api_version}"')
-
-
-def _unknown_fields(value: dict[str, Any], fields: _Fields, path: str, go_path: str) -> list[str]:
-    """The paths of fields that the type does not have. Raises ConfigurationError for a value of another type."""
-    unknown: list[str] = []
-    for name, given in value.items():
-        where = child(path, name)
-        go_where = f"{go_path}.{name}"
-        if name not in fields:
-            unknown.append(where)
-            continue
-        if given is None:
-            continue
-        go_type, inner = fields[name]
-        _expect(
-            given,
-            list if go_type.startswith("[]") else dict if inner is not None else int if go_type == "int32" else str,
-            go_where,
-            go_type,
-        )
-        for number, item in enumerate(given) if isinstance(given, list) else [(None, given)]:
-            if inner is not None:
-                _expect(item, dict, go_where, go_type.removeprefix("[]"))
-                unknown += _unknown_fields(item, inner, where if number is None else child(where, number), go_where)
-            elif number is not None:
-                _expect(item, str, go_where, "string")
-    return unknown
-
-
-def _expect(value: Any, wanted: type, go_path: str, go_type: str) -> None:
-    if not isinstance(value, wanted) or (wanted is int and isinstance(value, bool)):
-        found = {str: "string", int: "number", float: "number", list: "array", dict: "object"}.get(type(value), "bool")
-        raise ConfigurationError(f"json: cannot unmarshal {found} into Go struct field {go_path} of type {go_type}")
-
-
-# --- what upstream's validation refuses
-# -------------------------------------------------------------------------------------------
 
 
 def _at_least_one(path: str, what: str = "") -> FieldError:

@@ -10,6 +10,7 @@ from typing import Any
 
 from kubette.api import releases
 from kubette.api.releases import Release
+from kubette.component_base.configuration import config_shape
 from kubette.kubeadm.configuration import config, schemas, timeouts, validation
 from kubette.kubeadm.configuration.config import API_PORT, Cluster, ConfigError
 from kubette.stdx import go_yaml, nesting
@@ -138,10 +139,11 @@ def _identify(part: Any) -> tuple[str, str, str]:
 
 
 def _decode(part: dict[str, Any], kind: str, version: str) -> dict[str, Any]:
-    problems = schemas.problems(part, version, kind)
-    if problems:
+    try:
+        part = schemas.decode(part, version, kind)
+    except config_shape.ShapeError as error:
         identity = f'schema.GroupVersionKind{{Group:"{schemas.GROUP}", Version:"{version}", Kind:"{kind}"}}'
-        raise ConfigError(f"error unmarshaling configuration {identity}: strict decoding error: {', '.join(problems)}")
+        raise ConfigError(f"error unmarshaling configuration {identity}: {error}") from None
     if get_in(part, "etcd", "local") is not None and part["etcd"].get("external") is not None:
         raise ConfigError('etcd: Invalid value: "": .Etcd.Local and .Etcd.External are mutually exclusive')
     config.refuse(_problems(part))

@@ -5,7 +5,9 @@ app/apis/kubeadm).
 from collections.abc import Mapping
 from typing import Any, Final
 
-from kubette.apimachinery import go_values
+from kubette.component_base.configuration import versioned_config
+from kubette.component_base.configuration.config_shape import ShapeError, Struct
+from kubette.component_base.configuration.versioned_config import INT32
 from kubette.stdx.mappings import get_in
 
 GROUP: Final = "kubeadm.k8s.io"
@@ -26,16 +28,8 @@ LAST_READ_BY: Final = {
 # ResetConfiguration's unmountFlags, by their numbers in umount2(2).
 UNMOUNT_FLAGS: Final = {"MNT_FORCE": 1, "MNT_DETACH": 2, "MNT_EXPIRE": 4, "UMOUNT_NOFOLLOW": 8}
 
-# A field is one of these words, an object (dict), or a list of objects ([dict]).
-_S = "string"
-_I = "int32"
-_B = "bool"
-_L = "[]string"
-_D = "Duration"
-_M = "map[string]string"
-
-_EXTRA_ARGS: dict[str, Any] = {"v1beta3": _M, "v1beta4": [{"name": _S, "value": _S}]}
-_VOLUME = {"name": _S, "hostPath": _S, "mountPath": _S, "readOnly": _B, "pathType": _S}
+_EXTRA_ARGS = {"v1beta3": {str: str}, "v1beta4": [Struct("Arg", {"name": str, "value": str})]}
+_VOLUME = {"name": str, "hostPath": str, "mountPath": str, "readOnly": bool, "pathType": str}
 _TIMEOUTS = dict.fromkeys(
     (
         "controlPlaneComponentHealthCheck",
@@ -46,134 +40,141 @@ _TIMEOUTS = dict.fromkeys(
         "discovery",
         "upgradeManifests",
     ),
-    _D,
+    str,
 )
-_ENDPOINT = {"advertiseAddress": _S, "bindPort": _I}
+_ENDPOINT = {"advertiseAddress": str, "bindPort": INT32}
 
 
-def _component(version: str) -> dict[str, Any]:
-    environment = {"extraEnvs": [{"name": _S, "value": _S}]} if version == "v1beta4" else {}
+def _component(version: str) -> dict[str, object]:
+    environment = {"extraEnvs": [{"name": str, "value": str}]} if version == "v1beta4" else {}
     return {"extraArgs": _EXTRA_ARGS[version], "extraVolumes": [_VOLUME], **environment}
 
 
-def _registration(version: str) -> dict[str, Any]:
+def _registration(version: str) -> dict[str, object]:
     fields: dict[str, Any] = {
-        "name": _S,
-        "criSocket": _S,
-        "taints": [{"key": _S, "value": _S, "effect": _S}],
+        "name": str,
+        "criSocket": str,
+        "taints": [{"key": str, "value": str, "effect": str}],
         "kubeletExtraArgs": _EXTRA_ARGS[version],
-        "ignorePreflightErrors": _L,
-        "imagePullPolicy": _S,
+        "ignorePreflightErrors": [str],
+        "imagePullPolicy": str,
     }
-    return fields | ({"imagePullSerial": _B} if version == "v1beta4" else {})
+    return fields | ({"imagePullSerial": bool} if version == "v1beta4" else {})
 
 
-def _cluster(version: str) -> dict[str, Any]:
+def _cluster(version: str) -> dict[str, object]:
     new = version == "v1beta4"
-    image = {"imageRepository": _S, "imageTag": _S}
+    image = {"imageRepository": str, "imageTag": str}
     fields: dict[str, Any] = {
         "etcd": {
             "local": {
                 **image,
-                "dataDir": _S,
+                "dataDir": str,
                 "extraArgs": _EXTRA_ARGS[version],
-                "serverCertSANs": _L,
-                "peerCertSANs": _L,
-                **({"extraEnvs": [{"name": _S, "value": _S}]} if new else {}),
+                "serverCertSANs": [str],
+                "peerCertSANs": [str],
+                **({"extraEnvs": [{"name": str, "value": str}]} if new else {}),
             },
-            "external": {"endpoints": _L, "caFile": _S, "certFile": _S, "keyFile": _S},
+            "external": {"endpoints": [str], "caFile": str, "certFile": str, "keyFile": str},
         },
-        "networking": {"serviceSubnet": _S, "podSubnet": _S, "dnsDomain": _S},
-        "kubernetesVersion": _S,
-        "controlPlaneEndpoint": _S,
-        "apiServer": {**_component(version), "certSANs": _L, **({} if new else {"timeoutForControlPlane": _D})},
+        "networking": {"serviceSubnet": str, "podSubnet": str, "dnsDomain": str},
+        "kubernetesVersion": str,
+        "controlPlaneEndpoint": str,
+        "apiServer": {**_component(version), "certSANs": [str], **({} if new else {"timeoutForControlPlane": str})},
         "controllerManager": _component(version),
         "scheduler": _component(version),
-        "dns": {**image, **({"disabled": _B} if new else {})},
-        "certificatesDir": _S,
-        "imageRepository": _S,
-        "featureGates": "map[string]bool",
-        "clusterName": _S,
+        "dns": {**image, **({"disabled": bool} if new else {})},
+        "certificatesDir": str,
+        "imageRepository": str,
+        "featureGates": {str: bool},
+        "clusterName": str,
     }
     if new:
         fields |= {
-            "proxy": {"disabled": _B},
-            "encryptionAlgorithm": _S,
-            "certificateValidityPeriod": _D,
-            "caCertificateValidityPeriod": _D,
+            "proxy": {"disabled": bool},
+            "encryptionAlgorithm": str,
+            "certificateValidityPeriod": str,
+            "caCertificateValidityPeriod": str,
         }
     return fields
 
 
-def _init(version: str) -> dict[str, Any]:
+def _init(version: str) -> dict[str, object]:
     fields: dict[str, Any] = {
-        "bootstrapTokens": [{"token": _S, "description": _S, "ttl": _D, "expires": _S, "usages": _L, "groups": _L}],
+        "bootstrapTokens": [
+            {"token": str, "description": str, "ttl": str, "expires": str, "usages": [str], "groups": [str]}
+        ],
         "nodeRegistration": _registration(version),
         "localAPIEndpoint": _ENDPOINT,
-        "certificateKey": _S,
-        "skipPhases": _L,
-        "patches": {"directory": _S},
+        "certificateKey": str,
+        "skipPhases": [str],
+        "patches": {"directory": str},
     }
-    return fields | ({"dryRun": _B, "timeouts": _TIMEOUTS} if version == "v1beta4" else {})
+    return fields | ({"dryRun": bool, "timeouts": _TIMEOUTS} if version == "v1beta4" else {})
 
 
-def _join(version: str) -> dict[str, Any]:
+def _join(version: str) -> dict[str, object]:
     new = version == "v1beta4"
     fields: dict[str, Any] = {
         "nodeRegistration": _registration(version),
-        "caCertPath": _S,
+        "caCertPath": str,
         "discovery": {
             "bootstrapToken": {
-                "token": _S,
-                "apiServerEndpoint": _S,
-                "caCertHashes": _L,
-                "unsafeSkipCAVerification": _B,
+                "token": str,
+                "apiServerEndpoint": str,
+                "caCertHashes": [str],
+                "unsafeSkipCAVerification": bool,
             },
-            "file": {"kubeConfigPath": _S},
-            "tlsBootstrapToken": _S,
-            **({} if new else {"timeout": _D}),
+            "file": {"kubeConfigPath": str},
+            "tlsBootstrapToken": str,
+            **({} if new else {"timeout": str}),
         },
-        "controlPlane": {"localAPIEndpoint": _ENDPOINT, "certificateKey": _S},
-        "skipPhases": _L,
-        "patches": {"directory": _S},
+        "controlPlane": {"localAPIEndpoint": _ENDPOINT, "certificateKey": str},
+        "skipPhases": [str],
+        "patches": {"directory": str},
     }
-    return fields | ({"dryRun": _B, "timeouts": _TIMEOUTS} if new else {})
+    return fields | ({"dryRun": bool, "timeouts": _TIMEOUTS} if new else {})
 
 
 _UPGRADE_NODE = {
-    "certificateRenewal": _B,
-    "dryRun": _B,
-    "etcdUpgrade": _B,
-    "ignorePreflightErrors": _L,
-    "skipPhases": _L,
-    "patches": {"directory": _S},
-    "imagePullPolicy": _S,
-    "imagePullSerial": _B,
+    "certificateRenewal": bool,
+    "dryRun": bool,
+    "etcdUpgrade": bool,
+    "ignorePreflightErrors": [str],
+    "skipPhases": [str],
+    "patches": {"directory": str},
+    "imagePullPolicy": str,
+    "imagePullSerial": bool,
 }
-_UPGRADE_CHOICE = {"kubernetesVersion": _S, "allowExperimentalUpgrades": _B, "allowRCUpgrades": _B, "printConfig": _B}
+_UPGRADE_CHOICE = {
+    "kubernetesVersion": str,
+    "allowExperimentalUpgrades": bool,
+    "allowRCUpgrades": bool,
+    "printConfig": bool,
+}
 
 
-def _upgrade(_: str) -> dict[str, Any]:
+def _upgrade(_: str) -> dict[str, object]:
     plan = _UPGRADE_CHOICE | {name: _UPGRADE_NODE[name] for name in ("dryRun", "etcdUpgrade", "ignorePreflightErrors")}
     return {
-        "apply": {**_UPGRADE_CHOICE, **_UPGRADE_NODE, "forceUpgrade": _B},
-        "diff": {"kubernetesVersion": _S, "contextLines": _I},
+        "apply": {**_UPGRADE_CHOICE, **_UPGRADE_NODE, "forceUpgrade": bool},
+        "diff": {"kubernetesVersion": str, "contextLines": INT32},
         "node": _UPGRADE_NODE,
         "plan": plan,
         "timeouts": _TIMEOUTS,
     }
 
 
-def _reset(_: str) -> dict[str, Any]:
+def _reset(_: str) -> dict[str, object]:
     return {
-        "certificatesDir": _S,
-        "cleanupTmpDir": _B,
-        "criSocket": _S,
-        "dryRun": _B,
-        "force": _B,
-        "ignorePreflightErrors": _L,
-        "skipPhases": _L,
-        "unmountFlags": _L,
+        "certificatesDir": str,
+        "cleanupTmpDir": bool,
+        "criSocket": str,
+        "dryRun": bool,
+        "force": bool,
+        "ignorePreflightErrors": [str],
+        "skipPhases": [str],
+        "unmountFlags": [str],
         "timeouts": _TIMEOUTS,
     }
 
@@ -198,54 +199,21 @@ def written_by(minor: int) -> str:
     return "v1beta3" if minor < 31 else LATEST
 
 
-def problems(document: dict[str, Any], version: str, kind: str) -> list[str]:
-    """What strict decoding finds wrong, in its words."""
-    found: list[str] = []
-    _check(
-        {k: v for k, v in document.items() if k not in ("apiVersion", "kind")}, _KINDS[kind](version), "", kind, found
-    )
-    return found
+def decode(document: Mapping[str, object], version: str, kind: str) -> dict[str, Any]:
+    """Return the document without its nulls. Raises ShapeError with the words of upstream's strict decoding."""
+    decoded, unknown = versioned_config.unmarshal(document, Struct(kind, _KINDS[kind](version)), version)
+    if unknown:
+        raise ShapeError(versioned_config.strict_decoding_error(unknown), *unknown)
+    return decoded
 
 
-def _check(value: Any, schema: Any, path: str, kind: str, found: list[str]) -> None:
-    if value is None:
-        return
-    match schema:
-        case dict():
-            if not isinstance(value, dict):
-                found.append(go_values.mismatch(value, f"{kind}.{path}", "struct"))
-                return
-            for name, inner in value.items():
-                where = f"{path}.{name}" if path else str(name)
-                if name in schema:
-                    _check(inner, schema[name], where, kind, found)
-                else:
-                    found.append(f'unknown field "{where}"')
-        case [element]:
-            if not isinstance(value, list):
-                found.append(go_values.mismatch(value, f"{kind}.{path}", "slice"))
-                return
-            for index, inner in enumerate(value):
-                _check(inner, element, f"{path}[{index}]", kind, found)
-        case word:
-            if not _is(value, word):
-                found.append(go_values.mismatch(value, f"{kind}.{path}", word))
-
-
-def _is(value: Any, word: str) -> bool:
-    match word:
-        case "bool":
-            return isinstance(value, bool)
-        case "int32":
-            return isinstance(value, int) and not isinstance(value, bool)
-        case "[]string":
-            return isinstance(value, list) and all(isinstance(item, str) for item in value)
-        case "map[string]string":
-            return isinstance(value, dict) and all(isinstance(item, str) for item in value.values())
-        case "map[string]bool":
-            return isinstance(value, dict) and all(isinstance(item, bool) for item in value.values())
-        case _:
-            return isinstance(value, str)
+def problems(document: Mapping[str, object], version: str, kind: str) -> list[str]:
+    """Return a message for the first value of a wrong type, or else for each unknown field."""
+    try:
+        _, unknown = versioned_config.unmarshal(document, Struct(kind, _KINDS[kind](version)), version)
+    except ShapeError as error:
+        return [str(error)]
+    return [f'unknown field "{path}"' for path in unknown]
 
 
 def to_latest(document: dict[str, Any], version: str) -> dict[str, Any]:
@@ -291,11 +259,10 @@ def to_version(document: dict[str, Any], version: str, timeouts: Mapping[str, st
 
 
 def _fitted(value: Any, schema: Any) -> Any:
-    match schema:
-        case dict() if isinstance(value, dict):
-            return {name: _fitted(inner, schema[name]) for name, inner in value.items() if name in schema}
-        case "map[string]string" if isinstance(value, list):
-            return {argument["name"]: argument["value"] for argument in value}
+    if schema == _EXTRA_ARGS["v1beta3"] and isinstance(value, list):
+        return {argument["name"]: argument["value"] for argument in value}
+    if isinstance(schema, dict) and str not in schema and isinstance(value, dict):
+        return {name: _fitted(inner, schema[name]) for name, inner in value.items() if name in schema}
     return value
 
 

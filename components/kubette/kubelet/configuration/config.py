@@ -17,7 +17,7 @@ from kubette.apimachinery import quantity
 from kubette.apimachinery.objects import Object
 from kubette.component_base import feature_gates, logs, version
 from kubette.component_base.cli import common_options, flags, option
-from kubette.component_base.configuration import config_file
+from kubette.component_base.configuration import config_file, config_shape, versioned_config
 from kubette.component_base.feature_gates import FeatureGates
 from kubette.component_base.run import StartupError, log_notices
 from kubette.kubelet.configuration import config_fields, config_validation
@@ -320,11 +320,12 @@ def _read(path: str, what: str) -> Object:
         )
     try:
         decoded, unknown = config_fields.decode(document, version.major_minor()[1])
-    except config_fields.WrongType as error:
+    except config_shape.ShapeError as error:
         raise StartupError(f"{failed} decode: {error}") from None
     if unknown:
-        named = ", ".join(f'unknown field "{name}"' for name in unknown)
-        log.info("Using lenient decoding as strict decoding failed", err=f"strict decoding error: {named}")
+        log.info(
+            "Using lenient decoding as strict decoding failed", err=versioned_config.strict_decoding_error(unknown)
+        )
     return decoded
 
 

@@ -12,6 +12,7 @@ from typing import Any, NamedTuple
 
 from kubette.apimachinery.objects import Object
 from kubette.component_base.cli import flags
+from kubette.component_base.configuration import config_shape, versioned_config
 
 TEXT = "string"
 BOOL = "bool"
@@ -235,81 +236,43 @@ FIELDS: dict[str, Field] = {
 }
 
 
-class WrongType(ValueError):
-    """`json: cannot unmarshal string into Go struct field KubeletConfiguration.maxPods of type int32`."""
+WrongType = config_shape.ShapeError  # A former name.
 
 
-def decode(document: Mapping[str, Any], minor: int) -> tuple[Object, list[str]]:
-    """The document without nulls and without what the release does not know, and the paths of the latter.
-
-    Raises WrongType.
-    """
-    unknown: list[str] = []
-    return _decode_object(document, FIELDS, "", minor, unknown), sorted(unknown)
+def _checked_duration(text: str) -> str:
+    flags.parse_duration(text or "0")
+    return text
 
 
-def _decode_object(
-    document: Mapping[str, Any], fields: Mapping[str, Field], prefix: str, minor: int, unknown: list[str]
-) -> Object:
-    decoded: Object = {}
-    for name, value in document.items():
-        path = f"{prefix}{name}"
-        field = fields.get(name)
-        if field is None or field.since > minor:
-            unknown.append(path)
-        elif value is None:
-            continue
-        elif isinstance(field.kind, dict):
-            if not isinstance(value, dict):
-                raise WrongType(_mismatch(value, path, "struct"))
-            decoded[name] = _decode_object(value, field.kind, f"{path}.", minor, unknown)
-        else:
-            _check(value, field.kind, path)
-            decoded[name] = value
-    return decoded
+_SHAPES: dict[str, object] = {
+    TEXT: str,
+    BOOL: bool,
+    INT32: versioned_config.INT32,
+    INT64: versioned_config.INT64,
+    FLOAT: float,
+    DURATION: _checked_duration,
+    TEXTS: [str],
+    MAP: {str: str},
+    GATES: {str: bool},
+    "map[string][]string": {str: [str]},
+    NUMBERS: [versioned_config.INT32],
+    OBJECTS: [dict],
+    ANY: object,
+}
 
 
-def _check(value: Any, kind: str, path: str) -> None:
-    """Raises WrongType."""
-    if kind == ANY:
-        return
-    if kind in (INT32, INT64):
-        bits = 31 if kind == INT32 else 63
-        if isinstance(value, bool) or not isinstance(value, int | float):
-            raise WrongType(_mismatch(value, path, kind))
-        if not isinstance(value, int) or not -(1 << bits) <= value < 1 << bits:
-            raise WrongType(
-                f"json: cannot unmarshal number {value} into Go struct field KubeletConfiguration.{path} of type {kind}"
-            )
-    elif kind == FLOAT:
-        if isinstance(value, bool) or not isinstance(value, int | float):
-            raise WrongType(_mismatch(value, path, kind))
-    elif kind in (TEXT, DURATION, BOOL):
-        if not isinstance(value, bool if kind == BOOL else str):
-            raise WrongType(_mismatch(value, path, BOOL if kind == BOOL else TEXT))
-        if kind == DURATION and value:
-            try:
-                flags.parse_duration(str(value))
-            except ValueError as error:
-                raise WrongType(str(error)) from None
-    elif kind.startswith("[]"):
-        if not isinstance(value, list):
-            raise WrongType(_mismatch(value, path, kind))
-        inner = kind.removeprefix("[]")
-        for item in value if inner != "object" else ():
-            _check(item, inner, path)
-    else:
-        if not isinstance(value, dict):
-            raise WrongType(_mismatch(value, path, kind))
-        for item in value.values():
-            _check(item, kind.partition("]")[2], path)
+def decode(document: Mapping[str, object], minor: int) -> tuple[Object, list[str]]:
+    """Return the document without nulls and unknown fields, and the paths of the latter. Raises ShapeError."""
+    shape = config_shape.Struct("KubeletConfiguration", _shapes(FIELDS, minor))
+    return versioned_config.unmarshal(document, shape, "v1beta1")
 
 
-def _mismatch(value: Any, path: str, kind: str) -> str:
-    seen = {bool: "bool", int: "number", float: "number", str: "string", list: "array", dict: "object"}.get(
-        type(value), "value"
-    )
-    return f"json: cannot unmarshal {seen} into Go struct field KubeletConfiguration.{path} of type {kind}"
+def _shapes(fields: Mapping[str, Field], minor: int) -> dict[str, object]:
+    return {
+        name: _shapes(field.kind, minor) if isinstance(field.kind, dict) else _SHAPES[field.kind]
+        for name, field in fields.items()
+        if field.since <= minor
+    }
 
 
 def without_effect(document: Mapping[str, Any]) -> dict[str, str]:

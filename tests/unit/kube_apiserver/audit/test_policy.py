@@ -160,11 +160,11 @@ def test_stages_of_policy_and_rule_add_up_and_managed_fields_are_the_rules() -> 
         ("rules: [{}, {}]", "[rules[0].level: Required value, rules[1].level: Required value]"),
         (
             "rules: [{level: None, users: ann}]",
-            "failed decoding: json: cannot unmarshal string into Go struct field PolicyRule.users of type []string",
+            "json: cannot unmarshal string into Go struct field PolicyRule.rules.users of type []string",
         ),
         (
             "rules: {level: None}",
-            "failed decoding: json: cannot unmarshal object into Go struct field Policy.rules of type []object",
+            "failed decoding: json: cannot unmarshal object into Go struct field Policy.rules of type []v1.PolicyRule",
         ),
     ],
 )
