@@ -100,8 +100,7 @@ def _exit_at_once(code: int) -> NoReturn:
 
 def _run(name: str, words: list[str]) -> int:
     # These need Linux. They are imported now, because a failure may leave no descriptor to read them with.
-    from kubette.cli import failure
-    from kubette.cluster import causes
+    from kubette.cluster import causes, failure
 
     cluster_name = ""
     try:

@@ -72,10 +72,7 @@ def _play(chaos: Chaos, options: Options) -> None:
 
 def _tell(records: Iterable[Record], options: Options) -> None:
     for record in records:
-        print(
-            json.dumps(record) if options.output else f"fault {record['id']} {record['event']}: {record['proof']}",
-            flush=True,
-        )
+        print(json.dumps(record) if options.output else fault_journal.summary(record), flush=True)
 
 
 def _list(records: Sequence[Record], options: Options) -> None:

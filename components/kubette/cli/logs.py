@@ -1,12 +1,10 @@
 """`kubette logs MACHINE [UNIT]`: the journal of a machine, also of one that is off. `--export` saves all logs."""
 
-import subprocess
 import sys
 from pathlib import Path
 
 from kubette.cli import common_flags, path_flag
 from kubette.cluster.access import journal
-from kubette.cluster.errors import CommandError
 from kubette.component_base.cli import option
 from kubette.component_base.cli.flags import FlagError, FlagSet
 from kubette.library.cluster import Cluster
@@ -33,11 +31,7 @@ def run(options: Options) -> int:
         return _export(options)
     machine, *unit = common_flags.arguments(options, "kubette logs MACHINE [UNIT]", 1, 2)
     cluster_dir = Cluster.open(options.name).cluster_dir
-    cluster_dir.load().machine(machine)
-    root = cluster_dir.machine_root(machine)
-    if not (root / "var/log/journal").is_dir():
-        raise CommandError(f'machine "{machine}" was never started')
-    return subprocess.run(journal.command(root, "".join(unit), options.tail, options.follow), check=False).returncode
+    return journal.show(cluster_dir, machine, "".join(unit), options.tail, options.follow)
 
 
 def _export(options: Options) -> int:

@@ -8,9 +8,8 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from typing import Any
 
-from kubette.cli import failure
 from kubette.cli.kind import clusters, kubeconfigs, loading, logs, options, version
-from kubette.cluster import causes
+from kubette.cluster import causes, failure
 from kubette.cluster.access.engine_images import SaveError
 from kubette.cluster.errors import CommandError, PhaseError
 from kubette.component_base.cli import option

@@ -1,29 +1,32 @@
-"""A machine's journal, read from the host: it is the machine's own files that `journalctl -D` shows, whether the
-machine has power or not.
-"""
+"""Reads a machine's journal from its files on the host, so the machine need not be running."""
 
 import subprocess
 import sys
 from pathlib import Path
+
+from kubette.cluster.errors import CommandError
+from kubette.machines import layout
 
 READ_TIMEOUT_S = 30.0
 
 
 def command(root: Path, unit: str = "", lines: int = 0, follow: bool = False) -> list[str]:
     """The command line for the machine whose root is `root`; `lines` 0 means all."""
-    words = [
-        sys.executable,
-        "-P",
-        "-m",
-        "kubette.init.commands.journalctl",
-        "--no-pager",
-        "-D",
-        str(root / "var/log/journal"),
-    ]
+    words = [sys.executable, "-P", "-m", "kubette.init.commands.journalctl"]
+    words += ["--no-pager", "-D", str(root / "var/log/journal")]
     words += ["-u", unit] if unit else []
     words += ["-f"] if follow else []
     words += ["-n", str(lines)] if lines > 0 else []
     return words
+
+
+def show(cluster_dir: layout.Layout, machine: str, unit: str, lines: int, follow: bool) -> int:
+    """Print the journal, and return the exit code of journalctl."""
+    cluster_dir.load().machine(machine)  # It raises for an unknown name.
+    root = cluster_dir.machine_root(machine)
+    if not (root / "var/log/journal").is_dir():
+        raise CommandError(f'machine "{machine}" was never started')
+    return subprocess.run(command(root, unit, lines, follow), check=False).returncode
 
 
 def tail(root: Path, unit: str, lines: int = 20) -> list[str]:

@@ -1,5 +1,6 @@
-"""Pure: all that the page can do. Each is a command line: the page shows it, and the very same is run.
+"""Pure: all that the page can do. Each action has a command line, which the page shows for copying.
 
+A line of kubectl is run as it is, and `calls` carries out the others.
 `{name}` is a value that the page gives; a part in brackets is left out when its value is empty.
 """
 

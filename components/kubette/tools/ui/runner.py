@@ -13,7 +13,7 @@ import signal
 import struct
 import sys
 import termios
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
@@ -22,7 +22,7 @@ from aiohttp import WSMsgType, web
 from kubette.cluster.errors import CommandError
 from kubette.component_base.installation import interpreter
 from kubette.stdx import tasks
-from kubette.tools.ui import actions
+from kubette.tools.ui import actions, calls
 
 RUNNING_MAX = 32
 FIRST_WORD_TIMEOUT_S = 30.0
@@ -32,7 +32,7 @@ _CHUNK_BYTES = 1 << 16
 
 
 class Runner:
-    """`lines` answers the actions' command lines as the page shows them."""
+    """`kubeconfig` is in the cluster's directory. `lines` returns the actions' command lines as the page shows them."""
 
     def __init__(self, kubeconfig: Path, lines: Callable[[], dict[str, str]]) -> None:
         self._kubeconfig = kubeconfig
@@ -64,7 +64,7 @@ class Runner:
         if name not in actions.TABLE:
             raise CommandError(f'unknown action "{name}"')
         action = actions.TABLE[name]
-        words = actions.words(self._lines()[name], request.get("values") or {})
+        words = self._command(name, request.get("values") or {})
         if action.has_terminal:
             return await self._on_terminal(page, words, request.get("size") or (24, 80))
         given = str(request.get("input") or "").encode()
@@ -82,6 +82,13 @@ class Runner:
                 return await process.wait()
         finally:
             await _end(process)
+
+    def _command(self, name: str, values: Mapping[str, object]) -> list[str]:
+        _, *arguments = actions.words(self._lines()[name], values)  # This also checks the values.
+        if name not in calls.CALLS:
+            return [self._kubectl, *arguments]
+        given = {key: str(value) for key, value in values.items() if value != ""}
+        return [sys.executable, "-P", "-m", calls.__name__, self._kubeconfig.parent.name, name, json.dumps(given)]
 
     async def _on_terminal(self, page: web.WebSocketResponse, words: Sequence[str], size: Sequence[int]) -> int:
         master, slave = os.openpty()
@@ -106,14 +113,9 @@ class Runner:
 
     async def _start(self, words: Sequence[str], **streams: Any) -> asyncio.subprocess.Process:
         environment = {**os.environ, "PYTHONUNBUFFERED": "1", "TERM": "xterm-256color"}
-        if words[0] == "kubectl":
-            program = [self._kubectl]
+        if words[0] == self._kubectl:
             environment["KUBECONFIG"] = str(self._kubeconfig)
-        else:
-            program = [sys.executable, "-P", "-m", "kubette.cli"]
-        return await asyncio.create_subprocess_exec(
-            *program, *words[1:], env=environment, start_new_session=True, **streams
-        )
+        return await asyncio.create_subprocess_exec(*words, env=environment, start_new_session=True, **streams)
 
 
 def _failed(text: str) -> dict[str, Any]:

@@ -1,12 +1,13 @@
 """The commands behind the page's buttons, and the source that its steps open to."""
 
 import importlib
+import json
 import re
 
 import pytest
 
 from kubette.cluster.errors import CommandError
-from kubette.tools.ui import actions, explanation, source_lines
+from kubette.tools.ui import actions, calls, explanation, source_lines
 
 
 def test_a_line_names_the_cluster_only_where_it_must() -> None:
@@ -43,3 +44,16 @@ def test_warnings_of_one_reason_are_one_line_in_the_newest_words() -> None:
         {"type": "Normal", "reason": "Pulling", "message": "fine"},
     ]
     assert explanation.warnings(events) == [{"reason": "Failed", "message": "new", "count": 4}]
+
+
+def test_each_action_is_either_kubectls_or_a_call():
+    assert set(calls.CALLS) == {name for name, action in actions.TABLE.items() if not action.line.startswith("kubectl")}
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("name", calls.CALLS)
+def test_a_call_on_a_cluster_that_is_gone_says_so(name, tmp_path, monkeypatch, capsys):
+    monkeypatch.setenv("KUBETTE_HOME", str(tmp_path))
+    values = dict.fromkeys(re.findall(r"\{(\w+)\}", actions.TABLE[name].line), "1")
+    assert calls.main("gone", name, json.dumps(values)) == 1
+    assert re.match(r'error: (?!unexpected).*"gone"', capsys.readouterr().err)

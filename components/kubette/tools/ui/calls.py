@@ -1,0 +1,112 @@
+"""Carries out the page's actions that are not kubectl's, with the same functions that the commands call.
+
+Each action gets a process, because entering a machine needs a single thread, and a closed page must end its shell.
+The arguments are the cluster's name, the action's name and its values as JSON. An action imports what it needs.
+"""
+
+import json
+import sys
+from collections.abc import Mapping
+
+from kubette.cluster import failure
+from kubette.cluster.errors import CommandError
+from kubette.machines import client, layout
+
+TAIL_LINES = 200
+Values = Mapping[str, str]
+
+
+def _number(values: Values, name: str) -> int:
+    if not values[name].isdecimal() or len(values[name]) > 18:
+        raise CommandError(f'invalid {name} "{values[name]}": expected a number')
+    return int(values[name])
+
+
+def _chaos(cluster_dir: layout.Layout, action: str, values: Values) -> int:
+    from kubette.cluster import fault_journal
+    from kubette.tools.chaos.api import Chaos
+
+    chaos = Chaos(cluster_dir)
+    if action == "heal":
+        records = chaos.heal([_number(values, "id")] if "id" in values else None)
+    elif action == "partition":
+        records = [chaos.partition(values["machine"], values.get("peers")).record]
+    else:
+        inject = chaos.kill if action == "kill" else chaos.pause
+        records = [inject(values["target"], machine=values.get("machine")).record]
+    print("\n".join(map(fault_journal.summary, records)) or "Nothing to heal.")
+    return 0
+
+
+def _power(cluster_dir: layout.Layout, action: str, values: Values) -> int:
+    from kubette.cluster import machine_power
+
+    machine_power.switch(cluster_dir, action, values["machine"])
+    print(f'machine "{values["machine"]}" {machine_power.SWITCHES[action].done}')
+    return 0
+
+
+def _on_machine(cluster_dir: layout.Layout, action: str, values: Values) -> int:
+    from kubette.cluster.access import journal, on_machines
+    from kubette.machines.isolation import enter
+
+    if action == "journal":
+        return journal.show(cluster_dir, values["machine"], values.get("unit", ""), TAIL_LINES, follow=True)
+    command = [] if action == "ssh" else ["crictl", "logs", "-f", f"--tail={TAIL_LINES}", values["id"]]
+    return enter.run(on_machines.init_pid(cluster_dir.root.name, values["machine"]), command)
+
+
+def _get_at(cluster_dir: layout.Layout, action: str, values: Values) -> int:
+    import asyncio
+
+    from kubette.tools.at import kubectl
+
+    client.Control(cluster_dir).close()  # It raises if the cluster is stopped.
+    namespace = ["-n", values["namespace"]] if "namespace" in values else []
+    words = ["get", f"{values['kind']}/{values['name']}", *namespace, "-o", "yaml"]
+    return asyncio.run(kubectl.run(cluster_dir, _number(values, "revision"), words))
+
+
+def _why(cluster_dir: layout.Layout, action: str, values: Values) -> int:
+    from kubette.tools import why
+
+    client.Control(cluster_dir).close()
+    print(json.dumps(why.explain(cluster_dir, values["namespace"], values["name"]), indent=2))
+    return 0
+
+
+def _doctor(cluster_dir: layout.Layout, action: str, values: Values) -> int:
+    from kubette.tools.doctor import conditions, finding, gather, report
+
+    findings = finding.examine(gather.gather(cluster_dir, cluster_dir.load()), conditions.TABLE)
+    print(json.dumps(report.document(cluster_dir.root.name, findings), indent=2))
+    return 1 if finding.faults(findings) else 0
+
+
+def _lab(cluster_dir: layout.Layout, action: str, values: Values) -> int:
+    from kubette.tools.lab import verbs
+
+    return verbs.run(cluster_dir, values["verb"], values["exercise"])
+
+
+CALLS = {
+    **dict.fromkeys(("kill", "pause", "partition", "heal"), _chaos),
+    **dict.fromkeys(("start", "resume"), _power),
+    **dict.fromkeys(("journal", "container-logs", "ssh"), _on_machine),
+    "get-at": _get_at,
+    "why": _why,
+    "doctor": _doctor,
+    "lab": _lab,
+}
+
+
+def main(cluster: str, action: str, values: str) -> int:
+    try:
+        return CALLS[action](layout.of(cluster), action, json.loads(values))
+    except Exception as error:
+        print(f"error: {failure.explained(error, cluster)}", file=sys.stderr)
+        return 1
+
+
+if __name__ == "__main__":
+    sys.exit(main(*sys.argv[1:]))
