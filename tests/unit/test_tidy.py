@@ -61,6 +61,7 @@ BANS = {
     r"\btime\.time\(|\bdatetime\.(utc)?now\(": ("stdx.clock: take a Clock, or SYSTEM_CLOCK.wall()", r"stdx/clock\.py"),
     # TaskGroup.create_task is a scope of its own (`group.create_task`): it cannot leak a task.
     r"(?<!group\.)\bcreate_task\(|\bensure_future\(": ("stdx.tasks.Scope.start", r"stdx/tasks\.py"),
+    r"\b(ClientSession|HTTPS?Connection|urlopen)\(": ("component_base.http.http_client", r".*/(http_client|wget)\.py"),
     r"\bget_event_loop\(": ("asyncio.get_running_loop", r"^$"),
     r"^Object = dict\[": ("apimachinery.objects.Object", r"apimachinery/objects\.py"),
     r"(?<![*\w])options: Any\b": ("the program's class of options (component_base.option)", r"^$"),
@@ -73,7 +74,8 @@ BANS = {
 # Programs talk to people; the rest logs. A container's launcher and stand-ins write what the programs they stand for
 # write.
 PRINTERS = re.compile(
-    r"^(cli|cluster/progress|tools/(snapshots|ui/app|doctor|audit/survey|check|chaos/(daemon|tracer))|etcdctl|kubeadm/"
+    r"^(cli|cluster/(progress|failure)|tools/(snapshots|ui/(app|calls)|lab/verbs|"
+    r"doctor|audit/survey|check|chaos/(daemon|tracer))|etcdctl|kubeadm/"
     r"cli|runtime/(crictl|launcher|stand_ins/.*)|init/(commands|__main__|execution/spawn)|component_base/run|"
     r"machines/(packages/apt|commands))(/|\.py$|$)"
 )

@@ -22,6 +22,7 @@ from kubette.client.outage import Outage
 from kubette.client.request_metrics import NO_ANSWER, RequestMetrics
 from kubette.component_base import error_text, version
 from kubette.component_base.crypto import tls, tls_resumption
+from kubette.component_base.http import http_client
 from kubette.kernel import descriptors
 from kubette.stdx import saved_text
 from kubette.stdx.clock import SYSTEM_CLOCK
@@ -31,7 +32,7 @@ KEEPALIVE_IDLE_S = 15
 KEEPALIVE_INTERVAL_S = 5
 KEEPALIVE_PROBES = 3
 CONNECT_TIMEOUT_S = 10.0
-IDLE_CONNECTION_S = 60.0  # below the 90 s after which servers close an idle connection
+IDLE_CONNECTION_S = http_client.IDLE_CONNECTION_S
 MAX_CONNECTIONS = 512  # watches hold one each; more requests than this wait for a free one
 _RESENT_WRITES = frozenset({"PUT", "DELETE"})  # what aiohttp takes for harmless to repeat, and Go's client does not
 
@@ -154,11 +155,10 @@ class Transport:
 
     def _open(self) -> aiohttp.ClientSession:
         if self._session is None:
-            connector = aiohttp.TCPConnector(
-                limit=self._max_connections, keepalive_timeout=IDLE_CONNECTION_S, socket_factory=_open_socket
-            )
-            self._session = aiohttp.ClientSession(
-                connector=connector, auto_decompress=True, skip_auto_headers=("User-Agent", "Content-Type")
+            self._session = http_client.session(
+                open_socket=_open_socket,
+                connections_max=self._max_connections,
+                skip_auto_headers=("User-Agent", "Content-Type"),
             )
         return self._session
 

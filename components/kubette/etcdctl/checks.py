@@ -219,7 +219,8 @@ def _datascale(context: Context) -> None:
 def _resident_bytes(context: Context, when: str) -> float:
     """The server's resident memory, by its metrics."""
     import ssl
-    import urllib.request
+
+    from kubette.component_base.http import http_client
 
     settings = context.settings
     endpoint = without_brackets(settings.endpoints[0])
@@ -233,12 +234,12 @@ def _resident_bytes(context: Context, when: str) -> float:
                 tls.verify_mode = ssl.CERT_NONE
             if settings.cert:
                 tls.load_cert_chain(settings.cert, settings.key)
-        with urllib.request.urlopen(url, timeout=settings.command_timeout_s, context=tls) as answer:
+        with http_client.send(url, settings.command_timeout_s, tls=tls, may_use_proxy=True) as answer:
             lines = answer.read(16 << 20).decode().splitlines()
         return next(float(line.split()[1]) for line in lines if line.startswith(_RESIDENT))
     except StopIteration:
         print(f"could not find: {_RESIDENT}")
-    except (OSError, ValueError) as error:
+    except (*http_client.FAILURES, ValueError) as error:
         print(f"fetch error: {error}")
     print(f"FAIL: Could not read {_RESIDENT} {when} the put operations.")
     raise CommandError("")

@@ -1,10 +1,9 @@
 """Blocking reads of the API. The caller may be inside its own event loop, so they use neither a loop nor a thread."""
 
 import contextlib
-import http.client
+import itertools
 import json
 import socket
-import time
 import urllib.parse
 from collections.abc import Iterator, Mapping
 from pathlib import Path
@@ -16,13 +15,14 @@ from kubette.client import kubeconfig, rest
 from kubette.client.resources import Resource
 from kubette.client.transport import Transport
 from kubette.cluster.errors import ClusterError
-from kubette.stdx.clock import SYSTEM_CLOCK
+from kubette.component_base.http import http_client
+from kubette.stdx import polling
 
 TIMEOUT_S = 60.0
 SILENCE_S = 10.0  # after which another connection is tried: the server behind this one may be paused
 PAUSE_S = 0.1
 DISCOVERY_LAG_S = 5.0  # one API server of several may hear of a new kind later than the others
-LOST = (OSError, http.client.HTTPException)
+LOST = http_client.FAILURES
 
 
 def is_passing(error: Exception) -> bool:
@@ -45,9 +45,11 @@ class Answer(NamedTuple):
     """Its body is still to be read."""
 
     sock: socket.socket
-    response: http.client.HTTPResponse
+    response: http_client.Response
 
     def line(self, silence_s: float) -> bytes:
+        if self.response.isclosed():  # The end of the body has closed the socket too.
+            return b""
         self.sock.settimeout(silence_s)
         return self.response.readline()
 
@@ -65,46 +67,35 @@ class Api:
         self._context = Transport(config).tls_context()
 
     def get(self, path: str, params: Mapping[str, str] | None = None, timeout_s: float = TIMEOUT_S) -> Object:
-        """Raises ApiError or TimeoutError."""
-        deadline = SYSTEM_CLOCK.monotonic() + timeout_s
-        while True:
+        """Return the JSON at a path. Raises ApiError or TimeoutError."""
+        for _ in polling.Attempts(timeout_s, PAUSE_S):
             try:
                 with contextlib.closing(self.open(path, params or {}, SILENCE_S)) as answer:
                     return dict(json.loads(answer.response.read()))
             except (ApiError, *LOST) as error:
                 if not is_passing(error):
                     raise
-                if SYSTEM_CLOCK.monotonic() >= deadline:
-                    raise TimeoutError(f"no response to GET {path} within {timeout_s:g} s: {error}") from None
-            time.sleep(PAUSE_S)
+                cause = str(error)
+        raise TimeoutError(f"no response to GET {path} within {timeout_s:g} s: {cause}")
 
     def open(self, path: str, params: Mapping[str, str], silence_s: float) -> Answer:
         """One try; the caller closes the answer. Raises ApiError, or one of LOST."""
-        connection = http.client.HTTPSConnection(
-            self.server.removeprefix("https://"), timeout=silence_s, context=self._context
-        )
+        url = f"{self.server}{path}?{urllib.parse.urlencode(params)}"
         headers = {"Accept": "application/json", "User-Agent": "kubette-pytest"}
-        try:
-            connection.request("GET", f"{path}?{urllib.parse.urlencode(params)}", headers=headers)
-            answer = Answer(connection.sock, connection.getresponse())
-            if answer.response.status >= 300:
-                raise rest.api_error(answer.response.status, answer.response.read())
-        except BaseException:
-            connection.close()
-            raise
-        return answer
+        response = http_client.send(url, silence_s, headers=headers, tls=self._context)
+        if response.status >= 300:
+            with response:
+                raise rest.api_error(response.status, response.read())
+        return Answer(response.sock, response)
 
     def resource(self, name: str) -> Resource:
-        """Raises ClusterError."""
-        deadline = SYSTEM_CLOCK.monotonic() + DISCOVERY_LAG_S
-        while True:
-            is_last_try = SYSTEM_CLOCK.monotonic() >= deadline
+        """Return the resource that kubectl would take this name for. Raises ClusterError."""
+        # One turn must begin after the lag, even if the first has taken all that time.
+        for _ in itertools.chain(polling.Attempts(DISCOVERY_LAG_S, PAUSE_S), ["last"]):
             for group, version, found in self._discovered():
                 if is_called(name, group, found):
                     return Resource(group, version, found["name"], found["kind"], found["namespaced"])
-            if is_last_try:
-                raise ClusterError(f'the server doesn\'t have a resource type "{name}"')
-            time.sleep(PAUSE_S)
+        raise ClusterError(f'the server doesn\'t have a resource type "{name}"')
 
     def _discovered(self) -> Iterator[tuple[str, str, Object]]:
         yield from (("", "v1", found) for found in self.get("/api/v1")["resources"])

@@ -1,13 +1,9 @@
-"""One HTTP request on a connection of its own: names, proxies, TLS, and a deadline that holds also while a name server
-is silent.
-"""
+"""Dials registries and download sites: within a deadline even if a name server is silent, and never when offline."""
 
-import base64
 import contextlib
 import errno
 import functools
 import http.client
-import ipaddress
 import os
 import queue
 import socket
@@ -15,9 +11,10 @@ import ssl
 import threading
 import time
 import urllib.parse
-import urllib.request
 from collections.abc import Callable
 
+from kubette.component_base.http import http_client
+from kubette.component_base.http.http_client import basic as basic
 from kubette.kernel import descriptors
 from kubette.oci import errors, hosts, network
 from kubette.oci.errors import ImageError, Silent, Unreachable
@@ -89,29 +86,24 @@ class Transport:
     def _send(
         self, host: hosts.Host, method: str, url: urllib.parse.SplitResult, headers: dict[str, str], body: bytes | None
     ) -> http.client.HTTPResponse:
-        name, port = _address(url)
-        target = (url.path or "/") + (f"?{url.query}" if url.query else "")
         sock, proxy = self._connect(url)
+        sock.settimeout(self._patience_s)
+        tls = None
+        if url.scheme == "https":
+            # A loopback registry is trusted without a certificate, but the hosts that it redirects to are not.
+            skip_verify = host.skip_verify and (not host.plain_too or hosts.is_loopback(url.hostname or ""))
+            tls = _context(host.authorities, host.client, skip_verify, system_trust.source())
         try:
-            if proxy is not None and url.scheme == "https":
-                sock.settimeout(self._patience_s)
-                _tunnel(sock, url.netloc if url.port else f"{url.netloc}:{port}", proxy)
-            elif proxy is not None:
-                target, headers = url.geturl(), {**headers, **_proxy_headers(proxy)}
-            sock.settimeout(READ_TIMEOUT_S)
-            if url.scheme == "https":
-                # That loopback is believed says nothing of where it redirects to.
-                skip_verify = host.skip_verify and (not host.plain_too or hosts.is_loopback(name))
-                sock = _context(host.authorities, host.client, skip_verify).wrap_socket(sock, server_hostname=name)
-            connection = http.client.HTTPConnection(name, port)
-            connection.sock = sock
-            connection.request(method, target, body, {"Host": url.netloc, "Connection": "close", **headers})
-            return connection.getresponse()
-        finally:
-            sock.close()  # the response's own file keeps it open
+            return http_client.send_on(sock, proxy, method, url, headers, body, tls, READ_TIMEOUT_S)
+        except http_client.ProxyError as error:
+            if not error.status:
+                raise Silent(str(error)) from error
+            # With a status below 500 the proxy refuses. Otherwise it could not reach the registry either.
+            kind = errors.Denied if error.status < 500 else Unreachable
+            raise kind(str(error)) from error
 
     def _connect(self, url: urllib.parse.SplitResult) -> tuple[socket.socket, urllib.parse.SplitResult | None]:
-        name, port = _address(url)
+        name, port = http_client.address_of(url)
         proxy = None
         inner = self._inner(name)
         if inner is not None:
@@ -120,14 +112,13 @@ class Transport:
             sock = self._dial_loopback("localhost" if name.endswith(".localhost") else name, port)
         elif self._offline:
             raise errors.Offline(network.OFFLINE)
-        elif (proxy := _proxy_for(url)) is not None:
+        elif (proxy := http_client.proxy_for(url)) is not None:
             try:
-                sock = _dial(*_address(proxy), self._patience_s)
+                sock = _dial(*http_client.address_of(proxy), self._patience_s)
             except ImageError as error:
                 raise error.within("proxyconnect tcp") from error
         else:
             sock = _dial_outside(name, port, self._patience_s)
-        sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         return sock, proxy
 
     def _dial_loopback(self, name: str, port: int) -> socket.socket:
@@ -141,59 +132,9 @@ class Transport:
         return _connected(self._node_socket(), (address, port), self._patience_s)
 
 
-def basic(username: str, password: str) -> str:
-    return "Basic " + base64.b64encode(f"{username}:{password}".encode()).decode()
-
-
-def _address(url: urllib.parse.SplitResult) -> tuple[str, int]:
-    if url.scheme not in ("http", "https") or not url.hostname:
-        raise ImageError(f'unsupported protocol scheme "{url.scheme}"')
-    return url.hostname, url.port or (443 if url.scheme == "https" else 80)
-
-
-def _proxy_for(url: urllib.parse.SplitResult) -> urllib.parse.SplitResult | None:
-    settings = urllib.request.getproxies_environment()
-    address = settings.get(url.scheme)
-    if not address or urllib.request.proxy_bypass(url.netloc):
-        return None
-    for exception in settings.get("no", "").split(","):
-        with contextlib.suppress(ValueError):  # names were dealt with above
-            if ipaddress.ip_address(url.hostname or "") in ipaddress.ip_network(exception.strip(), strict=False):
-                return None
-    proxy = urllib.parse.urlsplit(address if "://" in address else f"http://{address}")
-    if proxy.scheme != "http":
-        raise ImageError(f'proxyconnect tcp: unsupported proxy scheme "{proxy.scheme}"')
-    return proxy
-
-
-def _proxy_headers(proxy: urllib.parse.SplitResult) -> dict[str, str]:
-    if not proxy.username:
-        return {}
-    return {
-        "Proxy-Authorization": basic(urllib.parse.unquote(proxy.username), urllib.parse.unquote(proxy.password or ""))
-    }
-
-
-def _tunnel(sock: socket.socket, authority: str, proxy: urllib.parse.SplitResult) -> None:
-    lines = [
-        f"CONNECT {authority} HTTP/1.1",
-        f"Host: {authority}",
-        *(f"{name}: {value}" for name, value in _proxy_headers(proxy).items()),
-    ]
-    sock.sendall("\r\n".join([*lines, "", ""]).encode())
-    with http.client.HTTPResponse(sock, method="CONNECT") as answer:
-        try:
-            answer.begin()
-        except TimeoutError as error:
-            raise Silent("proxyconnect tcp: i/o timeout") from error
-        if answer.status != 200:
-            # With a status below 500 the proxy refuses; otherwise it could not reach the registry either.
-            kind = errors.Denied if answer.status < 500 else Unreachable
-            raise kind(f"proxyconnect tcp: {answer.status} {answer.reason}")
-
-
 @functools.cache
-def _context(authorities: str, client: str, skip_verify: bool) -> ssl.SSLContext:
+def _context(authorities: str, client: str, skip_verify: bool, trust_source: str) -> ssl.SSLContext:
+    """`trust_source` is only a part of the cache's key, because a library's caller may change SSL_CERT_FILE."""
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     if skip_verify:
         context.check_hostname = False

@@ -31,7 +31,7 @@ def source() -> str:
     paths = ssl.get_default_verify_paths()
     if file := _bundle() or paths.cafile:
         return file
-    return paths.capath if paths.capath and os.listdir(paths.capath) else ""
+    return paths.capath if paths.capath and os.access(paths.capath, os.R_OK) and os.listdir(paths.capath) else ""
 
 
 def _bundle() -> str:

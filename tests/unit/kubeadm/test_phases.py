@@ -233,7 +233,7 @@ def test_a_discovery_file_is_fetched_from_whom_the_machine_trusts(
         server.socket = tls.wrap_socket(server.socket, server_side=True)
         threading.Thread(target=server.serve_forever, daemon=True).start()
         url = f"https://127.0.0.1:{server.server_address[1]}/file"
-        with pytest.raises(ConfigError, match="CERTIFICATE_VERIFY_FAILED"):
+        with pytest.raises(ConfigError, match="x509: certificate signed by unknown authority"):
             from_file(url, TOKEN)
         monkeypatch.setenv("SSL_CERT_FILE", str(tmp_path / "ca.crt"))
         assert from_file(url, TOKEN)["clusters"][0]["cluster"]["server"] == "https://a:1"

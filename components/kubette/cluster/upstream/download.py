@@ -6,14 +6,11 @@ however the command ends.
 """
 
 import contextlib
-import hashlib
-import http.client
 import os
 import re
 import shutil
 import tarfile
 import tempfile
-import urllib.parse
 from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
@@ -26,7 +23,7 @@ from kubette.component_base import version
 from kubette.machines import layout
 from kubette.machines.errors import OwnershipError
 from kubette.machines.host import ownership
-from kubette.oci import errors, hosts
+from kubette.oci import downloads, errors
 from kubette.oci.transport import Transport
 
 KUBERNETES_MIRROR = "KUBETTE_KUBERNETES_MIRROR"
@@ -36,14 +33,8 @@ ETCD_SITE = "https://github.com/etcd-io/etcd/releases/download"
 CACHE = ".upstream"  # No cluster can have this name.
 
 _HINT = "to use programs that you already have, pass their directory: --upstream DIRECTORY"
-_REDIRECTS_MAX = 10
-_CHECKSUMS_BYTES_MAX = 1 << 16
+_CHECKSUMS_BYTES_MAX = 1 << 20
 _FILE_BYTES_MAX = 1 << 30
-_CHUNK_BYTES = 1 << 20
-
-
-class _DownloadError(Exception):
-    """The text is the cause."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -63,9 +54,8 @@ def fetch(release: str, components: Sequence[str], offline: bool, progress: Prog
     missing = [artifact for artifact in artifacts.values() if not artifact.cached.exists()]
     try:
         _download_all(missing, Transport(offline), progress)
-    except (_DownloadError, errors.ImageError, OSError, http.client.HTTPException, tarfile.TarError) as error:
-        cause = errors.cause(error) if isinstance(error, OSError) else str(error)
-        raise CommandError(f"cannot download Kubernetes {release}: {cause}; {_HINT}") from None
+    except (OSError, tarfile.TarError) as error:
+        raise CommandError(f"cannot download Kubernetes {release}: {errors.cause(error)}; {_HINT}") from None
     return {name: artifact.cached for name, artifact in artifacts.items()}
 
 
@@ -99,62 +89,27 @@ def _download_all(artifacts: Sequence[_Artifact], transport: Transport, progress
         for artifact, checksum in checksums.items():
             file = stack.enter_context(tempfile.TemporaryFile(dir=nearest))
             with progress.phase(f"Downloading {artifact.url}"):
-                _download(transport, artifact.url, checksum, file)
+                downloads.copy(transport, artifact.url, file, _FILE_BYTES_MAX, checksum)
+            file.seek(0)
             programs[artifact] = _extract(stack, file, artifact) if artifact.member else file
         for artifact, program in programs.items():
             _store(program, artifact.cached)
 
 
 def _published_checksum(transport: Transport, artifact: _Artifact) -> str:
-    with _get(transport, artifact.checksums_url) as response:
-        text = response.read(_CHECKSUMS_BYTES_MAX).decode(errors="replace")
+    text = downloads.read(transport, artifact.checksums_url, _CHECKSUMS_BYTES_MAX).decode(errors="replace")
     name = re.escape(artifact.url.rpartition("/")[2])
     found = re.search(rf"^([0-9a-f]{{64}})(?: +\*?{name})?\s*$", text, re.MULTILINE)
     if found is None:
-        raise _DownloadError(f"{artifact.checksums_url} has no checksum for {artifact.url}")
+        raise OSError(f"{artifact.checksums_url} has no checksum for {artifact.url}")
     return found[1]
-
-
-def _download(transport: Transport, url: str, checksum: str, file: IO[bytes]) -> None:
-    digest = hashlib.sha256()
-    with _get(transport, url) as response:
-        try:
-            while chunk := response.read(_CHUNK_BYTES):
-                digest.update(chunk)
-                file.write(chunk)
-                if file.tell() > _FILE_BYTES_MAX:
-                    raise _DownloadError(f"{url} is larger than 1 GiB")
-            is_cut_off = bool(response.length)
-        except (http.client.IncompleteRead, ConnectionError, TimeoutError):
-            is_cut_off = True
-    if is_cut_off:
-        raise _DownloadError(f"{url} was cut off after {file.tell()} bytes")
-    if digest.hexdigest() != checksum:
-        raise _DownloadError(f"{url} has the checksum {digest.hexdigest()}, but the published one is {checksum}")
-    file.seek(0)
-
-
-def _get(transport: Transport, url: str) -> http.client.HTTPResponse:
-    location = url
-    for _ in range(_REDIRECTS_MAX):
-        response = transport.send(hosts.Host(location), "GET", location, {"User-Agent": "kubette"})
-        if response.status == 200:
-            return response
-        response.close()
-        target = response.getheader("Location")
-        if not (300 <= response.status < 400 and target):
-            raise _DownloadError(f"{url}: {response.status} {response.reason}")
-        location = urllib.parse.urljoin(location, target)
-        if url.startswith("https:") and not location.startswith("https:"):
-            raise _DownloadError(f"{url} redirects to an address without TLS")
-    raise _DownloadError(f"{url} redirects more than {_REDIRECTS_MAX} times")
 
 
 def _extract(stack: contextlib.ExitStack, file: IO[bytes], artifact: _Artifact) -> IO[bytes]:
     archive = stack.enter_context(tarfile.open(fileobj=file))  # noqa: SIM115 (the stack closes it)
     program = archive.extractfile(artifact.member) if artifact.member in archive.getnames() else None
     if program is None:
-        raise _DownloadError(f"{artifact.url} has no file {artifact.member}")
+        raise OSError(f"{artifact.url} has no file {artifact.member}")
     return program
 
 

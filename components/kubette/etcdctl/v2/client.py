@@ -2,6 +2,7 @@
 members are.
 """
 
+import http.client
 import json
 import os
 import random
@@ -9,15 +10,13 @@ import re
 import ssl
 import sys
 import time
-import urllib.error
 import urllib.parse
-import urllib.request
-from base64 import b64encode
 from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Any, NoReturn
 
 from kubette.component_base.crypto.tls import trusting
+from kubette.component_base.http import http_client
 from kubette.etcdctl import golang
 from kubette.etcdctl.connection import without_brackets
 from kubette.etcdctl.v2.command_line import Parsed
@@ -139,7 +138,7 @@ class Client:
 
     def health(self, url: str) -> Answer:
         """What a member says of itself. Raises OSError."""
-        return self._ask(urllib.request.Request(f"{url}/health"), self._timeout_s)
+        return self._ask("GET", f"{url}/health", {}, None, self._timeout_s)
 
     def send(
         self,
@@ -159,12 +158,12 @@ class Client:
             if left_s <= 0 and not forever:
                 raise ApiError("context deadline exceeded")
             headers = {**self._headers, **({"Content-Type": kind} if kind else {})}
-            request = urllib.request.Request(endpoint + path, data, headers, method=method)
+            timeout_s = None if forever else min(left_s, self._timeout_s or left_s)
             if self._debug:
                 body = f" -d {golang.quote(data or b'')}" if data is not None else ""
                 print(f"cURL Command: curl -X {method} {endpoint}{path}{body}", file=sys.stderr)
             try:
-                answer = self._ask(request, None if forever else min(left_s, self._timeout_s or left_s))
+                answer = self._ask(method, endpoint + path, headers, data, timeout_s)
             except (OSError, ValueError) as error:
                 problem = problem_with(endpoint, error)
             else:
@@ -177,13 +176,14 @@ class Client:
             problems.append(problem)
         raise ClusterError(problems, are_connections)
 
-    def _ask(self, request: urllib.request.Request, timeout_s: float | None) -> Answer:
+    def _ask(self, method: str, url: str, headers: dict[str, str], body: bytes | None, limit_s: float | None) -> Answer:
         try:
-            with urllib.request.urlopen(request, timeout=timeout_s, context=self._context) as answer:
-                return _answer(answer.status, answer.read(_ANSWER_BYTES_MAX), dict(answer.headers))
-        except urllib.error.HTTPError as error:
-            with error:
-                return _answer(error.code, error.read(_ANSWER_BYTES_MAX), dict(error.headers))
+            with http_client.send(
+                url, limit_s, method=method, headers=headers, body=body, tls=self._context, may_use_proxy=True
+            ) as response:
+                return _answer(response.status, response.read(_ANSWER_BYTES_MAX), dict(response.headers))
+        except http.client.HTTPException as error:
+            raise OSError(f"malformed HTTP response: {error}") from error
 
     # The APIs
 
@@ -293,12 +293,11 @@ def _expect(answer: Answer, *good: int) -> None:
 
 def problem_with(endpoint: str, error: Exception) -> str:
     """Why an endpoint did not answer, in Go's words."""
-    reason = getattr(error, "reason", error)
-    if isinstance(reason, TimeoutError):
+    if isinstance(error, TimeoutError):
         return "client: endpoint " + endpoint + " exceeded header timeout"
-    if isinstance(reason, OSError) and reason.errno and not isinstance(reason, ssl.SSLError):
-        return f"dial tcp {urllib.parse.urlsplit(endpoint).netloc}: connect: {os.strerror(reason.errno).lower()}"
-    return str(reason)
+    if isinstance(error, OSError) and error.errno and not isinstance(error, ssl.SSLError):
+        return f"dial tcp {urllib.parse.urlsplit(endpoint).netloc}: connect: {os.strerror(error.errno).lower()}"
+    return str(error)
 
 
 def _tls(options: Parsed) -> ssl.SSLContext | None:
@@ -325,7 +324,7 @@ def _authorization(options: Parsed) -> dict[str, str]:
         return {}
     if ":" not in user:
         user = f"{user}:{ask_password('Password: ')}"
-    return {"Authorization": "Basic " + b64encode(user.encode()).decode()}
+    return {"Authorization": http_client.basic(*user.split(":", 1))}
 
 
 def ask_password(prompt: str) -> str:

@@ -13,7 +13,6 @@ from typing import Any
 from kubette.client import kubeconfig, resources
 from kubette.client.kubeconfig import ClientConfig
 from kubette.client.rest import FAILURES, Client
-from kubette.component_base.crypto.tls import trusting
 from kubette.kubeadm import cluster_api
 from kubette.kubeadm.certificates import kubeconfigs
 from kubette.kubeadm.configuration.config import ConfigError, parse_token
@@ -99,11 +98,10 @@ async def discover(endpoint: str, token: str, pins: list[str], timeout_s: float)
 
 
 def _downloaded(url: str) -> str:
-    """The body of an address that the machine's own CAs vouch for. Raises OSError."""
-    import urllib.request
+    """Return the text at a URL that the machine's own CAs vouch for. Raises OSError."""
+    from kubette.oci import downloads, transport
 
-    with urllib.request.urlopen(url, timeout=_DOWNLOAD_TIMEOUT_S, context=trusting()) as answer:
-        return str(answer.read(_DOWNLOAD_BYTES_MAX).decode())
+    return downloads.read(transport.Transport(patience_s=_DOWNLOAD_TIMEOUT_S), url, _DOWNLOAD_BYTES_MAX).decode()
 
 
 def from_file(path: str, tls_bootstrap_token: str) -> dict[str, Any]:

@@ -14,6 +14,7 @@ from kubette.component_base import logs
 from kubette.component_base.configuration import config_file
 from kubette.component_base.configuration.config_file import ConfigFileError
 from kubette.component_base.crypto import tls
+from kubette.component_base.http import http_client
 from kubette.kubelet.pods import pod_spec
 from kubette.kubelet.pods.pod_spec import Pod
 from kubette.kubelet.sources import static_pods
@@ -76,10 +77,7 @@ class UrlSource:
 
     async def run(self) -> None:
         """Ask until cancelled."""
-        connector = aiohttp.TCPConnector(ssl=tls.trusting())
-        async with aiohttp.ClientSession(
-            connector=connector, headers=self._headers, timeout=aiohttp.ClientTimeout(total=ANSWER_S)
-        ) as session:
+        async with http_client.session(ANSWER_S, tls.trusting(), headers=self._headers) as session:
             while True:
                 try:
                     async with session.get(self._url) as answer:

@@ -18,6 +18,7 @@ from dataclasses import dataclass
 
 import aiohttp
 
+from kubette.component_base.http import http_client
 from kubette.runtime.crictl.client import Failure, log
 from kubette.stdx.tasks import Scope
 
@@ -39,7 +40,7 @@ Socket = aiohttp.ClientWebSocketResponse
 @contextlib.asynccontextmanager
 async def _connected(url: str, *protocols: str) -> AsyncIterator[Socket]:
     try:
-        async with aiohttp.ClientSession() as session, session.ws_connect(url, protocols=protocols) as socket:
+        async with http_client.session() as session, session.ws_connect(url, protocols=protocols) as socket:
             yield socket
     except aiohttp.ClientError as error:
         raise Failure(f"error dialing the streaming server: {error}") from None

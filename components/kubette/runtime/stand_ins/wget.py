@@ -96,6 +96,7 @@ class Transfer:
         except OSError:
             raise WgetError(f"bad address '{host}'") from None
         self.say(f"Connecting to {host} ({address}:{port})")
+        # This imitates BusyBox at each stage of a connection, so it must not get our proxies, trust and words.
         connection = http.client.HTTPConnection(host, port, timeout=self.timeout_s)
         try:
             connection.sock = socket.create_connection((address, port), self.timeout_s)

@@ -1,8 +1,6 @@
 """The CRDs of the Gateway API. They do not come with kubette: they are downloaded once, or read from a file."""
 
 import hashlib
-import http.client
-import urllib.request
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -11,6 +9,8 @@ from kubette.apimachinery.objects import Object
 from kubette.client import resources
 from kubette.client.rest import Client
 from kubette.cluster.errors import CommandError
+from kubette.oci import downloads
+from kubette.oci.transport import Transport
 from kubette.stdx import files, go_yaml
 from kubette.stdx.mappings import get_in
 from kubette.tools.addons import objects, site
@@ -81,13 +81,11 @@ def download(release: Release, cache: Path, offline: bool) -> Path:
     if offline:
         raise UnavailableError("the cluster is offline")
     try:
-        with urllib.request.urlopen(release.url, timeout=DOWNLOAD_TIMEOUT_S) as response:
-            content = response.read(DOWNLOAD_BYTES_MAX)
-    except (OSError, http.client.HTTPException) as error:
+        content = downloads.read(
+            Transport(offline, DOWNLOAD_TIMEOUT_S), release.url, DOWNLOAD_BYTES_MAX, release.sha256
+        )
+    except OSError as error:
         raise UnavailableError(f"the download failed: {error}") from error
-    digest = hashlib.sha256(content).hexdigest()
-    if digest != release.sha256:
-        raise UnavailableError(f"the download has the SHA-256 checksum {digest} instead of {release.sha256}")
     try:
         cache.mkdir(exist_ok=True)
         files.write_atomic(path, content, 0o644)

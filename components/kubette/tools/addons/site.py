@@ -1,7 +1,6 @@
 """A running cluster as add-ons see it: their state there, their ports on the host, and the waits for both."""
 
 import asyncio
-import http.client
 from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import dataclass
 
@@ -11,6 +10,7 @@ from kubette.client import resources
 from kubette.client.rest import Client
 from kubette.cluster import status
 from kubette.cluster.errors import CommandError
+from kubette.component_base.http import http_client
 from kubette.machines import attachments, layout, spec
 from kubette.machines.gateway import host_bindings
 from kubette.stdx.mappings import get_in
@@ -143,12 +143,8 @@ def _waiting(pod: Object) -> Object:
 
 def _probe(where: HostPort) -> str:
     """Return why there is no HTTP response, or an empty string. Any status code counts."""
-    connection = http.client.HTTPConnection(where.host, where.port, timeout=PROBE_TIMEOUT_S)
     try:
-        connection.request("HEAD", "/")
-        connection.getresponse()
-    except (OSError, http.client.HTTPException) as error:
+        http_client.fetch(f"http://{where.host}:{where.port}/", PROBE_TIMEOUT_S, method="HEAD")
+    except http_client.FAILURES as error:
         return f"{where.host}:{where.port} does not respond: {error}"
-    finally:
-        connection.close()
     return ""

@@ -6,13 +6,12 @@ They are asked from their own machines, so that no partition is in the way.
 import asyncio
 import concurrent.futures
 import dataclasses
-import http.client
 import json
 import ssl
 from typing import Any
-from urllib.parse import urlsplit
 
 from kubette.component_base.crypto import tls
+from kubette.component_base.http import http_client
 from kubette.component_base.run import StartupError
 from kubette.machines import spec
 from kubette.tools.chaos import names, targets
@@ -29,26 +28,15 @@ _HEALTH = {
 }
 
 
-def _ask(process: Process, url: str, context: ssl.SSLContext, body: str | None = None) -> tuple[int, bytes]:
-    """Status and content; 0 for no answer."""
+def _ask(process: Process, url: str, context: ssl.SSLContext, body: bytes | None = None) -> tuple[int, bytes]:
+    """Send a request in the process's network. Return the status, which is 0 without a response, and the body."""
 
     def ask() -> tuple[int, bytes]:
-        parts = urlsplit(url)
-        connection = (
-            http.client.HTTPSConnection(parts.netloc, timeout=ANSWER_TIMEOUT_S, context=context)
-            if parts.scheme == "https"
-            else http.client.HTTPConnection(parts.netloc, timeout=ANSWER_TIMEOUT_S)
-        )
-        try:
-            connection.request("POST" if body else "GET", parts.path, body)
-            answer = connection.getresponse()
-            return answer.status, answer.read()
-        finally:
-            connection.close()
+        return http_client.fetch(url, ANSWER_TIMEOUT_S, method="POST" if body else "GET", body=body, tls=context)
 
     try:
         return targets.in_network(targets.network_of(process.pid), ask)
-    except (OSError, http.client.HTTPException):
+    except http_client.FAILURES:
         return 0, b""
 
 
@@ -59,7 +47,7 @@ def _ask_etcd(member: Process, path: str, request: dict[str, Any]) -> dict[str, 
     pair = [f"/proc/{member.pid}/root/{flags[name]}" if flags.get(name) else "" for name in ("cert-file", "key-file")]
     try:
         status, content = _ask(
-            member, url + path, tls.client_context("", pair[0], pair[1], verify=False), json.dumps(request)
+            member, url + path, tls.client_context("", pair[0], pair[1], verify=False), json.dumps(request).encode()
         )
         return dict(json.loads(content)) if status == 200 else {}
     except (StartupError, ValueError):

@@ -10,6 +10,7 @@ from kubette.apimachinery.status import ApiError
 from kubette.client import rest, transport
 from kubette.client.kubeconfig import ClientConfig
 from kubette.client.resources import CONFIGMAPS, NAMESPACES
+from kubette.component_base.http import http_client
 from kubette.stdx.mappings import get_in
 from kubette.tools.check.servers import CALL_TIMEOUT_S, Answer, Changes, Expired, NoAnswer, Version
 
@@ -26,9 +27,7 @@ class ApiServer:
         self._namespace = run
         self._transport = transport.Transport(config, AGENT)
         self._watches = rest.Client(config, AGENT)
-        self._session = aiohttp.ClientSession(
-            timeout=aiohttp.ClientTimeout(total=CALL_TIMEOUT_S), middlewares=(self._once,)
-        )
+        self._session = http_client.session(CALL_TIMEOUT_S, middlewares=(self._once,))
 
     async def prepare(self) -> None:
         await self._ask(

@@ -2,12 +2,12 @@
 written there, or from a kube-proxy that relays.
 """
 
-import http.client
 import json
 import shutil
 import socket
 import subprocess
 
+from kubette.component_base.http import http_client
 from kubette.stdx import nftables
 from kubette.tools.check import service_rules
 from kubette.tools.check.service_rules import Routes
@@ -69,12 +69,8 @@ def _nftables() -> Routes:
 
 
 def _get(port: int, path: str) -> str:
-    connection = http.client.HTTPConnection("127.0.0.1", port, timeout=TIMEOUT_S)
     try:
-        connection.request("GET", path)
-        answer = connection.getresponse()
-        return answer.read().decode(errors="replace") if answer.status == 200 else ""
-    except (OSError, http.client.HTTPException):
+        status, body = http_client.fetch(f"http://127.0.0.1:{port}{path}", TIMEOUT_S)
+    except http_client.FAILURES:
         return ""
-    finally:
-        connection.close()
+    return body.decode(errors="replace") if status == 200 else ""

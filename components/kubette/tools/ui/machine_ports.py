@@ -7,6 +7,7 @@ from typing import Any
 
 import aiohttp
 
+from kubette.component_base.http import http_client
 from kubette.tools.ui.machine_sockets import MachineSockets
 
 TIMEOUT_S = 3.0
@@ -29,8 +30,5 @@ class MachinePorts:
                 raise OSError("the machine does not run")
             return self._sockets.make(self._pids()[machine])
 
-        connector = aiohttp.TCPConnector(socket_factory=make, ssl=tls or True)
-        async with aiohttp.ClientSession(
-            connector=connector, timeout=aiohttp.ClientTimeout(TIMEOUT_S), raise_for_status=True
-        ) as session:
+        async with http_client.session(TIMEOUT_S, tls, make, raise_for_status=True) as session:
             yield session

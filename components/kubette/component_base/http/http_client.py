@@ -1,0 +1,177 @@
+"""The one set-up of HTTP clients: proxies, trust and timeouts.
+
+Code in an event loop opens a `session`, and other code calls `send` or `fetch`. Those two do without aiohttp, because
+its import takes longer than the whole of a short command. Only the caller knows whether a request may be repeated, so
+it retries with `stdx.polling`.
+"""
+
+import base64
+import contextlib
+import http.client
+import ipaddress
+import socket
+import ssl
+import urllib.parse
+import urllib.request
+from collections.abc import Callable, Mapping
+from typing import TYPE_CHECKING, Any, cast
+
+if TYPE_CHECKING:
+    import aiohttp
+
+Url = urllib.parse.SplitResult
+FAILURES = (OSError, http.client.HTTPException)  # A blocking request raises these, and so does reading its body.
+BODY_BYTES_MAX = 64 << 20
+CONNECTIONS_MAX = 100
+IDLE_CONNECTION_S = 60.0  # Servers close an idle connection after 90 seconds.
+
+
+class ProxyError(OSError):
+    """A proxy has opened no tunnel. `status` is 0 if it has not responded in time."""
+
+    def __init__(self, cause: str, status: int = 0) -> None:
+        super().__init__(f"proxyconnect tcp: {cause}")
+        self.status = status
+
+
+class Response(http.client.HTTPResponse):
+    """A response whose body is still to be read. Closing it closes `sock`."""
+
+    sock: socket.socket
+
+
+def session(
+    timeout_s: float | None = None,
+    tls: ssl.SSLContext | None = None,
+    open_socket: "Callable[[aiohttp.AddrInfoType], socket.socket] | None" = None,
+    connections_max: int = CONNECTIONS_MAX,
+    **options: Any,
+) -> "aiohttp.ClientSession":
+    """Return a pool of direct connections. `timeout_s` limits a whole request, and `options` are aiohttp's.
+
+    An HTTPS request needs a TLS context, from here or of its own. aiohttp's default one has no CAs after a warm start.
+    """
+    import aiohttp
+
+    connector = aiohttp.TCPConnector(
+        ssl=tls or True, limit=connections_max, keepalive_timeout=IDLE_CONNECTION_S, socket_factory=open_socket
+    )
+    if timeout_s is not None:
+        options["timeout"] = aiohttp.ClientTimeout(total=timeout_s)
+    return aiohttp.ClientSession(connector=connector, **options)
+
+
+def send(
+    url: str,
+    timeout_s: float | None,
+    *,
+    method: str = "GET",
+    headers: Mapping[str, str] | None = None,
+    body: bytes | None = None,
+    tls: ssl.SSLContext | None = None,
+    may_use_proxy: bool = False,
+) -> Response:
+    """Send one request on a new connection, and return the response whatever its status.
+
+    `timeout_s` limits each wait. Without `tls`, the system's CAs are trusted.
+    """
+    parts = urllib.parse.urlsplit(url)
+    proxy = proxy_for(parts) if may_use_proxy else None
+    sock = socket.create_connection(address_of(proxy or parts), timeout_s)
+    return send_on(sock, proxy, method, parts, headers or {}, body, tls, timeout_s)
+
+
+def fetch(
+    url: str, timeout_s: float, *, method: str = "GET", body: bytes | None = None, tls: ssl.SSLContext | None = None
+) -> tuple[int, bytes]:
+    """Ask a server directly, and return the status and the body."""
+    with send(url, timeout_s, method=method, body=body, tls=tls) as response:
+        return response.status, response.read(BODY_BYTES_MAX)
+
+
+def send_on(
+    sock: socket.socket,
+    proxy: Url | None,
+    method: str,
+    url: Url,
+    headers: Mapping[str, str],
+    body: bytes | None,
+    tls: ssl.SSLContext | None,
+    timeout_s: float | None,
+) -> Response:
+    """Do the same as `send` on a socket that is connected to the proxy or the server. The response takes it over."""
+    target = (url.path or "/") + (f"?{url.query}" if url.query else "")
+    try:
+        name, port = address_of(url)
+        sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        if proxy is not None and url.scheme == "https":
+            _open_tunnel(sock, url.netloc if url.port else f"{url.netloc}:{port}", proxy)
+        elif proxy is not None:
+            target = url.geturl()
+            headers = {**headers, **_proxy_headers(proxy)}
+        sock.settimeout(timeout_s)
+        if url.scheme == "https":
+            sock = (tls or _system_context()).wrap_socket(sock, server_hostname=name)
+        connection = http.client.HTTPConnection(name, port)
+        connection.response_class = Response
+        connection.sock = sock
+        connection.request(method, target, body, {"Connection": "close", **_host_header(url, headers), **headers})
+        response = cast(Response, connection.getresponse())
+        response.sock = sock
+        return response
+    finally:
+        sock.close()  # The response's own file keeps the socket open.
+
+
+def address_of(url: Url) -> tuple[str, int]:
+    if url.scheme not in ("http", "https") or not url.hostname:
+        raise OSError(f'unsupported protocol scheme "{url.scheme}"')
+    return url.hostname, url.port or (443 if url.scheme == "https" else 80)
+
+
+def proxy_for(url: Url) -> Url | None:
+    """Return the proxy that the environment names for a URL. As in Go, loopback never has one."""
+    settings = urllib.request.getproxies_environment()
+    address = settings.get(url.scheme)
+    if not address or url.hostname == "localhost" or urllib.request.proxy_bypass(url.netloc):
+        return None
+    for network in ["127.0.0.0/8", "::1", *settings.get("no", "").split(",")]:
+        with contextlib.suppress(ValueError):  # `proxy_bypass` has dealt with names.
+            if ipaddress.ip_address(url.hostname or "") in ipaddress.ip_network(network.strip(), strict=False):
+                return None
+    proxy = urllib.parse.urlsplit(address if "://" in address else f"http://{address}")
+    if proxy.scheme != "http":
+        raise OSError(f'proxyconnect tcp: unsupported proxy scheme "{proxy.scheme}"')
+    return proxy
+
+
+def basic(username: str, password: str) -> str:
+    return "Basic " + base64.b64encode(f"{username}:{password}".encode()).decode()
+
+
+def _system_context() -> ssl.SSLContext:
+    from kubette.component_base.crypto import tls  # It imports asyncio.
+
+    return tls.trusting()
+
+
+def _host_header(url: Url, given: Mapping[str, str]) -> dict[str, str]:
+    return {} if "host" in map(str.lower, given) else {"Host": url.netloc.rpartition("@")[2]}
+
+
+def _proxy_headers(proxy: Url) -> dict[str, str]:
+    if not proxy.username:
+        return {}
+    return {"Proxy-Authorization": basic(*map(urllib.parse.unquote, (proxy.username, proxy.password or "")))}
+
+
+def _open_tunnel(sock: socket.socket, authority: str, proxy: Url) -> None:
+    headers = [f"{name}: {value}" for name, value in {"Host": authority, **_proxy_headers(proxy)}.items()]
+    sock.sendall("\r\n".join([f"CONNECT {authority} HTTP/1.1", *headers, "", ""]).encode())
+    with http.client.HTTPResponse(sock, method="CONNECT") as response:
+        try:
+            response.begin()
+        except TimeoutError as error:
+            raise ProxyError("i/o timeout") from error
+        if response.status != 200:
+            raise ProxyError(f"{response.status} {response.reason}", response.status)
