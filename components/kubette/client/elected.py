@@ -4,9 +4,7 @@ kube-controller-manager and kube-scheduler are this and their work (upstream: co
 options).
 """
 
-import asyncio
 import contextlib
-import itertools
 import socket
 from collections.abc import Awaitable, Callable
 
@@ -24,7 +22,7 @@ from kubette.component_base.cli.flags import FlagSet
 from kubette.component_base.feature_gates import FeatureGates
 from kubette.component_base.monitoring import health, metrics, process_metrics
 from kubette.component_base.run import StartupError
-from kubette.stdx import tasks
+from kubette.stdx import polling, tasks
 from kubette.stdx.backoff import Backoff
 
 log = logs.logger(__name__)
@@ -93,13 +91,13 @@ async def note_skew(client: Client, name: str) -> None:
 
     A skew that nobody has tested is worth a line in the log; it stops nothing, as upstream.
     """
-    for failures in itertools.count():
+    async for _ in polling.Attempts(pause=_SKEW_RETRIES):
         try:
             served = releases.parse((await client.request("GET", "/version"))["gitVersion"])
             reason = releases.component_skew(releases.parse(version.git_version()), served)
             break
         except (ApiError, TransportError):
-            await asyncio.sleep(_SKEW_RETRIES.delay(failures))
+            continue
         except (KeyError, ValueError):
             return  # an API server that does not say
     if reason:

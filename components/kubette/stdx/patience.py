@@ -10,6 +10,8 @@ import contextlib
 import os
 from collections.abc import AsyncIterator, Callable, Iterable
 
+from kubette.stdx import polling
+
 SAMPLE_PERIOD_S = 1.0
 # A wait ends at the latest after this many times its limit, because a process may be busy in vain.
 STRETCH_MAX = 20
@@ -49,6 +51,10 @@ class Deadline:
         self._started_at = self._now()
         self._sampled_at = self._started_at
 
+    def attempts(self, shortest_s: float) -> polling.Attempts:
+        """Return the turns of an `async for` loop that ends with this deadline. Several loops may share one."""
+        return _Attempts(self, shortest_s)
+
     async def pause(self, shortest_s: float) -> None:
         """Sleep before the next question."""
         await asyncio.sleep(pause_s(self._now() - self._started_at, shortest_s))
@@ -61,6 +67,16 @@ class Deadline:
         self._left_s -= elapsed_s / STRETCH_MAX if is_working else elapsed_s
         self._sampled_at += elapsed_s
         return self._left_s < 0
+
+
+class _Attempts(polling.Attempts):
+    def __init__(self, deadline: Deadline, shortest_s: float) -> None:
+        super().__init__()
+        self._deadline = deadline
+        self._shortest_s = shortest_s
+
+    def _next_pause_s(self, waited_s: float) -> float | None:
+        return None if self._deadline.has_passed() else pause_s(waited_s, self._shortest_s)
 
 
 @contextlib.asynccontextmanager

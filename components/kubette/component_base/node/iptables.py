@@ -11,6 +11,7 @@ from collections.abc import Awaitable, Callable
 
 from kubette.component_base import logs
 from kubette.kernel import descriptors
+from kubette.stdx import polling
 
 log = logs.logger(__name__)
 
@@ -56,12 +57,11 @@ async def monitor(canary: str, period_s: float, reload: Callable[[], Awaitable[o
 
 async def _plant(canary: str, retry_s: float) -> None:
     text = "".join(f"*{table}\n:{canary} - [0:0]\nCOMMIT\n" for table in CANARY_TABLES)
-    while True:
+    async for _ in polling.Attempts(pause=retry_s):
         try:
             return await restore(text)
         except IptablesError as error:
             log.error("Could not set up iptables canary", err=error, chain=canary)
-        await asyncio.sleep(retry_s)
 
 
 async def _wait_for_end_of_flush(canary: str) -> None:
@@ -69,8 +69,9 @@ async def _wait_for_end_of_flush(canary: str) -> None:
     with contextlib.suppress(TimeoutError):
         async with asyncio.timeout(_FLUSH_TIMEOUT_S):
             for table in CANARY_TABLES[1:]:
-                while await _has_chain(table, canary):  # noqa: ASYNC110  iptables announces no changes.
-                    await asyncio.sleep(_FLUSH_POLL_S)
+                async for _ in polling.Attempts(pause=_FLUSH_POLL_S):
+                    if not await _has_chain(table, canary):
+                        break
 
 
 async def _has_chain(table: str, chain: str) -> bool:
