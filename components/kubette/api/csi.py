@@ -7,7 +7,7 @@ from kubette.stdx.mappings import get_in
 
 
 def unique_name(driver: str, handle: str) -> str:
-    """A volume's name in a node's `volumesInUse` and `volumesAttached`."""
+    """Return a volume's name in a node's `volumesInUse` and `volumesAttached`."""
     return f"kubernetes.io/csi/{driver}^{handle}"
 
 

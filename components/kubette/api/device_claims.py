@@ -1,6 +1,4 @@
-"""Pure: how pods refer to ResourceClaims, and what the taints of devices mean (dynamic-resource-allocation's
-resourceclaim package).
-"""
+"""Pure: how pods refer to ResourceClaims, and what device taints mean (upstream: the resourceclaim package)."""
 
 from collections.abc import Iterable
 from typing import cast
@@ -27,7 +25,7 @@ def entries(pod: k8s.Pod) -> list[k8s.PodResourceClaim]:
 
 
 def name_of(pod: k8s.Pod, entry: k8s.PodResourceClaim) -> str | None:
-    """The name of the claim behind an entry of `spec.resourceClaims`, or None if none is needed. Raises NotCreated."""
+    """Return the claim's name for an entry of `spec.resourceClaims`, or None if it needs none. Raises NotCreated."""
     if entry.get("resourceClaimName"):
         return str(entry["resourceClaimName"])
     for status in get_in(pod, "status", "resourceClaimStatuses") or ():
@@ -37,7 +35,7 @@ def name_of(pod: k8s.Pod, entry: k8s.PodResourceClaim) -> str | None:
 
 
 def known_names(pod: k8s.Pod) -> list[str]:
-    """The names of all claims that the pod is known to use, with the one for its extended resources."""
+    """Return the names of all claims that the pod is known to use, with the one for its extended resources."""
     holders = [
         *entries(pod),
         *(get_in(pod, "status", "resourceClaimStatuses") or ()),
@@ -47,7 +45,7 @@ def known_names(pod: k8s.Pod) -> list[str]:
 
 
 def extended_status(pod: k8s.Pod) -> k8s.PodExtendedResourceClaimStatus:
-    """Which claim serves the pod's extended resources, and which container gets which of its requests."""
+    """Return which claim serves the pod's extended resources, and which container gets which of its requests."""
     return get_in(pod, "status", "extendedResourceClaimStatus") or {}
 
 
@@ -67,7 +65,7 @@ def allocation(claim: k8s.ResourceClaim) -> k8s.AllocationResult | None:
 
 
 def results(claim: k8s.ResourceClaim) -> list[k8s.DeviceRequestAllocationResult]:
-    """One entry for each device that is allocated to the claim."""
+    """Return one entry for each device that is allocated to the claim."""
     return get_in(claim, "status", "allocation", "devices", "results") or []
 
 
@@ -85,7 +83,7 @@ def reserved_for(claim: k8s.ResourceClaim, pod: k8s.Pod) -> k8s.ResourceClaim:
 
 
 def with_status(claim: k8s.ResourceClaim, **fields: object) -> k8s.ResourceClaim:
-    """A copy with these fields of the status. None removes a field."""
+    """Return a copy with these fields of the status. None removes a field."""
     status = {**(claim.get("status") or {}), **fields}
     kept = {name: value for name, value in status.items() if value is not None}
     return {**claim, "status": cast(k8s.ResourceClaimStatus, kept)}
@@ -110,7 +108,7 @@ def tolerates(toleration: k8s.DeviceToleration, taint: k8s.DeviceTaint) -> bool:
 
 
 def rule_taints(rules: Iterable[k8s.DeviceTaintRule], driver: str, pool: str, device: str) -> list[k8s.DeviceTaint]:
-    """The taints that DeviceTaintRules put on a device. A rule without a selector selects nothing."""
+    """Return the taints that DeviceTaintRules put on a device. A rule without a selector selects nothing."""
     identity = {"driver": driver, "pool": pool, "device": device}
     taints = []
     for rule in rules:

@@ -24,12 +24,12 @@ class Surroundings:
 
 
 def is_extended(name: str) -> bool:
-    """Whether a name in a quota's `hard` is that of an extended resource."""
+    """Return whether a name in a quota's `hard` is that of an extended resource."""
     return name.startswith("requests.") and "/" in name
 
 
 def counts_claims(hard: Iterable[str], classes: Sequence[k8s.DeviceClass]) -> bool:
-    """Whether a quota with these names looks at claims at all."""
+    """Return whether a quota with these names looks at claims at all."""
     names = {f"count/{quota.CLAIMS}"}
     for class_name, resource in _resource_names(classes).items():
         names |= {f"requests.{resource}", _IMPLICIT + class_name}
@@ -37,7 +37,7 @@ def counts_claims(hard: Iterable[str], classes: Sequence[k8s.DeviceClass]) -> bo
 
 
 def usage(claim: k8s.ResourceClaim, around: Surroundings) -> Amounts:
-    """The claim's devices as extended resources, less what its pod has already paid for them."""
+    """Return the claim's devices as extended resources, less what its pod has already paid for them."""
     resource_names = _resource_names(around.classes)
     asked: Amounts = {}
     for name, amount in quota.usage(quota.CLAIMS, claim).items():
@@ -58,7 +58,7 @@ def _resource_names(classes: Sequence[k8s.DeviceClass]) -> dict[str, str]:
 
 
 def owner_name(claim: k8s.ResourceClaim) -> str:
-    """The name of the pod whose extended resources the claim says it serves, if there is one."""
+    """Return the name of the pod whose extended resources the claim says it serves, if there is one."""
     owner = meta.controller_of(claim)
     if owner is None or not device_claims.is_for_extended_resources(claim):
         return ""

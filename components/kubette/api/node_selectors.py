@@ -7,7 +7,7 @@ from kubette.stdx.mappings import get_in
 
 
 def required_matches(pod: k8s.Pod, labels: Mapping[str, str], name: str) -> bool:
-    """Whether a node satisfies the pod's nodeSelector and required node affinity."""
+    """Return whether a node satisfies the pod's nodeSelector and required node affinity."""
     spec = pod["spec"]
     selector = spec.get("nodeSelector") or {}
     if any(labels.get(k) != v for k, v in selector.items()):
@@ -20,7 +20,7 @@ def required_matches(pod: k8s.Pod, labels: Mapping[str, str], name: str) -> bool
 
 
 def term_matches(term: k8s.NodeSelectorTerm, labels: Mapping[str, str], name: str) -> bool:
-    """All requirements of a term hold; an empty term matches nothing."""
+    """Return whether all requirements of a term hold. An empty term matches nothing."""
     expressions = term.get("matchExpressions") or ()
     fields = term.get("matchFields") or ()
     if not expressions and not fields:

@@ -19,7 +19,7 @@ def stamped(pod: k8s.Pod, condition: k8s.PodCondition, now: float, tracks_genera
 
 
 def is_written(pod: k8s.Pod, condition: k8s.PodCondition) -> bool:
-    """Whether the pod already has every field of this condition."""
+    """Return whether the pod already has every field of this condition."""
     current = meta.condition(pod, condition["type"]) or {}
     return condition.items() <= current.items()
 

@@ -11,6 +11,6 @@ def all_containers(spec: k8s.PodSpec) -> Iterator[k8s.Container]:
 
 
 def without_ephemeral(spec: k8s.PodSpec) -> Iterator[k8s.Container]:
-    """Those that the pod was made with, whose resources count."""
+    """Yield the containers that the pod was created with. Only their resources count."""
     yield from spec.get("initContainers") or ()
     yield from spec.get("containers") or ()

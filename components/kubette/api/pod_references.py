@@ -1,6 +1,4 @@
-"""Pure: the Secrets, ConfigMaps and claims that a pod cannot do without:
-what its kubelet may read, and what is in use.
-"""
+"""Pure: the Secrets, ConfigMaps and claims that a pod uses, and that its kubelet may therefore read."""
 
 from collections.abc import Iterator
 
@@ -11,7 +9,7 @@ from kubette.stdx.mappings import get_in
 
 
 def references(pod: k8s.Pod) -> Iterator[tuple[str, str]]:
-    """(resource, name) of every Secret, ConfigMap and claim that a pod's spec names."""
+    """Yield the resource and the name of every Secret, ConfigMap and claim that a pod's spec names."""
     spec = pod.get("spec") or {}
     for secret in spec.get("imagePullSecrets") or ():
         yield "secrets", secret.get("name", "")

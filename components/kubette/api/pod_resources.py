@@ -10,7 +10,7 @@ Amounts = dict[str, Quantity]
 
 
 def amounts(given: Mapping[str, str] | None) -> Amounts:
-    """A resource list, parsed."""
+    """Parse the quantities of a resource list."""
     return {name: quantity.parse(value) for name, value in (given or {}).items()}
 
 
@@ -20,10 +20,9 @@ def add(total: Amounts, more: Amounts) -> None:
 
 
 def total(spec: k8s.PodSpec, field: str, *, with_overhead: bool = True) -> Amounts:
-    """`requests` or `limits` of a pod's spec: its containers and sidecars together, or the hungriest moment of its init
-    containers if that is more.
+    """Return a pod's `requests` or `limits`, unless `spec.resources` overrides them.
 
-    What the pod itself asks for (`spec.resources`) stands above the sum.
+    They are the sum of its containers and sidecars, or the peak during its init containers if that is more.
     """
     found: Amounts = {}
     for container in spec.get("containers") or ():

@@ -9,9 +9,7 @@ BEST_EFFORT = "BestEffort"
 
 
 def qos_class(pod: k8s.Pod) -> str:
-    """`status.qosClass`, by cpu and memory of all containers;
-    resources of the pod as a whole take the place of theirs.
-    """
+    """Compute `status.qosClass` from the CPU and memory of the pod as a whole, or else of its containers."""
     spec = pod.get("spec") or {}
     pod_level = spec.get("resources")
     sources = [pod_level] if pod_level is not None else [one.get("resources") or {} for one in without_ephemeral(spec)]

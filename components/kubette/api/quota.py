@@ -31,7 +31,7 @@ _ALL_DEVICES = 32  # The most that a claim can get.
 
 
 def usage(group_resource: str, obj: Mapping[str, Any], now: float | None = None) -> Amounts:
-    """What one object counts, by the names that a quota's `hard` has.
+    """Return what one object counts, by the names that a quota's `hard` has.
 
     With `now`, a pod that is stuck terminating holds no resources.
     """
@@ -51,7 +51,7 @@ def usage(group_resource: str, obj: Mapping[str, Any], now: float | None = None)
 
 
 def _devices(spec: k8s.ResourceClaimSpec) -> Amounts:
-    """The most that the claim can get of each device class."""
+    """Return the most that the claim can get of each device class."""
     found: Amounts = {}
     for request in get_in(spec, "devices", "requests") or ():
         most: Amounts = {}
@@ -96,7 +96,9 @@ def _service(spec: k8s.ServiceSpec) -> Amounts:
 
 
 def _claim(claim: k8s.PersistentVolumeClaim) -> Amounts:
-    """What was asked for, or, while a volume grows, what was allocated for it. Fractions of a byte are rounded up."""
+    """Return what was asked for, or, while a volume grows, what was allocated for it. Fractions of a byte are rounded
+    up.
+    """
     status = claim.get("status") or {}
     allocated = pod_resources.amounts(status.get("allocatedResources")).get("storage", quantity.zero())
     largest = max(volumes.requested(claim), allocated)
@@ -110,7 +112,7 @@ def _claim(claim: k8s.PersistentVolumeClaim) -> Amounts:
 
 
 def unsaid(names: Collection[str], spec: k8s.PodSpec) -> str:
-    """The compute resources of these names that containers leave open: `cpu for: a,b; limits.memory for: a`."""
+    """Return the compute resources of these names that containers leave open: `cpu for: a,b; limits.memory for: a`."""
     pod_level = spec.get("resources") or {}
     if pod_level.get("requests") or pod_level.get("limits"):
         return ""
@@ -131,7 +133,7 @@ def _says(owner: k8s.Container, name: str) -> bool:
 
 
 def selectors(quota: k8s.ResourceQuota) -> list[k8s.ScopedResourceSelectorRequirement]:
-    """A quota's scopes, all as match expressions."""
+    """Return a quota's scopes, all as match expressions."""
     spec = quota.get("spec") or {}
     plain = [
         k8s.ScopedResourceSelectorRequirement(scopeName=name, operator="Exists") for name in spec.get("scopes") or ()
@@ -140,12 +142,12 @@ def selectors(quota: k8s.ResourceQuota) -> list[k8s.ScopedResourceSelectorRequir
 
 
 def covers(quota: k8s.ResourceQuota, group_resource: str, obj: Mapping[str, Any]) -> bool:
-    """Whether an object falls under a quota."""
+    """Return whether an object falls under a quota."""
     return all(matches(expression, group_resource, obj) for expression in selectors(quota))
 
 
 def matches(expression: k8s.ScopedResourceSelectorRequirement, group_resource: str, obj: Mapping[str, Any]) -> bool:
-    """Whether an object is in a scope. Only pods, and claims of a VolumeAttributesClass, are in any."""
+    """Return whether an object is in a scope. Only pods, and claims of a VolumeAttributesClass, are in any."""
     name = expression["scopeName"]
     if group_resource == "persistentvolumeclaims" and name == "VolumeAttributesClass":
         return any(
@@ -169,9 +171,7 @@ def matches(expression: k8s.ScopedResourceSelectorRequirement, group_resource: s
 
 
 def attributes_classes(claim: k8s.PersistentVolumeClaim) -> set[str]:
-    """Return the VolumeAttributesClasses that a claim counts for: the one it wants, the one it has and the one it is
-    changing to.
-    """
+    """Return the VolumeAttributesClasses that a claim wants, has or is changing to. It counts for all of them."""
     status = claim.get("status") or {}
     names = (
         get_in(claim, "spec", "volumeAttributesClassName"),

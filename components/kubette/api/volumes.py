@@ -1,6 +1,4 @@
-"""Pure: claims and volumes as the binder and the scheduler both see them (upstream: component-helpers/storage/volume,
-util/pv_helpers.go).
-"""
+"""Pure: how the binder and the scheduler match claims and volumes (upstream: component-helpers/storage/volume)."""
 
 from collections.abc import Callable, Iterable, Mapping
 
@@ -19,12 +17,12 @@ _CLASS_BEFORE_1_6 = "volume.beta.kubernetes.io/storage-class"
 
 
 def class_of(obj: k8s.PersistentVolume | k8s.PersistentVolumeClaim) -> str:
-    """The storage class of a claim or a volume; empty when it has none."""
+    """Return the storage class of a claim or a volume, or an empty string if it has none."""
     return meta.annotations(obj).get(_CLASS_BEFORE_1_6) or get_in(obj, "spec", "storageClassName") or ""
 
 
 def default_class(classes: Iterable[k8s.StorageClass]) -> str:
-    """The newest of those that are marked as the default, by name if that says nothing; empty without one."""
+    """Return the name of the newest default class, or an empty string. Names break a tie."""
     marked = [
         one
         for one in classes
@@ -39,7 +37,7 @@ def waits_for_consumer(storage_class: k8s.StorageClass | None) -> bool:
 
 
 def is_for(volume: k8s.PersistentVolume, claim: k8s.PersistentVolumeClaim) -> bool:
-    """Whether the volume is kept for this claim, by the binder or by who made it."""
+    """Return whether the binder or the volume's author has reserved it for this claim."""
     reference = volume["spec"].get("claimRef")
     if not reference or (reference.get("namespace"), reference.get("name")) != (
         meta.namespace(claim),
@@ -50,7 +48,7 @@ def is_for(volume: k8s.PersistentVolume, claim: k8s.PersistentVolumeClaim) -> bo
 
 
 def shortcoming(volume: k8s.PersistentVolume, claim: k8s.PersistentVolumeClaim) -> str:
-    """Why the volume cannot be what the claim asks for; empty when it can."""
+    """Return why the volume does not satisfy the claim, or an empty string if it does."""
     if meta.is_being_deleted(volume):
         return f'the volume is marked for deletion "{meta.name(volume)}"'
     if requested(claim) > _storage(volume["spec"].get("capacity")):
@@ -81,7 +79,7 @@ def best_match(
     waits: bool = False,
     taken: Iterable[str] = (),
 ) -> k8s.PersistentVolume | None:
-    """The volume made for this claim, or else the smallest free one that will do.
+    """Return the volume made for this claim, or else the smallest free one that will do.
 
     With `waits` only the former counts until a node is chosen.
     """
@@ -116,9 +114,7 @@ def requested(claim: k8s.PersistentVolumeClaim) -> quantity.Quantity:
 
 
 def reserved_for(volume: k8s.PersistentVolume, claim: k8s.PersistentVolumeClaim) -> k8s.PersistentVolume:
-    """The volume with the reference that keeps it for the claim; marked as ours to undo unless somebody had reserved it
-    already.
-    """
+    """Return a copy that is reserved for the claim. A new reservation is marked, so that the binder may undo it."""
     metadata = volume["metadata"].copy()
     reference = volume["spec"].get("claimRef")
     if not reference:
@@ -127,7 +123,7 @@ def reserved_for(volume: k8s.PersistentVolume, claim: k8s.PersistentVolumeClaim)
 
 
 def claim_ref(claim: k8s.PersistentVolumeClaim) -> k8s.ObjectReference:
-    """`spec.claimRef` of the volume that is the claim's."""
+    """Return `spec.claimRef` of the volume that is the claim's."""
     return {
         "kind": "PersistentVolumeClaim",
         "namespace": meta.namespace(claim),
@@ -139,7 +135,7 @@ def claim_ref(claim: k8s.PersistentVolumeClaim) -> k8s.ObjectReference:
 
 
 def claims_of(pod: k8s.Pod) -> list[str]:
-    """The names of the claims that a pod mounts; of its ephemeral volumes those that are made for it."""
+    """Return the names of the claims that a pod mounts, including those made for its ephemeral volumes."""
     named = [
         str(volume["persistentVolumeClaim"]["claimName"])
         for volume in pod["spec"].get("volumes") or ()
@@ -157,10 +153,7 @@ def ephemeral_claim(pod: k8s.Pod, volume: k8s.Volume) -> str:
 
 
 def not_made_for(pod: k8s.Pod, claim: k8s.PersistentVolumeClaim) -> str:
-    """Why a claim with the name of the pod's ephemeral volume is not that one; empty when it is.
-
-    A claim of somebody's own is never taken.
-    """
+    """Return why the pod must not take a claim that has the name of its ephemeral volume, or an empty string."""
     return (
         ""
         if meta.is_controlled_by(claim, pod)

@@ -1,6 +1,6 @@
-"""Whose certificates a component's port takes: those of the CAs that its flags name, and where they name none, of those
-that the API server publishes in the config map `kube-system/extension-apiserver-authentication` (apiserver's
-DelegatingAuthenticationOptions).
+"""Authenticates the client certificates on a component's port (upstream: DelegatingAuthenticationOptions).
+
+The CAs come from flags, or else from the ConfigMap `kube-system/extension-apiserver-authentication`.
 """
 
 import json
@@ -9,6 +9,8 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from typing import Any
 from urllib.parse import unquote
+
+from multidict import MultiMapping
 
 from kubette.apimachinery import k8s
 from kubette.client import resources
@@ -24,7 +26,7 @@ CONFIG_MAP = "extension-apiserver-authentication"
 
 @dataclass(frozen=True, slots=True)
 class User:
-    """Who asks."""
+    """The sender of a request."""
 
     name: str
     uid: str = ""
@@ -34,9 +36,7 @@ class User:
 
 @dataclass(frozen=True, slots=True)
 class RequestHeader:
-    """A front proxy (the API server's aggregator) names the user in headers; its certificate comes from a CA of its
-    own.
-    """
+    """A front proxy, such as the aggregator, which names the user in headers and has a CA of its own."""
 
     authorities: str  # PEM
     allowed_names: tuple[str, ...] = ()
@@ -45,8 +45,8 @@ class RequestHeader:
     uid_headers: tuple[str, ...] = ()
     extra_prefixes: tuple[str, ...] = ("x-remote-extra-",)
 
-    def user(self, certificate: User, headers: Any) -> User | None:
-        """The user a proxy with this certificate speaks for; None if it may not, or names none."""
+    def user(self, certificate: User, headers: MultiMapping[str]) -> User | None:
+        """Return the user that a proxy with this certificate speaks for, or None if it may not or names nobody."""
         if self.allowed_names and certificate.name not in self.allowed_names:
             return None
         name = next((headers[h] for h in self.username_headers if headers.get(h)), "")
@@ -86,8 +86,8 @@ class ClientCertificates:
         self._proxy = proxy
         self._issuers, self._proxy_issuers = _subjects(authorities), _subjects(of_proxies)
 
-    def user(self, connection: ssl.SSLObject, headers: Any) -> User | None:
-        """Who asks over a connection with a client certificate; None if that is nobody."""
+    def user(self, connection: ssl.SSLObject, headers: MultiMapping[str]) -> User | None:
+        """Return the user of a connection that has a client certificate, or None if it proves no identity."""
         certificate: Any = connection.getpeercert()
         owner = _owner(certificate)
         issuer = certificate["issuer"]
@@ -110,7 +110,7 @@ class ClientCertificates:
             self.apply("ADDED", obj)
 
     def apply(self, kind: str, obj: k8s.ConfigMap) -> None:
-        """What was published last stays in force while the config map is gone or broken."""
+        """Trust the published CAs. The last ones stay in force while the ConfigMap is gone or broken."""
         data = obj.get("data") or {}
         try:
             wanted = (self._given[0] or data.get("client-ca-file", ""), self._given[1] or _published_proxy(data))
@@ -142,8 +142,8 @@ def _owner(certificate: Any) -> User | None:
     return User(names[0], groups=(*groups, "system:authenticated")) if names else None
 
 
-def _subjects(bundle: str) -> frozenset[Any]:
-    """The subjects of a CA bundle, as `getpeercert` shows issuers."""
+def _subjects(bundle: str) -> frozenset[object]:
+    """Return the subjects of a CA bundle, as `getpeercert` shows issuers."""
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     if bundle:
         context.load_verify_locations(cadata=bundle)

@@ -27,15 +27,13 @@ log = logs.logger(__name__)
 
 @dataclass(frozen=True, slots=True)
 class Result:
-    """What a reconcile wants: nothing more (the default), or another call after some seconds."""
+    """The outcome of a reconcile, which may ask for another call after some seconds."""
 
     requeue_after_s: float | None = None
 
 
 class NotYetError(Exception):
-    """What a reconcile raises that cannot do its work yet, through no fault:
-    it is called again, less and less often.
-    """
+    """A reconcile cannot do its work yet. That is no fault, and it is called again with a back-off."""
 
 
 DONE = Result()
@@ -79,7 +77,7 @@ class Controller:
             metrics.follow(name, lambda: len(self.queue), self._begun)
 
     def _now(self) -> float:
-        """The queue's time."""
+        """Return the queue's time."""
         return self._clock.monotonic() + self._lead_s()
 
     def _count_add(self, key: str) -> None:
@@ -100,7 +98,7 @@ class Controller:
         self._wake.set()
 
     def statistics(self) -> dict[str, int]:
-        """For metrics and debugging."""
+        """Return counts for metrics and debugging."""
         return {"depth": len(self.queue), "active": self._active, **self._counts}
 
     async def run(self) -> None:

@@ -1,8 +1,7 @@
-"""Who may ask a component's own port: authentication and authorisation delegated to the API server (apiserver's
-delegating options).
+"""Lets the API server authenticate and authorize the requests to a component's own port, as upstream does.
 
-A client certificate is judged by the client CA, a bearer token by TokenReview, the question "may it get this path" by
-SubjectAccessReview. Answers are remembered for ten seconds by default. `/healthz`, `/readyz`, `/livez` need no leave.
+The client CA judges a certificate, a TokenReview judges a token, and a SubjectAccessReview decides on the path. Results
+are cached for ten seconds by default. Anybody may ask for `/healthz`, `/readyz` and `/livez`.
 """
 
 import hashlib
@@ -95,7 +94,7 @@ class DelegatedAuth:
         )
 
     async def authenticate(self, request: web.Request) -> User | None:
-        """The user; anonymous without credentials, None for credentials that are wrong."""
+        """Return the user, who is anonymous without credentials, or None if the credentials are wrong."""
         connection = request.get_extra_info("ssl_object")
         if connection is not None and connection.getpeercert():
             return self._certificates.user(connection, request.headers)

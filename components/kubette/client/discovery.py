@@ -1,6 +1,4 @@
-"""Which resources a server has: each in the most preferred version that has it (client-go's discovery client,
-restmapper).
-"""
+"""Finds a server's resources, each in its most preferred version (client-go's discovery client and restmapper)."""
 
 from dataclasses import dataclass, field
 from typing import Any
@@ -20,7 +18,7 @@ class Discovery:
     failed: dict[str, str] = field(default_factory=dict)
 
     def by_kind(self, api_version: str, kind: str) -> Resource | None:
-        """The resource an owner reference means. Another version of its group will do: storage is the same."""
+        """Return the resource an owner reference means. Another version of its group will do: storage is the same."""
         group = api_version.partition("/")[0] if "/" in api_version else ""
         candidates = [d.resource for d in self.resources if d.resource.group == group and d.resource.kind == kind]
         return next((r for r in candidates if r.api_version == api_version), candidates[0] if candidates else None)
@@ -39,7 +37,7 @@ async def discover(client: Client) -> Discovery:
 
 
 def _add_group(found: Discovery, group: dict[str, Any]) -> None:
-    """Its versions come by preference; the kinds of a group need not all have the same."""
+    """Add a group's resources. Its versions come in order of preference, and may have different kinds."""
     name = get_in(group, "metadata", "name", default="")
     seen: set[str] = set()
     for version in group.get("versions") or ():

@@ -76,7 +76,7 @@ class Correlator:
         self._sent: _Recent[_Sent] = _Recent(entries)
 
     def correlate(self, event: k8s.Event, now: float) -> Decision | None:
-        """`now` is the wall time of the event."""
+        """Decide how to send an event at the wall time `now`. Return None if it is spam."""
         if self._is_spam(event, now):
             return None
         event, key = self._aggregate(event, now)
@@ -95,7 +95,7 @@ class Correlator:
         return Decision(event, patch, key)
 
     def forget(self, key: tuple[str, ...]) -> None:
-        """The event that was counted onto is gone from the server: the next one is a new one."""
+        """Start counting anew, because the server no longer has the event."""
         self._sent.drop(key)
 
     def _is_spam(self, event: k8s.Event, now: float) -> bool:

@@ -53,7 +53,7 @@ def _as_reference(subject: Mapping[str, object]) -> k8s.ObjectReference:
 
 
 def event_name(name: str, wall: float) -> str:
-    """`web.18bdd5a6c7f8e901`: unique by its time in nanoseconds."""
+    """Return a name such as `web.18bdd5a6c7f8e901`, which the time in nanoseconds makes unique."""
     return f"{name}.{int(wall * 1e9):x}"
 
 

@@ -35,7 +35,7 @@ class Handler(Generic[Kind]):
 
 
 def drop_managed_fields(obj: Kind) -> Kind:
-    """The default transform: no controller reads managedFields, and they are half of a small object."""
+    """Remove managedFields, which no controller reads and which are half of a small object."""
     obj["metadata"].pop("managedFields", None)
     return obj
 
@@ -65,7 +65,7 @@ class Informer(Generic[Kind]):
 
     @property
     def has_synced(self) -> bool:
-        """Whether the first list is in the cache and told to the handlers."""
+        """Return whether the cache has the first list, and the handlers were told of it."""
         return self._synced.is_set()
 
     async def wait_synced(self) -> None:
@@ -78,7 +78,7 @@ class Informer(Generic[Kind]):
                 self._call(handler.on_add, obj)
 
     def on_change(self, function: Callable[[Kind], None]) -> None:
-        """One function for additions, updates (the new object) and deletions (the last known object)."""
+        """Call the function with each added or updated object, and with the last state of each deleted one."""
         self.add_handler(Handler(function, lambda _old, new: function(new), function))
 
     def get(self, key: str) -> Kind | None:
@@ -163,7 +163,7 @@ class InformerFactory:
         indexers: dict[str, IndexFunction[Kind]] | None = None,
         transform: Transform[Kind] | None = None,
     ) -> Informer[Kind]:
-        """The shared informer of this selection; missing indexes are added.
+        """Return the shared informer of this selection; missing indexes are added.
 
         Only the first caller's `transform` counts.
         """
@@ -184,7 +184,7 @@ class InformerFactory:
         return informer
 
     def find(self, resource: Resource[Kind]) -> Informer[Kind] | None:
-        """The informer of all objects of a resource, if someone asked for it."""
+        """Return the informer of all objects of a resource, if someone asked for it."""
         return self._informers.get((resource, "", "", ""))
 
     def start(self, scope: Scope) -> None:
@@ -195,11 +195,11 @@ class InformerFactory:
                 scope.start(informer.run(), f"informer {informer.resource.group_resource}")
 
     async def wait_synced(self) -> None:
-        """Until every informer made so far has its first list."""
+        """Wait until every informer that was made so far has its first list."""
         await wait_synced(self._informers.values())
 
 
 async def wait_synced(informers: Iterable[Informer[Any]]) -> None:
-    """Until all of them have their first list."""
+    """Wait until all these informers have their first list."""
     for informer in list(informers):
         await informer.wait_synced()

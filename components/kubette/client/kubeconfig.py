@@ -43,10 +43,7 @@ class ClientConfig:
 
 
 def load(path: str = "", context: str = "", master: str = "") -> ClientConfig:
-    """What a component's `--kubeconfig` and `--master` mean: the file if one is named, else the pod's service account.
-
-    Raises KubeconfigError.
-    """
+    """Apply `--kubeconfig` and `--master`. Without a file, use the pod's service account. Raises KubeconfigError."""
     if path:
         return from_file(path, context, master)
     if master:
@@ -55,12 +52,12 @@ def load(path: str = "", context: str = "", master: str = "") -> ClientConfig:
 
 
 def from_file(path: str, context: str = "", master: str = "") -> ClientConfig:
-    """The file's current (or named) context. Raises KubeconfigError."""
+    """Return the file's current (or named) context. Raises KubeconfigError."""
     return from_document(read_document(path), context, master, base=Path(path).absolute().parent)
 
 
 def read_document(path: str) -> dict[str, Any]:
-    """The parsed file. Raises KubeconfigError."""
+    """Return the parsed file. Raises KubeconfigError."""
     try:
         document = config_file.read_document(path)
     except ConfigFileError as error:
@@ -79,7 +76,7 @@ def read_document(path: str) -> dict[str, Any]:
 def from_document(
     document: dict[str, Any], context: str = "", master: str = "", base: Path | None = None
 ) -> ClientConfig:
-    """One context of a parsed kubeconfig."""
+    """Return one context of a parsed kubeconfig."""
     name = context or document.get("current-context") or ""
     entry = _named(document, "contexts", "context", name)
     if entry is None:
@@ -122,9 +119,7 @@ def from_document(
 
 
 def in_cluster(directory: str = SERVICE_ACCOUNT_DIRECTORY, environ: dict[str, str] | None = None) -> ClientConfig:
-    """The configuration of a pod, from its service account's files and the service's environment
-    (rest.InClusterConfig).
-    """
+    """Return a pod's configuration, from its service account and its environment (rest.InClusterConfig)."""
     variables = os.environ if environ is None else environ
     host = variables.get("KUBERNETES_SERVICE_HOST")
     port = variables.get("KUBERNETES_SERVICE_PORT")

@@ -79,12 +79,12 @@ class Observation:
         return self.changed_at + float(self.spec.get("leaseDurationSeconds") or 0)
 
     def may_take(self, identity: str, now: float) -> bool:
-        """Whether `identity` holds it already, nobody does, or its holder was silent for the whole duration."""
+        """Return whether `identity` holds it already, nobody does, or its holder was silent for the whole duration."""
         return self.holder in ("", identity) or self.stale_at <= now
 
 
 def next_spec(old: k8s.LeaseSpec | None, config: Config, wall: float) -> k8s.LeaseSpec:
-    """The lease's spec when `config.identity` takes or renews it."""
+    """Return the lease's spec when `config.identity` takes or renews it."""
     now = timestamps.format_micro_time(wall)
     spec: k8s.LeaseSpec = {
         "holderIdentity": config.identity,
@@ -122,13 +122,11 @@ class LeaderElector:
 
     @property
     def leader(self) -> str:
-        """The identity of the holder as last seen."""
+        """Return the identity of the holder as last seen."""
         return self._observed.holder
 
     def healthy(self, tolerance_s: float = 20.0) -> bool:
-        """False for a leader whose lease ran out longer ago than the tolerance and that still runs (the
-        `leaderElection` health check).
-        """
+        """Return False for a leader that still runs although its lease ended more than `tolerance_s` ago."""
         if not self.is_leader:
             return True
         return self._clock.monotonic() <= self._observed.changed_at + self._config.lease_duration_s + tolerance_s

@@ -33,10 +33,10 @@ class Sink(Protocol[Kind]):
     """What a reflector fills."""
 
     def replace(self, objects: list[Kind]) -> None:
-        """The whole truth, after a list."""
+        """Replace all objects by those of a new list."""
 
     def apply(self, kind: str, obj: Kind) -> None:
-        """One event: ADDED, MODIFIED or DELETED."""
+        """Apply one event, whose kind is ADDED, MODIFIED or DELETED."""
 
 
 class Reflector(Generic[Kind]):
@@ -137,6 +137,6 @@ class Reflector(Generic[Kind]):
 
 
 def _is_too_large(error: ApiError) -> bool:
-    """The server has not reached the revision: it belongs to a history that was taken back."""
+    """Return whether the server has not reached the revision, which happens after a restore of etcd."""
     causes = (error.details or {}).get("causes") or []
     return error.code == 504 and any(cause.get("reason") == "ResourceVersionTooLarge" for cause in causes)

@@ -23,6 +23,6 @@ class RequestMetrics:
         )
 
     def answered(self, host: str, method: str, code: str, seconds: float) -> None:
-        """A request is over, or its response has begun."""
+        """Count a request that is over, or whose response has begun."""
         self._total.inc(code, host, method)
         self._duration.observe(seconds, host, method)

@@ -34,12 +34,12 @@ class Resource(Generic[_Body]):
 
     @property
     def api_version(self) -> str:
-        """As in a body: `v1`, `apps/v1`."""
+        """Return the apiVersion of a body, such as `v1` or `apps/v1`."""
         return f"{self.group}/{self.version}" if self.group else self.version
 
     @property
     def group_resource(self) -> str:
-        """As in messages and metrics: `pods`, `deployments.apps`."""
+        """Return the name in messages and metrics, such as `pods` or `deployments.apps`."""
         return f"{self.resource}.{self.group}" if self.group else self.resource
 
     def carrying(self, body: type[Kind]) -> "Resource[Kind]":
@@ -47,7 +47,7 @@ class Resource(Generic[_Body]):
         return cast("Resource[Kind]", self)
 
     def path(self, namespace: str = "", name: str = "", subresource: str = "") -> str:
-        """The request path; without a namespace a namespaced resource means all namespaces."""
+        """Return the request path; without a namespace a namespaced resource means all namespaces."""
         parts = ["apis", self.group, self.version] if self.group else ["api", self.version]
         if self.namespaced and namespace:
             parts += ["namespaces", quote(namespace, safe="")]

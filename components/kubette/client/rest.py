@@ -80,14 +80,14 @@ class Client:
         self._tokens: TokenSource | None = None
 
     def with_tokens(self, tokens: TokenSource, field_manager: str = "") -> "Client":
-        """A client over the same connections that says who it is by bearer tokens; it needs no closing of its own."""
+        """Return a client that shares these connections and sends bearer tokens. It need not be closed."""
         other = Client(self.config, field_manager=field_manager or self._field_manager, timeout_s=self._timeout_s)
         other._transport = self._transport
         other._tokens = tokens
         return other
 
     def measured(self, metrics: RequestMetrics) -> "Client":
-        """Itself, counting its requests there."""
+        """Count this client's requests in `metrics`, and return the client."""
         self._transport.metrics = metrics
         return self
 
@@ -106,10 +106,7 @@ class Client:
     async def get(
         self, resource: Resource[Kind], namespace: str, name: str, subresource: str = "", **params: str
     ) -> Kind:
-        """One object; `namespace` is "" for a cluster-scoped one.
-
-        `params` are query parameters in upstream's spelling.
-        """
+        """Return one object. `namespace` is empty for a cluster-scoped one, and `params` are query parameters."""
         return cast(Kind, await self.request("GET", resource.path(namespace, name, subresource), params))
 
     async def list(
@@ -124,7 +121,7 @@ class Client:
         continue_token: str = "",
         metadata_only: bool = False,
     ) -> k8s.List[Kind]:
-        """One list answer (`metadata.continue` says whether there is more). Items carry apiVersion and kind."""
+        """Return one page of a list, with apiVersion and kind in its items. `metadata.continue` leads on."""
         params = _selectors(label_selector, field_selector)
         if limit:
             params["limit"] = str(limit)
@@ -150,7 +147,7 @@ class Client:
         field_selector: str = "",
         metadata_only: bool = False,
     ) -> tuple[builtins.list[Kind], str]:
-        """All pages of a consistent list, and the resourceVersion they show.
+        """Return all pages of a consistent list, and the resourceVersion they show.
 
         A continue token that expired (410) starts again, unpaged.
         """
@@ -343,7 +340,7 @@ class Client:
         timeout_s: float = 0,
         accept: str = "",
     ) -> bytes:
-        """The body of the response as it came (`/healthz`, `/metrics`, logs)."""
+        """Return the body of the response as it came (`/healthz`, `/metrics`, logs)."""
         data = (
             None
             if body is None
@@ -387,7 +384,7 @@ class Client:
         idle_timeout_s: float | None = None,
         accept: str = "",
     ) -> aiohttp.ClientResponse:
-        """A response to read as it comes (following logs); the caller closes it.
+        """Return a response to read as it comes (following logs); the caller closes it.
 
         Raises ApiError unless it is a success.
         """
@@ -475,7 +472,7 @@ def _decode_event(line: bytes) -> tuple[str, Any]:
 
 
 def api_error(code: int, raw: bytes, method: str = "") -> ApiError:
-    """The error a response stands for: its Status, or one made from a code and a text (a proxy, an old server)."""
+    """Return the error in a response's Status. Without one, as from a proxy, make it from the code and the text."""
     try:
         body = orjson.loads(raw)
     except orjson.JSONDecodeError:
@@ -497,7 +494,7 @@ def api_error(code: int, raw: bytes, method: str = "") -> ApiError:
 
 
 def _retry_after_s(response: aiohttp.ClientResponse) -> float | None:
-    """How long the server asks to wait before the same request again; None when it does not ask."""
+    """Return how long the server asks to wait before a retry, or None if it does not ask for one."""
     if response.status != 429 and response.status < 500:
         return None
     value = response.headers.get("Retry-After", "")

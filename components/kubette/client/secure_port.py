@@ -1,6 +1,4 @@
-"""A component's secure port: `/healthz`, `/livez`, `/readyz` for everyone, `/metrics` and `/version` for those the API
-server allows.
-"""
+"""Serves a component's secure port. Anybody may ask for its health, and the API server authorizes the rest."""
 
 import contextlib
 import ssl

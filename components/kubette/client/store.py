@@ -31,17 +31,17 @@ IndexFunction = Callable[[Kind], Iterable[str]]
 
 
 def by_namespace(obj: k8s.KubeObject) -> Iterable[str]:
-    """The index that most listers want."""
+    """Return the object's namespace as the value of an index."""
     return (obj["metadata"].get("namespace", ""),)
 
 
 def by_controller_uid(obj: k8s.KubeObject) -> Iterable[str]:
-    """The uid of the controlling owner."""
+    """Return the uid of the controlling owner."""
     return [r["uid"] for r in obj["metadata"].get("ownerReferences") or () if r.get("controller")]
 
 
 def by_node(obj: k8s.Pod) -> Iterable[str]:
-    """The node a pod is bound to."""
+    """Return the node a pod is bound to."""
     name = get_in(obj, "spec", "nodeName")
     return (name,) if name else ()
 
@@ -72,7 +72,7 @@ class Store(Generic[Kind]):
         return [*self._objects.values()]
 
     def by_index(self, index: str, value: str) -> builtins.list[Kind]:
-        """The objects whose index function yields `value`, in the order they came."""
+        """Return the objects whose index function yields `value`, in the order they came."""
         return [self._objects[key] for key in self._indexes[index].get(value, ())]
 
     def add_index(self, name: str, function: IndexFunction[Kind]) -> None:

@@ -12,7 +12,6 @@ import ssl
 import urllib.parse
 from collections.abc import Mapping, Sequence
 from pathlib import Path
-from typing import Any
 
 import aiohttp
 from multidict import CIMultiDict
@@ -54,9 +53,7 @@ class _NotAgain(Exception):
 
 
 async def _once(request: aiohttp.ClientRequest, send: aiohttp.ClientHandlerType) -> aiohttp.ClientResponse:
-    """aiohttp tells of its second try alone: a refused connection or a conflict would hide that the first one was
-    carried out.
-    """
+    """Keep aiohttp from sending a write again. The error of a second try would hide that the first took effect."""
     try:
         return await send(request)
     except (aiohttp.ClientOSError, aiohttp.ServerDisconnectedError) as error:
@@ -126,8 +123,8 @@ def _load_pair(context: ssl.SSLContext, cert: str, key: str) -> None:
         os.close(fd)
 
 
-def _open_socket(address: tuple[Any, ...]) -> socket.socket:
-    """A TCP socket that notices a peer which vanished without a word."""
+def _open_socket(address: aiohttp.AddrInfoType) -> socket.socket:
+    """Return a TCP socket that notices a peer which vanished without a word."""
     family, kind, protocol, _, _ = address
     sock = socket.socket(family, kind, protocol)
     sock.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
@@ -163,7 +160,7 @@ class Transport:
         return self._session
 
     def tls_context(self) -> ssl.SSLContext:
-        """That of the next connection."""
+        """Return the context of the next connection."""
         return self._credentials.context()
 
     async def close(self) -> None:
@@ -182,7 +179,7 @@ class Transport:
         timeout_s: float | None = 30.0,
         idle_timeout_s: float | None = None,
     ) -> aiohttp.ClientResponse:
-        """The response with its body still unread; the caller must release it. Raises TransportError."""
+        """Return the response with its body still unread; the caller must release it. Raises TransportError."""
         url = self.config.server + path
         if params:
             url += ("&" if "?" in path else "?") + urllib.parse.urlencode(
@@ -232,12 +229,12 @@ class Transport:
                 self.metrics.answered(self._host, method, code, SYSTEM_CLOCK.monotonic() - started)
 
     def describe(self, error: BaseException) -> str:
-        """An exception of aiohttp in the words of Go's net/http."""
+        """Describe an exception of aiohttp in the words of Go's net/http."""
         if isinstance(error, asyncio.TimeoutError):
             return "context deadline exceeded (Client.Timeout exceeded while awaiting headers)"
         return error_text.describe(error)
 
 
 def is_definite(error: BaseException) -> bool:
-    """Whether the connection was never made, so that the server cannot have acted."""
+    """Return whether the connection was never made, so that the server cannot have acted."""
     return isinstance(error, (aiohttp.ClientConnectorError, aiohttp.ConnectionTimeoutError))

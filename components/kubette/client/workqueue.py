@@ -35,7 +35,7 @@ class WorkQueue:
 
     @property
     def idle(self) -> bool:
-        """Nothing ready, nothing in work (delayed keys do not count)."""
+        """Return whether no key is ready or in work. Delayed keys do not count."""
         return not self._queue and not self._processing
 
     def add(self, key: str) -> None:
@@ -70,7 +70,7 @@ class WorkQueue:
         return self._failures.get(key, 0)
 
     def forget(self, key: str) -> None:
-        """The key is well again: its next failure backs off from the start."""
+        """Reset the key's back-off after a success."""
         self._failures.pop(key, None)
 
     def advance(self, now: float) -> None:

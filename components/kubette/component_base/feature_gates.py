@@ -22,9 +22,7 @@ DEPRECATED = "DEPRECATED"
 
 
 class Stage(NamedTuple):
-    """From which minor line on a feature is how mature, and whether it is on when nobody says otherwise; one that is
-    locked stays as it is.
-    """
+    """A feature's maturity and default from some minor release on. A locked default cannot be changed."""
 
     since: int
     maturity: str
@@ -92,7 +90,7 @@ _GROUPS = {"AllAlpha": Stage(0, ALPHA, False), "AllBeta": Stage(0, BETA, False)}
 
 
 def reached(release: str) -> dict[str, Stage]:
-    """The gates of a release such as `v1.37.0`, and how far they are.
+    """Return the gates of a release such as `v1.37.0`, and how far they are.
 
     Features go on to their next stage late in the making of a minor: its alpha releases have them as the minor before.
     So what is new in a minor is off in its alpha releases and on from its first beta.
@@ -191,10 +189,7 @@ class FeatureGates:
 
 
 def parse(text: str) -> dict[str, bool]:
-    """`WatchList=false,AllAlpha=true`.
-
-    Control planes may be told whose gates they are: `kube:WatchList=false`. Raises ValueError in upstream's words.
-    """
+    """Parse `WatchList=false,AllAlpha=true` or `kube:WatchList=false`. Raises ValueError in upstream's words."""
     found = {}
     for part in filter(None, text.split(",")):
         name, separator, value = (word.strip() for word in part.removeprefix("kube:").partition("="))

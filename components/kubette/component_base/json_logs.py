@@ -11,7 +11,7 @@ from kubette.stdx.clock import SYSTEM_CLOCK
 class JsonSink:
     """A `logs.Sink` that writes to standard error."""
 
-    def write(self, severity: str, name: str, message: str, pairs: dict[str, Any], depth: int) -> None:
+    def write(self, severity: str, name: str, message: str, pairs: dict[str, object], depth: int) -> None:
         line: dict[str, Any] = {
             "ts": SYSTEM_CLOCK.wall() * 1000,
             "caller": "/".join(name.split(".")[-2:]) + ".py",

@@ -10,7 +10,7 @@ import os
 import sys
 import time
 import traceback
-from typing import Any, Protocol
+from typing import Protocol
 
 from kubette.stdx.clock import SYSTEM_CLOCK
 
@@ -24,7 +24,7 @@ class Sink(Protocol):
     `severity` is D, I, W or E; `depth` frames up is who logs.
     """
 
-    def write(self, severity: str, name: str, message: str, pairs: dict[str, Any], depth: int) -> None: ...
+    def write(self, severity: str, name: str, message: str, pairs: dict[str, object], depth: int) -> None: ...
 
 
 def set_sink(sink: Sink | None) -> None:
@@ -34,7 +34,7 @@ def set_sink(sink: Sink | None) -> None:
 
 
 def set_format(name: str) -> None:
-    """What `--logging-format` means. Raises ValueError for a format that does not exist."""
+    """Apply `--logging-format`. Raises ValueError for a format that does not exist."""
     if name == "json":
         from kubette.component_base.json_logs import JsonSink
 
@@ -44,17 +44,17 @@ def set_format(name: str) -> None:
 
 
 def set_verbosity(level: int) -> None:
-    """What `-v` means: `log.v(n, ...)` is written when n <= level."""
+    """Apply `-v`, so that `log.v(n, ...)` is written when n <= level."""
     global _threshold
     _threshold = level
 
 
 def is_verbose(level: int) -> bool:
-    """Whether `log.v(level, ...)` is written."""
+    """Return whether `log.v(level, ...)` is written."""
     return level <= _threshold
 
 
-def _in_words(pairs: dict[str, Any]) -> dict[str, Any]:
+def _in_words(pairs: dict[str, object]) -> dict[str, object]:
     """Replace each exception by its text. That of a bug also gets the key `exception`, which the doctor looks for."""
     if not any(key == "err" or isinstance(value, BaseException) for key, value in pairs.items()):
         return pairs
@@ -71,7 +71,7 @@ def _in_words(pairs: dict[str, Any]) -> dict[str, Any]:
     return shown
 
 
-def _quote(value: Any) -> str:
+def _quote(value: object) -> str:
     if isinstance(value, str):
         return '"' + value.replace("\\", "\\\\").replace('"', '\\"').replace("\n", "\\n") + '"'
     if isinstance(value, bool):
@@ -84,31 +84,31 @@ class Logger:
 
     __slots__ = ("_bound", "_name")
 
-    def __init__(self, name: str, bound: dict[str, Any] | None = None) -> None:
+    def __init__(self, name: str, bound: dict[str, object] | None = None) -> None:
         self._name = name
         self._bound = bound or {}
 
-    def bind(self, **pairs: Any) -> "Logger":
-        """A logger that adds these pairs to every line."""
+    def bind(self, **pairs: object) -> "Logger":
+        """Return a logger that adds these pairs to every line."""
         return Logger(self._name, {**self._bound, **pairs})
 
-    def info(self, message: str, **pairs: Any) -> None:
+    def info(self, message: str, **pairs: object) -> None:
         self._write("I", message, pairs)
 
-    def v(self, level: int, message: str, **pairs: Any) -> None:
+    def v(self, level: int, message: str, **pairs: object) -> None:
         if level <= _threshold:
             self._write("D", message, pairs)
 
-    def warning(self, message: str, **pairs: Any) -> None:
+    def warning(self, message: str, **pairs: object) -> None:
         self._write("W", message, pairs)
 
-    def error(self, message: str, err: BaseException | str | None = None, **pairs: Any) -> None:
-        """`err` is shown as klog shows it; at -v=6 its traceback follows."""
+    def error(self, message: str, err: BaseException | str | None = None, **pairs: object) -> None:
+        """Log an error as klog does. From -v=6 on, the traceback of `err` follows."""
         self._write("E", message, {"err": err, **pairs} if err is not None else pairs)
         if isinstance(err, BaseException) and _threshold >= 6:
             traceback.print_exception(err, file=sys.stderr)
 
-    def _write(self, severity: str, message: str, pairs: dict[str, Any]) -> None:
+    def _write(self, severity: str, message: str, pairs: dict[str, object]) -> None:
         if self._bound:
             pairs = {**self._bound, **pairs}
         pairs = _in_words(pairs)
@@ -119,7 +119,7 @@ class Logger:
         self.line("I" if severity == "D" else severity, f'"{message}"{text}')
 
     def line(self, severity: str, text: str, level: int = 0) -> None:
-        """The text as it is behind klog's head, from `-v` of `level` on: what upstream's commands tell a person."""
+        """Log plain text after klog's header if `-v` is at least `level`, as upstream's commands do."""
         if level > _threshold:
             return
         now = SYSTEM_CLOCK.wall()
@@ -133,5 +133,5 @@ class Logger:
 
 
 def logger(name: str) -> Logger:
-    """The logger of a module; pass `__name__`."""
+    """Return the logger of the module whose `__name__` this is."""
     return Logger(name)

@@ -39,10 +39,7 @@ def set_title(program: str, argv: Sequence[str]) -> None:
 
 
 def collect_seldom() -> None:
-    """For a program that holds the objects of a cluster.
-
-    At Python's 700 the collector walks over all of them again and again while they become more.
-    """
+    """Raise the garbage collector's threshold. The default would walk a growing cache again and again."""
     gc.set_threshold(NEW_OBJECTS_BETWEEN_COLLECTIONS)
 
 
@@ -113,7 +110,7 @@ def run_loop(work: Any) -> Any:
         return runner.run(work)
 
 
-def _report_loop_error(loop: asyncio.AbstractEventLoop, context: dict[str, Any]) -> None:
+def _report_loop_error(loop: asyncio.AbstractEventLoop, context: dict[str, object]) -> None:
     """uvloop prints a traceback for each TLS connection that closes while it has something to write."""
     if context.get("message") == "Fatal error on SSL protocol" and "closed" in str(context.get("exception")):
         log.v(2, "A TLS connection closed before its data was written")
@@ -124,7 +121,7 @@ def _report_loop_error(loop: asyncio.AbstractEventLoop, context: dict[str, Any])
 async def _serve_until_signal(
     serve: Callable[[flags.OptionsT], Awaitable[None]], options: flags.OptionsT
 ) -> signal.Signals | None:
-    """The signal, if that was the end of it."""
+    """Serve, and return the signal that has ended the serving, if there was one."""
     task = asyncio.current_task()
     assert task is not None
     received: signal.Signals | None = None

@@ -25,7 +25,7 @@ def go_platform() -> str:
 
 
 def git_version() -> str:
-    """For instance `v1.37.0`."""
+    """Return this process's release, such as `v1.37.0`."""
     return os.environ.get(VARIABLE) or installed(os.path.basename(sys.argv[0]))
 
 
@@ -42,7 +42,7 @@ def report_as(text: str) -> None:
 
 @functools.cache  # A running process stays what it was started as, whatever is installed meanwhile.
 def installed(program: str, directory: str = RELEASES_DIRECTORY) -> str:
-    """Which release a program of this machine would be if it were started now."""
+    """Return which release a program of this machine would be if it were started now."""
     for name in (program, "default"):
         try:
             with open(f"{directory}/{name}") as file:
@@ -53,13 +53,13 @@ def installed(program: str, directory: str = RELEASES_DIRECTORY) -> str:
 
 
 def major_minor() -> tuple[int, int]:
-    """For instance `(1, 37)`."""
+    """Return this process's minor release, such as `(1, 37)`."""
     major, minor = git_version().lstrip("v").split(".")[:2]
     return int(major), int(minor)
 
 
 def version_info() -> dict[str, str]:
-    """The body of `/version` (apimachinery's version.Info)."""
+    """Return the body of `/version` (apimachinery's version.Info)."""
     major, minor = major_minor()
     return {
         "major": str(major),

@@ -11,7 +11,7 @@ import tempfile
 from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path
-from typing import IO, Any
+from typing import IO
 
 from kubette.oci import layers, manifests, reference, store, streams
 from kubette.oci.errors import ImageError
@@ -114,7 +114,7 @@ def _images(files: _Tar | _Folder) -> list[Packed]:
     return found
 
 
-def _of_docker(files: _Tar | _Folder, entry: Any, platform: str) -> Packed:
+def _of_docker(files: _Tar | _Folder, entry: object, platform: str) -> Packed:
     sources = [_source(files, str(name), "") for name in manifests.member(entry, "Layers", list)]
     written = _read(files, manifests.member(entry, "Config", str))
     configuration = manifests.configuration(written, platform, len(sources))
@@ -123,7 +123,7 @@ def _of_docker(files: _Tar | _Folder, entry: Any, platform: str) -> Packed:
     )
 
 
-def _of_layout(files: _Tar | _Folder, entry: Any, platform: str) -> Packed:
+def _of_layout(files: _Tar | _Folder, entry: object, platform: str) -> Packed:
     def document(digest: str) -> bytes:
         return manifests.verified(_read(files, _blob_path(digest)), digest)
 

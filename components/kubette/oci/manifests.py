@@ -115,7 +115,7 @@ def descend(content: bytes, platform: str, fetch: Callable[[str], bytes]) -> tup
     raise ImageError(f"indexes are nested more than {NESTING_MAX} deep")
 
 
-def _choose(entries: list[Any], platform: str) -> str:
+def _choose(entries: list[object], platform: str) -> str:
     offered = [(member(entry, "platform", dict), blob(entry).digest) for entry in entries]
     fitting = [(named, digest) for named, digest in offered if not named or _platform(named) == platform]
     if not fitting:

@@ -59,7 +59,7 @@ def load_all(content: str | bytes, strict: bool = False) -> list[Any]:
     return [_value(each, strict) for each in documents(content)]
 
 
-def _value(document: Document, strict: bool) -> Any:
+def _value(document: Document, strict: bool) -> object:
     if strict and document.repeated:
         raise YamlError("yaml: unmarshal errors:\n  " + "\n  ".join(document.repeated))
     return document.value
@@ -96,16 +96,16 @@ def documents(content: str | bytes) -> Iterator[Document]:
         raise YamlError("yaml: exceeded max depth") from None
 
 
-def _json(text: str) -> Any:
+def _json(text: str) -> object:
     """JSON has escapes that YAML 1.1 has not. Raises ValueError for a repeated key, too."""
 
-    def pairs(items: list[tuple[str, Any]]) -> dict[str, Any]:
+    def pairs(items: list[tuple[str, object]]) -> dict[str, object]:
         made = dict(items)
         if len(made) != len(items):
             raise ValueError("a key is repeated")
         return made
 
-    def refuse(word: str) -> Any:
+    def refuse(word: str) -> object:
         raise ValueError(word)
 
     try:
@@ -125,7 +125,7 @@ def _loader() -> Any:
     import yaml
 
     class Loader(getattr(yaml, "CSafeLoader", yaml.SafeLoader)):  # type: ignore[misc]
-        def resolve(self, kind: Any, value: Any, implicit: Any) -> str:
+        def resolve(self, kind: object, value: object, implicit: object) -> str:
             if kind is yaml.ScalarNode:
                 return _PLAIN if implicit[0] else _TAG + "str"
             return _TAG + ("seq" if kind is yaml.SequenceNode else "map")
@@ -170,7 +170,7 @@ class _Construction:
             made.update(one)
 
 
-def _key(key: Any) -> str:
+def _key(key: object) -> str:
     if isinstance(key, str):
         return key
     if key is None:
@@ -180,7 +180,7 @@ def _key(key: Any) -> str:
     return json.dumps(key)
 
 
-def _scalar(text: str) -> Any:
+def _scalar(text: str) -> object:
     """A scalar without quotes (go-yaml v2, resolve.go). Raises YamlError for a number that JSON cannot say."""
     if text in _WORDS:
         return _WORDS[text]
@@ -206,7 +206,7 @@ def _number(value: int | float) -> int | float:
     return int(value) if -(2**63) <= value < 2**63 and value == int(value) else float(value)
 
 
-def _tagged(tag: str, text: str) -> Any:
+def _tagged(tag: str, text: str) -> object:
     """A scalar with a tag, or in quotes. Raises YamlError for one that is not what its tag says."""
     name = tag.removeprefix(_TAG)
     if name == "binary":
@@ -226,7 +226,7 @@ def _tagged(tag: str, text: str) -> Any:
     return value
 
 
-def dump(document: Any) -> str:
+def dump(document: object) -> str:
     """Keys in order, and Go's quotes: `""` and `"0"` where a word could be taken for something else."""
     import yaml
 
@@ -240,10 +240,10 @@ def _dumper() -> Any:
     tag = "tag:yaml.org,2002:str"
 
     class Dumper(getattr(yaml, "CSafeDumper", yaml.SafeDumper)):  # type: ignore[misc]
-        def ignore_aliases(self, data: Any) -> bool:
+        def ignore_aliases(self, data: object) -> bool:
             return True
 
-        def text(self, text: str) -> Any:
+        def text(self, text: str) -> object:
             could_be_other = self.resolve(yaml.ScalarNode, text, (True, False)) != tag
             return self.represent_scalar(tag, text, style="|" if "\n" in text else '"' if could_be_other else None)
 

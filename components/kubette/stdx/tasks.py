@@ -7,7 +7,9 @@ when its block is left, and wraps what they raise in a group, which no `except S
 
 import asyncio
 from collections.abc import Awaitable, Callable, Coroutine, Iterable
-from typing import Any
+from typing import TypeVar
+
+T = TypeVar("T")
 
 
 class Scope:
@@ -21,8 +23,8 @@ class Scope:
 
     def __init__(self, report: Callable[[BaseException], None] | None = None) -> None:
         self._report = report
-        self._tasks: set[asyncio.Task[Any]] = set()
-        self._owner: asyncio.Task[Any] | None = None  # who is inside the block
+        self._tasks: set[asyncio.Task[object]] = set()
+        self._owner: asyncio.Task[object] | None = None  # who is inside the block
         self._failure: BaseException | None = None
         self._failed = asyncio.Event()
         self._waiters = 0
@@ -41,14 +43,14 @@ class Scope:
         if self._failure is not None and is_ours and kind in (None, asyncio.CancelledError):
             raise self._failure
 
-    def start(self, work: Coroutine[Any, Any, Any], name: str = "") -> asyncio.Task[Any]:
+    def start(self, work: Coroutine[object, None, T], name: str = "") -> asyncio.Task[T]:
         """Start `work` as a task of this scope; the scope keeps the only strong reference that is needed."""
         task = asyncio.get_running_loop().create_task(work, name=name or None)
         self._tasks.add(task)
         task.add_done_callback(self._done)
         return task
 
-    def _done(self, task: asyncio.Task[Any]) -> None:
+    def _done(self, task: asyncio.Task[object]) -> None:
         self._tasks.discard(task)
         error = None if task.cancelled() else task.exception()
         if error is None or self._failure is not None:
@@ -90,7 +92,7 @@ async def together(works: Iterable[Awaitable[object]]) -> None:
             raise outcome
 
 
-async def uninterrupted(work: Coroutine[Any, Any, object]) -> None:
+async def uninterrupted(work: Coroutine[object, None, object]) -> None:
     """Run `work` to its end. If the caller is cancelled meanwhile, the cancellation is raised afterwards."""
     task = asyncio.get_running_loop().create_task(work)
     try:

@@ -211,7 +211,7 @@ class FlagSet:
         self.undeclared = None
 
     def keep(self, names: Collection[str]) -> None:
-        """Of the flags so far only these can be given."""
+        """Drop all flags that were added so far, except these."""
         self.withheld += [flag for name, flag in self.flags.items() if name not in names]
         self.flags = {name: flag for name, flag in self.flags.items() if name in names}
 
@@ -231,31 +231,33 @@ class FlagSet:
     def int(self, name: str, default: int = 0, help: str = "", shorthand: str = "") -> None:
         self._add(Flag(name, "int", default, help, parse_int, shorthand))
 
-    def custom(self, name: str, default: Any, parse: Callable[[str], Any], help: str = "", kind: str = "value") -> None:
-        """A flag with a form of its own; `parse` raises ValueError. Repeating one whose value is a dict merges."""
+    def custom(
+        self, name: str, default: object, parse: Callable[[str], object], help: str = "", kind: str = "value"
+    ) -> None:
+        """Add a flag whose `parse` raises ValueError for a bad value. If its value is a dict, repeating it merges."""
         self._add(Flag(name, kind, default, help, parse, appends=isinstance(default, dict)))
 
     def number(self, name: str, default: float = 0.0, help: str = "") -> None:
         self._add(Flag(name, "float", default, help, parse_float))
 
     def duration(self, name: str, default_s: float = 0.0, help: str = "") -> None:
-        """A Go duration (`1m30s`); the value is in seconds."""
+        """Add a Go duration (`1m30s`); the value is in seconds."""
         self._add(Flag(name, "duration", default_s, help, parse_duration))
 
     def strings(self, name: str, default: Sequence[str] = (), help: str = "") -> None:
-        """A comma-separated list; repeating the flag appends."""
+        """Add a comma-separated list; repeating the flag appends."""
         self._add(Flag(name, "strings", list(default), help, _parse_slice, appends=True))
 
     def array(self, name: str, help: str = "") -> None:
-        """A flag that may be repeated, and whose values may contain commas. An empty value adds nothing."""
+        """Add a flag that may be repeated, and whose values may contain commas. An empty value adds nothing."""
         self._add(Flag(name, "stringArray", [], help, lambda text: [text] if text else [], appends=True))
 
     def mapping(self, name: str, default: dict[str, str] | None = None, help: str = "") -> None:
-        """`key=value` pairs, comma-separated; repeating the flag merges."""
+        """Add `key=value` pairs, comma-separated; repeating the flag merges."""
         self._add(Flag(name, "mapStringString", dict(default or {}), help, parse_map, appends=True))
 
     def configuration_map(self, name: str, help: str = "") -> None:
-        """As `mapping`, where `key` alone will do."""
+        """Add a flag like `mapping`, which also takes a `key` without a value."""
         self._add(Flag(name, "mapStringString", {}, help, partial(parse_map, are_values_optional=True), appends=True))
 
     def set_default(self, name: str, default: object) -> None:
@@ -267,12 +269,12 @@ class FlagSet:
         self.flags[name].deprecated = message
 
     def remove(self, name: str, message: str) -> None:
-        """A flag that upstream had once: unit files that are older than that still start. It is in no help text."""
+        """Add a flag that upstream had once: unit files that are older than that still start. It is in no help text."""
         self.deprecate(name, message)
         self.flags[name].is_hidden = True
 
     def rename(self, old: str, new: str, message: str) -> None:
-        """The removed name of a flag."""
+        """Keep the old name of a flag working."""
         self._add(replace(self.flags[new], name=old, means=new))
         self.remove(old, message)
 
@@ -393,7 +395,7 @@ class FlagSet:
         setattr(options, flag.dest, parsed)
 
     def usage(self) -> str:
-        """The text of `--help`, in the layout of cobra and pflag."""
+        """Return the text of `--help`, in the layout of cobra and pflag."""
         return "\n".join(
             [
                 self.description,
@@ -407,7 +409,7 @@ class FlagSet:
         )
 
     def lines(self, help_text: str = "") -> list[str]:
-        """A line for each flag, in columns, by name; `help_text` is that of -h, where there is one."""
+        """Return a line for each flag, sorted by name. `help_text` describes -h, if the program has that flag."""
         self.complete()
         shown = [
             (flag.name, flag.shorthand, _kind(flag), flag.help + _default(flag))
@@ -429,7 +431,7 @@ _HELP = Flag("help", "bool", False, "", parse_bool, "h")
 _VERSION = Flag("version", "bool", False, "", parse_bool)
 
 
-def _value_of(flag: Flag, text: str, is_go_flag: bool = False) -> Any:
+def _value_of(flag: Flag, text: str, is_go_flag: bool = False) -> object:
     try:
         return flag.parse(text)
     except ValueError as error:
@@ -444,7 +446,7 @@ def _kind(flag: Flag) -> str:
 
 
 def _default(flag: Flag) -> str:
-    """What pflag says of a default: nothing of an empty one."""
+    """Return the default as pflag's help shows it. An empty default is not shown."""
     value = flag.default
     if value in ("", [], (), {}, 0, 0.0, False, None):
         return ""
@@ -461,7 +463,7 @@ def _default(flag: Flag) -> str:
 
 
 def _in_gos_words(flag: Flag, value: str, error: ValueError) -> str:
-    """What Go's own flag package says of a value: it keeps the cause of its built-in kinds to itself."""
+    """Return the error of Go's own flag package, which hides the cause for its built-in kinds."""
     is_malformed = str(error).startswith(("strconv.", "time: "))
     if flag.kind == "bool" and is_malformed:
         return f'invalid boolean value "{value}" for -{flag.name}: parse error'

@@ -181,5 +181,5 @@ to your powershell profile.""",
 
 
 def explanation(shell: str, name: str) -> str:
-    """The DESCRIPTION of `help completion SHELL`."""
+    """Return the DESCRIPTION of `help completion SHELL`."""
     return _EXPLANATIONS[shell].replace("@NAME@", name)

@@ -15,9 +15,7 @@ log = logs.logger(__name__)
 
 
 class ConfigFileError(Exception):
-    """`/etc/x.yaml: yaml: line 3: …`, or `open /etc/x.yaml: no such file or directory`; `cause` is the same without the
-    file where the caller names it.
-    """
+    """A file cannot be read or parsed. The message names the file, and `cause` is for callers that name it too."""
 
     def __init__(self, path: str | Path, cause: str, is_unreadable: bool = False) -> None:
         super().__init__(cause if is_unreadable else f"{path}: {cause}")
@@ -44,15 +42,12 @@ def read_text(path: str | Path) -> str:
 
 
 def read_document(path: str | Path, strict: bool = False) -> Any:
-    """What a YAML or JSON file says; None for an empty one.
-
-    With `strict` a key given twice is a mistake. Raises ConfigFileError.
-    """
+    """Return a YAML or JSON file's document, or None. `strict` refuses repeated keys. Raises ConfigFileError."""
     return parse_document(read_bytes(path), path, strict)
 
 
 def parse_document(content: bytes | str, path: str | Path, strict: bool = False) -> Any:
-    """The same of a file that has been read. Raises ConfigFileError."""
+    """Do the same as `read_document` for content that has already been read."""
     found = go_yaml.documents(content)
     try:
         first = next(found, None)

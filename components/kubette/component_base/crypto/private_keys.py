@@ -14,9 +14,7 @@ _PROBE = b"does this key sign?"
 
 
 def load(pem: bytes) -> "PrivateKeyTypes":
-    """Raises ValueError for what is not a key in PEM, for one under a password,
-    and for one whose signatures are wrong.
-    """
+    """Parse a key in PEM. Raises ValueError if it is malformed, has a password or makes wrong signatures."""
     from cryptography.exceptions import InvalidSignature
     from cryptography.hazmat.primitives import hashes, serialization
     from cryptography.hazmat.primitives.asymmetric import padding, rsa

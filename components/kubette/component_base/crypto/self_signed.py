@@ -1,6 +1,4 @@
-"""A certificate for a server that was given none (upstream's MaybeDefaultWithSelfSignedCerts):
-self-signed, its own CA.
-"""
+"""Makes a self-signed certificate for a server that has none (upstream: MaybeDefaultWithSelfSignedCerts)."""
 
 import datetime
 import ipaddress
@@ -22,7 +20,7 @@ YEAR = datetime.timedelta(days=365)
 
 
 def make(hosts: Sequence[str], years: int = 1) -> tuple[bytes, bytes]:
-    """(certificate, key) as PEM text for these names and addresses; the first names it."""
+    """Return a certificate and its key in PEM for these names and addresses. The first is its common name."""
     key = ec.generate_private_key(ec.SECP256R1())
     now = utc_now()
     name = x509.Name([x509.NameAttribute(NameOID.COMMON_NAME, f"{hosts[0]}@{int(now.timestamp())}")])
@@ -52,7 +50,7 @@ def make(hosts: Sequence[str], years: int = 1) -> tuple[bytes, bytes]:
 
 
 def server_context(bind_address: str) -> ssl.SSLContext:
-    """A server's context with a fresh certificate; the key never touches a disk."""
+    """Return a server's context with a fresh certificate; the key never touches a disk."""
     context = tls.Context(ssl.PROTOCOL_TLS_SERVER)
     context.minimum_version = ssl.TLSVersion.TLSv1_2
     host = socket.gethostname() if bind_address in ("", "0.0.0.0", "::") else bind_address

@@ -1,6 +1,4 @@
-"""TLS contexts as upstream's servers and clients build them (TLS 1.2 and later), reloaded when a certificate file
-changes.
-"""
+"""Builds TLS contexts as upstream's programs do, and reloads them when a certificate file changes."""
 
 import os
 import re
@@ -43,7 +41,7 @@ class Connection(ssl.SSLObject):
 
 
 class Context(ssl.SSLContext):
-    """Its connections in the event loop follow the cluster's clock, and it prefers Go's key exchanges."""
+    """A context that prefers Go's key exchanges, and checks dates by the cluster's clock in the event loop."""
 
     sslobject_class = Connection
 
@@ -77,7 +75,7 @@ def _load(context: ssl.SSLContext, cert_file: str, key_file: str) -> None:
 
 
 def _pair_problem(error: OSError, cert_file: str, key_file: str) -> str:
-    """What Go's crypto/tls says of files that OpenSSL refuses."""
+    """Return what Go's crypto/tls says of files that OpenSSL refuses."""
     if not isinstance(error, ssl.SSLError):
         return str(error)
     if error.reason == "KEY_VALUES_MISMATCH":
@@ -141,9 +139,9 @@ def server_context(
     min_version: str = "",
     cipher_suites: Iterable[str] = (),
 ) -> ssl.SSLContext:
-    """A server's context; with `client_ca_file` a client's certificate is verified if it sends one (or must send one).
+    """Return a server's context. With `client_ca_file`, it verifies the certificates that clients send.
 
-    The last two by Go's names.
+    The TLS version and the cipher suites have Go's names.
     """
     context = Context(ssl.PROTOCOL_TLS_SERVER)
     restrict(context, min_version, cipher_suites)
@@ -155,7 +153,7 @@ def server_context(
 
 
 def trusting(ca_file: str = "") -> ssl.SSLContext:
-    """A client that trusts this CA, or the system's, and verifies as Go does. Raises OSError.
+    """Return a client that trusts this CA, or the system's, and verifies as Go does. Raises OSError.
 
     `ssl.create_default_context` also wants key identifiers, since Python 3.13; many a certificate that was made by hand
     has none.
@@ -177,7 +175,7 @@ def client_context(
     ca_data: str = "",
     kind: type[Context] = Context,
 ) -> ssl.SSLContext:
-    """A client's context. `ca_data` is PEM text; without any CA the system's are used."""
+    """Return a client's context. `ca_data` is PEM text; without any CA the system's are used."""
     context = kind(ssl.PROTOCOL_TLS_CLIENT)
     context.minimum_version = ssl.TLSVersion.TLSv1_2
     if not verify:

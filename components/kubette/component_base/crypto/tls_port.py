@@ -10,7 +10,6 @@ import contextlib
 import socket
 import ssl
 from collections.abc import AsyncIterator, Callable, Coroutine
-from typing import Any
 
 from kubette.component_base import logs
 from kubette.stdx.tasks import Scope
@@ -29,9 +28,9 @@ CurrentContext = Callable[[], ssl.SSLContext]
 
 
 class Handshakes:
-    """Those of one port that are under way.
+    """The unfinished handshakes of one port.
 
-    The oldest makes room: if the newest were refused, silent connections would keep everybody out.
+    The oldest makes room. If the newest were refused, silent connections would keep everybody out.
     """
 
     def __init__(self, scope: Scope) -> None:
@@ -42,7 +41,7 @@ class Handshakes:
     def is_full(self) -> bool:
         return len(self._pending) >= HANDSHAKES_MAX
 
-    def start(self, connection: socket.socket, greeting: Coroutine[Any, Any, None]) -> None:
+    def start(self, connection: socket.socket, greeting: Coroutine[object, None, None]) -> None:
         """`connection` is closed when `greeting` has ended, unless that has given it to `secure`."""
         if self.is_full:
             oldest = next(iter(self._pending))
@@ -59,7 +58,7 @@ class Handshakes:
 
 
 async def secure(connection: socket.socket, new_protocol: NewProtocol, context: ssl.SSLContext) -> None:
-    """The handshake; the connection is the protocol's from then on, or closed. Raises OSError, RuntimeError."""
+    """Shake hands and give the connection to the protocol, or close it. Raises OSError or RuntimeError."""
     handed_over = socket.socket(fileno=connection.detach())
     await asyncio.get_running_loop().connect_accepted_socket(
         new_protocol, handed_over, ssl=context, ssl_handshake_timeout=HANDSHAKE_TIMEOUT_S

@@ -18,7 +18,7 @@ SESSION_LIFE_S = 5.0
 
 
 class Context(tls.Context):
-    """For the connections to one server."""
+    """A context for the connections to one server."""
 
     def __init__(self, protocol: int) -> None:
         super().__init__(protocol)

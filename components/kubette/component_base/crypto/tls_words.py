@@ -31,7 +31,7 @@ _VERIFY_FAILURES = {
 
 
 def out_of_date(now: float, begin: float, end: float) -> ssl.SSLCertVerificationError:
-    """The refusal of a certificate that holds from `begin` to `end`."""
+    """Return the refusal of a certificate that holds from `begin` to `end`."""
     side, limit = ("before", begin) if now < begin else ("after", end)
     current = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(now))
     passed = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(limit))
@@ -44,7 +44,7 @@ def out_of_date(now: float, begin: float, end: float) -> ssl.SSLCertVerification
 
 
 def handshake_failure(error: ssl.SSLError) -> str:
-    """Why a handshake failed."""
+    """Return why a handshake failed."""
     if isinstance(error, ssl.SSLCertVerificationError):
         return "tls: failed to verify certificate: " + _VERIFY_FAILURES.get(
             error.verify_code, f"x509: {error.verify_message}"

@@ -22,7 +22,7 @@ class HealthLine:
     async def get(
         self, address: tuple[str, int], tls: ssl.SSLContext | None, target: str, headers: Mapping[str, str]
     ) -> tuple[http1.AnswerHead, bytes]:
-        """The head and the beginning of the body.
+        """Return the head and the beginning of the body.
 
         Raises OSError and ProtocolError, always those of a new connection; the caller sets the time limit.
         """

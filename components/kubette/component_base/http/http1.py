@@ -20,17 +20,17 @@ Headers = Sequence[tuple[str, str]]
 
 
 class ProtocolError(ValueError):
-    """What came, or was to be sent, is no HTTP; or it ended too early."""
+    """A message is not valid HTTP, or has ended too early."""
 
 
 @dataclass(frozen=True, slots=True)
 class Head:
-    """Of a request or a response."""
+    """The headers of a request or a response."""
 
     headers: Headers
 
     def get(self, name: str) -> str:
-        """By its name in lower case; repeated ones are joined by commas."""
+        """Return a header by its name in lower case. Repeated headers are joined by commas."""
         return ",".join(value for each, value in self.headers if each.lower() == name)
 
     def listed(self, name: str) -> list[str]:
@@ -52,7 +52,9 @@ class AnswerHead(Head):
 class _Side:
     """One request and its response. Methods raise OSError and ProtocolError; the caller sets the time limit."""
 
-    def __init__(self, role: Any, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+    def __init__(
+        self, role: type[h11.CLIENT | h11.SERVER], reader: asyncio.StreamReader, writer: asyncio.StreamWriter
+    ) -> None:
         self.reader = reader
         self.writer = writer
         self._http = h11.Connection(role, HEAD_BYTES_MAX)
@@ -64,7 +66,7 @@ class _Side:
             raise ProtocolError(str(error)) from None
 
     async def read(self) -> bytes:
-        """The next piece of the other side's body; empty at its end."""
+        """Return the next piece of the peer's body, which is empty at the end."""
         while self._http.their_state is h11.SEND_BODY:
             event = self._next_nowait()
             if event is h11.NEED_DATA:
@@ -77,7 +79,7 @@ class _Side:
         return b""
 
     async def read_beginning(self, bytes_max: int) -> bytes:
-        """The body, as far as it arrives and is wanted."""
+        """Return as much of the body as arrives, up to the limit."""
         body = b""
         with contextlib.suppress(OSError, ProtocolError):
             while len(body) < bytes_max and (data := await self.read()):
@@ -99,7 +101,7 @@ class Asking(_Side):
         transports.write(self.writer, head)
 
     async def write(self, data: bytes) -> None:
-        """A piece of the body that the headers have announced."""
+        """Send a piece of the body that the headers have announced."""
         transports.write(self.writer, self._http.send(h11.Data(data)))
         await self.writer.drain()
 
@@ -128,9 +130,7 @@ class Asking(_Side):
         return await self.answer()
 
     def may_ask_again(self) -> bool:
-        """Whether the response was read to its end and neither side wants to close;
-        if so the next request may begin.
-        """
+        """Return whether the response is over and both sides keep the connection. If so, begin the next request."""
         if self._http.our_state is not h11.DONE or self._http.their_state is not h11.DONE:
             return False
         self._http.start_next_cycle()
@@ -153,7 +153,7 @@ class Answering(_Side):
         return RequestHead(_decoded(event), event.method.decode(), event.target.decode())
 
     async def answer(self, status: int, headers: Iterable[tuple[str, str]], body: bytes = b"") -> None:
-        """The whole response; after a 101 the connection is the caller's."""
+        """Send a whole response. After a 101, the connection belongs to the caller."""
         kind = h11.InformationalResponse if status < 200 else h11.Response
         head = self._http.send(
             kind(status_code=status, headers=_encoded(headers), reason=http.HTTPStatus(status).phrase)
@@ -166,5 +166,5 @@ def _encoded(headers: Iterable[tuple[str, str]]) -> list[tuple[bytes, bytes]]:
     return [(name.encode(), value.strip().encode(errors="surrogateescape")) for name, value in headers]
 
 
-def _decoded(event: Any) -> Headers:
+def _decoded(event: h11.Request | h11.Response | h11.InformationalResponse) -> Headers:
     return [(name.decode(), value.decode(errors="replace")) for name, value in event.headers.raw_items()]

@@ -1,6 +1,4 @@
-"""One way to listen: an aiohttp application on an address, plain or TLS, with limits on the size of headers and on idle
-time.
-"""
+"""Serves an aiohttp application, with or without TLS, and limits the size of headers and the idle time."""
 
 import contextlib
 import logging
@@ -45,7 +43,7 @@ OPTIONS: dict[str, Any] = {
 
 
 def split_host_port(address: str) -> tuple[str, int]:
-    """`127.0.0.1:80`, `[::1]:80` or `:80`. Raises StartupError in Go's words."""
+    """Split `127.0.0.1:80`, `[::1]:80` or `:80`. Raises StartupError in Go's words."""
     host, colon, port = address.rpartition(":")
     if not colon or not port.isdigit() or int(port) > 65535:
         raise StartupError(
@@ -64,7 +62,7 @@ def serving(app: web.Application, host: str, port: int, tls: Tls = None) -> cont
 
 @contextlib.asynccontextmanager
 async def running(runner: web.AppRunner | web.ServerRunner, host: str, port: int, tls: Tls) -> AsyncIterator[int]:
-    """As `serving`, for a server that routes by itself."""
+    """Do the same as `serving` for a server that routes its requests itself."""
     async with contextlib.AsyncExitStack() as stack:
         await runner.setup()
         stack.push_async_callback(runner.cleanup)

@@ -42,7 +42,7 @@ class ForeignProgram:
 
     @property
     def release(self) -> tuple[int, ...]:
-        """The version as three numbers, or an empty tuple if it is unknown."""
+        """Return the version as three numbers, or an empty tuple if it is unknown."""
         numbers = re.match(r"v?(\d+)\.(\d+)\.(\d+)", self.version)
         return tuple(map(int, numbers.groups())) if numbers else ()
 
@@ -69,5 +69,5 @@ def arguments(component: str, program: ForeignProgram, given: Sequence[str]) -> 
 
 
 def lacks_livez(etcd: ForeignProgram | None) -> bool:
-    """Whether this etcd may have only `/health`. `/livez` and `/readyz` came with 3.5.11."""
+    """Return whether this etcd may have only `/health`. `/livez` and `/readyz` came with 3.5.11."""
     return etcd is not None and () < etcd.release < (3, 5, 11)

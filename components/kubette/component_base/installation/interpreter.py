@@ -21,7 +21,7 @@ SYSTEM_TREES = (Path("/usr"), Path("/bin"), Path("/sbin"), Path("/lib"), Path("/
 
 
 def hops(executable: Path) -> list[Path]:
-    """The executable and every symbolic link on the way to the real file."""
+    """Return the executable and every symbolic link on the way to the real file."""
     found = [executable]
     for _ in range(40):  # the kernel's own limit
         last = found[-1]
@@ -32,15 +32,12 @@ def hops(executable: Path) -> list[Path]:
 
 
 def python_hops() -> list[Path]:
-    """The running interpreter, link by link."""
+    """Return the `hops` of the running interpreter."""
     return hops(Path(sys.executable))
 
 
 def is_installation(folder: Path) -> bool:
-    """Whether a Python is installed there.
-
-    A user's ~/.local has a bin with links to it, and much that is nobody's business.
-    """
+    """Return whether a Python is installed there. ~/.local has only links to one, beside private files."""
     name = f"python{sys.version_info.major}.{sys.version_info.minor}"
     return any((folder / lib / name / "os.py").exists() for lib in ("lib", "lib64"))
 
@@ -58,7 +55,7 @@ def source_trees() -> list[Path]:
 
 
 def covering(trees: list[Path]) -> list[Path]:
-    """The trees without those that lie in another of them, or in a system directory; parents first."""
+    """Return the trees that lie neither in another of them nor in a system directory, parents first."""
     chosen: list[Path] = []
     for tree in sorted({*trees}, key=lambda t: len(t.parts)):
         if not any(tree == other or other in tree.parents for other in (*SYSTEM_TREES, *chosen)):
@@ -76,12 +73,12 @@ def trees() -> list[Path]:
 
 
 def is_shown(path: Path) -> bool:
-    """Whether a machine has this file of the host at the same path."""
+    """Return whether a machine has this file of the host at the same path."""
     return any(tree in path.parents for tree in (*SYSTEM_TREES, *trees()))
 
 
 def installed_program(distribution: str, name: str) -> Path:
-    """Where the installation of `distribution` has put its program: beside Python, or in a user's own directory."""
+    """Return the path of an installed program, which is beside Python or in the user's own directory."""
     try:
         files = importlib.metadata.files(distribution) or []
     except importlib.metadata.PackageNotFoundError:

@@ -40,9 +40,7 @@ HEAD_BYTES = 4096
 
 
 def shebang(python: str) -> str:
-    """The first lines of a script for `python`, wherever that is: a path with a space or a long one has to go through
-    sh.
-    """
+    """Return the first lines of a script for `python`. A long path, or one with a space, must go through sh."""
     line = f"#!{python} -P"
     if " " not in python and len(line.encode()) <= SHEBANG_BYTES_MAX:
         return line
@@ -51,7 +49,7 @@ def shebang(python: str) -> str:
 
 
 def script(target: str, python: str) -> str:
-    """The program `target` (`module:function`) as a file to execute."""
+    """Return the program `target` (`module:function`) as a file to execute."""
     module, _, function = target.partition(":")
     return (
         f"{shebang(python)}\nimport sys\n\nfrom {module} import {function}\n\nif __name__ == '__main__':\n"
@@ -60,7 +58,7 @@ def script(target: str, python: str) -> str:
 
 
 def is_script_of(content: bytes, target: str) -> bool:
-    """Whether a file with this content starts the program `target`.
+    """Return whether a file with this content starts the program `target`.
 
     Its name alone proves nothing: a user may have put the real etcd in its place.
     """

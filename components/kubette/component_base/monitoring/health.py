@@ -1,6 +1,4 @@
-"""`/healthz`, `/livez` and `/readyz` as apiserver's healthz package answers them (also `?verbose` and
-`/livez/<check>`).
-"""
+"""Serves `/healthz`, `/livez` and `/readyz` like upstream's healthz package, with `?verbose` and single checks."""
 
 from collections.abc import Awaitable, Callable
 

@@ -29,7 +29,7 @@ def _number(value: float) -> str:
 
 
 def _bound(value: float) -> str:
-    """A bucket's bound as Go writes it: dashboards select buckets by this text."""
+    """Return a bucket's bound as Go writes it: dashboards select buckets by this text."""
     short = f"{value:.6g}"
     return short if float(short) == value else repr(value)
 
@@ -176,7 +176,7 @@ class Registry:
         return metric
 
     def render(self) -> str:
-        """The body of `/metrics`."""
+        """Return the body of `/metrics`."""
         lines: list[str] = []
         for name in sorted(self._metrics):
             metric = self._metrics[name]

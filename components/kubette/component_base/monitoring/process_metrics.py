@@ -1,6 +1,4 @@
-"""What every process tells of itself: memory, processor, files, and how many tasks it has, under the names that
-dashboards ask for.
-"""
+"""Reports a process's memory, CPU time, files and tasks, under the names that dashboards ask for."""
 
 import asyncio
 import os
@@ -43,7 +41,7 @@ def _tasks() -> float:
 
 
 def register(registry: Registry) -> None:
-    """The process itself, as client libraries of Prometheus show it."""
+    """Add the metrics that Prometheus' client libraries have for a process."""
     started = SYSTEM_CLOCK.wall()
     for name, help_text, read in (
         ("process_open_fds", "Number of open file descriptors.", open_files),
@@ -60,7 +58,7 @@ def register(registry: Registry) -> None:
 
 
 def register_component(registry: Registry) -> None:
-    """The process, and what a component of Kubernetes says beside it. What is a goroutine upstream is a task here."""
+    """Add the metrics of a process and those of every Kubernetes component. Tasks count as goroutines."""
     register(registry)
     registry.function("go_goroutines", "Number of goroutines that currently exist.", _tasks)
     registry.function("go_threads", "Number of OS threads created.", lambda: float(threading.active_count()))

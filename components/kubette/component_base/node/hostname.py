@@ -12,13 +12,13 @@ def is_valid(name: str) -> bool:
 
 
 def simplified(text: str) -> str:
-    """`Ada's laptop` → `Adaslaptop`."""
+    """Turn a free text such as `Ada's laptop` into a host name such as `Adaslaptop`."""
     labels = (re.sub(r"[^A-Za-z0-9_-]", "", label).strip("-") for label in text.split("."))
     return ".".join(label for label in labels if label)[:LENGTH_MAX].rstrip("-.")
 
 
 def of_file(text: str) -> str:
-    """What /etc/hostname says; empty when it says nothing that can be used."""
+    """Return the name in the text of /etc/hostname, or an empty string if it has no usable one."""
     lines = (line.strip() for line in text.splitlines())
     name = next((line for line in lines if line and not line.startswith("#")), "")
     return name if is_valid(name) else ""

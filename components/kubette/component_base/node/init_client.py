@@ -85,13 +85,13 @@ class Connection:
                 answer.exception()  # A failed write never awaits it, and asyncio would log its exception as lost.
 
     async def subscribe(self) -> AsyncIterator[tuple[str, dict[str, Any]]]:
-        """`(event, params)` from now on: every UnitChanged and UnitRemoved. Ends with the connection."""
+        """Yield the name and the parameters of every UnitChanged and UnitRemoved, until the connection ends."""
         await self.call("Subscribe")
         async for event in self.events():
             yield event
 
     async def events(self) -> AsyncIterator[tuple[str, dict[str, Any]]]:
-        """The events of this connection in order; ends with the connection."""
+        """Yield the events of this connection in order, until it ends."""
         while (event := await self._events.get()) is not None:
             self._event_taken.set()
             yield event
@@ -130,7 +130,7 @@ class Connection:
 
 @contextlib.asynccontextmanager
 async def connect(path: str = SOCKET_PATH, is_paced: bool = False) -> AsyncIterator[Connection]:
-    """A connection for the length of the block. Raises InitUnavailable when nobody listens."""
+    """Connect for the length of the block. Raises InitUnavailable when nobody listens."""
     try:
         reader, writer = await asyncio.open_unix_connection(path, limit=LINE_BYTES_MAX)
     except OSError as error:
@@ -151,7 +151,7 @@ class Attachment:
         self._name = name
 
     async def output(self) -> AsyncIterator[tuple[str, bytes]]:
-        """`("stdout" | "stderr", data)` until the unit's output ends. Raises InitUnavailable if it breaks off."""
+        """Yield a stream's name and its data until the output ends. Raises InitUnavailable if it breaks off."""
         async for event, params in self._attached.events():
             if event == "Output":
                 yield params["stream"], base64.b64decode(params["data"])

@@ -6,7 +6,7 @@ import socket
 
 
 def ready() -> None:
-    """Nothing happens where nobody asked to be told."""
+    """Tell init that this program serves, if its unit has asked for that."""
     path = os.environ.get("NOTIFY_SOCKET", "")
     if path:
         with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as notify, contextlib.suppress(OSError):

@@ -275,7 +275,7 @@ def _shapes(fields: Mapping[str, Field], minor: int) -> dict[str, object]:
     }
 
 
-def without_effect(document: Mapping[str, Any]) -> dict[str, str]:
+def without_effect(document: Mapping[str, object]) -> dict[str, str]:
     """Path -> why, of the fields that ask for something that does not exist here.
 
     What is nothing, or upstream's default, asks for nothing.
@@ -287,7 +287,7 @@ def without_effect(document: Mapping[str, Any]) -> dict[str, str]:
     }
 
 
-def refusals(document: Mapping[str, Any]) -> dict[str, str]:
+def refusals(document: Mapping[str, object]) -> dict[str, str]:
     """Path -> why, of the fields that ask for a behaviour that this kubelet lacks."""
     return {
         path: field.refused
@@ -296,7 +296,7 @@ def refusals(document: Mapping[str, Any]) -> dict[str, str]:
     }
 
 
-def _asks_for_something(value: Any, field: Field) -> bool:
+def _asks_for_something(value: object, field: Field) -> bool:
     return value not in ("", "0s", 0, False, [], {}) and not _is_default(value, field)
 
 
