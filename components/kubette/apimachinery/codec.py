@@ -133,7 +133,7 @@ def clone(obj: Kind) -> Kind:
     return cloned
 
 
-def may_repeat(body: bytes, obj: Any) -> bool:
+def may_repeat(body: bytes, obj: object) -> bool:
     """Each key has its colon: where the decoded value has as many as the text, none was lost.
 
     An escape could hide one.
@@ -174,7 +174,7 @@ def key_paths(body: bytes) -> Iterator[str]:
     return _key_paths(json.loads(_mended(body), object_pairs_hook=tuple), "")
 
 
-def _key_paths(value: Any, path: str) -> Iterator[str]:
+def _key_paths(value: object, path: str) -> Iterator[str]:
     if isinstance(value, tuple):
         for key, item in value:
             inner = f"{path}.{key}" if path else key
@@ -185,7 +185,7 @@ def _key_paths(value: Any, path: str) -> Iterator[str]:
             yield from _key_paths(item, f"{path}[{index}]")
 
 
-def _paths(value: Any, path: str, paths: dict[int, str]) -> None:
+def _paths(value: object, path: str, paths: dict[int, str]) -> None:
     if isinstance(value, dict):
         paths[id(value)] = path
         for key, item in value.items():

@@ -4,12 +4,14 @@ Strategies return lists of these; `status.invalid` turns a list into the 422 tha
 """
 
 import json
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from dataclasses import dataclass
-from typing import Any
+from typing import Any, TypeVar
 
 from kubette.apimachinery import go_values
 from kubette.apimachinery.go_values import quoted
+
+_Value = TypeVar("_Value")
 
 # The Type column is what a reader sees, the reason what a program sees (metav1.CauseType).
 _REASONS = {
@@ -41,7 +43,7 @@ class Struct(dict[str, Any]):
         )
 
 
-def show(value: Any) -> str:
+def show(value: object) -> str:
     """A value as upstream prints it inside an error: strings quoted, the rest as JSON."""
     if isinstance(value, str):
         return quoted(value)
@@ -52,7 +54,7 @@ def show(value: Any) -> str:
     return json.dumps(_ordered(value), ensure_ascii=False, separators=(",", ":"))
 
 
-def _ordered(value: Any) -> Any:
+def _ordered(value: object) -> object:
     """By name, but for selectors, whose labels come first in upstream's struct."""
     if isinstance(value, dict) and not isinstance(value, Struct):
         return {
@@ -89,19 +91,28 @@ class FieldError:
         return {"reason": self.reason, "message": self.body(), "field": self.field}
 
 
+Errors = list[FieldError]
+
+
 def required(field: str, detail: str = "") -> FieldError:
     return FieldError("Required value", field, None, detail)
 
 
-def invalid(field: str, value: Any, detail: str) -> FieldError:
+def invalid(field: str, value: object, detail: str) -> FieldError:
     return FieldError("Invalid value", field, value, detail)
 
 
-def duplicate(field: str, value: Any) -> FieldError:
+def malformed(field: str, value: _Value, check: Callable[[_Value], list[str]]) -> Errors:
+    """Return one error for each problem that a check of `apimachinery.names` finds in the value."""
+    problems = check(value)
+    return [invalid(field, value, problem) for problem in problems] if problems else []
+
+
+def duplicate(field: str, value: object) -> FieldError:
     return FieldError("Duplicate value", field, value)
 
 
-def not_found(field: str, value: Any) -> FieldError:
+def not_found(field: str, value: object) -> FieldError:
     return FieldError("Not found", field, value)
 
 
@@ -109,7 +120,7 @@ def forbidden(field: str, detail: str) -> FieldError:
     return FieldError("Forbidden", field, None, detail)
 
 
-def not_supported(field: str, value: Any, supported: Iterable[str]) -> FieldError:
+def not_supported(field: str, value: object, supported: Iterable[str]) -> FieldError:
     names = ", ".join(json.dumps(one) for one in supported)
     return FieldError("Unsupported value", field, value, f"supported values: {names}" if names else "")
 
@@ -122,6 +133,12 @@ def too_long(field: str, limit_bytes: int) -> FieldError:
 
 def too_many(field: str, actual: int, limit: int) -> FieldError:
     return FieldError("Too many", field, actual, f"must have at most {limit} {'item' if limit == 1 else 'items'}")
+
+
+def joined(errors: Iterable[object]) -> str:
+    """Join errors as upstream does: one stands alone, and several are listed in brackets."""
+    texts = list(map(str, errors))
+    return texts[0] if len(texts) == 1 else f"[{', '.join(texts)}]"
 
 
 def child(path: str, name: str | int) -> str:

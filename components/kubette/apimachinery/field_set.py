@@ -7,6 +7,7 @@ children is written `{}` instead of `{".": {}}`.
 
 import contextlib
 import json
+from collections.abc import Mapping
 from typing import Any
 
 import orjson
@@ -141,11 +142,11 @@ def show_element(element: str) -> str:
     return f"[={rest}]" if kind == "v" else f"[{rest}]"
 
 
-def _compact(value: Any) -> str:
+def _compact(value: object) -> str:
     return json.dumps(value, separators=(",", ":"), ensure_ascii=False)
 
 
-def key_element(keys: dict[str, Any]) -> str:
+def key_element(keys: Mapping[str, object]) -> str:
     """The element of a list item with these key fields."""
     if all(type(value) is int or (type(value) is str and value.isascii()) for value in keys.values()):
         with contextlib.suppress(orjson.JSONEncodeError):  # beyond 64 bits
@@ -154,6 +155,6 @@ def key_element(keys: dict[str, Any]) -> str:
     return "k:" + json.dumps(keys, separators=(",", ":"), sort_keys=True, ensure_ascii=False)
 
 
-def value_element(value: Any) -> str:
+def value_element(value: object) -> str:
     """The element of an item of a set."""
     return "v:" + _compact(value)

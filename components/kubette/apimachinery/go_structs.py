@@ -8,7 +8,7 @@ program's are printed last, where they are set.
 
 import functools
 import json
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from importlib import resources
 from typing import Any, NamedTuple
@@ -51,7 +51,7 @@ def named_type(struct: str, source: str) -> str:
     return field.named_type if field else ""
 
 
-def printed(value: Object, struct: str) -> Struct:
+def printed(value: Mapping[str, Any], struct: str) -> Struct:
     if struct == "core.PodSpec":
         value = _as_the_servers_pod_spec(value)
     known = _by_source(struct)
@@ -59,14 +59,14 @@ def printed(value: Object, struct: str) -> Struct:
     return Struct(_fields(value, struct) | newer)
 
 
-def _as_the_servers_pod_spec(spec: Object) -> Object:
+def _as_the_servers_pod_spec(spec: Mapping[str, Any]) -> Object:
     """It has the namespaces of the host in the security context, and one name for the account."""
     moved = {name: spec[name] for name in spec.keys() & _by_source("core.PodSecurityContext").keys()}
     kept = {name: item for name, item in spec.items() if name not in moved and name != "serviceAccount"}
     return kept | {"securityContext": spec.get("securityContext", {}) | moved}
 
 
-def _fields(value: Object, struct: str) -> Object:
+def _fields(value: Mapping[str, Any], struct: str) -> Object:
     out: Object = {}
     for field in _table().get(struct, ()):
         item = value.get(field.source) if field.source else value
@@ -103,7 +103,7 @@ def _parts(value: Any, field: Field) -> Iterator[tuple[Any, Field]]:
         yield from _parts(value.get(name), below)
 
 
-def with_printed_values(errors: Sequence[FieldError], obj: Object, struct: str) -> list[FieldError]:
+def with_printed_values(errors: Sequence[FieldError], obj: Mapping[str, Any], struct: str) -> list[FieldError]:
     """A value that is a part of the object is printed as the struct that it is there.
 
     Parts are found by identity: paths of errors are often not theirs.
@@ -131,7 +131,7 @@ def _said(value: Any) -> Any:
     return [_said(item) for item in value] if isinstance(value, list) else value
 
 
-def difference(old: Object, new: Object, struct: str) -> str:
+def difference(old: Mapping[str, Any], new: Mapping[str, Any], struct: str) -> str:
     """What changed, to follow the text of an error."""
     import difflib
 

@@ -27,7 +27,7 @@ class Here:
     dot: Any
     names: dict[str, Any]
 
-    def inside(self, dot: Any, **names: Any) -> "Here":
+    def inside(self, dot: object, **names: object) -> "Here":
         return Here(dot, self.names | names)
 
 
@@ -44,7 +44,7 @@ _TOKEN = re.compile(
 _DECLARED = re.compile(r"(?:(\$\w+)\s*,\s*)?(\$\w+)\s*:=\s*(.*)", re.S)
 
 
-def render(template: str, document: Any) -> str:
+def render(template: str, document: object) -> str:
     """The filled template. Raises GoTemplateError."""
     return parse(template, FUNCTIONS)(document)
 
@@ -54,7 +54,7 @@ def parse(template: str, functions: Functions) -> Callable[[Any], str]:
     with _limited_depth():
         body = _Body(template, functions).whole()
 
-    def fill(document: Any) -> str:
+    def fill(document: object) -> str:
         with _limited_depth():
             return body(Here(document, {"$": document}))
 
@@ -306,7 +306,7 @@ def _member(value: Value, path: str) -> Value:
     return look_up
 
 
-def _shown(value: Any) -> str:
+def _shown(value: object) -> str:
     """As fmt prints it with %v."""
     match value:
         case None:
@@ -334,7 +334,7 @@ def _printf(form: str, *values: Any) -> str:
     return re.sub(r"%([-\d.]*)([svqdxX%])", put, form)
 
 
-def _print(*values: Any) -> str:
+def _print(*values: object) -> str:
     """A space stands between two operands of which neither is a string."""
     spaces = (
         " " if not isinstance(one, str) and not isinstance(other, str) else ""
@@ -353,7 +353,7 @@ def _slice(value: Any, *ends: Any) -> Any:
     return value[slice(*(int(end) for end in (*ends, len(value))[:2]))]
 
 
-def _exists(value: Any, *keys: Any) -> bool:
+def _exists(value: object, *keys: object) -> bool:
     """kubectl's own."""
     try:
         return _index(value, *keys) is not None

@@ -1,6 +1,7 @@
 """Pure: group, version, kind and resource, and their spellings."""
 
 import re
+from collections.abc import Mapping
 from typing import Any, NamedTuple
 
 
@@ -54,7 +55,7 @@ def parse_api_version(api_version: str) -> GroupVersion:
     return GroupVersion(group, version) if slash else GroupVersion("", api_version)
 
 
-def of(obj: dict[str, Any]) -> GroupVersionKind:
+def of(obj: Mapping[str, Any]) -> GroupVersionKind:
     """The kind an object says it is; missing parts are empty."""
     group, version = parse_api_version(str(obj.get("apiVersion") or ""))
     return GroupVersionKind(group, version, str(obj.get("kind") or ""))

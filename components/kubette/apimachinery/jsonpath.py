@@ -35,13 +35,13 @@ _OPERATORS = {
 }
 
 
-def render(template: str, document: Any) -> str:
+def render(template: str, document: object) -> str:
     """The filled template. Raises JsonPathError."""
     with _own_errors():
         return _fill(_parts(template), 0, document, document)[0]
 
 
-def find(template: str, document: Any) -> Values:
+def find(template: str, document: object) -> Values:
     """What the expressions of a template find, one after the other."""
     with _own_errors():
         return [
@@ -72,7 +72,7 @@ def _parts(template: str) -> list[tuple[str, bool]]:
     return [part for part in found if part[0]]
 
 
-def _fill(parts: Sequence[tuple[str, bool]], at: int, here: Any, root: Any) -> tuple[str, int]:
+def _fill(parts: Sequence[tuple[str, bool]], at: int, here: object, root: object) -> tuple[str, int]:
     """What the parts from `at` on give, to the end or the `end` that closes them; and where that is."""
     shown = ""
     while at < len(parts):
@@ -93,7 +93,7 @@ def _fill(parts: Sequence[tuple[str, bool]], at: int, here: Any, root: Any) -> t
     return shown, at
 
 
-def _shown(value: Any) -> str:
+def _shown(value: object) -> str:
     return value if isinstance(value, str) else json.dumps(value, separators=(",", ":"), sort_keys=True)
 
 
@@ -106,7 +106,7 @@ def _literal(text: str) -> Any:
         raise JsonPathError(f"unrecognized character in action: {text}") from None
 
 
-def look_up(path: str, here: Any, root: Any) -> Values:
+def look_up(path: str, here: object, root: object) -> Values:
     """The values at a path: `$` begins at the document, all others where one is."""
     values = [root if path.startswith("$") else here]
     path = path.lstrip("$@").strip()
@@ -130,22 +130,22 @@ def look_up(path: str, here: Any, root: Any) -> Values:
     return values
 
 
-def _children(value: Any) -> Iterator[Any]:
+def _children(value: object) -> Iterator[object]:
     yield from value.values() if isinstance(value, dict) else value if isinstance(value, list) else ()
 
 
-def _below(value: Any) -> Iterator[Any]:
+def _below(value: object) -> Iterator[object]:
     yield value
     for child in _children(value):
         yield from _below(child)
 
 
-def _member(value: Any, name: str) -> Iterator[Any]:
+def _member(value: object, name: str) -> Iterator[object]:
     if isinstance(value, dict) and name in value:
         yield value[name]
 
 
-def _selected(inside: str, value: Any, root: Any) -> Iterator[Any]:
+def _selected(inside: str, value: Any, root: object) -> Iterator[object]:
     """`[…]`: a filter, names, numbers, a slice, or all."""
     if inside.startswith("?(") and inside.endswith(")"):
         yield from (child for child in _children(value) if _holds(inside[2:-1], child, root))
@@ -165,7 +165,7 @@ def _selected(inside: str, value: Any, root: Any) -> Iterator[Any]:
         raise JsonPathError(f"invalid array index {inside}")
 
 
-def _holds(condition: str, child: Any, root: Any) -> bool:
+def _holds(condition: str, child: object, root: object) -> bool:
     compared = _COMPARISON.fullmatch(condition.strip())
     if compared is None:
         return bool(look_up(condition.strip(), child, root))
@@ -177,5 +177,5 @@ def _holds(condition: str, child: Any, root: Any) -> bool:
         return False
 
 
-def _operand(text: str, child: Any, root: Any) -> Values:
+def _operand(text: str, child: object, root: object) -> Values:
     return look_up(text, child, root) if text[0] in "@$" else [_literal(text)]

@@ -1,7 +1,7 @@
 """Pure: typed reading of `metadata` on plain dicts: names, keys, labels, owners, finalizers, deletion."""
 
 from collections.abc import Mapping
-from typing import Any
+from typing import Any, cast
 
 from kubette.apimachinery import k8s
 from kubette.apimachinery.objects import Object
@@ -10,11 +10,11 @@ ORPHAN_DEPENDENTS = "orphan"
 DELETE_DEPENDENTS = "foregroundDeletion"
 
 
-def metadata(obj: Object) -> dict[str, Any]:
-    """The object's metadata, made if absent."""
+def metadata(obj: Mapping[str, Any]) -> dict[str, Any]:
+    """Return the object's metadata, which is added if it is absent. The object is a dict of any kind."""
     found = obj.get("metadata")
     if not isinstance(found, dict):
-        found = obj["metadata"] = {}
+        found = cast(Object, obj)["metadata"] = {}
     return found
 
 

@@ -1,19 +1,20 @@
 """Pure: validation of `metadata` (apimachinery's `api/validation/objectmeta.go`)."""
 
 import json
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from typing import Any
 
-from kubette.apimachinery import field_errors, meta, names
+from kubette.apimachinery import field_errors, k8s, meta, names
 from kubette.apimachinery.field_errors import FieldError, child
-from kubette.apimachinery.objects import Object
 from kubette.stdx.mappings import get_in
 
 OBJECT_META = "io.k8s.apimachinery.pkg.apis.meta.v1.ObjectMeta"  # its name among the schemas
 ANNOTATIONS_SIZE_MAX = 256 * 1024
 
 
-def generated_name(obj: Object, name_check: Callable[[str], list[str]], path: str = "metadata") -> list[FieldError]:
+def generated_name(
+    obj: Mapping[str, Any], name_check: Callable[[str], list[str]], path: str = "metadata"
+) -> list[FieldError]:
     prefix = get_in(obj, "metadata", "generateName")
     if not prefix:
         return []
@@ -24,7 +25,7 @@ def generated_name(obj: Object, name_check: Callable[[str], list[str]], path: st
 
 
 def validate(
-    obj: Object, namespaced: bool, name_check: Callable[[str], list[str]], path: str = "metadata"
+    obj: Mapping[str, Any], namespaced: bool, name_check: Callable[[str], list[str]], path: str = "metadata"
 ) -> list[FieldError]:
     """A new object's metadata."""
     metadata = obj.get("metadata") or {}
@@ -33,16 +34,13 @@ def validate(
     if not name:
         errors.append(field_errors.required(child(path, "name"), "name or generateName is required"))
     else:
-        errors += [field_errors.invalid(child(path, "name"), name, text) for text in name_check(name)]
+        errors += field_errors.malformed(child(path, "name"), name, name_check)
     namespace = metadata.get("namespace")
     if namespaced:
         if not namespace:
             errors.append(field_errors.required(child(path, "namespace")))
         else:
-            errors += [
-                field_errors.invalid(child(path, "namespace"), namespace, text)
-                for text in names.dns1123_label(namespace)
-            ]
+            errors += field_errors.malformed(child(path, "namespace"), namespace, names.dns1123_label)
     elif namespace:
         errors.append(field_errors.forbidden(child(path, "namespace"), "not allowed on this type"))
     errors += labels(metadata.get("labels"), child(path, "labels"))
@@ -52,7 +50,7 @@ def validate(
     return errors
 
 
-def validate_update(obj: Object, old: Object, path: str = "metadata") -> list[FieldError]:
+def validate_update(obj: Mapping[str, Any], old: Mapping[str, Any], path: str = "metadata") -> list[FieldError]:
     """A changed object's metadata."""
     metadata = obj.get("metadata") or {}
     old_metadata = old.get("metadata") or {}
@@ -88,8 +86,8 @@ def labels(found: dict[str, str] | None, path: str) -> list[FieldError]:
     """Keys are qualified names, values label values."""
     errors: list[FieldError] = []
     for name, value in (found or {}).items():
-        errors += [field_errors.invalid(path, name, text) for text in names.qualified_name(name)]
-        errors += [field_errors.invalid(path, value, text) for text in names.label_value(value)]
+        errors += field_errors.malformed(path, name, names.qualified_name)
+        errors += field_errors.malformed(path, value, names.label_value)
     return errors
 
 
@@ -105,7 +103,7 @@ def annotations(found: dict[str, str] | None, path: str) -> list[FieldError]:
     return errors
 
 
-def _owner_references(references: list[dict[str, Any]], path: str) -> list[FieldError]:
+def _owner_references(references: list[k8s.OwnerReference], path: str) -> list[FieldError]:
     errors: list[FieldError] = []
     controller = ""
     for reference in references:
@@ -138,7 +136,7 @@ def _finalizers(found: list[str], path: str) -> list[FieldError]:
     return errors
 
 
-def unqualified_finalizers(obj: Object) -> list[FieldError]:
+def unqualified_finalizers(obj: Mapping[str, Any]) -> list[FieldError]:
     return [
         error
         for index, one in enumerate(meta.finalizers(obj))
@@ -154,7 +152,7 @@ def unqualified_finalizer(name: str, path: str) -> list[FieldError]:
 
 
 def label_selector(
-    selector: dict[str, Any] | None, path: str, *, allow_invalid_values: bool = False
+    selector: Mapping[str, Any] | None, path: str, *, allow_invalid_values: bool = False
 ) -> list[FieldError]:
     """metav1.LabelSelector (`ValidateLabelSelector`)."""
     errors: list[FieldError] = []
@@ -162,8 +160,8 @@ def label_selector(
         return errors
     match_labels = child(path, "matchLabels")
     for name, value in (selector.get("matchLabels") or {}).items():
-        errors += [field_errors.invalid(match_labels, name, text) for text in names.qualified_name(name)]
-        errors += [field_errors.invalid(match_labels, value, text) for text in names.label_value(value)]
+        errors += field_errors.malformed(match_labels, name, names.qualified_name)
+        errors += field_errors.malformed(match_labels, value, names.label_value)
     for index, requirement in enumerate(selector.get("matchExpressions") or []):
         where = child(child(path, "matchExpressions"), index)
         operator = requirement.get("operator")
@@ -186,20 +184,14 @@ def label_selector(
             errors.append(
                 field_errors.invalid(child(where, "operator"), operator or "", "not a valid selector operator")
             )
-        errors += [
-            field_errors.invalid(child(where, "key"), requirement.get("key") or "", text)
-            for text in names.qualified_name(requirement.get("key") or "")
-        ]
+        errors += field_errors.malformed(child(where, "key"), requirement.get("key") or "", names.qualified_name)
         if not allow_invalid_values:
             for number, value in enumerate(values):
-                errors += [
-                    field_errors.invalid(child(child(where, "values"), number), value, text)
-                    for text in names.label_value(value)
-                ]
+                errors += field_errors.malformed(child(child(where, "values"), number), value, names.label_value)
     return errors
 
 
-def of_template(metadata: Object, path: str) -> list[FieldError]:
+def of_template(metadata: Mapping[str, Any], path: str) -> list[FieldError]:
     """Of a claim that is made for a pod: only labels and annotations can be wished for."""
     errors = annotations(metadata.get("annotations"), child(path, "annotations")) + labels(
         metadata.get("labels"), child(path, "labels")

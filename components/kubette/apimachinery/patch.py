@@ -29,7 +29,7 @@ class PatchTooLarge(PatchError):
 # --- JSON patch -------------------------------------------------------------------------------------------------------
 
 
-def check_operations(operations: Any) -> None:
+def check_operations(operations: object) -> None:
     """Raises PatchError for what is no JSON patch at all."""
     if not isinstance(operations, list):
         raise PatchError(
@@ -71,7 +71,7 @@ def json_patch(doc: dict[str, Any], operations: list[dict[str, Any]]) -> dict[st
     return out
 
 
-def _size(value: Any) -> int:
+def _size(value: object) -> int:
     try:
         return len(orjson.dumps(value))
     except orjson.JSONEncodeError:
@@ -123,7 +123,7 @@ def _tokens(path: str, op: str) -> list[str]:
     return [token.replace("~1", "/").replace("~0", "~") for token in path.split("/")[1:]]
 
 
-def _index(items: list[Any], token: str, op: str) -> int:
+def _index(items: list[object], token: str, op: str) -> int:
     try:
         index = int(token)
     except ValueError:

@@ -170,13 +170,13 @@ class Decoder:
                 out[json_name] = value
         return out
 
-    def _packed(self, code: str, raw: bytes) -> Iterator[Any]:
+    def _packed(self, code: str, raw: bytes) -> Iterator[object]:
         at = 0
         while at < len(raw):
             value, at = varint(raw, at)
             yield bool(value) if code == "b" else _signed(value)
 
-    def _entry(self, reference: str, raw: int | bytes, depth: int) -> tuple[str, Any]:
+    def _entry(self, reference: str, raw: int | bytes, depth: int) -> tuple[str, object]:
         code, _, below = reference.partition(":")
         if not isinstance(raw, bytes):
             raise ProtobufError("proto: wrong wireType")

@@ -153,11 +153,11 @@ def _int_or_string(value: int | str) -> bytes:
     return _integer(1, 1) + _sized(3, value.encode()) if isinstance(value, str) else _integer(2, value)
 
 
-def _json(value: Any) -> bytes:
+def _json(value: object) -> bytes:
     return _sized(1, orjson.dumps(value))
 
 
-def _raw_extension(value: Any) -> bytes:
+def _raw_extension(value: object) -> bytes:
     """Spelt as Go spells JSON: controllers compare the data of a ControllerRevision with their own byte by byte."""
     text = orjson.dumps(value)
     for plain, escaped in _GO_ESCAPES:

@@ -6,7 +6,6 @@ A value is a whole number of nanos: upstream keeps no finer precision either, an
 import re
 from dataclasses import dataclass
 from functools import lru_cache, total_ordering
-from typing import Any
 
 _NANO = 10**9
 _QUANTITY = re.compile(r"([+-]?)(\d*)(?:\.(\d*))?([eE][+-]?\d+|[numkMGTPE]|[KMGTPE]i)?")
@@ -77,7 +76,7 @@ def _round_up(nanos: int, unit: int) -> int:
     return -(-nanos // unit) if nanos >= 0 else -(nanos * -1 // unit + (1 if -nanos % unit else 0))
 
 
-def parse(text: Any) -> Quantity:
+def parse(text: object) -> Quantity:
     """Raises ValueError with upstream's text.
 
     Numbers are read as their decimal text, as upstream's JSON decoder does.
@@ -145,7 +144,7 @@ def _canonical(quantity: Quantity) -> str:
     return f"{sign}{number}{_DECIMAL_SUFFIX[exponent]}"
 
 
-def canonical(text: Any) -> str:
+def canonical(text: object) -> str:
     """Parse and print."""
     return str(parse(text))
 

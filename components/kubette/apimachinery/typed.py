@@ -165,7 +165,7 @@ def _list_errors(items: list[Any], schema: Schema, path: str) -> list[str]:
 # --- compare ----------------------------------------------------------------------------------------------------------
 
 
-def compare(old: Any, new: Any, schema: Schema) -> Comparison:
+def compare(old: object, new: object, schema: Schema) -> Comparison:
     """The fields by which `new` differs from `old`."""
     return Comparison(*_compare(old, new, schema))
 
@@ -249,7 +249,7 @@ def _compare_items(old: Any, new: Any, schema: Schema) -> tuple[Trie, Trie, Trie
     return ({}, field_set.leaf(), gone) if were else (field_set.leaf(), {}, {})
 
 
-def _fits(value: Any, type: type) -> bool:
+def _fits(value: object, type: type) -> bool:
     return value is None or isinstance(value, type)
 
 

@@ -29,7 +29,7 @@ class DecodeError(ValueError):
     `value` and `schema` are given where a value is of another type.
     """
 
-    def __init__(self, message: str, value: Any = None, schema: Schema | None = None) -> None:
+    def __init__(self, message: str, value: object = None, schema: Schema | None = None) -> None:
         super().__init__(message)
         self.value = value
         self.schema = schema
@@ -105,7 +105,7 @@ def _go_type(schema: Schema) -> str:
     return "string"
 
 
-def _mismatch(value: Any, schema: Schema, struct: Schema, path: str) -> DecodeError:
+def _mismatch(value: object, schema: Schema, struct: Schema, path: str) -> DecodeError:
     """`struct` is the innermost one, which encoding/json names; its path has neither indexes nor keys."""
     kind = go_values.kind(value)
     if kind == "number" and schema.type in ("integer", "int-or-string"):
@@ -190,7 +190,7 @@ def _struct(obj: dict[str, Any], schema: Schema, path: str, unknown: list[str], 
         del obj[name]
 
 
-def _is_omitted(name: str, value: Any, field: Schema, owner: Schema) -> bool:
+def _is_omitted(name: str, value: object, field: Schema, owner: Schema) -> bool:
     """Whether an empty value of this field is left out when it is encoded again."""
     if field.type in ("time", "micro-time"):
         return True
@@ -281,7 +281,7 @@ def _items_or(value: Any, schema: Schema, struct: Schema, path: str) -> Any:
     return value
 
 
-def _zero(schema: Schema) -> Any:
+def _zero(schema: Schema) -> object:
     """What Go's decoder leaves in a list or map whose item is null:
     the zero value of its type, as it is encoded again.
     """
@@ -315,7 +315,7 @@ def _integer(value: Any, schema: Schema, struct: Schema, path: str) -> int:
 _WHOLE_SECONDS = re.compile(r"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d[Z+-]")
 
 
-def _time(value: Any, schema: Schema, struct: Schema, path: str) -> str:
+def _time(value: object, schema: Schema, struct: Schema, path: str) -> str:
     if not isinstance(value, str):
         raise _mismatch(value, schema, struct, path)
     is_micro = schema.type == "micro-time"

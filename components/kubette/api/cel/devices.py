@@ -1,7 +1,6 @@
 """Pure: the variable `device` of the expressions that select devices (dynamic-resource-allocation's cel package)."""
 
 import functools
-from typing import Any
 
 from kubette.api.cel import types
 from kubette.api.cel.checker import Environment, usable_minor
@@ -10,6 +9,7 @@ from kubette.api.cel.program import Program, Unusable
 from kubette.api.cel.types import Type
 from kubette.api.cel.values import EvaluationError, type_of
 from kubette.api.releases import NEWEST_MINOR
+from kubette.apimachinery import k8s
 from kubette.apimachinery.objects import Object
 
 ATTRIBUTE = Type("any", size_max=64)
@@ -51,7 +51,7 @@ def _compile(expression: str) -> Program:
     return Program(expression, Environment(variables, usable_minor(NEWEST_MINOR, True), has_bind=True))
 
 
-def matches(expression: str, driver: str, device: Object) -> bool:
+def matches(expression: str, driver: str, device: k8s.Device) -> bool:
     """`device` is an entry of a ResourceSlice. Raises SelectorError."""
     try:
         outcome = _compile(expression).run({"device": _variable(driver, device)})
@@ -67,7 +67,7 @@ def matches(expression: str, driver: str, device: Object) -> bool:
     return outcome.value
 
 
-def _variable(driver: str, device: Object) -> Object:
+def _variable(driver: str, device: k8s.Device) -> dict[str, object]:
     attributes = {name: _attribute(value) for name, value in (device.get("attributes") or {}).items()}
     capacity = {name: quantities.parse(str(one["value"])) for name, one in (device.get("capacity") or {}).items()}
     return {
@@ -78,7 +78,7 @@ def _variable(driver: str, device: Object) -> Object:
     }
 
 
-def _attribute(attribute: Object) -> Any:
+def _attribute(attribute: k8s.DeviceAttribute) -> object:
     if "version" in attribute:
         return semver.parse(attribute["version"])
     return next((attribute[kind] for kind in ("bool", "int", "string") if kind in attribute), None)

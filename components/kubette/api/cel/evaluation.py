@@ -60,11 +60,11 @@ def build(checked: Checked) -> Step:
     return _Builder(checked).node(checked.tree, {})
 
 
-def _constant(value: Any) -> Step:
+def _constant(value: object) -> Step:
     return Step(lambda _: value, 0, is_constant=True)
 
 
-def _truth(value: Any) -> bool:
+def _truth(value: object) -> bool:
     if type(value) is not bool:
         raise EvaluationError(NO_SUCH_OVERLOAD)
     return value
@@ -107,7 +107,7 @@ class _Builder(NamedTuple):
 
 
 def _variable(slot: object) -> Run:
-    def run(frame: Frame) -> Any:
+    def run(frame: Frame) -> object:
         try:
             return frame.variables[slot]
         except KeyError:
@@ -117,7 +117,7 @@ def _variable(slot: object) -> Run:
 
 
 def _bind(slot: object, value: Step, body: Step) -> Step:
-    def run(frame: Frame) -> Any:
+    def run(frame: Frame) -> object:
         frame.variables[slot] = value.run(frame)
         return body.run(frame)
 
@@ -133,7 +133,7 @@ def _refunded(frame: Frame, found: Any) -> Any:
 def _select(node: Select, operand: Step, key: str) -> Step:
     holder_of = operand.run
 
-    def get(frame: Frame) -> Any:
+    def get(frame: Frame) -> object:
         holder = holder_of(frame)
         try:
             return holder[key]
@@ -146,7 +146,7 @@ def _select(node: Select, operand: Step, key: str) -> Step:
         holder = holder_of(frame)
         return key in holder if type(holder) is dict else standard.find(holder, key).has_value
 
-    def find(frame: Frame) -> Any:
+    def find(frame: Frame) -> object:
         return _refunded(frame, standard.find(holder_of(frame), key))
 
     cost = operand.cost + (not operand.is_path)
@@ -217,7 +217,7 @@ def _logical(decisive: bool, left: Run, right: Run, right_cost: int) -> Run:
 
 
 def _conditional(condition: Run, one: Step, other: Step) -> Run:
-    def run(frame: Frame) -> Any:
+    def run(frame: Frame) -> object:
         branch = one if _truth(condition(frame)) else other
         frame.cost += branch.cost - branch.is_path
         return branch.run(frame)
@@ -226,7 +226,7 @@ def _conditional(condition: Run, one: Step, other: Step) -> Run:
 
 
 def _fallback(choose: Overload, first: Run, other: Step) -> Run:
-    def run(frame: Frame) -> Any:
+    def run(frame: Frame) -> object:
         optional = first(frame)
         if not isinstance(optional, Optional):
             return optional
@@ -255,7 +255,7 @@ def _dispatch(overloads: list[Overload], args: list[Run]) -> Run:
     """By the values, whatever the checker has found: where a schema allows null, a `string` may be none."""
     chosen: dict[tuple[type, ...], Overload] = {}
 
-    def run(frame: Frame) -> Any:
+    def run(frame: Frame) -> object:
         given = [one(frame) for one in args]
         classes = tuple(map(type, given))
         overload = chosen.get(classes) or chosen.setdefault(classes, _choose(overloads, given))
@@ -303,7 +303,7 @@ def _key(value: Any) -> Any:
 
 
 def _aggregate(node: Aggregate, keys: list[Step], values: list[Step]) -> Step:
-    def run(frame: Frame) -> Any:
+    def run(frame: Frame) -> object:
         made = {}
         for entry, key_step, value_step in zip(node.entries, keys, values, strict=True):
             key = _key(key_step.run(frame))

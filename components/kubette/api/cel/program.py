@@ -38,7 +38,7 @@ class Program:
         self.type = self.checked.type
         self.variables = frozenset(self.checked.variables.values())
 
-    def run(self, variables: Mapping[str, Any]) -> Outcome:
+    def run(self, variables: Mapping[str, object]) -> Outcome:
         frame = evaluation.Frame(dict(variables), self._step.cost)
         try:
             value = self._step.run(frame)
@@ -60,7 +60,7 @@ def field_error(path: str, text: str, problem: str) -> FieldError:
     )
 
 
-def as_message(value: Any) -> str:
+def as_message(value: object) -> str:
     """What a messageExpression has given, if it is one line of bearable length."""
     text = value.strip() if isinstance(value, str) else ""
     return "" if "\n" in text or len(text.encode()) > _MESSAGE_BYTES_MAX else text

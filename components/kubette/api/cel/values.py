@@ -129,11 +129,11 @@ def equal(one: Any, other: Any) -> bool:
     return bool(one == other) and (type(one) is bool) == (type(other) is bool)
 
 
-def contains(items: list[Any], wanted: Any) -> bool:
+def contains(items: list[object], wanted: object) -> bool:
     return wanted in items if type(wanted) is str else any(equal(wanted, item) for item in items)
 
 
-def is_key(value: Any) -> bool:
+def is_key(value: object) -> bool:
     return isinstance(value, (str, int, float))
 
 

@@ -18,7 +18,7 @@ _SUMS: dict[str, Callable[[list[Any]], Any]] = {
 }
 
 
-def _type_names(items: list[Any]) -> set[str]:
+def _type_names(items: list[object]) -> set[str]:
     return {type_of(item).name for item in {type(item): item for item in items}.values()}
 
 
@@ -42,11 +42,11 @@ def _sum(declared: str, items: list[Any]) -> Any:
     return _SUMS[name](items)
 
 
-def _position(items: list[Any], wanted: Any, order: Iterable[int]) -> int:
+def _position(items: list[object], wanted: object, order: Iterable[int]) -> int:
     return next((at for at in order if equal(items[at], wanted)), -1)
 
 
-def _has_all(items: list[Any], wanted: list[Any]) -> bool:
+def _has_all(items: list[object], wanted: list[object]) -> bool:
     return all(contains(items, one) for one in wanted)
 
 
@@ -95,7 +95,7 @@ OVERLOADS = [
 ]
 
 
-def _slice(items: list[Any], start: int, end: int) -> list[Any]:
+def _slice(items: list[object], start: int, end: int) -> list[object]:
     if start < 0 or end < 0:
         raise EvaluationError(f"cannot slice({start}, {end}), negative indexes not supported")
     if start > end:
@@ -105,7 +105,7 @@ def _slice(items: list[Any], start: int, end: int) -> list[Any]:
     return items[start:end]
 
 
-def _flatten(items: list[Any], depth: int = 1) -> list[Any]:
+def _flatten(items: list[object], depth: int = 1) -> list[object]:
     if depth < 0:
         raise EvaluationError("level must be non-negative")
     flat: list[Any] = []
@@ -123,7 +123,7 @@ def _sort_by(items: list[Any], keys: list[Any]) -> list[Any]:
     return [items[at] for at in sorted(range(len(items)), key=keys.__getitem__)]
 
 
-def _distinct(items: list[Any]) -> list[Any]:
+def _distinct(items: list[object]) -> list[object]:
     seen: list[Any] = []
     for item in items:
         if not contains(seen, item):

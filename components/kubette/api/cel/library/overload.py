@@ -44,7 +44,7 @@ class Overload:
     price: Price | None  # None is one unit
 
 
-def overload(signature: str, run: Callable[..., Any], price: Price | None = None) -> Overload:
+def overload(signature: str, run: Callable[..., object], price: Price | None = None) -> Overload:
     """`size(list(A)) int`; after a dot, `.size(list(A)) int`, the first argument is the receiver."""
     parts = re.fullmatch(r"(\.?)([^(]+)\((.*)\) (.+)", signature)
     assert parts, signature
@@ -73,10 +73,10 @@ def reserve(size: int) -> None:
         raise CostExceeded
 
 
-def succeeds(parse: Callable[..., Any]) -> Callable[..., bool]:
+def succeeds(parse: Callable[..., object]) -> Callable[..., bool]:
     """`isIP` of `ip`."""
 
-    def run(*args: Any) -> bool:
+    def run(*args: object) -> bool:
         try:
             parse(*args)
         except EvaluationError:
